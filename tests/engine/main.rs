@@ -53,6 +53,7 @@ mod segments;
 mod slow_disk;
 mod state_missing;
 mod storage_errors;
+mod stored;
 mod transactions;
 mod trim;
 mod truthful;

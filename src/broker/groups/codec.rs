@@ -75,7 +75,7 @@ pub(super) fn position_key(key: &PositionKey) -> Vec<u8> {
     bytes
 }
 
-pub(super) fn read_position_key(bytes: &[u8]) -> Option<PositionKey> {
+pub fn read_position_key(bytes: &[u8]) -> Option<PositionKey> {
     let (group, rest) = take_name(bytes)?;
     let (topic, rest) = take_name(rest)?;
     Some(PositionKey {
@@ -97,7 +97,7 @@ fn interest_key(group: &str, TopicRef(topic): TopicRef<'_>) -> Vec<u8> {
     bytes
 }
 
-pub(super) fn read_interest(key: &[u8], value: &[u8]) -> Result<(Arc<str>, Arc<str>, Interest), Unreadable> {
+pub fn read_interest(key: &[u8], value: &[u8]) -> Result<(Arc<str>, Arc<str>, Interest), Unreadable> {
     let names = take_name(key).and_then(|(group, rest)| Some((group, take_name(rest)?)));
     let Some((group, (topic, []))) = names else {
         let reason = "the key is not a group and a topic";
@@ -133,7 +133,7 @@ pub(super) fn commit_value(value: &CommittedOffset) -> Vec<u8> {
     bytes
 }
 
-pub(super) fn read_commit_value(bytes: &[u8]) -> Option<CommittedOffset> {
+pub fn read_commit_value(bytes: &[u8]) -> Option<CommittedOffset> {
     let (offset, rest) = bytes.split_first_chunk()?;
     let (leader_epoch, rest) = rest.split_first_chunk()?;
     let (commit_ms, rest) = rest.split_first_chunk()?;
@@ -153,7 +153,7 @@ pub(super) fn read_commit_value(bytes: &[u8]) -> Option<CommittedOffset> {
     })
 }
 
-pub(super) fn read_group(key: &[u8], value: &[u8]) -> Result<(String, GroupSnapshot), Unreadable> {
+pub fn read_group(key: &[u8], value: &[u8]) -> Result<(String, GroupSnapshot), Unreadable> {
     let id = match take_name(key) {
         Some((id, [])) => id.to_owned(),
         _ => return Err(Unreadable::new(Table::Groups, "the key is not a group id")),
@@ -163,7 +163,7 @@ pub(super) fn read_group(key: &[u8], value: &[u8]) -> Result<(String, GroupSnaps
 }
 
 /// The records as one batch, in their order. Of several snapshots of one group only the last is written.
-pub(super) fn batch<'a>(
+pub fn batch<'a>(
     records: impl DoubleEndedIterator<Item = &'a CoordinatorRecord>,
 ) -> Result<Batch, Unreadable> {
     let mut written = std::collections::BTreeSet::new();

@@ -35,6 +35,15 @@ pub mod step;
 pub mod subscribers;
 pub mod topics;
 
+/// The stored forms that have no other public path, for the test that reads back all that is stored.
+#[doc(hidden)]
+pub mod stored {
+    pub use super::codec::{batch, read_commit_value, read_group, read_interest, read_position_key};
+    pub use super::pending_offsets::{PendingEdit, PendingOffset, PendingOffsetRecord};
+    pub use super::standalone::StandaloneConsumer;
+    pub use crate::transactions::locked_id::StoredId;
+}
+
 use std::collections::{BTreeSet, HashSet};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};

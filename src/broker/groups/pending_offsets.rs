@@ -18,8 +18,8 @@ pub(super) fn weight(key: &PositionKey, value: &CommittedOffset) -> usize {
     PENDING_OFFSET + 2 * key.group.len() + key.topic.len() + value.metadata.len()
 }
 
-#[derive(Debug, Clone)]
-pub(super) struct PendingOffset {
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PendingOffset {
     pub key: PositionKey,
     pub producer_id: i64,
     /// Grows with each pending offset.
@@ -31,7 +31,7 @@ pub(super) struct PendingOffset {
 
 /// What to do with the stored entry of a pending offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum PendingEdit {
+pub enum PendingEdit {
     Put,
     Supersede,
     Remove,
@@ -39,7 +39,7 @@ pub(super) enum PendingEdit {
 
 /// One change to write.
 #[derive(Debug)]
-pub(super) struct PendingOffsetRecord {
+pub struct PendingOffsetRecord {
     pub edit: PendingEdit,
     pub offset: PendingOffset,
 }

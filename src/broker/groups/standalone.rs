@@ -45,9 +45,9 @@ const UNKNOWN_CONSUMERS: &str = "(untracked consumers beyond the memory limit)";
 type StoredEntries = HashMap<Vec<u8>, Vec<u8>>;
 
 /// One consumer on one topic, as stored.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct StandaloneConsumer {
+pub struct StandaloneConsumer {
     topic_id: Uuid,
     client_id: String,
     host: String,

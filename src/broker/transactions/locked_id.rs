@@ -13,8 +13,8 @@ use super::metadata::TransactionMetadata;
 use super::{NOT_DURABLE, Transactions};
 
 /// An entry of [`Table::Transactions`].
-#[derive(Serialize, Deserialize)]
-struct StoredId<'a> {
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredId<'a> {
     creator: Option<Creator>,
     metadata: Cow<'a, TransactionMetadata>,
 }

@@ -18,7 +18,7 @@
 //! * A transition runs in a task of its own, so a closed connection does not leave it half done.
 mod completion;
 mod id_table;
-mod locked_id;
+pub(crate) mod locked_id;
 pub mod metadata;
 pub(crate) mod produce;
 mod upkeep;

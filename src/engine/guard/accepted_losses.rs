@@ -51,7 +51,7 @@ pub(crate) struct LossLedger(Mutex<BTreeMap<TopicReader, u64>>);
 /// Readers whose kind follows their name in a key; the others are groups.
 const NO_GROUPS: [ReaderKind; 3] = [ReaderKind::Fetcher, ReaderKind::Share, ReaderKind::Declared];
 
-fn key(label: &TopicReader) -> String {
+pub fn key(label: &TopicReader) -> String {
     let TopicReader { topic, reader, kind } = label;
     match NO_GROUPS.iter().any(|other| other.label() == kind.0) {
         true => format!("{topic}\0{reader}\0{}", kind.0),
@@ -60,7 +60,7 @@ fn key(label: &TopicReader) -> String {
 }
 
 /// The labels of a key that [`key`] has made.
-fn label(key: &str) -> Option<TopicReader> {
+pub fn label(key: &str) -> Option<TopicReader> {
     let (topic, reader) = key.split_once('\0')?;
     if topic.is_empty() {
         return Some(TopicReader::others());

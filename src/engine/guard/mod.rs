@@ -14,7 +14,7 @@
 //!
 //! Topics without an owner behave as in Kafka: the guard blocks no request of a Kafka client on them. Changes
 //! through the control API are always checked.
-mod accepted_losses;
+pub(crate) mod accepted_losses;
 pub(crate) mod checker;
 pub(crate) mod compaction;
 pub(crate) mod decide;

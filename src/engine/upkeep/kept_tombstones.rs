@@ -17,7 +17,7 @@ pub(crate) type PartitionKey = (Uuid, i32);
 /// The tombstones and markers of one partition that are past their horizon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Tombstones {
+pub struct Tombstones {
     pub last_offset: i64,
     /// Before compression.
     pub bytes: u64,
