@@ -130,3 +130,25 @@ fn a_manifest_that_waits_after_a_move_is_not_called_invalid() {
     await_status(home, &["shop.yaml: not applied: ", "takes over at"]);
     assert!(run.stop().success());
 }
+
+#[test]
+fn run_does_not_start_until_an_unreadable_status_file_is_removed() {
+    let home = TempDir::new("unreadable-status");
+    let home = home.path();
+    declare(home, "orders", "{}");
+    let folder = home.join("data/status/default");
+    std::fs::create_dir_all(&folder).unwrap();
+    for file in ["orders.yaml", "._orders.yaml"] {
+        std::fs::write(folder.join(file), "{").unwrap();
+    }
+    let printed = transcript(home, "run --listen 127.0.0.1:0 --control 127.0.0.1:0");
+    for words in ["exit code 1", "default/orders.yaml", "unreadable", "remove"] {
+        assert!(printed.contains(words), "{printed}");
+    }
+    std::fs::remove_file(folder.join("orders.yaml")).unwrap();
+    let mut run = Tidemark::run(home, &[]);
+    until("a new status file", TIMEOUT, || {
+        folder.join("orders.yaml").exists()
+    });
+    assert!(run.stop().success());
+}

@@ -110,7 +110,9 @@ impl Run {
     }
 
     async fn serve(self) -> anyhow::Result<ExitStatus> {
-        StatusFiles::new(self.engine.data().join("status")).check_format()?;
+        let statuses = StatusFiles::new(self.engine.data().join("status"));
+        statuses.check_format()?;
+        statuses.check_records()?;
         if let Some(bootstrap) = &self.kafka {
             return self.serve_kafka(bootstrap).await;
         }

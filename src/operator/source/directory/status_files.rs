@@ -57,26 +57,50 @@ impl StatusFiles {
             .map_err(|newer| io::Error::other(format!("{} cannot be read: {newer}", path.display())))
     }
 
-    /// Every record that can be read. An unreadable one is skipped, because a status can be computed again.
+    /// Checks that every record can be read. Without its record, a Topic whose manifest is missing is not paused, and
+    /// one whose manifest is there counts as edited, which sets back a manual raise.
+    ///
+    /// # Errors
+    /// It names the first one that cannot.
+    pub fn check_records(&self) -> io::Result<()> {
+        match self.paths().find(|path| read(path).is_none()) {
+            None => Ok(()),
+            Some(path) => Err(io::Error::other(format!(
+                "the status file {} is unreadable; check that the manifest of its Topic exists and is up to date, then \
+                 remove the status file",
+                path.display()
+            ))),
+        }
+    }
+
+    /// Every record that can be read; see [`Self::check_records`].
     pub fn load(&self) -> BTreeMap<Key, Topic> {
         let mut records = BTreeMap::new();
-        for namespace in entries(&self.root) {
-            for path in entries(&namespace) {
-                if path.extension().is_none_or(|extension| extension != "yaml") {
-                    continue;
-                }
-                let Some(topic) = read(&path) else {
-                    tracing::warn!(path = %path.display(), "cannot read status file; the status is computed again");
-                    continue;
-                };
-                if let (Some(namespace), Some(name)) =
-                    (topic.metadata.namespace.clone(), topic.metadata.name.clone())
-                {
-                    records.insert((namespace, name), topic);
-                }
+        for path in self.paths() {
+            let Some(topic) = read(&path) else {
+                tracing::warn!(path = %path.display(), "cannot read status file; the status is computed again");
+                continue;
+            };
+            if let (Some(namespace), Some(name)) =
+                (topic.metadata.namespace.clone(), topic.metadata.name.clone())
+            {
+                records.insert((namespace, name), topic);
             }
         }
         records
+    }
+
+    /// The files of the records. No Topic begins with a dot, but what macOS and editors put beside a file does.
+    fn paths(&self) -> impl Iterator<Item = PathBuf> {
+        let all = entries(&self.root)
+            .into_iter()
+            .flat_map(|namespace| entries(&namespace));
+        all.filter(|path| {
+            path.extension().is_some_and(|extension| extension == "yaml")
+                && path
+                    .file_name()
+                    .is_some_and(|name| !name.as_encoded_bytes().starts_with(b"."))
+        })
     }
 
     /// One record, if there is one that can be read.
