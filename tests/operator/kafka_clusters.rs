@@ -267,6 +267,7 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     deletion_delay::one_is_reverted_and_one_deleted(kube, &operator, &pruned, |name| cluster.has(name));
 
     more_positions_than_are_stored_do_not_stop_trim(kube, &cluster);
+    crate::unreadable::stored_positions_stay_until_they_are_corrected(kube, &mut operator);
 
     // Sooner than the resync, which is longer than the test waits.
     kubectl(kube, ["delete", "kafkacluster", "prod"]).run();

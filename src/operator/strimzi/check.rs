@@ -1,10 +1,10 @@
 //! A KafkaTopic as the guard checks it, and the verdict where it cannot.
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
-use tidemark_core::contract::{NotApplied, OnLoss, Outcome, Verdict};
+use tidemark_core::contract::{DeclaredReader, NotApplied, OnLoss, Outcome, Verdict};
 use tidemark_core::reason::Reason;
 
-use super::{api, denials};
+use super::{api, denials, lifetimes};
 use crate::resource::bounded::{Readable as _, UNREADABLE};
 use crate::resource::desired::{self, Violation};
 use crate::resource::hold::HELD;
@@ -73,6 +73,13 @@ pub(crate) fn read(
         read.desired.readers.when_none = readers.when_none.unwrap_or(when_none);
         // Strimzi applies no clamp, and only a waiver accepts a loss.
         read.desired.readers.on_loss = OnLoss::Refuse;
+    }
+    if lifetimes::has_unreadable_memory(object) {
+        // A reader from the start blocks every lowering and deletion, and no raise.
+        read.desired.readers.declared.push(DeclaredReader {
+            name: format!("({})", lifetimes::unreadable_memory()),
+            behind_at_most_ms: DeclaredReader::FROM_START,
+        });
     }
     Ok(read)
 }

@@ -37,6 +37,8 @@ pub(crate) fn declared(
             Reason::Conflict,
             "several KafkaTopics name this topic; delete all but one",
         ))
+    } else if has_unreadable_memory(object) {
+        Some(TrimObstacle::new(Reason::ReadersIncomplete, unreadable_memory()))
     } else if object
         .annotations()
         .get(PAUSED_ANNOTATION)
@@ -73,7 +75,18 @@ pub(crate) fn declared(
     })
 }
 
-/// What the operator has stored on it. Anybody may have edited that, so what cannot be read is nothing.
+/// Whether what the operator has stored on it cannot be read. Its readers are then unknown, and the annotation stays
+/// until a user removes it.
+pub(crate) fn has_unreadable_memory(object: &DynamicObject) -> bool {
+    object.annotations().contains_key(REMEMBERED_ANNOTATION) && remembered(object).is_none()
+}
+
+/// The cause of that, and what to do.
+pub(crate) fn unreadable_memory() -> String {
+    format!("annotation {REMEMBERED_ANNOTATION} is unreadable; check the readers, then remove it")
+}
+
+/// What the operator has stored on it, if that can be read. Anybody may have edited it.
 pub(crate) fn remembered(object: &DynamicObject) -> Option<Remembered> {
     let stored: Remembered = serde_json::from_str(object.annotations().get(REMEMBERED_ANNOTATION)?).ok()?;
     Some(Remembered {

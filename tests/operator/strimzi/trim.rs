@@ -90,7 +90,7 @@ pub fn annotations_trim_and_check(strimzi: &Strimzi, manage: impl FnOnce()) {
     until_status(strimzi, "trim-status", Some("Paused"));
     strimzi.commit("billing", TOPIC, 10);
     assert_eq!(strimzi.log_start(TOPIC), 3);
-    apply(strimzi, &trimming);
+    an_unreadable_memory_blocks_until_it_is_removed(strimzi, &trimming);
     until("all to be trimmed", TIMEOUT, || strimzi.log_start(TOPIC) == 10);
 
     let status = json!({"status": {"topicId": "AAAAAAAAAAAAAAAAAAAAAQ"}}).to_string();
@@ -110,6 +110,35 @@ pub fn annotations_trim_and_check(strimzi: &Strimzi, manage: impl FnOnce()) {
     apply(strimzi, &plain);
     until_status(strimzi, "trim-status", None);
     until_status(strimzi, "max-age-status", None);
+}
+
+/// Every group has read all of the paused topic, which `trimming` resumes.
+fn an_unreadable_memory_blocks_until_it_is_removed(strimzi: &Strimzi, trimming: &Value) {
+    let annotate = |edit: &str| {
+        strimzi
+            .kubectl(&["annotate", "--overwrite", "kafkatopic", TOPIC, edit])
+            .run()
+    };
+    annotate("tidemark.dev/remembered={");
+    until_status(strimzi, "trim-status", Some("ReadersIncomplete"));
+    apply(strimzi, trimming);
+    for (days, is_held) in [(2, true), (40, false)] {
+        let mut edited = trimming.clone();
+        edited["spec"]["config"]["retention.ms"] = json!(days * DAY);
+        let (stored, warnings) = dry_run(strimzi, &edited).unwrap();
+        assert_eq!(
+            stored["metadata"]["annotations"][super::HELD].is_string(),
+            is_held,
+            "{warnings}"
+        );
+        assert!(!is_held || warnings.contains("then remove it"), "{warnings}");
+    }
+    let denial = strimzi
+        .kubectl(&["delete", "--dry-run=server", "kafkatopic", TOPIC])
+        .output();
+    assert!(super::stderr(&denial).contains("then remove it"), "{denial:?}");
+    assert_eq!(strimzi.log_start(TOPIC), 3);
+    annotate("tidemark.dev/remembered-");
 }
 
 /// Leaves the Topic `ledger`, with trim and `maxAge`.

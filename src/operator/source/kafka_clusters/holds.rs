@@ -310,7 +310,9 @@ impl HoldReleaser {
             });
             let mut edits = lifetimes::status_edits(object, &report.unwrap_or_default());
             let remembered = match topic {
-                Some(topic) => storage.to_remember(topic),
+                Some(topic) => storage
+                    .to_remember(topic)
+                    .filter(|_| !lifetimes::has_unreadable_memory(object)),
                 None if is_managed(&object.metadata) => None,
                 None => Some(Remembered::default()),
             };

@@ -107,6 +107,14 @@ fn stored(managed: &ManagedTopic) -> [(&'static str, Value); 4] {
     ]
 }
 
+/// Whether the `errors` of a Topic that was read in part name one of those fields.
+pub(super) fn names_stored_field(errors: &str) -> bool {
+    let fields = stored(&ManagedTopic::default());
+    fields
+        .iter()
+        .any(|(field, _)| errors.contains(&format!("status.{field} ")))
+}
+
 impl DurableTopics for StatusRecords {
     fn pin<'a>(&'a self, cluster_id: &'a str) -> BoxFuture<'a, Result<(), NotDurable>> {
         async move {

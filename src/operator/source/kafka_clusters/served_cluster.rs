@@ -15,10 +15,12 @@ use tidemark_kafka::apply::managed::{ClampedLimits, ManagedTopic};
 use tidemark_kafka::client::KafkaClient;
 use tokio::sync::{Semaphore, watch};
 
+use super::records::names_stored_field;
 use super::{Shared, WatchedResources, WorkerRole, pending_deletions};
 use crate::backend::kafka::ClusterStorage;
 use crate::backend::storage::Storage as _;
 use crate::reconcile::Reconciler;
+use crate::resource::bounded::Readable as _;
 use crate::resource::conditions::RETENTION_APPLIED;
 use crate::resource::desired;
 use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
@@ -202,7 +204,8 @@ impl ServedCluster {
             _ => {}
         }
         let former = topics.get(name);
-        if needs_adoption(&former, topic, us) {
+        let is_unreadable = topic.unreadable().is_some_and(names_stored_field);
+        if needs_adoption(&former, topic, us) || (is_unreadable && former.retained_for.as_ref() == Some(us)) {
             return;
         }
         match former.retained_for {
@@ -211,6 +214,11 @@ impl ServedCluster {
         };
         let mut managed = recalled(topic, us);
         managed.note = managed.note.or(former.note);
+        if is_unreadable {
+            // The next poll would overwrite the field for an owner, and so make the Topic valid without what was
+            // stored there. The topic is only kept for it until the field is corrected or removed.
+            managed.retained_for = managed.owner.take();
+        }
         topics.recall(name, managed);
     }
 

@@ -28,9 +28,16 @@ impl StatusWriter {
     pub fn new(shared: Shared, resource: watch::Receiver<Arc<KafkaCluster>>) -> Self {
         let mut status = resource.borrow().status.clone().unwrap_or_default();
         let stored = status.pending_deletions.len();
-        status
-            .pending_deletions
-            .retain(|_, record| pending_deletions::recalled(record).is_some());
+        status.pending_deletions.retain(|topic, record| {
+            let is_read = pending_deletions::recalled(record).is_some();
+            if !is_read {
+                tracing::warn!(
+                    topic,
+                    "cannot read an entry of status.pendingDeletions; the topic is kept"
+                );
+            }
+            is_read
+        });
         let is_certain = status.pending_deletions.len() == stored;
         Self {
             shared,
