@@ -247,8 +247,9 @@ fn settle(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFacts<'_>) 
         let decision = &facts.evaluation.decision;
         verdict.pending = !decision.is_allowed();
         record.layers = in_force_after(baseline, proposed, facts.evaluation);
-        record.before = (decision.outcome() == Outcome::Clamped).then(|| baseline.clone());
-        if decision.is_allowed() {
+        let is_clamped = decision.outcome() == Outcome::Clamped;
+        record.before = is_clamped.then(|| layers::with_raises(baseline, proposed));
+        if decision.is_allowed() || (is_clamped && facts.evaluation.was_compacted) {
             record.was_compacted = facts.evaluation.was_compacted;
         }
         note_promise(record, facts);

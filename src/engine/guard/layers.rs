@@ -2,6 +2,7 @@
 //! Pure.
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidemark_core::keys;
 use tidemark_core::retention::Rules;
 use tidemark_core::settings::Overrides;
 
@@ -23,6 +24,9 @@ const GUARDED_KEYS: [&str; 11] = [
     "segment.ms",
     "tidemark.ignore.timestamps.ahead.ms",
 ];
+
+/// Stands for the partitions without overrides, which are all alike.
+const ANY_OTHER: i32 = i32::MAX;
 
 fn is_guarded(key: &str) -> bool {
     GUARDED_KEYS.contains(&key)
@@ -94,6 +98,63 @@ pub fn with_clamped(proposed: &Layers, clamped: &BTreeMap<i32, Rules>) -> Layers
     layers
 }
 
+/// `baseline` with every guarded setting of `proposed` that deletes nothing sooner, on each partition by itself.
+///
+/// A clamp brings these into force. Readers rely on them from then on, so the end of the clamp must not take them back.
+pub fn with_raises(baseline: &Layers, proposed: &Layers) -> Layers {
+    let own = baseline
+        .partition_config
+        .keys()
+        .chain(proposed.partition_config.keys());
+    let mut raised = baseline.clone();
+    // The topic comes first, because partitions inherit from it.
+    for partition in [ANY_OTHER]
+        .into_iter()
+        .chain(own.copied().collect::<BTreeSet<_>>())
+    {
+        let mut values = Layers::default();
+        for key in GUARDED_KEYS {
+            set(&mut values.config, key, value_on(baseline, partition, key));
+        }
+        // `cleanup.policy` comes last, because it decides whether the limits have any effect.
+        for key in GUARDED_KEYS.into_iter().rev() {
+            let wanted = value_on(proposed, partition, key);
+            if wanted != value_on(&values, partition, key) {
+                let mut tried = values.clone();
+                set(&mut tried.config, key, wanted);
+                if !might_lower_on(&values, &tried, partition) {
+                    values = tried;
+                }
+            }
+            let value = value_on(&values, partition, key);
+            if value != value_on(&raised, partition, key) {
+                let layer = match partition {
+                    ANY_OTHER => &mut raised.config,
+                    _ => raised.partition_config.entry(partition).or_default(),
+                };
+                set(layer, key, value);
+            }
+        }
+    }
+    raised.partition_config.retain(|_, own| !own.is_empty());
+    raised
+}
+
+fn value_on<'a>(layers: &'a Layers, partition: i32, key: &str) -> Option<&'a str> {
+    let own = layers.partition_config.get(&partition).into_iter();
+    let set = own
+        .chain([&layers.config, &layers.engine_defaults])
+        .find_map(|layer| layer.get(key));
+    set.map(String::as_str).or_else(|| keys::topic_key(key)?.default)
+}
+
+fn set(layer: &mut Overrides, key: &str, value: Option<&str>) {
+    match value {
+        Some(value) => layer.insert(key.to_owned(), value.to_owned()),
+        None => layer.remove(key),
+    };
+}
+
 /// Whether `new` could delete anything that `old` would keep, on a log that cannot be read.
 pub fn might_lower(old: &Rules, new: &Rules) -> bool {
     let shorter = |old: Option<i64>, new: Option<i64>| match (old, new) {
@@ -112,8 +173,7 @@ pub fn might_lower(old: &Rules, new: &Rules) -> bool {
 /// cannot be read could.
 pub fn might_lower_any(old: &Layers, new: &Layers) -> bool {
     let own = old.partition_config.keys().chain(new.partition_config.keys());
-    // Partitions without overrides are all alike.
-    let partitions: BTreeSet<i32> = own.copied().chain([i32::MAX]).collect();
+    let partitions: BTreeSet<i32> = own.copied().chain([ANY_OTHER]).collect();
     partitions
         .into_iter()
         .any(|partition| might_lower_on(old, new, partition))

@@ -74,9 +74,9 @@ pub struct TopicRecord {
     pub paused: bool,
     /// The settings in force.
     pub layers: Layers,
-    /// Where a pending change is in force in part: the settings before it. Until all of it is, no record is
-    /// deleted that these keep and a reader has not read. Written together with the settings in force,
-    /// because neither is right without the other.
+    /// Where a pending change is in force in part: the settings before it, with what it has raised. Until all of
+    /// it is, no record is deleted that these keep and a reader has not read. Written together with the settings
+    /// in force, because neither is right without the other.
     #[serde(default)]
     pub before: Option<Layers>,
     /// Records that recent reductions still keep for readers.
