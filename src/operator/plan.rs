@@ -8,7 +8,7 @@ use tidemark_core::contract::{
     Owner, PartitionConfig, Problem, SettingChange, ValueSource,
 };
 use tidemark_core::decision::shorter_min_age;
-use tidemark_core::keys::effects::is_deciding;
+use tidemark_core::keys::effects::{decide_alike, deciding_overrides};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, SpecRejection};
@@ -166,15 +166,12 @@ pub fn decide(
 /// Whether a repair is pending, and an edit has left the settings that decide what is deleted as they were. Such an edit
 /// must not set back a raise.
 fn continues_repair(desired: &DesiredTopic, found: &ObservedTopic) -> bool {
-    let deciding = |config: &Overrides| {
-        let mut config = config.clone();
-        config.retain(|key, _| is_deciding(key));
-        config
-    };
     found.pending.as_ref().is_some_and(|pending| {
+        let [before, now] = [&pending.partition_config, &desired.partition_config]
+            .map(|partitions| deciding_overrides(partitions.iter().map(|own| (&own.partition, &own.config))));
         pending.request_id.starts_with(DRIFT_REQUEST)
-            && deciding(&pending.config) == deciding(&desired.config)
-            && pending.partition_config == desired.partition_config
+            && decide_alike(&pending.config, &desired.config)
+            && before == now
     })
 }
 

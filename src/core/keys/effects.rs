@@ -2,6 +2,8 @@
 //!
 //! The guard on a Kafka cluster checks the settings whose effect [decides](KeyEffect::decides) what is deleted.
 //! A setting without a row here is reported as not checked; it is never taken to be harmless.
+use std::collections::BTreeSet;
+
 use crate::settings::Overrides;
 
 /// What a change of a topic setting can delete.
@@ -115,6 +117,16 @@ pub fn is_deciding(name: &str) -> bool {
 pub fn decide_alike(one: &Overrides, other: &Overrides) -> bool {
     let mut keys = one.keys().chain(other.keys()).filter(|key| is_deciding(key));
     keys.all(|key| one.get(key) == other.get(key))
+}
+
+/// The partition, key and value of each override that decides what is deleted.
+pub fn deciding_overrides<'a>(
+    partitions: impl IntoIterator<Item = (&'a i32, &'a Overrides)>,
+) -> BTreeSet<(i32, &'a String, &'a String)> {
+    let overrides = partitions
+        .into_iter()
+        .flat_map(|(partition, own)| own.iter().map(|(key, value)| (*partition, key, value)));
+    overrides.filter(|(_, key, _)| is_deciding(key)).collect()
 }
 
 /// Every setting that [`is_deciding`].

@@ -1,6 +1,6 @@
 //! What the pending change of a topic adds to the check of the next one, and what it has to remember for that. Pure.
 use tidemark_core::contract::{ChangeHistory, Outcome};
-use tidemark_core::keys::effects::decide_alike;
+use tidemark_core::keys::effects::{decide_alike, deciding_overrides};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::DRIFT_REQUEST;
 
@@ -43,7 +43,10 @@ fn has_same_limits(one: &PendingTarget, other: &PendingTarget) -> bool {
                 config: other_config,
                 partition_config: other_partitions,
             },
-        ) => decide_alike(config, other_config) && partition_config == other_partitions,
+        ) => {
+            decide_alike(config, other_config)
+                && deciding_overrides(partition_config) == deciding_overrides(other_partitions)
+        }
         _ => one == other,
     }
 }
