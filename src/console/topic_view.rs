@@ -45,13 +45,7 @@ impl TopicView {
 
     /// The value of a setting in force on the partition.
     pub fn setting(&self, key: &str) -> Option<&str> {
-        let in_force = &self.topic.in_force;
-        let mut overrides = in_force.partition_config.iter();
-        let own = overrides.find(|own| own.partition == self.partition.partition);
-        let value = own
-            .and_then(|own| own.config.get(key))
-            .or_else(|| in_force.config.get(key));
-        value.map(|value| value.value.as_str())
+        self.topic.in_force.value_on(self.partition.partition, key)
     }
 
     pub fn is_compacted(&self) -> bool {

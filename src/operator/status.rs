@@ -146,7 +146,7 @@ fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) 
     status.partitions = Some(found.partition_count());
     status.retention = limit(found, "retention.ms", duration);
     status.retention_size = limit(found, "retention.bytes", size);
-    if only_compacts(found) {
+    if (0..found.partition_count().max(1)).all(|partition| only_compacts(found, partition)) {
         status.retention = Some("compact".to_owned());
         status.retention_size = Some(size(-1));
     }
@@ -173,17 +173,22 @@ fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) 
     status.last_applied_time = Some(found.last_applied_ms).filter(|ms| *ms >= 0).map(time);
 }
 
-/// Whether `retention.ms` and `retention.bytes` have no effect.
-fn only_compacts(found: &ObservedTopic) -> bool {
-    let policy = found.in_force.config.get("cleanup.policy");
-    let policy = policy.and_then(|policy| policy.value.parse::<CleanupPolicy>().ok());
+/// Whether `retention.ms` and `retention.bytes` have no effect on a partition.
+fn only_compacts(found: &ObservedTopic, partition: i32) -> bool {
+    let policy = found.in_force.value_on(partition, "cleanup.policy");
+    let policy = policy.and_then(|policy| policy.parse::<CleanupPolicy>().ok());
     policy.is_some_and(|policy| policy.compact && !policy.delete)
 }
 
 /// A limit in force as text. Where partitions differ, the least and the greatest.
 fn limit(found: &ObservedTopic, key: &str, shown: fn(i64) -> String) -> Option<String> {
     let partitions = found.partitions.iter();
-    let values = partitions.filter_map(|partition| number(found, key, partition.partition));
+    let values = partitions.filter_map(|one| {
+        match key.starts_with("retention.") && only_compacts(found, one.partition) {
+            true => Some(-1),
+            false => number(found, key, one.partition),
+        }
+    });
     // A negative limit is none, which is the greatest.
     let values = values.map(|value| if value < 0 { i64::MAX } else { value });
     let shown = |value: i64| shown(if value == i64::MAX { -1 } else { value });

@@ -44,10 +44,5 @@ pub fn fits(worst: i64, volume: i64) -> Finding {
 
 /// A setting in force on a partition, where it is a number.
 pub fn number(found: &ObservedTopic, key: &str, partition: i32) -> Option<i64> {
-    let mut overridden = found.in_force.partition_config.iter();
-    let value = overridden
-        .find(|entry| entry.partition == partition)
-        .and_then(|entry| entry.config.get(key))
-        .or_else(|| found.in_force.config.get(key))?;
-    value.value.parse().ok()
+    found.in_force.value_on(partition, key)?.parse().ok()
 }

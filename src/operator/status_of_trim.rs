@@ -37,15 +37,25 @@ pub(crate) fn max_age(found: &ObservedMaxAge) -> StatusMaxAge {
     }
 }
 
-/// Why a Topic whose settings are in force is not ready: its `retention.ms` is below its `minAge`.
+/// Why a Topic whose settings are in force is not ready: the `retention.ms` of a partition is below its `minAge`.
 pub(crate) fn below_min_age(found: &ObservedTopic) -> Option<NotApplied> {
-    let value = |key: &str| found.in_force.config.get(key).map(|one| one.value.as_str());
-    let limits = RetentionLimits::from_settings(
-        value("cleanup.policy").unwrap_or("delete"),
-        value("retention.ms")?.parse().ok()?,
-        -1,
-    );
-    min_age::below_min_age(found.readers_policy.min_age_ms, limits.age_ms)
+    let below = |partition: i32| {
+        let value = |key: &str| found.in_force.value_on(partition, key);
+        let limits = RetentionLimits::from_settings(
+            value("cleanup.policy").unwrap_or("delete"),
+            value("retention.ms")?.parse().ok()?,
+            -1,
+        );
+        let mut below = min_age::below_min_age(found.readers_policy.min_age_ms, limits.age_ms)?;
+        if !found.in_force.partition_config.is_empty() {
+            below.message.insert_str(0, &format!("partition {partition}: "));
+        }
+        Some(below)
+    };
+    found
+        .readers_policy
+        .min_age_ms
+        .and_then(|_| (0..found.partition_count().max(1)).find_map(below))
 }
 
 /// `TrimActive` and `MaxAgeOk`. They follow storage, which has what was applied last while an edit is

@@ -295,6 +295,18 @@ pub struct InForce {
     pub partition_config: Vec<PartitionInForce>,
 }
 
+impl InForce {
+    /// The value of a setting on one partition.
+    pub fn value_on(&self, partition: i32, key: &str) -> Option<&str> {
+        let own = self
+            .partition_config
+            .iter()
+            .find(|own| own.partition == partition);
+        let set = own.and_then(|own| own.config.get(key)).or(self.config.get(key))?;
+        Some(&set.value)
+    }
+}
+
 /// The answer to an apply, a plan or a deletion.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
