@@ -165,5 +165,38 @@ impl Engine {
     }
 }
 
+/// The work of the threads that [`Starting::without_upkeep`] leaves out. Each method blocks.
+impl Engine {
+    /// Does what is due every second, and stores the positions of readers.
+    pub async fn tick(&self) {
+        self.housekeeping.tick_once(false);
+        self.groups.flush().await;
+    }
+
+    /// A tick with a retention pass, checkpoints and the expiry of offsets.
+    pub async fn run_periodic_work(&self) {
+        self.housekeeping.tick_once(true);
+        self.groups.flush().await;
+    }
+
+    /// Checks the pending changes of settings that something has woken.
+    ///
+    /// # Errors
+    /// A result cannot be stored.
+    pub fn check_woken_changes(&self) -> Result<(), Refusal> {
+        let woken = self.guard.pending.take_woken();
+        woken.iter().try_for_each(|topic| self.runner.recheck(topic))
+    }
+
+    /// Checks all pending changes, as happens at least once a minute.
+    ///
+    /// # Errors
+    /// A result cannot be stored.
+    pub fn check_pending_changes(&self) -> Result<(), Refusal> {
+        self.guard.pending.wake_all();
+        self.check_woken_changes()
+    }
+}
+
 #[cfg(test)]
 mod engine_tests;

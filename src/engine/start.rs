@@ -30,6 +30,7 @@ pub struct Starting {
     control: Control,
     serving: Option<(std::net::SocketAddr, tokio::task::JoinHandle<()>)>,
     stop: CancellationToken,
+    has_upkeep: bool,
 }
 
 impl Starting {
@@ -56,7 +57,17 @@ impl Starting {
             control,
             serving,
             stop,
+            has_upkeep: true,
         })
+    }
+
+    /// Starts no thread for passes, cleaning and pending changes, so that a test decides when each happens.
+    #[must_use]
+    pub fn without_upkeep(self) -> Self {
+        Self {
+            has_upkeep: false,
+            ..self
+        }
     }
 
     pub fn control_address(&self) -> Option<std::net::SocketAddr> {
@@ -82,7 +93,7 @@ impl Starting {
         let (config, directory, platform) = (self.config, self.directory, self.platform);
         let begun = control.clone();
         let loading = move |stop: CancellationToken| load(config, directory, platform, stop, &begun);
-        let engine = match assemble(loading, stop.clone()).await {
+        let engine = match assemble(loading, stop.clone(), self.has_upkeep).await {
             Ok(engine) => engine,
             Err(error) => {
                 stop.cancel();
@@ -166,6 +177,7 @@ pub async fn serve_error(config: &EngineConfig, error: &EngineError) -> Result<(
 async fn assemble(
     load: impl FnOnce(CancellationToken) -> Result<Arc<Engine>, EngineError> + Send + 'static,
     stop: CancellationToken,
+    has_upkeep: bool,
 ) -> Result<Arc<Engine>, EngineError> {
     let stopped = stop.clone();
     let engine = tokio::task::spawn_blocking(move || load(stopped))
@@ -174,7 +186,7 @@ async fn assemble(
             what: "the loader",
             cause: std::io::Error::other(error.to_string()),
         })??;
-    match serve(&engine).await {
+    match serve(&engine, has_upkeep).await {
         Ok(()) => Ok(engine),
         Err(error) => {
             // Another start in this process finds the store closed.
@@ -186,7 +198,7 @@ async fn assemble(
 }
 
 /// Restores pending changes, and serves.
-async fn serve(engine: &Engine) -> Result<(), EngineError> {
+async fn serve(engine: &Engine, has_upkeep: bool) -> Result<(), EngineError> {
     // Before a record is appended to any log. Where it cannot be stored, because the disk is full, it holds
     // for this run.
     let log_ends = Arc::clone(&engine.topics.catalog) as Arc<dyn LogEnds>;
@@ -216,12 +228,14 @@ async fn serve(engine: &Engine) -> Result<(), EngineError> {
         metrics: engine.metrics.clone(),
     });
     let _ = engine.broker.set(Arc::clone(&broker));
-    let housekeeping = Arc::clone(&engine.housekeeping);
-    engine.running.spawn("housekeeping", move || housekeeping.run())?;
-    let cleaner = Arc::clone(&engine.cleaner);
-    engine.running.spawn("cleaner", move || cleaner.run())?;
-    let runner = Arc::clone(&engine.runner);
-    engine.running.spawn("pending-changes", move || runner.run())?;
+    if has_upkeep {
+        let housekeeping = Arc::clone(&engine.housekeeping);
+        engine.running.spawn("housekeeping", move || housekeeping.run())?;
+        let cleaner = Arc::clone(&engine.cleaner);
+        engine.running.spawn("cleaner", move || cleaner.run())?;
+        let runner = Arc::clone(&engine.runner);
+        engine.running.spawn("pending-changes", move || runner.run())?;
+    }
     let stop = engine.running.stop.clone();
     let upkeep = Arc::clone(&engine.transactions).run(stop.clone());
     engine.running.servers.lock().push(tokio::spawn(upkeep));

@@ -247,6 +247,12 @@ impl Groups {
         self.runtime.responses.drain();
     }
 
+    /// Writes all pending records, and the positions of consumers without a group.
+    pub async fn flush(&self) {
+        self.runtime.flush().await;
+        self.standalone.write().await;
+    }
+
     /// Writes all pending records and stops.
     pub async fn shutdown(&self) {
         self.drain();

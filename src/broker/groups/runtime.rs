@@ -133,6 +133,23 @@ impl CoordinatorRuntime {
         (result, Durable(Some(receiver)))
     }
 
+    /// Waits until the records of all earlier steps are written.
+    pub async fn flush(&self) {
+        let Some(writes) = self.writes.read().clone() else {
+            return;
+        };
+        let (done, receiver) = oneshot::channel();
+        let _is_closed = writes.send(PendingWrite {
+            principal: None,
+            records: Vec::new(),
+            pending_offsets: Vec::new(),
+            responses: Vec::new(),
+            changed: Default::default(),
+            done,
+        });
+        let _is_closed = receiver.await;
+    }
+
     pub fn run_due(&self) {
         let deadline = self.coordinator.lock().next_deadline();
         if deadline.is_some_and(|at_ms| at_ms <= self.now().monotonic_ms) {

@@ -488,6 +488,11 @@ impl PendingChanges {
         }
     }
 
+    /// The topics that [`Self::next`] would return without waiting for a grace period.
+    pub(crate) fn take_woken(&self) -> BTreeSet<String> {
+        std::mem::take(&mut self.state.lock().dirty)
+    }
+
     /// Ends [`Self::next`].
     pub fn close(&self) {
         self.state.lock().closed = true;

@@ -101,6 +101,18 @@ impl Housekeeping {
         }
     }
 
+    /// One tick, at which all the work that has an interval is due, or none of it.
+    pub fn tick_once(&self, is_due: bool) {
+        let at = if is_due { Duration::ZERO } else { Duration::MAX };
+        self.tick(&mut Due {
+            pass: at,
+            checkpoint: at,
+            expire: at,
+            flush: at,
+            clock: at,
+        });
+    }
+
     /// When the pass after one at `now` is due.
     fn next_pass(&self, now: Duration) -> Duration {
         let interval = self.config.check_interval;
