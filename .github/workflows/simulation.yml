@@ -23,5 +23,9 @@ jobs:
         with:
           persist-credentials: false
 
-      - name: Play the histories
+      - name: Play the histories on Kafka
         run: cargo run --locked --profile simulation -p tidemark-simulation --example simulate -- 200000
+
+      - name: Play the histories on the engine
+        if: ${{ !cancelled() }}
+        run: cargo run --locked --profile simulation -p tidemark-simulation --example simulate -- 20000 --engine

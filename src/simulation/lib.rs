@@ -8,6 +8,7 @@
 //! | `manager`, `command`, `process` | the processes of Tidemark, which can be killed or frozen at any await |
 //! | `ledger` | what must hold, checked with every write, event and poll |
 //! | [`history`] | random steps of a careless team, or plans that have to come true, by a seed |
+//! | [`engine`] | histories on the real engine instead of the cluster |
 //! | [`search`] | many histories on all cores |
 //!
 //! Real brokers stay the judge of what Kafka does: `tests/cluster/trim/faults.rs` shows each fault there.
@@ -22,6 +23,7 @@ mod answers;
 mod client;
 pub mod cluster;
 mod command;
+pub mod engine;
 mod faults;
 pub mod hidden;
 pub mod history;

@@ -4,16 +4,15 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use clap::Parser;
-use tidemark_simulation::Setup;
-use tidemark_simulation::history::play;
 use tidemark_simulation::search::search;
+use tidemark_simulation::{Setup, engine, history};
 
 /// A history spends a fifth of its time in the allocator of the system.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The histories between two lines of progress.
-const PROGRESS_INTERVAL: u64 = 10_000;
+const PROGRESS_INTERVAL: u64 = 2_000;
 
 /// Plays random histories of Tidemark on a simulated Kafka cluster, and lists by kind the seeds that break the guarantee.
 ///
@@ -26,10 +25,18 @@ struct Arguments {
     /// The seed of the first history, from which the others count on [default: a random one]
     #[arg(long, value_parser = clap::value_parser!(u64).range(..=u64::MAX / 2))]
     seed: Option<u64>,
+    /// Play them on the real storage engine, each a second time with further restarts
+    #[arg(long = "engine")]
+    is_on_engine: bool,
 }
 
 fn main() -> ExitCode {
-    let Arguments { histories, seed } = Arguments::parse();
+    let Arguments {
+        histories,
+        seed,
+        is_on_engine,
+    } = Arguments::parse();
+    let play = if is_on_engine { engine::play } else { history::play };
     let first = seed.unwrap_or_else(|| fastrand::u64(..1 << 40));
     // A reader that has gone changes no result.
     let say = |line: &str| _ = writeln!(stdout(), "{line}");
@@ -38,7 +45,7 @@ fn main() -> ExitCode {
         say(&play(Setup::traced(first)).trace.join("\n"));
     }
     let began = Instant::now();
-    let findings = search(first..first + histories, |so_far, failed| {
+    let findings = search(play, first..first + histories, |so_far, failed| {
         failed.inspect(|seed| _ = writeln!(stderr(), "The seed {seed} fails."));
         if so_far.histories % PROGRESS_INTERVAL == 0 {
             let (played, failed, seconds) =
@@ -51,7 +58,7 @@ fn main() -> ExitCode {
     });
     say(&findings.to_string());
     if findings.violations() > 0 && histories > 1 {
-        say("To replay a seed, give the arguments `1 --seed SEED`.");
+        say("To replay a seed, give `1 --seed SEED` in place of the number of histories.");
     }
     ExitCode::from(u8::from(!findings.is_sound()))
 }

@@ -7,12 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::history::play;
-use crate::{Breach, Setup, Totals};
+use crate::{Breach, Outcome, Setup, Totals};
 
-/// The guarantee excuses a trim that is held up on its way. At most one in so many histories may have one, so that the
-/// excuse cannot hide a fault.
-const HISTORIES_PER_LATE_TRIM: u64 = 100;
+/// A trim that is held up on its way is excused, and so is an intended difference after a restart. At most one in so many
+/// histories may have either, so that the excuse cannot hide a fault.
+const HISTORIES_PER_EXCUSE: u64 = 100;
 /// The seeds of one kind that are listed.
 const MAX_LISTED: usize = 12;
 
@@ -26,7 +25,11 @@ pub struct Findings {
 }
 
 /// Plays the history of each seed. After each one, `progress` hears of the findings so far, and of its seed if it failed.
-pub fn search(seeds: Range<u64>, progress: impl Fn(&Findings, Option<u64>) + Sync) -> Findings {
+pub fn search(
+    play: fn(Setup) -> Outcome,
+    seeds: Range<u64>,
+    progress: impl Fn(&Findings, Option<u64>) + Sync,
+) -> Findings {
     let (next, findings) = (AtomicU64::new(seeds.start), Mutex::new(Findings::default()));
     let play_some = || {
         for seed in std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed))
@@ -68,13 +71,13 @@ impl Findings {
         self.failures.values().map(BTreeMap::len).sum()
     }
 
-    fn has_too_many_late_trims(&self) -> bool {
+    fn has_too_many_excuses(&self) -> bool {
         // A short search may meet a few by chance.
-        self.totals.late_trims > 5 + self.histories / HISTORIES_PER_LATE_TRIM
+        self.totals.late_trims + self.totals.intended_differences > 5 + self.histories / HISTORIES_PER_EXCUSE
     }
 
     pub fn is_sound(&self) -> bool {
-        self.failures.is_empty() && !self.has_too_many_late_trims()
+        self.failures.is_empty() && !self.has_too_many_excuses()
     }
 }
 
@@ -88,26 +91,34 @@ impl fmt::Display for Findings {
                 .take(1)
                 .try_for_each(|detail| writeln!(formatter, "  {detail}"))?;
         }
-        if self.has_too_many_late_trims() {
+        if self.has_too_many_excuses() {
             writeln!(
                 formatter,
-                "More than one history in {HISTORIES_PER_LATE_TRIM} has a late trim."
+                "More than one history in {HISTORIES_PER_EXCUSE} has a late trim or an intended difference."
             )?;
         }
-        let Totals {
-            trimmed,
-            lowered,
-            rolled_back,
-            topics_deleted,
-            losses_reported,
-            late_trims,
-        } = self.totals;
         write!(
             formatter,
-            "{} histories, {} with a violation: {trimmed} records trimmed, {lowered} lowerings, {rolled_back} rollbacks, \
-             {topics_deleted} topics deleted, {losses_reported} losses reported, {late_trims} late trims",
+            "{} histories, {} with a violation",
             self.histories,
             self.violations()
-        )
+        )?;
+        let totals = self.totals;
+        let sums = [
+            (totals.trimmed, "records trimmed"),
+            (totals.lowered, "lowerings"),
+            (totals.blocked, "blocked changes"),
+            (totals.clamped, "steps of clamps"),
+            (totals.rolled_back, "rollbacks"),
+            (totals.topics_deleted, "topics deleted"),
+            (totals.losses_reported, "losses reported"),
+            (totals.late_trims, "late trims"),
+            (
+                totals.intended_differences,
+                "intended differences after a restart",
+            ),
+        ];
+        let mut happened = sums.into_iter().filter(|(sum, _)| *sum > 0);
+        happened.try_for_each(|(sum, what)| write!(formatter, ", {sum} {what}"))
     }
 }

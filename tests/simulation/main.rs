@@ -12,6 +12,7 @@ mod companies;
 mod declarations;
 mod defences;
 mod deletion_delay;
+mod engine;
 mod faults;
 mod forgotten;
 mod habits;

@@ -55,6 +55,12 @@ pub enum Breach {
     NeverSettled,
     /// What has happened is not what the plan had said.
     Mispredicted,
+    /// A change is blocked although nothing speaks against it.
+    NeedlessBlock,
+    FalseStatus,
+    /// The engine has dropped a pending change or a part of a declaration by itself.
+    Forgotten,
+    ChangedByRestart,
     Panicked,
 }
 
@@ -76,6 +82,11 @@ pub struct Totals {
     pub losses_reported: u64,
     /// The trims that arrived at other records than they were meant for, which the guarantee excuses.
     pub late_trims: u64,
+    /// On the engine, the changes that became pending, and the steps of clamps.
+    pub blocked: u64,
+    pub clamped: u64,
+    /// On the engine, the histories in which a restart has made an intended difference, which ends their comparison.
+    pub intended_differences: u64,
 }
 
 /// A write at the moment when it was sent.
@@ -139,6 +150,9 @@ impl std::ops::AddAssign for Totals {
         self.topics_deleted += other.topics_deleted;
         self.losses_reported += other.losses_reported;
         self.late_trims += other.late_trims;
+        self.blocked += other.blocked;
+        self.clamped += other.clamped;
+        self.intended_differences += other.intended_differences;
     }
 }
 

@@ -1,0 +1,217 @@
+//! What is true of every record and reader on the engine, kept without any of Tidemark's code.
+//!
+//! The ledger computes logs and positions by itself. Settings it takes from the engine after each act, and checks that
+//! the actor had asked for them and that nothing spoke against them.
+mod changes;
+mod log;
+mod objections;
+mod passes;
+mod readers;
+mod reports;
+mod status;
+mod topic;
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use tidemark_core::contract::{EngineEvent, ObservedTopic, ReadersPolicy};
+
+use self::log::Log;
+use self::objections::{Certainty, Change, Objections, Trial};
+use self::readers::{Counted, Readers};
+use self::reports::Reports;
+use self::topic::{Topic, pending_config};
+use super::limits::UNLIMITED;
+use super::operator::Resource;
+use super::restarts::Volatile;
+use crate::ledger::{Breach, Checked, Totals, Violation};
+
+/// Who has acted since the ledger last saw the topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Actor {
+    /// The engine has started, or has checked a pending change.
+    Engine,
+    /// The engine has run a retention pass, and has then let offsets expire.
+    Pass,
+    Operator,
+    /// A Kafka client has altered or deleted the topic.
+    Client,
+}
+
+pub struct Ledger {
+    pub now_ms: i64,
+    pub topic: Option<Topic>,
+    pub readers: Readers,
+    pub totals: Totals,
+    reports: Reports,
+    volatile: Volatile,
+}
+
+fn ensure(holds: bool, breach: Breach, detail: fmt::Arguments<'_>) -> Checked {
+    if holds {
+        Ok(())
+    } else {
+        Err(breach.because(detail))
+    }
+}
+
+impl Ledger {
+    pub fn new(now_ms: i64) -> Self {
+        Self {
+            now_ms,
+            topic: None,
+            readers: Readers::default(),
+            totals: Totals::default(),
+            reports: Reports::default(),
+            volatile: Volatile::default(),
+        }
+    }
+
+    fn topic(&self) -> &Topic {
+        self.topic.as_ref().unwrap()
+    }
+
+    fn topic_mut(&mut self) -> &mut Topic {
+        self.topic.as_mut().unwrap()
+    }
+
+    fn policy(&self) -> &ReadersPolicy {
+        &self.topic().observed.readers_policy
+    }
+
+    fn counted(&self) -> Vec<Counted> {
+        self.readers
+            .counted(&self.topic().logs, self.policy(), self.now_ms)
+    }
+
+    fn objections(&self, change: Change<'_>, certainty: Certainty) -> Objections {
+        Trial {
+            topic: self.topic(),
+            readers: self.counted(),
+            now_ms: self.now_ms,
+            certainty,
+        }
+        .objections(change)
+    }
+
+    pub fn has_pending(&self) -> bool {
+        self.topic
+            .as_ref()
+            .is_some_and(|topic| topic.observed.pending.is_some())
+    }
+
+    /// Returns all the offsets that the group commits with these.
+    pub fn commit(&mut self, group: &'static str, offsets: &[(usize, i64)]) -> BTreeMap<usize, i64> {
+        self.readers
+            .commit(group, offsets, self.topic().logs.len(), self.now_ms)
+    }
+
+    pub fn restart(&mut self) {
+        self.readers.restart(self.now_ms);
+        if let Some(topic) = &mut self.topic {
+            let twins = topic.promises.iter_mut().flat_map(|promise| &mut promise.twins);
+            twins.chain(&mut topic.logs).for_each(Log::restart);
+            topic.trim_looks.clear();
+        }
+    }
+
+    /// Checks an act by the topic that is `found` after it, and by its events. Returns whether it has changed the
+    /// topic's settings, owner or pending change.
+    pub fn observe(
+        &mut self,
+        actor: Actor,
+        resource: Option<&Resource>,
+        found: Option<ObservedTopic>,
+        events: &[EngineEvent],
+    ) -> Result<bool, Violation> {
+        let resource = resource.filter(|_| actor == Actor::Operator);
+        self.note_deletion_of(resource);
+        let has_changed = match (found, self.topic.is_some()) {
+            (None, false) => false,
+            (None, true) => self.delete_topic(actor, resource).map(|()| true)?,
+            (Some(found), true) => self.update(actor, resource, found)?,
+            (Some(found), false) => {
+                self.topic = Some(Topic::new(found));
+                true
+            }
+        };
+        if actor == Actor::Pass {
+            self.pass()?;
+        }
+        self.check_logs()?;
+        self.check_reports(events)?;
+        self.note_volatile();
+        Ok(has_changed)
+    }
+
+    fn check_logs(&self) -> Checked {
+        let Some(topic) = &self.topic else { return Ok(()) };
+        topic
+            .logs
+            .iter()
+            .zip(&topic.observed.partitions)
+            .try_for_each(|(log, found)| {
+                let expected = (
+                    log.offsets(),
+                    log.bytes_from(log.bases[0]),
+                    log.bases.len() as i32,
+                );
+                let is_equal = expected == (found.log_start..found.log_end, found.size_bytes, found.segments);
+                ensure(
+                    is_equal,
+                    Breach::Mispredicted,
+                    format_args!("offsets, bytes and segments are not {expected:?}: {found:?}"),
+                )
+            })
+    }
+
+    fn note_volatile(&mut self) {
+        let (Some(topic), now_ms) = (&self.topic, self.now_ms) else {
+            return;
+        };
+        self.volatile.fetches.extend(
+            self.readers
+                .fetches(now_ms)
+                .map(|(partition, _)| (now_ms, partition)),
+        );
+        let wanted = pending_config(&topic.observed).map_or(topic.in_force, |config| config.limits());
+        self.volatile.has_append_rate |= topic.logs.iter().enumerate().any(|(partition, log)| {
+            let limit = wanted[partition]
+                .retention_bytes
+                .min(topic.former[partition].retention_bytes);
+            limit != UNLIMITED && log.is_growing(now_ms)
+        });
+    }
+
+    /// Ends a step.
+    pub fn take_volatile(&mut self) -> Volatile {
+        let next = Volatile {
+            idle_rolls: self.volatile.idle_rolls.clone(),
+            ..Volatile::default()
+        };
+        let ended = std::mem::replace(&mut self.volatile, next);
+        self.note_volatile();
+        ended
+    }
+}
+
+/// For each partition: its offsets, the base and age in minutes of each segment, and the positions that count.
+impl fmt::Display for Ledger {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(topic) = &self.topic else {
+            return write!(formatter, "no topic");
+        };
+        let counted = self.counted();
+        topic.logs.iter().enumerate().try_for_each(|(partition, log)| {
+            let segments = log
+                .segments()
+                .map(|one| (one.start, (self.now_ms - log.newest_ms(one)) / 60_000));
+            let readers = counted.iter().filter(|reader| reader.partition == partition);
+            let (segments, readers) = (
+                BTreeMap::from_iter(segments),
+                BTreeMap::from_iter(readers.map(|one| (&one.name, one.next))),
+            );
+            write!(formatter, "| {:?} {segments:?} {readers:?} ", log.offsets())
+        })
+    }
+}

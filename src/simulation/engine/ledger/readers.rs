@@ -1,0 +1,291 @@
+//! Who reads the topic, and which of them count, by the words of the manual.
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use tidemark_core::contract::ReadersPolicy;
+
+use super::log::Log;
+use crate::engine::clients::JOB;
+use crate::engine::{GROUPS, MAX_PARTITIONS, MINUTE_MS};
+use crate::log::DAY_MS;
+
+const OFFSETS_RETENTION_MS: i64 = 7 * DAY_MS;
+const FETCH_RETENTION_MS: i64 = 10 * MINUTE_MS;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Position {
+    #[default]
+    Absent,
+    Committed(i64),
+    /// The commit was on a topic of this name that was deleted at this time.
+    EarlierTopic(i64),
+    /// The offset is `None` if it says nothing about the present topic.
+    Expired(Option<i64>),
+}
+
+/// A group without members. It commits all its positions together, so they also expire together.
+#[derive(Debug, Default)]
+struct Group {
+    positions: [Position; MAX_PARTITIONS],
+    committed_ms: i64,
+    /// The number of partitions at its first commit. It reads every later partition from the start.
+    first_partitions: Option<usize>,
+}
+
+/// A reader that counts on one partition.
+#[derive(Debug, Clone)]
+pub struct Counted {
+    pub name: String,
+    pub partition: usize,
+    /// The first offset of the log that it has not read.
+    pub next: i64,
+    /// Whether the Topic requires or declares it.
+    pub is_named: bool,
+    pub is_lasting: bool,
+    /// Whether its offsets have expired, so that only trim waits for it.
+    pub has_expired: bool,
+}
+
+/// What a group had not read of a partition when its offset expired or was deleted.
+#[derive(Debug)]
+pub struct Vanished {
+    pub group: &'static str,
+    pub partition: usize,
+    pub unread: Range<i64>,
+}
+
+#[derive(Debug, Default)]
+pub struct Readers {
+    groups: BTreeMap<&'static str, Group>,
+    /// By partition, the offset and time of the last fetch of the consumer without a group.
+    fetches: BTreeMap<usize, (i64, i64)>,
+    pub vanished: Vec<Vanished>,
+}
+
+fn is_listed(list: &[String], group: &str) -> bool {
+    list.iter().any(|name| name == group)
+}
+
+pub fn is_ignored(policy: &ReadersPolicy, group: &str) -> bool {
+    let matches = |pattern: &str| {
+        pattern
+            .strip_suffix('*')
+            .map_or(pattern == group, |start| group.starts_with(start))
+    };
+    !is_listed(&policy.required, group) && policy.ignored.iter().any(|ignored| matches(&ignored.group))
+}
+
+/// What a group adds to its commit to get its next offset.
+pub fn commit_lag(policy: &ReadersPolicy, group: &str) -> i64 {
+    is_listed(&policy.commit_last_read, group).into()
+}
+
+/// A position that is not in the log counts as the log start.
+fn within(log: &Log, next: i64) -> i64 {
+    if next > log.end() {
+        log.start
+    } else {
+        next.max(log.start)
+    }
+}
+
+impl Group {
+    fn commits(&self) -> impl Iterator<Item = (usize, i64)> + use<> {
+        (0..)
+            .zip(self.positions)
+            .filter_map(|(partition, position)| match position {
+                Position::Committed(offset) => Some((partition, offset)),
+                _ => None,
+            })
+    }
+
+    fn has_not_begun(&self, partition: usize) -> bool {
+        self.positions[partition] == Position::Absent
+            && self.first_partitions.is_some_and(|count| partition >= count)
+    }
+
+    fn unread(&self, name: &'static str, logs: &[Log], policy: &ReadersPolicy) -> Vec<Vanished> {
+        let unread = self.commits().map(|(partition, offset)| {
+            let log = &logs[partition];
+            Vanished {
+                group: name,
+                partition,
+                unread: within(log, offset + commit_lag(policy, name))..log.end(),
+            }
+        });
+        unread.collect()
+    }
+}
+
+impl Readers {
+    /// Returns all the offsets that the group commits with these.
+    pub fn commit(
+        &mut self,
+        name: &'static str,
+        offsets: &[(usize, i64)],
+        partitions: usize,
+        now_ms: i64,
+    ) -> BTreeMap<usize, i64> {
+        let group = self.groups.entry(name).or_default();
+        group.committed_ms = now_ms;
+        group.first_partitions = Some(partitions.min(group.first_partitions.unwrap_or(partitions)));
+        for (partition, offset) in offsets {
+            group.positions[*partition] = Position::Committed(*offset);
+        }
+        group.commits().collect()
+    }
+
+    pub fn delete_group(&mut self, name: &'static str, logs: &[Log], policy: &ReadersPolicy) {
+        let group = self.groups.remove(name).unwrap_or_default();
+        self.vanished.extend(group.unread(name, logs, policy));
+    }
+
+    pub fn fetch(&mut self, partition: usize, offset: i64, now_ms: i64) {
+        self.fetches.insert(partition, (offset, now_ms));
+    }
+
+    /// The partitions and offsets at which the consumer without a group counts.
+    pub fn fetches(&self, now_ms: i64) -> impl Iterator<Item = (usize, i64)> {
+        let recent = self
+            .fetches
+            .iter()
+            .filter(move |(_, (_, at_ms))| now_ms - at_ms < FETCH_RETENTION_MS);
+        recent.map(|(partition, (offset, _))| (*partition, *offset))
+    }
+
+    pub fn restart(&mut self, now_ms: i64) {
+        self.fetches = self
+            .fetches(now_ms)
+            .map(|(partition, offset)| (partition, (offset, now_ms)))
+            .collect();
+    }
+
+    pub fn end_topic(&mut self, now_ms: i64) {
+        self.fetches.clear();
+        self.vanished.clear();
+        for position in self.groups.values_mut().flat_map(|group| &mut group.positions) {
+            *position = match *position {
+                Position::Committed(_) => Position::EarlierTopic(now_ms),
+                Position::Expired(_) => Position::Expired(None),
+                other => other,
+            };
+        }
+    }
+
+    pub fn expire(&mut self, logs: &[Log], policy: &ReadersPolicy, now_ms: i64) {
+        let is_old = |at_ms: i64| now_ms - at_ms >= OFFSETS_RETENTION_MS;
+        for (name, group) in &mut self.groups {
+            let is_recent =
+                |position: &Position| matches!(position, Position::EarlierTopic(at_ms) if !is_old(*at_ms));
+            if is_old(group.committed_ms) && !group.positions.iter().any(is_recent) {
+                let has_commits = group.commits().next().is_some();
+                for (partition, log) in logs.iter().enumerate() {
+                    if has_commits && group.has_not_begun(partition) {
+                        group.positions[partition] = Position::Committed(log.start);
+                    }
+                }
+                self.vanished.extend(group.unread(name, logs, policy));
+                for (partition, offset) in group.commits() {
+                    let log = &logs[partition];
+                    group.positions[partition] =
+                        Position::Expired(Some(if offset > log.end() { log.start } else { offset }));
+                }
+                group.first_partitions = None;
+            }
+            for position in &mut group.positions {
+                if matches!(position, Position::EarlierTopic(at_ms) if is_old(*at_ms))
+                    && !is_listed(&policy.required, name)
+                {
+                    *position = Position::Absent;
+                }
+            }
+        }
+    }
+
+    /// The readers that a change has to wait for.
+    pub fn counted(&self, logs: &[Log], policy: &ReadersPolicy, now_ms: i64) -> Vec<Counted> {
+        let mut counted = self.counted_by_trim(logs, policy, now_ms);
+        counted.retain(|reader| !reader.has_expired);
+        counted
+    }
+
+    pub fn counted_by_trim(&self, logs: &[Log], policy: &ReadersPolicy, now_ms: i64) -> Vec<Counted> {
+        let fetches = self.fetches(now_ms).map(|(partition, offset)| Counted {
+            name: JOB.to_owned(),
+            partition,
+            next: within(&logs[partition], offset),
+            is_named: false,
+            is_lasting: false,
+            has_expired: false,
+        });
+        let mut counted = Vec::from_iter(fetches);
+        for (partition, log) in logs.iter().enumerate() {
+            counted.extend(
+                GROUPS
+                    .iter()
+                    .filter_map(|name| self.count_group(name, (partition, log), policy)),
+            );
+            counted.extend(policy.declared.iter().map(|declared| Counted {
+                name: declared.name.clone(),
+                partition,
+                next: match declared.behind_at_most_ms {
+                    ..0 => log.start,
+                    behind_ms => first_unread(log, now_ms - behind_ms),
+                },
+                is_named: true,
+                is_lasting: true,
+                has_expired: false,
+            }));
+        }
+        counted
+    }
+
+    fn count_group(
+        &self,
+        name: &str,
+        (partition, log): (usize, &Log),
+        policy: &ReadersPolicy,
+    ) -> Option<Counted> {
+        let (is_required, lag) = (is_listed(&policy.required, name), commit_lag(policy, name));
+        let group = self.groups.get(name);
+        let (next, has_expired) = match group.map_or(Position::Absent, |group| group.positions[partition]) {
+            _ if is_ignored(policy, name) => return None,
+            Position::Committed(offset) => (within(log, offset + lag), false),
+            Position::EarlierTopic(_) => (log.start, false),
+            _ if is_required || group?.has_not_begun(partition) => (log.start, false),
+            Position::Expired(Some(offset)) if offset == log.start => (offset, true),
+            Position::Expired(Some(offset)) if within(log, offset + lag) == offset + lag => {
+                (offset + lag, true)
+            }
+            Position::Expired(_) | Position::Absent => return None,
+        };
+        Some(Counted {
+            name: name.to_owned(),
+            partition,
+            next,
+            is_named: is_required,
+            is_lasting: is_required || !name.starts_with("console-consumer-"),
+            has_expired,
+        })
+    }
+}
+
+/// The first record that is stamped at or after `since_ms`, or whose segment was written to since.
+fn first_unread(log: &Log, since_ms: i64) -> i64 {
+    let arrived = log
+        .segments()
+        .find(|segment| log.record(segment.end - 1).appended_ms >= since_ms);
+    let arrived = arrived.map_or(log.end(), |segment| segment.start.max(log.start));
+    (log.start..arrived)
+        .find(|offset| log.record(*offset).timestamp_ms >= since_ms)
+        .unwrap_or(arrived)
+}
+
+/// The position of the slowest of these readers on a partition.
+pub fn slowest(readers: &[Counted], partition: usize) -> Option<i64> {
+    readers
+        .iter()
+        .filter(|reader| reader.partition == partition)
+        .map(|reader| reader.next)
+        .min()
+}

@@ -1,0 +1,132 @@
+//! Every loss is reported, and no other.
+use std::collections::BTreeMap;
+use std::mem::take;
+
+use tidemark_core::contract::{EngineEvent, EventKind};
+
+use super::readers::is_ignored;
+use super::{Ledger, ensure};
+use crate::ledger::{Breach, Checked};
+
+/// The events that the last act calls for.
+#[derive(Debug, Default)]
+pub(super) struct Reports {
+    pub must_accept_loss: bool,
+    pub may_accept_loss: bool,
+    /// By counted reader, the unread records that the pass has deleted.
+    lost: BTreeMap<String, i64>,
+    vanished: BTreeMap<String, VanishedLosses>,
+}
+
+/// The deleted records that one group had not read when it vanished, in the whole history.
+#[derive(Debug, Default)]
+struct VanishedLosses {
+    /// The records that were there when it vanished, until it is back or ignored.
+    at_least: i64,
+    /// All records from its last positions on.
+    at_most: i64,
+    reported: i64,
+}
+
+impl Reports {
+    pub fn lose(&mut self, reader: String, records: i64) {
+        if records > 0 {
+            *self.lost.entry(reader).or_default() += records;
+        }
+    }
+}
+
+/// The word that follows `lead` in a message.
+fn word_after<'a>(message: &'a str, lead: &str) -> &'a str {
+    message.split_once(lead).unwrap().1.split(' ').next().unwrap()
+}
+
+impl Ledger {
+    pub(super) fn count_vanished_losses(&mut self) {
+        let Some(topic) = &self.topic else { return };
+        let counted = self.counted();
+        for gone in &mut self.readers.vanished {
+            let is_back = counted
+                .iter()
+                .any(|one| one.name == gone.group && one.partition == gone.partition);
+            if is_back || is_ignored(&topic.observed.readers_policy, gone.group) {
+                gone.unread.end = 0;
+            }
+            let start = gone.unread.start.max(topic.logs[gone.partition].start);
+            let losses = self.reports.vanished.entry(gone.group.to_owned()).or_default();
+            losses.at_least += 0.max(start.min(gone.unread.end) - gone.unread.start);
+            losses.at_most += start - gone.unread.start;
+            gone.unread.start = start;
+        }
+    }
+
+    pub(super) fn check_reports(&mut self, events: &[EngineEvent]) -> Checked {
+        self.count_vanished_losses();
+        let reports = &mut self.reports;
+        let expected = take(&mut reports.lost);
+        for EngineEvent { message, .. } in events.iter().filter(|event| event.kind == EventKind::RecordsLost)
+        {
+            let (reader, records) = (
+                word_after(message, " that ").to_owned(),
+                word_after(message, "up to ").parse::<i64>().unwrap(),
+            );
+            self.totals.losses_reported += 1;
+            match message.ends_with("before it vanished") {
+                true => reports.vanished.entry(reader).or_default().reported += records,
+                false => reports.lose(reader, records),
+            }
+        }
+        let reported = take(&mut reports.lost);
+        let is_more = reported.values().sum::<i64>() > expected.values().sum();
+        let breach = if is_more {
+            Breach::FalseReport
+        } else {
+            Breach::LossNotReported
+        };
+        ensure(
+            reported == expected,
+            breach,
+            format_args!("readers have lost {expected:?}, not {reported:?}"),
+        )?;
+        let is_accepted = events.iter().any(|event| {
+            matches!(
+                event.kind,
+                EventKind::LossAccepted | EventKind::DeletedBehindReader
+            )
+        });
+        ensure(
+            !take(&mut reports.must_accept_loss) || is_accepted,
+            Breach::LossNotReported,
+            format_args!("a loss was accepted"),
+        )?;
+        ensure(
+            take(&mut reports.may_accept_loss) || !is_accepted,
+            Breach::FalseReport,
+            format_args!("no loss was accepted"),
+        )
+    }
+
+    /// The engine has ticked: it has begun a new trim, and has reported what vanished groups have lost.
+    pub fn tick(&mut self, events: &[EngineEvent]) -> Checked {
+        self.check_reports(events)?;
+        if self
+            .topic
+            .as_ref()
+            .is_some_and(|topic| topic.trim_looks.is_empty())
+        {
+            self.look_for_trim();
+        }
+        self.reports.vanished.iter().try_for_each(|(group, losses)| {
+            ensure(
+                losses.reported >= losses.at_least,
+                Breach::LossNotReported,
+                format_args!("{group}: {losses:?}"),
+            )?;
+            ensure(
+                losses.reported <= losses.at_most,
+                Breach::FalseReport,
+                format_args!("{group}: {losses:?}"),
+            )
+        })
+    }
+}
