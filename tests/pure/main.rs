@@ -11,7 +11,6 @@
 
 mod bounds;
 mod cases;
-mod histories;
 mod log;
 mod naive;
 mod oracle;
@@ -20,6 +19,5 @@ mod properties;
 mod scenarios;
 mod transactions;
 mod trim;
-mod world;
 
 use tidemark_testkit as support;

@@ -1,7 +1,5 @@
 //! A partition with real records, and the profile that the log would keep of it, kept up to date step by
 //! step.
-use std::ops::Range;
-
 use tidemark_core::retention::{Rules, SegmentFacts, SegmentProfile};
 
 use crate::naive::{Naive, Segment as NaiveSegment};
@@ -11,8 +9,6 @@ pub struct Record {
     pub offset: i64,
     pub timestamp: i64,
     pub size: i64,
-    /// A transaction marker is no data.
-    pub marker: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -54,8 +50,6 @@ impl Segment {
 pub struct Partition {
     pub segments: Vec<Segment>,
     pub start: i64,
-    /// The start that `DeleteRecords` last gave it, which a kill does not undo.
-    pub deleted_to: i64,
     pub end: i64,
     pub profile: SegmentProfile,
 }
@@ -72,7 +66,6 @@ impl Partition {
         Self {
             segments,
             start: 0,
-            deleted_to: 0,
             end: 0,
             profile,
         }
@@ -99,41 +92,6 @@ impl Partition {
             high_watermark: self.end,
             end: self.end,
         }
-    }
-
-    /// Without the segments from offset `from` on that `rules` would not have begun: by size, or by either clock.
-    pub fn closed_by(&self, rules: &Rules, from: i64) -> Self {
-        let mut twin = self.clone();
-        twin.segments.dedup_by(|next, open| {
-            let Some(first) = next.records.first().filter(|_| next.base >= from) else {
-                return false;
-            };
-            let waited = first
-                .timestamp
-                .max(next.modified)
-                .saturating_sub(open.since().unwrap_or(0).min(open.created));
-            let stays_open =
-                open.facts().size_bytes + first.size <= rules.segment_bytes && waited <= rules.segment_ms;
-            if stays_open {
-                open.records.append(&mut next.records);
-                open.modified = next.modified;
-            }
-            stays_open
-        });
-        twin
-    }
-
-    /// Offset of the last data record in `range`.
-    pub fn last_data(&self, range: &Range<i64>) -> Option<i64> {
-        let records = self
-            .segments
-            .iter()
-            .rev()
-            .flat_map(|segment| segment.records.iter().rev());
-        records
-            .filter(|record| !record.marker)
-            .map(|record| record.offset)
-            .find(|offset| range.contains(offset))
     }
 
     pub fn roll(&mut self, now: i64) {
@@ -176,6 +134,6 @@ impl Partition {
     /// Kill and start again: what was not written is gone, what is derived is derived again.
     pub fn restart(&mut self) {
         self.profile = self.segments.iter().map(Segment::facts).collect();
-        self.start = self.segments[0].base.max(self.deleted_to);
+        self.start = self.segments[0].base;
     }
 }

@@ -1,5 +1,8 @@
 //! The plan against the walk, and the guard's figures against the pass they speak of, on random logs.
-use tidemark_core::retention::{CheckPeriod, Proposed, Rules, clamp};
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use tidemark_core::retention::{CheckPeriod, PartitionView, ProjectedPartition, Proposed, Rules, clamp};
 
 use crate::log::{Log, T, profile_of};
 use crate::naive::{Naive, Segment};
@@ -262,4 +265,46 @@ fn a_clamp_is_safe_and_one_less_of_either_limit_is_not() {
         clamped_ms > 100 && clamped_bytes > 100,
         "only {clamped_ms} and {clamped_bytes} were clamped"
     );
+}
+
+#[test]
+fn a_projection_takes_exactly_the_records_that_some_pass_would_take_sooner() {
+    let offsets = |ranges: Vec<Range<i64>>| BTreeSet::from_iter(ranges.into_iter().flatten());
+    let with_segments = |random: &mut Random| Rules {
+        segment_ms: random.pick(&[100, 400, 100_000]),
+        segment_bytes: random.pick(&[100, 100_000]),
+        ..random_rules(random)
+    };
+    for seed in rounds(10_000, 500_000) {
+        let mut random = Random::seeded(seed);
+        let mut log = random_log(&mut random);
+        log.naive.high_watermark = log.naive.end;
+        let (in_force, asked) = (with_segments(&mut random), with_segments(&mut random));
+        let (active_since_ms, headroom_ms) = (Some(T - random.between(0, 500)), random.pick(&[0, 60, 300]));
+        let offset = random.between(log.naive.start, log.naive.end + 1);
+        let by_rules = oracle::taken_sooner(&log.naive, active_since_ms, &in_force, &asked, T, headroom_ms);
+        let by_request = oracle::taken_by_delete_records(&log.naive, offset, &in_force, T, headroom_ms);
+        let profile = log.profile();
+        for (proposed, expected) in [
+            (Proposed::Rules(asked), by_rules),
+            (Proposed::DeleteRecords(offset), by_request),
+        ] {
+            let view = PartitionView {
+                active_since_ms,
+                ..log.view(&profile, in_force, proposed)
+            };
+            let projected = ProjectedPartition::of(
+                &view,
+                CheckPeriod {
+                    now_ms: T,
+                    headroom_ms,
+                },
+            );
+            assert_eq!(
+                offsets(projected.taken),
+                offsets(expected),
+                "seed {seed}: {log:?} from {in_force:?} to {proposed:?} within {headroom_ms} ms"
+            );
+        }
+    }
 }

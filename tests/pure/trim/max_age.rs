@@ -42,7 +42,6 @@ fn history(seed: u64) -> (AgeSettings, i64) {
                 offset: log.end,
                 timestamp,
                 size: 10,
-                marker: false,
             };
             log.append(record, now, &rules);
             written.push(now);

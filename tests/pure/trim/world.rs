@@ -187,7 +187,6 @@ impl TrimWorld {
                 offset: self.log.end,
                 timestamp,
                 size: 10,
-                marker: false,
             };
             self.log.append(record, self.now, &self.rules);
             self.twin.append(record, self.now, &self.rules);
