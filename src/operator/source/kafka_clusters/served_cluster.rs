@@ -215,8 +215,8 @@ impl ServedCluster {
         let mut managed = recalled(topic, us);
         managed.note = managed.note.or(former.note);
         if is_unreadable {
-            // The next poll would overwrite the field for an owner, and so make the Topic valid without what was
-            // stored there. The topic is only kept for it until the field is corrected or removed.
+            // For an owner, any write of the stored fields would replace this one, and a corrected one would not be
+            // read. So the topic is only kept for the Topic until the field is corrected or removed.
             managed.retained_for = managed.owner.take();
         }
         topics.recall(name, managed);
