@@ -21,7 +21,8 @@ pub(super) struct LoweringBasis<'a, C> {
     lifetimes: &'a LifetimeMemory,
     owner: Option<Owner>,
     readers: ReadersPolicy,
-    /// Whether a clock that is ahead could let it pass. For `retention.ms` alone, such a clock only blocks more.
+    /// Whether a clock that is ahead could let it pass. For `retention.ms` alone, such a clock only blocks more,
+    /// unless it also moves a declared reader ahead.
     needs_clock: bool,
     began_in: Option<TrustedPeriod>,
 }
@@ -40,7 +41,8 @@ impl<'a, C: ClusterClient> LoweringBasis<'a, C> {
             owner: managed.owner.clone(),
             readers: managed.readers.clone(),
             began_in: lifetimes.trimmer.trusted_period(cluster.clock()),
-            needs_clock: managed.readers.goes_by_age() && edits.iter().any(|edit| edit.name != RETENTION_MS),
+            needs_clock: !managed.readers.declared.is_empty()
+                || (managed.readers.goes_by_age() && edits.iter().any(|edit| edit.name != RETENTION_MS)),
         }
     }
 
