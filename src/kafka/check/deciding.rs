@@ -45,7 +45,7 @@ impl DecidingSettings {
     ///
     /// A pass reads `cleanup.policy` first and each limit later (`UnifiedLog.deleteOldSegments`). So a limit that is
     /// lowered can act once although `delete` is removed with it.
-    pub(super) fn replacing(mut self, before: &Self) -> Self {
+    pub(crate) fn replacing(mut self, before: &Self) -> Self {
         let former = before.replica.rules;
         let mixed = Rules {
             delete: former.delete,

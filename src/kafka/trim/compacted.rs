@@ -53,8 +53,9 @@ impl TableEdit<'_> {
         let settings = settings.map_err(|error| PlanError::Topic(self.topic.to_string(), error))?;
         let mut found = TableChange::None;
         for broker in &settings.brokers {
-            let before = DecidingSettings::parse(&broker.values())?.key_retention();
-            let after = DecidingSettings::parse(&broker.edited(self.edits).values())?.key_retention();
+            let before = DecidingSettings::parse(&broker.values())?;
+            let after = DecidingSettings::parse(&broker.edited(self.edits).values())?.replacing(&before);
+            let (before, after) = (before.key_retention(), after.key_retention());
             if TableChange::between(before, false, after, false) == TableChange::FirstLimit {
                 continue;
             }
