@@ -167,7 +167,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let ObservedChange {
             topic, state, policy, ..
         } = *self.observed;
-        let mut readers = state.discovered_readers(topic);
+        let mut readers = state.discovered_readers_under(topic, policy);
         if !policy.declared.is_empty() {
             readers.extend(self.declared(policy.declared.clone()).await?);
         }

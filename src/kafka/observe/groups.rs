@@ -102,6 +102,8 @@ pub struct ClusterGroups {
     without_offsets_topic: bool,
     /// The commits that have a leader epoch, until they are compared with the logs.
     epoch_commits: Vec<EpochCommit>,
+    /// Those at the very end of a past epoch. If one names the last record that was read, that record was cut off.
+    pub(super) at_epoch_end: Vec<EpochCommit>,
     lacks_barrier: bool,
     pub(super) lacks_epoch_ends: bool,
     /// The topics that streams groups restore their stores from.
@@ -223,6 +225,7 @@ impl ClusterGroups {
             without_offsets_topic: !listings.is_empty()
                 && coordinators.as_ref().is_ok_and(BTreeMap::is_empty),
             epoch_commits,
+            at_epoch_end: Vec::new(),
             lacks_barrier: !client.has_stable_reads(),
             lacks_epoch_ends: false,
             incomplete,

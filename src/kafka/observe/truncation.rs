@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::retention::{PositionState, Reader, Reading};
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
@@ -13,7 +15,7 @@ use uuid::Uuid;
 
 use super::groups::ClusterGroups;
 use super::outdated_epochs::Sighting;
-use super::state::{LogOffsets, is_unknown};
+use super::state::{ClusterState, LogOffsets, is_unknown};
 use crate::client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 
 /// The most ends that are remembered; beyond that all are requested anew.
@@ -73,6 +75,29 @@ impl EpochEnds {
     }
 }
 
+impl ClusterState {
+    /// The discovered readers of a topic. A group under `commitLastRead` is one further than its commit, so it is beyond
+    /// an epoch that ends there.
+    pub(crate) fn discovered_readers_under(&self, topic: &Arc<str>, policy: &ReadersPolicy) -> Vec<Reader> {
+        let mut readers = self.discovered_readers(topic);
+        for reader in &mut readers {
+            if Reading::named(reader.kind, &reader.name, policy) != Reading::LastRead {
+                continue;
+            }
+            for commit in &self.groups.at_epoch_end {
+                if (&commit.group, &commit.partition.topic) == (&reader.name, topic)
+                    && let Ok(partition) = usize::try_from(commit.partition.partition)
+                    && let Some(position) = reader.positions.get_mut(partition)
+                    && position.state == PositionState::At(commit.offset)
+                {
+                    position.state = PositionState::BeyondEpoch(commit.offset);
+                }
+            }
+        }
+        readers
+    }
+}
+
 /// Makes the positions unknown that lie beyond the end of their epoch, in a poll that `began` then. Where a leader fails
 /// to report that end, its log becomes unknown. Returns the commits that later polls compare theirs with.
 pub(super) async fn doubt_truncated(
@@ -98,7 +123,12 @@ pub(super) async fn doubt_truncated(
     }
     let ends = read_ends(client, wanted).await;
     for (commit, past, mut is_watched) in commits {
+        let log = logs.get(&commit.partition).and_then(|log| log.as_ref().ok());
+        let is_at_start = log.is_some_and(|log| log.log_start == commit.offset);
         match ends.get(&(commit.partition.clone(), past)) {
+            Some(Ok(Some(end))) if *end == commit.offset || (is_at_start && *end < commit.offset) => {
+                groups.at_epoch_end.push(commit.clone())
+            }
             Some(Ok(Some(end))) if *end < commit.offset && !Defence::Epochs.is_removed() => {
                 groups.doubt_epoch(&commit);
                 is_watched = true;
@@ -117,7 +147,7 @@ pub(super) async fn doubt_truncated(
     sightings
 }
 
-/// The epoch of a commit, if a later leader may have cut the log before a record that the commit passes.
+/// The epoch of a commit, if a later leader may have cut the log before a record that the commit passes or names.
 fn past_epoch(
     commit: &EpochCommit,
     topics: &Answers<Arc<str>, TopicMetadata>,
@@ -126,7 +156,7 @@ fn past_epoch(
     let topic = topics.get(&commit.partition.topic)?.as_ref().ok()?;
     let current_epoch = topic.partitions.get(&commit.partition.partition)?.leader_epoch;
     let log = logs.get(&commit.partition)?.as_ref().ok()?;
-    (commit.leader_epoch < current_epoch && commit.offset > log.log_start).then_some(PastEpoch {
+    (commit.leader_epoch < current_epoch && commit.offset >= log.log_start).then_some(PastEpoch {
         topic_id: topic.id,
         partition: commit.partition.partition,
         current_epoch,

@@ -122,7 +122,7 @@ impl TrimmedTopic {
         located: Option<&Result<Vec<Reader>, ClusterError>>,
     ) -> Vec<Reader> {
         let partitions = state.metadata(topic).map_or(0, |found| found.partitions.len());
-        let mut readers = state.discovered_readers(topic);
+        let mut readers = state.discovered_readers_under(topic, &self.readers);
         correct(&mut readers, &self.corrections, partitions);
         recall_expired(&mut readers, &self.readers, |partition| {
             let log = state.logs.get(&TopicPartition::new(topic, partition))?.as_ref();
