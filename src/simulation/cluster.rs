@@ -157,7 +157,11 @@ impl Image {
     }
 
     pub fn limits(&self, topic: usize) -> Option<Limits> {
-        Some(self.defaults.with(&self.topics[topic].as_ref()?.overrides))
+        Some(
+            self.defaults
+                .with(&self.topics[topic].as_ref()?.overrides)
+                .effective(),
+        )
     }
 }
 

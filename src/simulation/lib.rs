@@ -60,6 +60,9 @@ pub use self::world::{Resource, World};
 /// How long a lease outlasts its last renewal.
 const LEASE: Duration = Duration::from_secs(15);
 
+/// What precedes the JSON of a `spec` in a trace.
+const DECLARES: &str = " declares spec ";
+
 /// How a history or a scene is played.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Setup {
@@ -89,6 +92,12 @@ impl Setup {
 }
 
 impl Outcome {
+    /// The `spec` of each manifest that a traced history has declared.
+    pub fn declared_specs(&self) -> impl Iterator<Item = serde_json::Value> {
+        let declarations = self.trace.iter().filter_map(|line| line.split_once(DECLARES));
+        declarations.map(|(_, spec)| serde_json::from_str(spec).unwrap())
+    }
+
     /// Fails with the trace if the ledger has found anything.
     #[track_caller]
     pub fn assert_sound(&self, what: &str) {
@@ -201,6 +210,8 @@ impl Simulation {
             });
         }
         self.edit(topic, Some(spec), |present| {
+            // Neither name can be edited.
+            manifest.spec.topic_name = present.spec.topic_name.take();
             (present.spec, present.metadata.annotations) = (manifest.spec, None);
         });
     }
@@ -292,6 +303,8 @@ impl Simulation {
             return;
         };
         edit(&mut resource.topic);
+        let declared = (spec.is_some() && world.trace.is_some())
+            .then(|| serde_json::to_string(&resource.topic.spec).unwrap());
         let generation = &mut resource.topic.metadata.generation;
         *generation = generation.map(|generation| generation + 1);
         (resource.spec, resource.last_valid) = (spec, spec.unwrap_or(resource.last_valid));
@@ -299,6 +312,9 @@ impl Simulation {
             .longest_min_age_days
             .max(resource.last_valid.min_age_days.unwrap_or(0));
         world.ledgers[topic].redeclare();
+        if let Some(declared) = declared {
+            world.note(format_args!("{}{DECLARES}{declared}", TOPICS[topic]));
+        }
         if spec.is_some_and(|spec| spec.older_than_days.is_none()) {
             world.ledgers[topic].forget_positions(now_ms);
         }

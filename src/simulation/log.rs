@@ -10,14 +10,27 @@ pub const RECORD_BYTES: i64 = 100;
 pub const RETENTION_MS: &str = "retention.ms";
 pub const RETENTION_BYTES: &str = "retention.bytes";
 pub const SEGMENT_MS: &str = "segment.ms";
+pub const SEGMENT_BYTES: &str = "segment.bytes";
+pub const CLEANUP_POLICY: &str = "cleanup.policy";
+pub const MIN_COMPACTION_LAG_MS: &str = "min.compaction.lag.ms";
+pub const MAX_COMPACTION_LAG_MS: &str = "max.compaction.lag.ms";
+pub const DELETE_RETENTION_MS: &str = "delete.retention.ms";
 
-/// The settings that decide what a pass deletes.
+/// The settings that decide what a pass deletes, and what the cleaner may remove. No cleaner runs: like the
+/// guarantee, the ledger assumes that it removes any record that is old enough.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     pub retention_ms: i64,
     /// `i64::MAX` for no limit.
     pub retention_bytes: i64,
     pub segment_ms: i64,
+    pub segment_bytes: i64,
+    /// Whether `cleanup.policy` has `delete`, and whether it has `compact`.
+    pub deletes: bool,
+    pub compacts: bool,
+    pub min_compaction_lag_ms: i64,
+    pub max_compaction_lag_ms: i64,
+    pub delete_retention_ms: i64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,6 +58,12 @@ impl Limits {
         retention_ms: 90 * DAY_MS,
         retention_bytes: i64::MAX,
         segment_ms: 100 * DAY_MS,
+        segment_bytes: 1 << 30,
+        deletes: true,
+        compacts: false,
+        min_compaction_lag_ms: 0,
+        max_compaction_lag_ms: i64::MAX,
+        delete_retention_ms: DAY_MS,
     };
 
     pub fn with(self, overrides: &Overrides) -> Self {
@@ -52,11 +71,37 @@ impl Limits {
             Some(-1) => i64::MAX,
             set => set.unwrap_or(default),
         };
+        let policy = overrides.get(CLEANUP_POLICY);
         Self {
             retention_ms: limit(RETENTION_MS, self.retention_ms),
             retention_bytes: limit(RETENTION_BYTES, self.retention_bytes),
             segment_ms: limit(SEGMENT_MS, self.segment_ms),
+            segment_bytes: limit(SEGMENT_BYTES, self.segment_bytes),
+            deletes: policy.map_or(self.deletes, |policy| policy.contains("delete")),
+            compacts: policy.map_or(self.compacts, |policy| policy.contains("compact")),
+            min_compaction_lag_ms: limit(MIN_COMPACTION_LAG_MS, self.min_compaction_lag_ms),
+            max_compaction_lag_ms: limit(MAX_COMPACTION_LAG_MS, self.max_compaction_lag_ms),
+            delete_retention_ms: limit(DELETE_RETENTION_MS, self.delete_retention_ms),
         }
+    }
+
+    /// These limits, with `i64::MAX` for each that does nothing under the `cleanup.policy`.
+    #[must_use]
+    pub fn effective(mut self) -> Self {
+        if !self.deletes {
+            (self.retention_ms, self.retention_bytes) = (i64::MAX, i64::MAX);
+        }
+        if self.compacts {
+            self.segment_ms = self.segment_ms.min(self.max_compaction_lag_ms);
+        } else {
+            (self.min_compaction_lag_ms, self.delete_retention_ms) = (i64::MAX, i64::MAX);
+        }
+        self
+    }
+
+    /// Whether a limit by age or size is in effect.
+    pub fn is_limited(self) -> bool {
+        self.deletes && self.retention_ms.min(self.retention_bytes) < i64::MAX
     }
 }
 

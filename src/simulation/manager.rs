@@ -220,6 +220,7 @@ impl Host {
             world.processes[self.number].topics[topic].read(terms, now_ms);
             let (ledger, stored) = (&mut world.ledgers[topic], world.stored[topic].as_ref());
             ledger.rules_of_deletion = None;
+            terms.inspect(|terms| ledger.declare(*terms));
             // Until its delay begins, a deletion goes by the rules as they are.
             if resource.topic.metadata.deletion_timestamp.is_some()
                 && stored.is_some_and(|stored| stored.owner.is_some())
@@ -236,7 +237,7 @@ impl Host {
         let us = Owner {
             uid: manifest.metadata.uid.clone().unwrap(),
             namespace: "shop".to_owned(),
-            name: TOPICS[topic].to_owned(),
+            name: manifest.metadata.name.clone().unwrap(),
         };
         let done = reconciler.reconcile(&manifest, &us, self, Duration::ZERO).await;
         let (leads, resource) = (self.leads(), &mut self.world.lock().resources[topic]);
@@ -248,8 +249,12 @@ impl Host {
             present.status = done.status.or(present.status.take());
             match done.finalizer {
                 Some(Finalizer::Add) => present.metadata.finalizers = Some(vec![FINALIZER.to_owned()]),
-                Some(Finalizer::Remove) => *resource = None,
-                None => {}
+                Some(Finalizer::Remove) if manifest.metadata.deletion_timestamp.is_some() => *resource = None,
+                Some(Finalizer::Remove) if present.metadata.deletion_timestamp.is_none() => {
+                    present.metadata.finalizers = None
+                }
+                // A Topic that was deleted meanwhile is reconciled again.
+                Some(Finalizer::Remove) | None => {}
             }
         }
         done.next
@@ -271,6 +276,7 @@ async fn keep_watching(storage: &SimulatedStorage, wakers: &Wakers) {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Guarded {
     trims: bool,
+    has_declared_reader: bool,
     min_age_ms: Option<i64>,
     /// The number of alterations of the topic so far.
     alterations: usize,
@@ -282,6 +288,11 @@ impl World {
         let stored = self.stored[topic].as_ref().filter(is_owned)?;
         Some(Guarded {
             trims: stored.trim.is_some(),
+            has_declared_reader: stored
+                .readers
+                .declared
+                .iter()
+                .any(|reader| reader.behind_at_most_ms > 0),
             min_age_ms: stored.readers.min_age_ms,
             alterations: self.ledgers[topic].alterations(),
         })
@@ -312,6 +323,12 @@ impl World {
                 topic,
                 Err(Breach::NeedlessDoubt.because("nothing was wrong during the poll")),
             );
+        }
+        if before.has_declared_reader {
+            self.ledgers[topic].watch_arrivals(process, began_ms, now_ms);
+        }
+        if !self.ledgers[topic].counts_same_groups_since(began_ms - 5) {
+            return;
         }
         let facts = &mut self.processes[process];
         facts.polls.last_mut().unwrap().ended_ms[topic] = Some(now_ms);

@@ -1,31 +1,52 @@
 //! What a manifest and the rules declare, in the terms of the ledger.
 use serde_json::json;
-use tidemark_core::contract::{ReadersPolicy, WhenNone};
+use tidemark_core::contract::{OnLoss, ReadersPolicy, WhenNone};
 use tidemark_core::settings::Overrides;
 use tidemark_operator::resource::reader_rules::TopicRule;
 use tidemark_operator::resource::topic::Topic;
 
 use crate::cluster::{PARTITIONS, TOPICS};
-use crate::log::{DAY_MS, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS};
+use crate::log::{
+    CLEANUP_POLICY, DAY_MS, DELETE_RETENTION_MS, MAX_COMPACTION_LAG_MS, MIN_COMPACTION_LAG_MS,
+    RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS,
+};
 
 /// The check interval of the brokers and a minute.
 const DEFAULT_MARGIN_S: i64 = 70;
+/// The name of the reader that a manifest declares.
+pub(crate) const DECLARED_READER: &str = "spark";
 
-/// What a manifest declares. Its `deletionPolicy` is `Delete`.
+/// What a manifest declares.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Spec {
+    /// -1 for no limit.
     pub retention_days: i64,
     pub retention_bytes: Option<i64>,
     pub segment_s: Option<i64>,
+    pub segment_bytes: Option<i64>,
+    pub cleanup_policy: Option<&'static str>,
+    pub min_compaction_lag_days: Option<i64>,
+    pub max_compaction_lag_days: Option<i64>,
+    pub delete_retention_days: Option<i64>,
+    pub max_age_days: Option<i64>,
     pub older_than_days: Option<i64>,
     pub min_age_days: Option<i64>,
     pub required: Option<&'static str>,
     pub headroom_s: Option<i64>,
-    /// `onLoss: Clamp`.
-    pub clamps: bool,
+    pub ignored: Option<&'static str>,
+    pub commit_last_read: Option<&'static str>,
+    /// `behindAtMost` of a declared reader; -1 for one that reads from the start.
+    pub behind_at_most_ms: Option<i64>,
+    pub on_loss: Option<OnLoss>,
     /// `whenNone: Refuse`.
     pub needs_reader: bool,
     pub deletion_delay_s: Option<i64>,
+    /// `deletionPolicy: Retain`, and not `Delete`.
+    pub retains: bool,
+    /// Whether a Topic that is created from it has another name than its topic.
+    pub is_renamed: bool,
+    pub adopts: bool,
+    pub replicas: Option<i32>,
 }
 
 /// An entry of the rules file.
@@ -52,13 +73,26 @@ impl Spec {
             retention_days,
             retention_bytes: None,
             segment_s: None,
+            segment_bytes: None,
+            cleanup_policy: None,
+            min_compaction_lag_days: None,
+            max_compaction_lag_days: None,
+            delete_retention_days: None,
+            max_age_days: None,
             older_than_days: None,
             min_age_days: None,
             required: None,
             headroom_s: Some(0),
-            clamps: false,
+            ignored: None,
+            commit_last_read: None,
+            behind_at_most_ms: None,
+            on_loss: None,
             needs_reader: false,
             deletion_delay_s: None,
+            retains: false,
+            is_renamed: false,
+            adopts: false,
+            replicas: None,
         }
     }
 
@@ -70,16 +104,29 @@ impl Spec {
         }
     }
 
+    /// Whether its `cleanup.policy` allows `trim`.
+    pub(crate) fn can_trim(self) -> bool {
+        self.cleanup_policy.is_none_or(|policy| policy == "delete")
+    }
+
     pub fn config(self) -> Overrides {
+        let ms = |days: Option<i64>| days.map(|days| (days * DAY_MS).max(-1));
         let limits = [
-            (RETENTION_MS, Some(self.retention_days * DAY_MS)),
+            (RETENTION_MS, ms(Some(self.retention_days))),
             (RETENTION_BYTES, self.retention_bytes),
             (SEGMENT_MS, self.segment_s.map(|seconds| seconds * 1_000)),
+            (SEGMENT_BYTES, self.segment_bytes),
+            (MIN_COMPACTION_LAG_MS, ms(self.min_compaction_lag_days)),
+            (MAX_COMPACTION_LAG_MS, ms(self.max_compaction_lag_days)),
+            (DELETE_RETENTION_MS, ms(self.delete_retention_days)),
         ];
         let set = limits
             .into_iter()
             .filter_map(|(key, value)| Some((key.to_owned(), value?.to_string())));
-        set.collect()
+        let policy = self
+            .cleanup_policy
+            .map(|policy| (CLEANUP_POLICY.to_owned(), policy.to_owned()));
+        set.chain(policy).collect()
     }
 
     /// The resource with this spec.
@@ -87,19 +134,27 @@ impl Spec {
         let unit = |count: Option<i64>, unit: &str| count.map(|count| format!("{count}{unit}"));
         let spec = json!({
             "partitions": PARTITIONS,
-            "deletionPolicy": "Delete",
+            "topicName": self.is_renamed.then_some(TOPICS[topic]),
+            "replicas": self.replicas,
+            "adopt": self.adopts.then_some(true),
+            "deletionPolicy": if self.retains { "Retain" } else { "Delete" },
             "deletionDelay": unit(self.deletion_delay_s, "s"),
             "config": self.config(),
             "minAge": unit(self.min_age_days, "d"),
+            "maxAge": unit(self.max_age_days, "d"),
             "trim": unit(self.older_than_days, "d").map(|age| json!({"olderThan": age})),
             "readers": {
                 "headroom": unit(self.headroom_s, "s"),
                 "required": Vec::from_iter(self.required),
-                "onLoss": self.clamps.then_some("Clamp"),
-                "whenNone": self.needs_reader.then_some("Refuse"),
+                "ignored": self.ignored.map(|group| [json!({"group": group, "reason": "it can start over"})]),
+                "commitLastRead": self.commit_last_read.map(|group| [group]),
+                "declared": self.behind_at_most_ms.map(|ms| [json!({"name": DECLARED_READER, "behindAtMost": ms})]),
+                "onLoss": self.on_loss,
+                "whenNone": if self.needs_reader { "Refuse" } else { "Allow" },
             },
         });
-        let metadata = json!({"name": TOPICS[topic], "namespace": "shop", "generation": 1});
+        let name = format!("{}{}", TOPICS[topic], if self.is_renamed { "-v2" } else { "" });
+        let metadata = json!({"name": name, "namespace": "shop", "generation": 1});
         let topic = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic", "metadata": metadata, "spec": spec});
         serde_json::from_value(topic).unwrap()
     }
@@ -136,6 +191,26 @@ impl Terms {
         self.required.into_iter().flatten()
     }
 
+    /// A group that is both required and ignored is required.
+    pub fn counts(self, group: &str) -> bool {
+        self.spec.ignored != Some(group) || self.required().any(|required| required == group)
+    }
+
+    pub fn accepts_loss(self) -> bool {
+        self.spec.on_loss == Some(OnLoss::Allow)
+    }
+
+    /// Whether a change has to leave a group what it has not read.
+    pub fn protects(self, group: &str) -> bool {
+        self.counts(group) && !self.accepts_loss()
+    }
+
+    /// The same without `onLoss: Allow`.
+    pub fn refusing_loss(mut self) -> Self {
+        self.spec.on_loss = None;
+        self
+    }
+
     /// Whether a record with this timestamp is younger than `minAge` at `at_ms`.
     pub fn is_too_young(self, timestamp_ms: i64, at_ms: i64) -> bool {
         self.min_age_ms
@@ -153,6 +228,7 @@ impl Terms {
             headroom_ms: self.spec.headroom_s.map(|seconds| seconds * 1_000),
             min_age_ms: self.min_age_ms,
             required: self.required().map(str::to_owned).collect(),
+            commit_last_read: Vec::from_iter(self.spec.commit_last_read.map(str::to_owned)),
             ..ReadersPolicy::default()
         }
     }

@@ -45,6 +45,8 @@ pub struct World {
     pub observes_only: bool,
     /// The group that commits the first leader epoch with every offset, as some clients for Go do.
     pub outdated_group: Option<&'static str>,
+    /// The group that commits the last record that it has read, and not the next.
+    pub last_read_group: Option<&'static str>,
     /// Whether the groups have had members, so that each also reads the partitions on which it has no commit.
     pub groups_subscribe: bool,
     /// Whether managers hold a lease, as operators do.
@@ -79,6 +81,7 @@ impl World {
             longest_min_age_days: 0,
             observes_only: false,
             outdated_group: None,
+            last_read_group: None,
             groups_subscribe: false,
             has_election: false,
             processes: Vec::new(),
@@ -134,7 +137,8 @@ impl World {
         has_epoch: bool,
     ) {
         let partition = partition.into();
-        if self.cluster.acting_leader(partition).is_none() {
+        let committed = offset - self.read_ahead(&groups[0]);
+        if committed < 0 || self.cluster.acting_leader(partition).is_none() {
             return;
         }
         let last = offset
@@ -142,7 +146,7 @@ impl World {
             .and_then(|last| self.cluster.log(partition).records.get(last as usize));
         let is_outdated = self.outdated_group == Some(&groups[0]);
         let commit = Commit {
-            offset,
+            offset: committed,
             epoch: last
                 .map(|last| if is_outdated { 0 } else { last.epoch })
                 .filter(|_| has_epoch),
@@ -161,6 +165,11 @@ impl World {
                 self.assign_uncommitted(group, partition.topic);
             }
         }
+    }
+
+    /// How far the next record of a group lies above its commit.
+    fn read_ahead(&self, group: &str) -> i64 {
+        i64::from(self.last_read_group == Some(group))
     }
 
     /// A group has yet to begin the partitions of a topic on which it has no commit.
@@ -248,8 +257,8 @@ impl World {
         self.set(topic, RETENTION_MS, days * DAY_MS);
     }
 
-    /// Another client sets a limit.
-    pub fn set(&mut self, topic: usize, key: &str, value: i64) {
+    /// Another client changes a setting.
+    pub fn set(&mut self, topic: usize, key: &str, value: impl fmt::Display) {
         if let Some(present) = &self.cluster.image.topics[topic] {
             let mut overrides = present.overrides.clone();
             overrides.insert(key.to_owned(), value.to_string());
@@ -307,7 +316,8 @@ impl World {
         let (partition, now_ms) = (partition.into(), self.now_ms());
         let beyond = groups.iter().filter_map(|group| {
             let commit = self.cluster.commits_of(group)?.get(&partition)?;
-            (commit.offset > end).then(|| (Arc::clone(group), *commit))
+            let offset = commit.offset + self.read_ahead(group);
+            (offset > end).then(|| (Arc::clone(group), Commit { offset, ..*commit }))
         });
         let beyond: Vec<_> = beyond.collect();
         let last_kept = self.cluster.log(partition).between(0, end).last().copied();
@@ -332,6 +342,27 @@ impl World {
         let min_age = |managed: &Option<ManagedTopic>| managed.as_ref().map(|one| one.readers.min_age_ms);
         if min_age(&managed) != min_age(&self.stored[topic]) {
             self.ledgers[topic].redeclare();
+        }
+        let readers = managed.as_ref().map(|managed| &managed.readers);
+        let ignored = readers.and_then(|readers| {
+            Some(&readers.ignored.first()?.group).filter(|group| !readers.required.contains(group))
+        });
+        let now_ms = self.now_ms();
+        self.ledgers[topic].ignore(ignored.map(|group| group.as_str().into()), now_ms);
+        if managed.as_ref().is_none_or(|managed| {
+            managed.owner.is_none()
+                || managed
+                    .readers
+                    .declared
+                    .iter()
+                    .all(|reader| reader.behind_at_most_ms < 0)
+        }) {
+            self.ledgers[topic].forget_arrivals(now_ms);
+        }
+        if let Some(owner) = managed.as_ref().and_then(|managed| managed.owner.as_ref()) {
+            let terms = self.processes[self.leader].topics[topic].terms_now();
+            let owned = self.ledgers[topic].own(&owner.name, terms);
+            self.check(topic, owned);
         }
         if managed.as_ref().is_some_and(|managed| managed.note.is_some()) {
             self.may_be_in_force(self.leader, topic);

@@ -19,6 +19,8 @@ const LAST_READ_MS: i64 = 15_000;
 const ROLLBACK_MS: i64 = 1_000;
 /// The same from the end of the last fault: the next poll, and the one after it.
 const ROLLBACK_AFTER_FAULT_MS: i64 = 25_000;
+/// The time within which an accepted loss is reported, if nothing else goes wrong.
+const ACCEPTANCE: Duration = Duration::from_secs(8);
 
 #[derive(Debug, Clone)]
 pub enum Write {
@@ -39,6 +41,8 @@ pub struct InFlight {
     trim: Option<Trim>,
     /// When the check of its readers began, if it has had one.
     checked_ms: Option<i64>,
+    /// Whether only `onLoss: Allow` permits it.
+    accepts_loss: bool,
 }
 
 /// A lowering that has overtaken a reader.
@@ -120,7 +124,7 @@ impl World {
                 Err(Breach::WroteWithoutLease.because(format_args!("{write:?}"))),
             );
         }
-        let (mut trim, mut checked_ms) = (None, None);
+        let (mut trim, mut checked_ms, mut accepts_loss) = (None, None, false);
         let present = self.cluster.image.topics[topic]
             .as_ref()
             .map(|present| present.id);
@@ -136,14 +140,15 @@ impl World {
                     *below,
                 ));
             }
-            Write::Alter(edits) if present.is_some() => checked_ms = self.send_edits(process, topic, edits),
+            Write::Alter(edits) if present.is_some() => {
+                (checked_ms, accepts_loss) = self.send_edits(process, topic, edits)
+            }
             Write::DeleteTopic(id) if present == Some(*id) => {
                 self.totals.topics_deleted += 1;
                 let sent = Sent::new(now_ms, process, 0, Vec::new());
-                self.check(
-                    topic,
-                    self.ledgers[topic].delete_topic(&sent, &self.cluster.logs[topic]),
-                );
+                let (ledger, logs) = (&self.ledgers[topic], &self.cluster.logs[topic]);
+                accepts_loss = ledger.delete_topic(&sent, logs, Terms::refusing_loss).is_err();
+                self.check(topic, ledger.delete_topic(&sent, logs, |terms| terms));
             }
             _ => {}
         }
@@ -154,6 +159,7 @@ impl World {
             sent_ms: now_ms,
             trim,
             checked_ms,
+            accepts_loss,
         }
     }
 
@@ -161,12 +167,14 @@ impl World {
         let (facts, now_ms) = (&self.processes[process], self.now_ms());
         let margin_ms = terms.map_or(0, Terms::margin_ms);
         let trim = Trim {
-            sent: Sent::new(now_ms, process, facts.polled_ms(), Vec::from_iter(terms)),
+            sent: Sent {
+                is_command: facts.is_command,
+                ..Sent::new(now_ms, process, facts.polled_ms(), Vec::from_iter(terms))
+            },
             partition: partition.number,
             below,
             started_ms: facts.started_ms,
             polls: facts.complete_polls_since(partition.topic, now_ms - margin_ms),
-            remembers: !facts.is_command,
         };
         let (log, defaults) = (self.cluster.log(partition), self.cluster.image.defaults);
         self.check(
@@ -177,7 +185,9 @@ impl World {
     }
 
     /// Returns when the check of the readers began, if there was one. That is when the brokers have validated the same edits.
-    fn send_edits(&mut self, process: usize, topic: usize, edits: &[ConfigEdit]) -> Option<i64> {
+    /// With it comes whether only `onLoss: Allow` permits them.
+    fn send_edits(&mut self, process: usize, topic: usize, edits: &[ConfigEdit]) -> (Option<i64>, bool) {
+        let mut accepts_loss = false;
         let (now_ms, defaults) = (self.now_ms(), self.cluster.image.defaults);
         let (facts, ledger) = (&mut self.processes[process], &mut self.ledgers[topic]);
         let validated = facts.topics[topic]
@@ -187,14 +197,19 @@ impl World {
         let checked = match &validated {
             &Some((began_ms, _)) => {
                 self.totals.lowered += u64::from(ledger.is_lowering(defaults, edits));
-                let sent = Sent::new(
+                let mut sent = Sent::new(
                     now_ms,
                     process,
                     began_ms,
                     facts.topics[topic].terms_since(began_ms),
                 );
                 ledger.allow_rollback(&sent, edits);
-                ledger.lower(&sent, &self.cluster.logs[topic], defaults, edits)
+                sent.is_command = facts.is_command;
+                let lower = |sent: &Sent| ledger.lower(sent, &self.cluster.logs[topic], defaults, edits);
+                let checked = lower(&sent);
+                sent.terms = sent.terms.into_iter().map(Terms::refusing_loss).collect();
+                accepts_loss = lower(&sent).is_err();
+                checked
             }
             None => {
                 // Where no current broker has answered the last read in time, the one before it counts.
@@ -207,7 +222,7 @@ impl World {
             }
         };
         self.check(topic, checked);
-        validated.map(|(began_ms, _)| began_ms)
+        (validated.map(|(began_ms, _)| began_ms), accepts_loss)
     }
 
     fn trim(
@@ -250,7 +265,10 @@ impl World {
         let (overtaken, alterations) = (&owed.overtaken, owed.alterations);
         let (ledger, facts) = (&self.ledgers[topic], &self.processes[process]);
         self.totals.rolled_back += u64::from(ledger.alterations() != alterations);
+        // A verification that was interrupted goes on under the declaration of that later time.
+        let declared = self.processes[self.leader].topics[topic].terms_since(checked_ms);
         if ledger.alterations() != alterations
+            || (!facts.is_command && declared.iter().any(|terms| !terms.protects(&overtaken.group)))
             || !ledger.is_still_overtaken(&self.cluster.logs[topic], overtaken)
             || (facts.is_command && !self.cluster.is_calm_since(checked_ms))
         {
@@ -304,6 +322,9 @@ pub fn arrive(
             None => Err(ErrorCode::NotLeaderOrFollower.into()),
         };
     }
+    let is_calm = world
+        .cluster
+        .is_calm_since(in_flight.checked_ms.unwrap_or(in_flight.sent_ms));
     match (write, world.cluster.image.topics[topic].clone()) {
         _ if matches!(world.cluster.broker(broker).health, Health::CutOff | Health::Down) => {
             return Err(ErrorCode::RequestTimedOut.into());
@@ -321,7 +342,14 @@ pub fn arrive(
             let sent = in_flight
                 .checked_ms
                 .filter(|_| is_awaited && is_followed)
-                .map(|checked_ms| Sent::new(now_ms, process, checked_ms, Vec::new()));
+                .map(|checked_ms| {
+                    Sent::new(
+                        now_ms,
+                        process,
+                        checked_ms,
+                        facts.topics[topic].terms_since(checked_ms),
+                    )
+                });
             let ledger = &world.ledgers[topic];
             let owed = sent.and_then(|sent| {
                 Some(OwedRollback {
@@ -331,7 +359,15 @@ pub fn arrive(
                     sent,
                 })
             });
-            world.set_overrides(topic, edited(&present.overrides, &edits), author);
+            let after = edited(&present.overrides, &edits);
+            if is_calm && !facts.is_command {
+                let read_ms = in_flight.sent_ms - LAST_READ_MS;
+                world.ledgers[topic].follow_table(logs, defaults, &after, read_ms);
+                for terms in facts.topics[topic].terms_since(read_ms) {
+                    world.ledgers[topic].declare(terms);
+                }
+            }
+            world.set_overrides(topic, after, author);
             if let Some(owed) = owed {
                 let shared = Arc::clone(shared);
                 tokio::spawn(async move {
@@ -344,5 +380,34 @@ pub fn arrive(
         (Write::DeleteTopic(id), Some(present)) if present.id == id => _ = world.end_topic(topic, true),
         _ => return Err(ErrorCode::UnknownTopicOrPartition.into()),
     }
+    if in_flight.accepts_loss && is_calm {
+        let alterations = world.ledgers[topic].alterations();
+        tokio::spawn(expect_acceptance(
+            Arc::clone(shared),
+            process,
+            topic,
+            alterations,
+            now_ms,
+        ));
+    }
     Ok(())
+}
+
+/// A write with an accepted loss has arrived. Unless something interferes, its process has to report that.
+async fn expect_acceptance(
+    shared: Shared,
+    process: usize,
+    topic: usize,
+    alterations: usize,
+    arrived_ms: i64,
+) {
+    tokio::time::sleep(ACCEPTANCE).await;
+    let world = &mut *shared.lock();
+    let ledger = &world.ledgers[topic];
+    if world.processes[process].is_running
+        && world.cluster.is_calm_since(arrived_ms + 1)
+        && ledger.alterations() == alterations
+    {
+        world.check(topic, ledger.has_reported_acceptance(arrived_ms));
+    }
 }

@@ -1,5 +1,6 @@
 //! `onLoss: Clamp` beside a lost record and an inherited limit, and what follows a clamp.
 use tidemark_core::contract::EventKind;
+use tidemark_core::contract::OnLoss;
 use tidemark_core::settings::Overrides;
 use tidemark_kafka::apply::clamp_mark::{is_clamp, marked};
 use tidemark_simulation::cluster::ORDERS;
@@ -13,7 +14,10 @@ const DAY: Spec = Spec {
     needs_reader: true,
     ..Spec::days(1)
 };
-const CLAMPED: Spec = Spec { clamps: true, ..DAY };
+const CLAMPED: Spec = Spec {
+    on_loss: Some(OnLoss::Clamp),
+    ..DAY
+};
 
 /// The limit in force is a clamp, just above this age of the reader's next record.
 #[track_caller]

@@ -82,3 +82,19 @@ fn a_shorter_min_age_shows_in_the_status() {
         assert_eq!(simulation.retention_days(), Some(10));
     });
 }
+
+#[test]
+fn a_former_table_gets_no_limit_in_the_edit_that_removes_delete() {
+    let table = Spec {
+        cleanup_policy: Some("compact"),
+        ..Spec::days(10)
+    };
+    play(table, async |simulation| {
+        commit(simulation, "billing", 10);
+        simulation.declare(Spec::days(-1));
+        simulation.wait(20).await;
+        simulation.declare(table);
+        simulation.wait(20).await;
+        assert_eq!(simulation.condition("Ready").unwrap().0, "CompactedData");
+    });
+}

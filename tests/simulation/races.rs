@@ -462,3 +462,21 @@ fn a_group_that_has_come_back_counts_at_the_log_start_where_it_has_not_begun_aga
         assert_eq!([0, 1].map(|partition| simulation.log_start(partition)), [4, 8]);
     });
 }
+
+#[test]
+fn a_commit_of_the_last_record_read_is_doubted_if_only_that_record_was_cut_off() {
+    let listed = |spec| Spec {
+        commit_last_read: Some("billing"),
+        ..spec
+    };
+    play(listed(UNTRIMMED), async |simulation| {
+        simulation.world().last_read_group = Some("billing");
+        commit(simulation, "billing", 10);
+        simulation.world().cut(0, 9, &["billing".into()]);
+        simulation.world().produce(0, 1, 20);
+        simulation.declare(listed(LOWERED.trimmed_after(5)));
+        simulation.wait(40).await;
+        assert_eq!(simulation.retention_days(), Some(50));
+        assert_eq!([0, 1].map(|partition| simulation.log_start(partition)), [0, 10]);
+    });
+}

@@ -1,4 +1,5 @@
 //! Random histories: a careless team, its producers and readers, and a troubled cluster.
+mod manifests;
 mod prediction;
 mod settling;
 mod steps;
@@ -51,6 +52,14 @@ const TROUBLES: &[Step] = {
         EditSize,
         EditSegments,
         EditClamp,
+        EditAllow,
+        EditDeclared,
+        EditIgnored,
+        EditCompaction,
+        Uncompact,
+        EditReported,
+        Rename,
+        CommitLastRead,
         EditMinAge,
         EditWhenNone,
         EditRules,
@@ -67,6 +76,7 @@ const TROUBLES: &[Step] = {
         ApplyTrim,
         Alter,
         AlterSize,
+        AlterCompaction,
         Purge,
         ReadAndPurge,
         PurgeAndSkip,
@@ -116,7 +126,10 @@ pub fn play_with(setup: Setup, topics: usize, troubles: &[Step]) -> Outcome {
         if troubles.contains(&Step::ReadAndPurge) {
             simulation.world().cluster.limit_size();
         }
+        let commit_last_read = troubles.contains(&Step::CommitLastRead).then_some(GROUPS[0]);
+        simulation.world().last_read_group = commit_last_read;
         let spec = Spec {
+            commit_last_read,
             needs_reader: troubles.contains(&Step::EditWhenNone),
             ..Spec::days(50).trimmed_after(5)
         };

@@ -1,4 +1,5 @@
 //! The end of a history: the faults end, every reader catches up, and what is declared has to come about.
+use tidemark_core::contract::OnLoss;
 use tokio::time::sleep_until;
 
 use super::{GROUPS, Step, THROW_AWAY_GROUP, Team, crowd};
@@ -30,8 +31,16 @@ impl Team<'_> {
             *spec = Spec {
                 headroom_s: Some(0),
                 min_age_days: None,
-                ..spec.trimmed_after(OLDER_THAN_DAYS)
+                behind_at_most_ms: None,
+                adopts: true,
+                replicas: None,
+                older_than_days: spec.can_trim().then_some(OLDER_THAN_DAYS),
+                ..*spec
             };
+            // A setting that is not declared stays as a late write has set it.
+            if self.taken.contains(&Step::EditCompaction) || self.taken.contains(&Step::Uncompact) {
+                spec.cleanup_policy.get_or_insert("delete");
+            }
         }
         self.simulation.set_rule(None);
         // A position that is in doubt becomes known with the commit of another offset.
@@ -51,7 +60,7 @@ impl Team<'_> {
             };
             if polls > POLLS_TO_SETTLE + self.polls_owed() {
                 let conditions =
-                    ["Ready", "TrimActive"].map(|kind| self.simulation.condition_of(topic, kind));
+                    ["Ready", "TrimActive", "MaxAgeOk"].map(|kind| self.simulation.condition_of(topic, kind));
                 let violation =
                     Breach::NeverSettled.because(format_args!("{what} after {polls} polls: {conditions:?}"));
                 return self.simulation.world().check(topic, Err(violation));
@@ -69,9 +78,17 @@ impl Team<'_> {
             (count(&[SpoilRead, SpoilWrite]) > 0, 7),
             (count(&[StartEmpty]) > 0, 2),
             (count(&[Throttle]) > 0, 6),
-            (count(&[DeleteResource, DeleteWithDelay]) > 0, 9),
+            (count(&[DeleteResource, DeleteWithDelay, Rename]) > 0, 9),
             (
-                count(&[Alter, AlterSize, RaiseAndAlter, ApplyChange, SpoilWrite, Replace]) > 1,
+                count(&[
+                    Alter,
+                    AlterSize,
+                    AlterCompaction,
+                    RaiseAndAlter,
+                    ApplyChange,
+                    SpoilWrite,
+                    Replace,
+                ]) > 1,
                 60,
             ),
         ];
@@ -92,6 +109,8 @@ impl Team<'_> {
             Replace,
             DeleteResource,
             DeleteWithDelay,
+            Rename,
+            EditIgnored,
         ];
         let ready = self.simulation.condition_of(topic, "Ready");
         removals.iter().any(|step| self.taken.contains(step))
@@ -114,18 +133,31 @@ impl Team<'_> {
             self.specs[topic].required = Some(GROUPS[0]);
             self.simulation.require(topic, GROUPS[0]);
         }
+        let reason = |kind| {
+            self.simulation
+                .condition_of(topic, kind)
+                .map(|(reason, _)| reason)
+        };
+        let max_age = reason("MaxAgeOk");
+        let may_be_table = self
+            .taken
+            .iter()
+            .any(|step| matches!(step, Step::EditCompaction | Step::Uncompact));
+        if may_be_table && reason("Ready").as_deref() == Some("CompactedData") {
+            self.specs[topic].on_loss = Some(OnLoss::Allow);
+        }
         let spec = self.specs[topic];
         let declared = self.simulation.world().resources[topic]
             .as_ref()
             .and_then(|resource| resource.spec);
         if declared != Some(spec) {
-            // The way out of a deletion that `minAge` blocks.
-            let has_min_age = |world: &crate::World| {
+            // The way out of a deletion that `minAge` or a declared reader blocks.
+            let goes_by_age = |world: &crate::World| {
                 world.stored[topic]
                     .as_ref()
-                    .is_some_and(|one| one.readers.min_age_ms.is_some())
+                    .is_some_and(|one| one.readers.min_age_ms.is_some() || !one.readers.declared.is_empty())
             };
-            if has_min_age(&self.simulation.world()) {
+            if goes_by_age(&self.simulation.world()) {
                 self.simulation.retain(topic);
             }
             self.simulation.declare_topic(topic, spec);
@@ -142,8 +174,14 @@ impl Team<'_> {
         }) {
             return Some("the declared settings are not in force");
         }
+        // The brokers take timestamps from any future, so no `maxAge` is certain to hold.
+        if max_age.is_some() != spec.max_age_days.is_some() || max_age.as_deref() == Some("WithinMaxAge") {
+            return Some("MaxAgeOk is wrong");
+        }
         let mut logs = world.cluster.logs[topic].iter();
-        (!self.taken.contains(&Step::Crowd) && logs.any(|log| log.start < log.first_since(old_before_ms)))
-            .then_some("old records that all have read are not trimmed")
+        (spec.can_trim()
+            && !self.taken.contains(&Step::Crowd)
+            && logs.any(|log| log.start < log.first_since(old_before_ms)))
+        .then_some("old records that all have read are not trimmed")
     }
 }

@@ -5,18 +5,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::manifests::{COMPACTION_DAYS, MARGINS_S, RETENTION_DAYS, SIZES};
 use super::{GROUPS, THROW_AWAY_GROUP, Team, crowd, seconds};
 use crate::cluster::{
     BROKERS, COORDINATORS, Health, OFFSETS_RETENTION_MS, PARTITIONS, Partition, partitions,
 };
-use crate::log::{DAY_MS, RETENTION_BYTES};
-use crate::{Fault, Moment, Rule, Spec};
-
-const RETENTION_DAYS: [i64; 3] = [18, 30, 50];
-/// Logs have some dozens of records, of 100 bytes each.
-const SIZES: [i64; 4] = [450, 1_000, 2_000, 1 << 20];
-const MIN_AGE_DAYS: [Option<i64>; 4] = [None, Some(5), Some(15), Some(25)];
-const MARGINS_S: [Option<i64>; 6] = [Some(0), Some(0), Some(0), Some(20), Some(20), None];
+use crate::log::{DAY_MS, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES};
+use crate::{Fault, Moment, Spec};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
@@ -43,6 +38,20 @@ pub enum Step {
     EditSize,
     EditSegments,
     EditClamp,
+    /// `onLoss` becomes `Allow` or `Refuse`, and `retention.ms` is chosen anew.
+    EditAllow,
+    EditDeclared,
+    EditIgnored,
+    /// `cleanup.policy` or a limit of the cleaner is chosen anew.
+    EditCompaction,
+    /// The topic becomes a table, and then loses `compact` without getting a limit.
+    Uncompact,
+    /// `maxAge` and `replicas`, which change nothing on the cluster, are chosen anew.
+    EditReported,
+    /// The Topic is deleted, mostly with `Retain`. One of another name declares its topic, with or without `adopt`.
+    Rename,
+    /// A group reads all but the last record. In such a history `billing` commits the last record that it has read.
+    CommitLastRead,
     EditMinAge,
     /// `whenNone` and `retention.ms` are chosen anew. Such a history begins with `Refuse`.
     EditWhenNone,
@@ -66,6 +75,8 @@ pub enum Step {
     ApplyTrim,
     Alter,
     AlterSize,
+    /// Another client sets a limit of the cleaner.
+    AlterCompaction,
     Purge,
     /// All groups catch up, and their application deletes what they have read. The brokers have a size limit.
     ReadAndPurge,
@@ -97,9 +108,9 @@ pub enum Step {
 
 /// What a step is about. It uses what it needs.
 #[derive(Debug, Clone, Copy)]
-struct Target {
-    group: &'static str,
-    partition: Partition,
+pub(super) struct Target {
+    pub group: &'static str,
+    pub partition: Partition,
     /// Within the log, or its end.
     offset: i64,
     broker: i32,
@@ -136,6 +147,11 @@ impl Team<'_> {
             | Step::EditSize
             | Step::EditSegments
             | Step::EditClamp
+            | Step::EditAllow
+            | Step::EditDeclared
+            | Step::EditIgnored
+            | Step::EditCompaction
+            | Step::EditReported
             | Step::EditMinAge
             | Step::EditWhenNone => {
                 self.edit(step, target);
@@ -149,6 +165,8 @@ impl Team<'_> {
                 self.until_some_requests(15).await;
                 self.simulation.world().alter(topic, 70);
             }
+            Step::Uncompact => self.uncompact(topic).await,
+            Step::Rename => self.rename(topic).await,
             Step::Pause => simulation.pause(topic),
             Step::Spoil => simulation.spoil(topic),
             Step::DeleteResource => simulation.delete(topic),
@@ -174,52 +192,6 @@ impl Team<'_> {
             Step::SpoilRead | Step::SpoilWrite => self.spoil(step),
             _ => self.act(step, target),
         }
-    }
-
-    fn declare(&mut self, topic: usize, edit: impl FnOnce(&mut Spec)) {
-        edit(&mut self.specs[topic]);
-        self.simulation
-            .world()
-            .note(format_args!("{:?}", self.specs[topic]));
-        self.simulation.declare_topic(topic, self.specs[topic]);
-    }
-
-    fn edit(&mut self, step: Step, target: Target) {
-        let mut random = self.random.fork();
-        self.declare(target.partition.topic, |spec| match step {
-            Step::EditSize => spec.retention_bytes = Some(random.pick(&SIZES)).filter(|_| !random.one_in(4)),
-            Step::EditSegments => spec.segment_s = random.pick(&[None, Some(1), Some(86_400)]),
-            Step::EditClamp => {
-                (spec.clamps, spec.retention_days) = (!random.one_in(4), random.pick(&RETENTION_DAYS))
-            }
-            Step::EditWhenNone => {
-                (spec.needs_reader, spec.retention_days) = (!random.one_in(4), random.pick(&RETENTION_DAYS))
-            }
-            Step::EditMinAge => {
-                spec.min_age_days = random.pick(&MIN_AGE_DAYS);
-                // Mostly, trim is kept valid.
-                if spec.older_than_days < spec.min_age_days && !random.one_in(4) {
-                    spec.older_than_days = spec.min_age_days.filter(|days| *days < RETENTION_DAYS[0]);
-                }
-            }
-            _ => {
-                spec.retention_days = random.pick(&RETENTION_DAYS);
-                spec.older_than_days = random.pick(&[None, Some(5), Some(5), Some(5), Some(15)]);
-                spec.required = random.pick(&[None, None, None, Some(target.group)]);
-                spec.headroom_s = random.pick(&MARGINS_S);
-            }
-        });
-    }
-
-    fn edit_rules(&mut self, target: Target) {
-        let rule = Rule {
-            topic: self.random.pick(&[None, Some(target.partition.topic)]),
-            min_age_days: self.random.pick(&MIN_AGE_DAYS),
-            required: self.random.pick(&[None, None, Some(target.group)]),
-        };
-        let rule = Some(rule).filter(|_| !self.random.one_in(4));
-        self.simulation.world().note(format_args!("{rule:?}"));
-        self.simulation.set_rule(rule);
     }
 
     /// Lets all groups catch up, and lowers retention to the least of the usual values.
@@ -283,6 +255,7 @@ impl Team<'_> {
             retention_bytes: Some(self.random.pick(&SIZES)).filter(|_| self.random.one_in(4)),
             headroom_s: self.random.pick(&MARGINS_S),
             needs_reader: self.specs[topic].needs_reader,
+            commit_last_read: self.specs[topic].commit_last_read,
             ..Spec::days(self.random.pick(&[8, 18, 35, 70])).trimmed_after(self.random.pick(&[5, 15]))
         };
         self.simulation.world().note(format_args!("{spec:?}"));
@@ -358,7 +331,7 @@ impl Team<'_> {
     ) {
         let (topic, spec) = (partition.topic, self.specs[partition.topic]);
         let limits = [
-            Some(spec.retention_days),
+            Some(spec.retention_days).filter(|days| *days > 0),
             spec.older_than_days,
             spec.min_age_days,
             Some(RETENTION_DAYS[0]),
@@ -376,6 +349,7 @@ impl Team<'_> {
             Step::ProduceNearLimit => world.produce_aged(partition, 1 + random.index(3), near_ms),
             Step::CatchUp => (0..self.specs.len()).for_each(|topic| world.catch_up(group, topic)),
             Step::Read => world.commit(&groups, partition, offset, true),
+            Step::CommitLastRead => world.commit(&groups, partition, offset.max(end - 1), true),
             Step::Reset => {
                 world.commit(&groups, partition, end, true);
                 world.commit(&groups, partition, offset, false);
@@ -408,6 +382,10 @@ impl Team<'_> {
             Step::Crowd => world.commit(&crowd(), 0, world.cluster.logs[0][0].start, false),
             Step::Alter => world.alter(topic, random.pick(&[8, 35, 70])),
             Step::AlterSize => world.set(topic, RETENTION_BYTES, random.pick(&[-1, 450, 2_000, 1 << 21])),
+            Step::AlterCompaction => {
+                let key = random.pick(&[MIN_COMPACTION_LAG_MS, DELETE_RETENTION_MS]);
+                world.set(topic, key, random.pick(&COMPACTION_DAYS) * DAY_MS);
+            }
             Step::Purge => world.purge(partition, offset),
             Step::Replace if random.one_in(4) => _ = world.delete_topic(topic),
             Step::Replace => {

@@ -6,17 +6,19 @@ use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::ConfigEdit;
 
 use super::{Breach, Checked, Ledger, Sent, TopicLogs, any_passes};
-use crate::log::{DAY_MS, Limits, Log, RECORD_BYTES, Record};
+use crate::log::{CLEANUP_POLICY, DAY_MS, Limits, Log, RECORD_BYTES, Record};
 use crate::spec::Terms;
 use crate::writes::edited;
 
-/// A change of limits that lets a rule of retention delete sooner.
+/// A change of limits that lets a rule of retention or the cleaner delete sooner.
 #[derive(Debug, Clone, Copy)]
 struct Lowering {
     before: Limits,
     after: Limits,
     by_age: bool,
     by_size: bool,
+    by_key: bool,
+    by_tombstone: bool,
 }
 
 /// An edit of a lowering, which a rollback may take back.
@@ -38,16 +40,51 @@ pub struct Overtaken {
 }
 
 impl Lowering {
-    fn between(before: Limits, after: Limits) -> Option<Self> {
-        let rolls_sooner = after.segment_ms < before.segment_ms;
-        let by_age = after.retention_ms < before.retention_ms || rolls_sooner;
-        let by_size = after.retention_bytes < before.retention_bytes || rolls_sooner;
-        (by_age || by_size).then_some(Self {
+    /// A pass that is under way can apply a new limit under the former policy.
+    fn between(before: Limits, mut after: Limits) -> Option<Self> {
+        let stays_limited = after.deletes;
+        after.deletes |= before.deletes;
+        let (before, after) = (before.effective(), after.effective());
+        let rolls_sooner = stays_limited
+            && (after.segment_ms < before.segment_ms || after.segment_bytes < before.segment_bytes);
+        let is_sooner = |before: i64, after: i64| after < before || (rolls_sooner && after < i64::MAX);
+        let by_age = is_sooner(before.retention_ms, after.retention_ms);
+        let by_size = is_sooner(before.retention_bytes, after.retention_bytes);
+        let by_key = after.min_compaction_lag_ms < before.min_compaction_lag_ms;
+        let by_tombstone = before.compacts && after.delete_retention_ms < before.delete_retention_ms;
+        (by_age || by_size || by_key || by_tombstone).then_some(Self {
             before,
             after,
             by_age,
             by_size,
+            by_key,
+            by_tombstone,
         })
+    }
+
+    /// The last record among `offsets` that a pass or the cleaner may take at `at_ms` by the rules that were lowered.
+    ///
+    /// A tombstone's time counts from its first cleaning, which is after the records before it were written. So a young
+    /// record protects the tombstones after it.
+    fn last_taken(self, log: &Log, offsets: Range<i64>, at_ms: i64) -> Option<&Record> {
+        let last_older = |limit_ms: i64| {
+            log.between(0, offsets.end)
+                .iter()
+                .rfind(|record| record.timestamp_ms < at_ms - limit_ms)
+        };
+        let first_young = || log.first_among(offsets.clone(), at_ms - self.after.delete_retention_ms);
+        let by_cleaner = [
+            self.by_key.then(|| last_older(self.after.min_compaction_lag_ms)),
+            self.by_tombstone.then(|| log.between(0, first_young()).last()),
+            // The cleaner may remove the young record at which the time rule would stop.
+            (self.by_age && self.after.compacts).then(|| last_older(self.after.retention_ms)),
+        ];
+        let taken = by_cleaner
+            .into_iter()
+            .flatten()
+            .flatten()
+            .chain(self.takes(log, offsets, at_ms));
+        taken.max_by_key(|record| record.serial)
     }
 
     /// The records among `offsets` that a pass at `at_ms` may take by the rules that were lowered. Any record may end
@@ -71,15 +108,15 @@ impl Lowering {
 }
 
 impl Ledger {
-    /// What `edits` lower of each of the settings that the check of a write may have seen.
-    fn lowerings<'a>(
+    /// The limits before and after `edits`, by each of the settings that the check of a write may have seen.
+    fn changes<'a>(
         &'a self,
         sent: &Sent,
         defaults: Limits,
         edits: &'a [ConfigEdit],
-    ) -> impl Iterator<Item = Option<Lowering>> + use<'a> {
+    ) -> impl Iterator<Item = (Limits, Limits)> + use<'a> {
         let seen = sent.may_have_seen(&self.settings);
-        seen.map(move |seen| Lowering::between(defaults.with(seen), defaults.with(&edited(seen, edits))))
+        seen.map(move |seen| (defaults.with(seen), defaults.with(&edited(seen, edits))))
     }
 
     /// Whether `edits` lower the settings in force.
@@ -93,6 +130,11 @@ impl Ledger {
     /// change has raised: the settings from before are those that the guarantee compares with.
     pub fn raise(&self, sent: &Sent, defaults: Limits, edits: &[ConfigEdit]) -> Checked {
         any_passes(sent.may_have_seen(&self.settings).map(|seen| {
+            let is_raise =
+                Lowering::between(defaults.with(seen), defaults.with(&edited(seen, edits))).is_none();
+            if is_raise || self.restores_policy(sent, defaults, seen, edits) {
+                return Ok(());
+            }
             let mut edits = edits.to_vec();
             edits.retain(|edit| {
                 let undoes = |checked: &CheckedEdit| {
@@ -109,10 +151,30 @@ impl Ledger {
         }))
     }
 
+    /// Whether `edits` set back the `cleanup.policy` of another client. Between `compact` and `delete` neither way is
+    /// a raise, so the result is compared with the settings from before that client: it deletes nothing that they keep.
+    fn restores_policy(&self, sent: &Sent, defaults: Limits, seen: &Overrides, edits: &[ConfigEdit]) -> bool {
+        let after = edited(seen, edits);
+        let policy = after.get(CLEANUP_POLICY);
+        policy != seen.get(CLEANUP_POLICY)
+            && self.settings.windows(2).any(|change| {
+                let ((.., former), (_, author, made)) = (&change[0], &change[1]);
+                *author != Some(sent.process)
+                    && former.get(CLEANUP_POLICY) == policy
+                    && former != made
+                    && Lowering::between(defaults.with(former), defaults.with(&after)).is_none()
+            })
+    }
+
     /// A rollback restores the former value, or a higher one that the topic has had since and that a lagging broker may
     /// still report. The higher value deletes no record that the former one keeps.
     fn may_restore(&self, checked: &CheckedEdit, defaults: Limits, value: Option<&String>) -> bool {
         let (key, former) = (&checked.made.name, checked.former.as_ref());
+        // Under both policies, every limit has an effect.
+        let defaults = Limits {
+            compacts: key != CLEANUP_POLICY,
+            ..defaults
+        };
         let limits = |value: Option<&String>| {
             defaults.with(&Overrides::from_iter(
                 value.map(|value| (key.clone(), value.clone())),
@@ -142,8 +204,10 @@ impl Ledger {
 
     /// Tidemark sends `edits` after a check of the readers.
     pub fn lower(&self, sent: &Sent, logs: &TopicLogs, defaults: Limits, edits: &[ConfigEdit]) -> Checked {
-        any_passes(self.lowerings(sent, defaults, edits).map(|lowering| {
-            let Some(lowering) = lowering else { return Ok(()) };
+        any_passes(self.changes(sent, defaults, edits).map(|(before, after)| {
+            let Some(lowering) = Lowering::between(before, after) else {
+                return Ok(());
+            };
             if sent.terms.is_empty() {
                 return Err(Breach::LoweredUnchecked.because("no valid declaration asks for it"));
             }
@@ -157,8 +221,15 @@ impl Ledger {
 
     fn lower_under(&self, sent: &Sent, logs: &TopicLogs, lowering: Lowering, terms: Terms) -> Checked {
         let Lowering { before, after, .. } = lowering;
-        if after.retention_ms < before.retention_ms && Some(after.retention_ms) < terms.min_age_ms {
+        let cuts_min_age = |before: i64, after: i64| after < before && Some(after) < terms.min_age_ms;
+        if cuts_min_age(before.retention_ms, after.retention_ms)
+            || cuts_min_age(before.min_compaction_lag_ms, after.min_compaction_lag_ms)
+        {
             return Err(Breach::BelowMinAge.because(format_args!("{lowering:?}")));
+        }
+        terms.spares_reader_from_start(Breach::LoweredBehindReader)?;
+        if !terms.accepts_loss() {
+            self.keeps_table(sent, logs, before, after)?;
         }
         // A manual raise stays while a reader would have less than a day left.
         let sets_back = self.manual_raise == Some((before.retention_ms, Some(terms.spec)));
@@ -176,41 +247,10 @@ impl Ledger {
                 // What a pass has taken from the disk meanwhile no longer counts against a size limit.
                 let starts = [start, log.on_disk_from.clamp(start, offsets.end)];
                 any_passes(starts.into_iter().map(|start| {
-                    let taken = lowering.takes(log, start..offsets.end, sent.checked_ms + margin_ms);
-                    self.may_go(sent, terms, partition, taken.last(), breach)
+                    let last = lowering.last_taken(log, start..offsets.end, sent.checked_ms + margin_ms);
+                    self.may_go(sent, terms, (partition, log), last, breach)
                 }))?;
             }
-        }
-        Ok(())
-    }
-
-    /// Whether the readers allow that the records of a partition go up to and including `last`.
-    pub(super) fn may_go(
-        &self,
-        sent: &Sent,
-        terms: Terms,
-        partition: usize,
-        last: Option<&Record>,
-        breach: Breach,
-    ) -> Checked {
-        let Some(last) = last else { return Ok(()) };
-        let positions = &self.positions[partition];
-        let behind = positions.find((sent.checked_ms, i64::MAX), |progress| {
-            progress.has_not_read(last)
-        });
-        let missing = terms
-            .required()
-            .find(|group| positions.lacks(group, sent.checked_ms));
-        if let Some(group) = behind.map(|group| &**group).or(missing) {
-            return Err(breach.because(format_args!(
-                "{group} had not read {last:?} of partition {partition}"
-            )));
-        }
-        let mut groups = self.positions.iter().flat_map(|positions| positions.0.keys());
-        // The day for which a raise stays is that of a reader. Without one, only the safety margin counts.
-        let needs_reader = terms.spec.needs_reader && breach != Breach::RaiseSetBack;
-        if needs_reader && groups.all(|group| self.looks.contains(group)) {
-            return Err(Breach::WithoutReader.because("records may go that have had only a look"));
         }
         Ok(())
     }
@@ -224,8 +264,10 @@ impl Ledger {
         defaults: Limits,
         edits: &[ConfigEdit],
     ) -> Option<Overtaken> {
-        let lowerings = self.lowerings(sent, defaults, edits);
-        let overtaken = lowerings.map(|lowering| self.overtaken_by(lowering?, logs, sent.at_ms));
+        let lowerings = self
+            .changes(sent, defaults, edits)
+            .map(|(before, after)| Lowering::between(before, after.effective()));
+        let overtaken = lowerings.map(|lowering| self.overtaken_by(lowering?, logs, sent));
         overtaken.collect::<Option<Vec<_>>>()?.pop()
     }
 
@@ -234,11 +276,15 @@ impl Ledger {
         sent.may_have_seen(&self.settings).count() > 1
     }
 
-    fn overtaken_by(&self, lowering: Lowering, logs: &TopicLogs, now_ms: i64) -> Option<Overtaken> {
+    fn overtaken_by(&self, lowering: Lowering, logs: &TopicLogs, sent: &Sent) -> Option<Overtaken> {
+        let now_ms = sent.at_ms;
+        let is_protected = |group: &str| sent.terms.iter().all(|terms| terms.protects(group));
         logs.iter().enumerate().find_map(|(partition, log)| {
-            let record = *lowering.takes(log, log.start..log.end(), now_ms).last()?;
+            let record = *lowering.last_taken(log, log.start..log.end(), now_ms)?;
             let mut positions = self.positions[partition].0.iter();
-            let (group, _) = positions.find(|(_, one)| one.now().has_not_read(&record) && !one.is_unknown)?;
+            let (group, _) = positions.find(|(group, one)| {
+                is_protected(group) && one.now().has_not_read(&record) && !one.is_unknown
+            })?;
             Some(Overtaken {
                 group: Arc::clone(group),
                 partition,

@@ -17,8 +17,6 @@ pub struct Trim {
     pub started_ms: i64,
     /// The beginning and the end of each complete poll that the safety margin reaches back to.
     pub polls: Vec<(i64, i64)>,
-    /// Whether its process has what was stored of expired groups. A command that runs once has not.
-    pub remembers: bool,
 }
 
 impl Ledger {
@@ -35,13 +33,21 @@ impl Ledger {
         if sent.at_ms - terms.margin_ms() < trim.started_ms {
             return Err(Breach::TrimmedWithinMargin.because("its process has not run for that long"));
         }
+        self.trims_no_table(trim, defaults)?;
         let (start, end) = (self.start_seen_by(sent, *partition), log.end_at(sent.checked_ms));
         any_passes(sent.may_have_seen(&self.settings).map(|seen| {
-            let young_from_ms = sent.checked_ms + terms.margin_ms() - defaults.with(seen).retention_ms;
+            let young_from_ms =
+                sent.checked_ms + terms.margin_ms() - defaults.with(seen).effective().retention_ms;
             let [before, after] =
                 [start, trim.below].map(|start| log.first_among(start.min(end)..end, young_from_ms));
             let exposed = log.between(before.max(trim.below), after).last();
-            self.may_go(sent, *terms, *partition, exposed, Breach::TrimmedShield)
+            self.may_go(
+                sent,
+                terms.refusing_loss(),
+                (*partition, log),
+                exposed,
+                Breach::TrimmedShield,
+            )
         }))
     }
 
@@ -56,7 +62,7 @@ impl Ledger {
 
     /// A late trim has to be reported, unless it has met a log that was cut.
     pub fn trim_late(&mut self, trim: &Trim, now_ms: i64) {
-        if trim.remembers && self.cut_ms[trim.partition] < trim.sent.at_ms - LOOKUP_MS {
+        if !trim.sent.is_command && self.cut_ms[trim.partition] < trim.sent.at_ms - LOOKUP_MS {
             self.reports
                 .owe_late_trim(trim.partition, trim.sent.process, now_ms);
         }
@@ -77,9 +83,9 @@ impl Ledger {
         let fail = |breach: Breach, why: &str| {
             Err(breach.because(format_args!("{record:?} of partition {partition}: {why}")))
         };
-        let holds = |progress: Progress| match trim.remembers {
-            true => progress.holds_trim(record),
-            false => progress.has_not_read(record),
+        let holds = |progress: Progress| match sent.is_command {
+            true => progress.has_not_read(record),
+            false => progress.holds_trim(record),
         };
         let older_than_ms = terms.spec.older_than_days.unwrap_or(0) * DAY_MS;
         if record.written_ms() >= sent.at_ms - older_than_ms {
@@ -88,19 +94,25 @@ impl Ledger {
         if terms.is_too_young(record.written_ms(), sent.at_ms) {
             return fail(Breach::BelowMinAge, "trim has deleted it");
         }
-        if let Some(group) = positions.find((sent.checked_ms, sent.at_ms), holds) {
+        if terms.is_unread_by_declared(record.timestamp_ms.max(record.appended_ms), sent.at_ms) {
+            return fail(Breach::TrimmedUnread, "the declared reader had not read it");
+        }
+        if let Some(group) = positions.find(terms, (sent.checked_ms, sent.at_ms), holds) {
             return fail(Breach::TrimmedUnread, &format!("{group} had not read it"));
         }
         let first = (trim.started_ms, sent.at_ms - terms.margin_ms());
         let mut periods = trim.polls.iter().copied().chain([first]);
-        if let Some(group) = periods.find_map(|period| positions.find(period, |one| one.has_not_read(record)))
+        if let Some(group) =
+            periods.find_map(|period| positions.find(terms, period, |one| one.has_not_read(record)))
         {
             return fail(
                 Breach::TrimmedWithinMargin,
                 &format!("{group} had not read it all that time"),
             );
         }
-        if positions.0.keys().all(|group| self.looks.contains(group)) {
+        if terms.spec.behind_at_most_ms.is_none()
+            && !positions.0.keys().any(|group| self.is_lasting(group, terms))
+        {
             return fail(Breach::WithoutReader, "trim has deleted it");
         }
         match terms
@@ -112,18 +124,27 @@ impl Ledger {
         }
     }
 
-    /// Tidemark sends the deletion of the topic.
-    pub fn delete_topic(&self, sent: &Sent, logs: &TopicLogs) -> Checked {
+    /// Tidemark sends the deletion of the topic. `read` gives the terms that it is held to.
+    pub fn delete_topic(&self, sent: &Sent, logs: &TopicLogs, read: fn(Terms) -> Terms) -> Checked {
         if self.deletions.is_empty() {
             return Err(Breach::DeletedWithinDelay.because("no Topic was deleted"));
         }
         any_passes(self.deletions.iter().map(|&(terms, due_ms)| {
+            let terms = read(terms);
+            if terms.spec.retains {
+                return Err(Breach::DeletedRetained.because("its deletionPolicy is Retain"));
+            }
+            terms.spares_reader_from_start(Breach::DeletedUnread)?;
             if sent.at_ms < due_ms {
                 return Err(
                     Breach::DeletedWithinDelay.because(format_args!("{} ms are left", due_ms - sent.at_ms))
                 );
             }
-            let all = std::iter::once(terms).chain(self.rules_of_deletion);
+            let rules = self.rules_of_deletion.map(|rules| Terms {
+                spec: terms.spec,
+                ..rules
+            });
+            let all = std::iter::once(terms).chain(rules);
             for (terms, (partition, log)) in
                 all.flat_map(|terms| std::iter::repeat(terms).zip(logs.iter().enumerate()))
             {
@@ -136,7 +157,7 @@ impl Ledger {
                         Breach::BelowMinAge.because(format_args!("the topic was deleted with {young:?}"))
                     );
                 }
-                self.may_go(sent, terms, partition, known.last(), Breach::DeletedUnread)?;
+                self.may_go(sent, terms, (partition, log), known.last(), Breach::DeletedUnread)?;
             }
             Ok(())
         }))

@@ -5,7 +5,9 @@
 mod alterations;
 mod deletions;
 mod positions;
+mod readers;
 mod reports;
+mod tables;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -19,7 +21,7 @@ pub(crate) use self::deletions::Trim;
 use self::positions::Positions;
 use self::reports::Reports;
 use crate::cluster::{Commit, PARTITIONS};
-use crate::log::{Log, Record};
+use crate::log::{Limits, Log, Record};
 use crate::spec::{Spec, Terms};
 
 /// The guarantee's limit on the age of the evidence of a write.
@@ -45,6 +47,11 @@ pub enum Breach {
     RaiseSetBack,
     DeletedUnread,
     DeletedWithinDelay,
+    DeletedRetained,
+    /// A topic that is or was compacted has got its first limit, or was trimmed.
+    LimitedTable,
+    /// A Topic has taken over the topic of another one without `adopt`.
+    AdoptedUnasked,
     WroteInObserve,
     WroteWithoutLease,
     LossNotReported,
@@ -94,6 +101,8 @@ pub struct Totals {
 pub(crate) struct Sent {
     pub at_ms: i64,
     pub process: usize,
+    /// Whether that is `tidemark apply`, which knows nothing of what managers have stored.
+    pub is_command: bool,
     /// The earliest time at which its evidence may have been read.
     pub checked_ms: i64,
     /// The valid declarations that its process knew of since then. It has to meet one of them.
@@ -124,6 +133,14 @@ pub(crate) struct Ledger {
     pub looks: BTreeSet<Arc<str>>,
     /// The `retention.ms` of the last manual raise, and what was declared then.
     pub manual_raise: Option<(i64, Option<Spec>)>,
+    /// The name of the Topic that has the topic, or had it last.
+    owner: Option<String>,
+    /// The process that knows when records arrive, and since when.
+    arrivals_watched: Option<(usize, i64)>,
+    /// Only a poll that begins after this time can start that.
+    arrivals_forgotten_ms: i64,
+    /// Whether a manager has removed `compact` from a table, which has had records and no limit ever since.
+    was_table: bool,
     reports: Reports,
 }
 
@@ -161,6 +178,7 @@ impl Sent {
         Self {
             at_ms,
             process,
+            is_command: false,
             checked_ms: began_ms.max(at_ms - EVIDENCE_MS),
             terms,
         }
@@ -193,6 +211,12 @@ fn any_passes(checks: impl IntoIterator<Item = Checked>) -> Checked {
 
 impl Ledger {
     pub fn set_overrides(&mut self, overrides: Overrides, author: Author, now_ms: i64) {
+        let mut limits = Limits::DEFAULT.with(&overrides);
+        limits.deletes |= self
+            .settings
+            .last()
+            .is_some_and(|(.., before)| Limits::DEFAULT.with(before).deletes);
+        self.was_table &= !limits.is_limited() && !limits.compacts;
         self.settings.push((now_ms, author, overrides));
         self.reports.excuse_young();
     }
@@ -219,7 +243,24 @@ impl Ledger {
     pub fn end_topic(&mut self, logs: &TopicLogs, is_ours: bool, now_ms: i64) {
         let positions = std::mem::take(&mut self.positions);
         self.reports.end_topic(&positions, logs, is_ours, now_ms);
-        self.ended_ms = now_ms;
+        (self.ended_ms, self.owner, self.was_table) = (now_ms, None, false);
+        self.forget_arrivals(now_ms);
+    }
+
+    /// The Topic of this name becomes or stays the owner of the topic.
+    pub fn own(&mut self, name: &str, terms: Option<Terms>) -> Checked {
+        match self.owner.replace(name.to_owned()) {
+            Some(former)
+                if former != name
+                    && !terms.is_some_and(|terms| terms.spec.adopts)
+                    && self.starts[0]
+                        .first()
+                        .is_some_and(|(created_ms, ..)| *created_ms >= self.ended_ms) =>
+            {
+                Err(Breach::AdoptedUnasked.because(format_args!("{name} has taken it from {former}")))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// `group` commits `offset`, and so has read the records of a partition below the serial number `next`.
@@ -260,6 +301,7 @@ impl Ledger {
         self.positions[partition].cut(last_kept, beyond, now_ms);
         self.reports.cut(partition, now_ms);
         self.cut_ms[partition] = now_ms;
+        self.was_table &= last_kept.is_some();
     }
 
     /// The start of a log is about to move to `start`.
@@ -267,6 +309,7 @@ impl Ledger {
         self.reports
             .delete(&self.positions[partition], (partition, log), start, now_ms);
         self.positions[partition].delete(log.between(0, start), now_ms);
+        self.was_table &= start < log.end();
         self.starts[partition].push((now_ms, author, start));
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::cluster::{Commit, OFFSETS_RETENTION_MS};
 use crate::log::{Log, Record};
+use crate::spec::Terms;
 
 /// After so many complete polls a commit is stored, or an earlier one that keeps more.
 const POLLS_TO_REMEMBER: usize = 2;
@@ -88,12 +89,17 @@ impl Position {
 }
 
 impl Positions {
-    /// A group of which `holds` at every moment of a period.
-    pub fn find(&self, period: (i64, i64), holds: impl Fn(Progress) -> bool) -> Option<&Arc<str>> {
+    /// A counted group of which `holds` at every moment of a period.
+    pub fn find(
+        &self,
+        terms: Terms,
+        period: (i64, i64),
+        holds: impl Fn(Progress) -> bool,
+    ) -> Option<&Arc<str>> {
         let found = self
             .0
             .iter()
-            .find(|(_, position)| position.always(period, &holds));
+            .find(|(group, position)| terms.counts(group) && position.always(period, &holds));
         found.map(|(group, _)| group)
     }
 
@@ -160,6 +166,16 @@ impl Positions {
         self.0.values_mut().for_each(|position| position.polls.clear());
     }
 
+    /// Nothing is remembered of a group while it is ignored.
+    pub fn forget_group(&mut self, group: &str, now_ms: i64) {
+        if let Some(position) = self.0.get_mut(group) {
+            position.polls.clear();
+            if matches!(position.now(), Progress::Expired(_)) {
+                position.history.push((now_ms, Progress::Absent));
+            }
+        }
+    }
+
     /// An expired group goes on counting if its next record is among those up to `last_kept`.
     pub fn cut(&mut self, last_kept: Option<Record>, beyond: &[(Arc<str>, Commit)], now_ms: i64) {
         for (group, commit) in beyond {
@@ -175,8 +191,8 @@ impl Positions {
     }
 
     /// A complete poll under `trim`, which began at `began_ms`, has ended.
-    pub fn polled(&mut self, began_ms: i64) {
-        for position in self.0.values_mut() {
+    pub fn polled(&mut self, began_ms: i64, ignored: Option<&Arc<str>>) {
+        for (_, position) in self.0.iter_mut().filter(|(group, _)| Some(*group) != ignored) {
             let is_seen = position
                 .history
                 .last()

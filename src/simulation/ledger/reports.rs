@@ -64,12 +64,27 @@ pub struct Reports {
     newest_deleted_ms: [i64; PARTITIONS],
     /// The groups whose commits were ever removed.
     removed: BTreeSet<Arc<str>>,
+    /// The group that is ignored, and when that last changed.
+    ignored: Option<Arc<str>>,
+    ignored_ms: i64,
+    /// Whether a manager has ever read `onLoss: Allow`, and when it last reported a loss as accepted.
+    pub(super) may_accept: bool,
+    accepted_ms: i64,
     has_lost_a_topic: bool,
     cut_ms: [i64; PARTITIONS],
 }
 
+impl Owed {
+    fn is_about(&self, group: Option<&Arc<str>>) -> bool {
+        matches!(self, Self::Loss(loser, ..) | Self::Passed(loser) | Self::WithTopic(loser) if Some(loser) == group)
+    }
+}
+
 impl Reports {
     fn owe(&mut self, owed: Owed, partition: usize, process: Option<usize>, at_ms: i64) {
+        if owed.is_about(self.ignored.as_ref()) {
+            return;
+        }
         self.debts.push(Debt {
             owed,
             partition,
@@ -221,6 +236,7 @@ impl Reports {
             (EventKind::RecordsLost, EventFacts::LossesWithTopic(_) | EventFacts::Records(_)) => {
                 self.has_lost_a_topic
             }
+            (EventKind::LossAccepted | EventKind::DeletedBehindReader, EventFacts::Topic) => self.may_accept,
             (EventKind::DeletedOutside, _) => self.has_lost_a_topic,
             (EventKind::MinAgeCut, EventFacts::Records(offsets)) => {
                 let mut partitions = offsets.keys();
@@ -262,6 +278,33 @@ impl Ledger {
         self.reports.polled = None;
     }
 
+    /// From now on, polls leave out this group and no other.
+    pub fn ignore(&mut self, group: Option<Arc<str>>, now_ms: i64) {
+        let reports = &mut self.reports;
+        if reports.ignored == group {
+            return;
+        }
+        reports.debts.retain(|debt| !debt.owed.is_about(group.as_ref()));
+        if let Some(group) = &group {
+            self.positions
+                .iter_mut()
+                .for_each(|positions| positions.forget_group(group, now_ms));
+        }
+        (reports.ignored, reports.ignored_ms, reports.polled) = (group, now_ms, None);
+    }
+
+    pub fn counts_same_groups_since(&self, since_ms: i64) -> bool {
+        self.reports.ignored_ms < since_ms
+    }
+
+    /// A write that only `onLoss: Allow` permits has arrived at this time, and an event has to say so.
+    pub fn has_reported_acceptance(&self, since_ms: i64) -> Checked {
+        match self.reports.accepted_ms >= since_ms {
+            true => Ok(()),
+            false => Err(Breach::LossNotReported.because("no event reports that it was accepted")),
+        }
+    }
+
     /// The declaration has changed, or the clock of a process has jumped.
     pub fn redeclare(&mut self) {
         self.reports.excuse_young();
@@ -283,6 +326,9 @@ impl Ledger {
         match (kind, facts) {
             (EventKind::TopicChanged, EventFacts::Losses(_)) => reports.passed_ms = now_ms,
             (EventKind::MinAgeCut, EventFacts::Records(_)) => reports.young_ms = now_ms,
+            (EventKind::LossAccepted | EventKind::DeletedBehindReader, EventFacts::Topic) => {
+                reports.accepted_ms = now_ms
+            }
             _ => {}
         }
         let before = reports.debts.len();
@@ -295,7 +341,7 @@ impl Ledger {
         if trims {
             self.positions
                 .iter_mut()
-                .for_each(|positions| positions.polled(began_ms));
+                .for_each(|positions| positions.polled(began_ms, self.reports.ignored.as_ref()));
         }
         let reports = &mut self.reports;
         let before = reports.polled.replace(Poll {

@@ -1,0 +1,43 @@
+//! A reader that commits nothing, and counts by the age and the arrival of records.
+use tidemark_simulation::log::DAY_MS;
+use tidemark_simulation::{Simulation, Spec};
+
+use crate::common::{LOWERED, UNTRIMMED, commit, play};
+
+fn behind(ms: i64, spec: Spec) -> Spec {
+    Spec {
+        behind_at_most_ms: Some(ms),
+        ..spec
+    }
+}
+
+/// The only group catches up, and a lowering is still blocked for this reason.
+async fn assert_blocked(simulation: &mut Simulation, behind_ms: i64, reason: &str) {
+    simulation.world().catch_up("billing", 0);
+    simulation.declare(behind(behind_ms, LOWERED));
+    simulation.wait(15).await;
+    assert_eq!(simulation.retention_days(), Some(50), "{}", simulation.trace());
+    assert_eq!(simulation.condition("Ready").unwrap().0, reason);
+}
+
+#[test]
+fn a_clock_that_is_ahead_does_not_make_its_records_read() {
+    play(UNTRIMMED, async |simulation| {
+        simulation.world().set_clock_ahead(30 * DAY_MS);
+        assert_blocked(simulation, 25 * DAY_MS, "ClockInDoubt").await;
+    });
+}
+
+#[test]
+fn a_backfill_into_an_idle_topic_is_unread_although_a_new_record_follows() {
+    play(behind(90_000, UNTRIMMED), async |simulation| {
+        commit(simulation, "billing", 10);
+        simulation.wait(200).await;
+        simulation.world().produce(0, 5, 20);
+        simulation.world().produce(0, 1, 0);
+        simulation.wait(11).await;
+        assert_blocked(simulation, 90_000, "SlowReader").await;
+        simulation.wait(90).await;
+        assert_eq!(simulation.retention_days(), Some(10));
+    });
+}
