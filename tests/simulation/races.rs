@@ -480,3 +480,16 @@ fn a_commit_of_the_last_record_read_is_doubted_if_only_that_record_was_cut_off()
         assert_eq!([0, 1].map(|partition| simulation.log_start(partition)), [0, 10]);
     });
 }
+
+#[test]
+fn a_lowering_is_rolled_back_if_another_client_changes_the_policy_meanwhile() {
+    play(UNTRIMMED, async |simulation| {
+        commit(simulation, "billing", 10);
+        simulation.declare(LOWERED);
+        simulation.until(Moment::Write, Duration::from_secs(60)).await;
+        commit(simulation, "billing", 4);
+        simulation.world().set(ORDERS, "cleanup.policy", "compact");
+        simulation.wait(30).await;
+        assert_eq!(simulation.retention_days(), Some(50), "{}", simulation.trace());
+    });
+}

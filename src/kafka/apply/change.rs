@@ -24,6 +24,7 @@ use crate::check::error::PlanError;
 use crate::check::plan::{CheckedChange, gather, verdict_on};
 use crate::check::settings::SettingsChange;
 use crate::client::{ClusterClient, ClusterError};
+use crate::edits::CLEANUP_POLICY;
 use crate::memory::managed::{ManagedTopic, ManagedTopics};
 use crate::observe::newest::{OverridesByBroker, agreed};
 use crate::observe::noted::NotedTopics;
@@ -382,7 +383,14 @@ impl<C: ClusterClient> Changing<'_, C> {
         managed: &ManagedTopic,
         changed: &mut Changed,
     ) -> Verification {
-        let overrides = self.agreed_overrides(&change.edits(), |_| true).await;
+        let edits = change.edits();
+        let keys = BTreeSet::from_iter(keys_of(&edits).into_iter().chain([CLEANUP_POLICY]));
+        let overrides = self.agreed_overrides(&Vec::from_iter(keys), |_| true).await;
+        let policy = change.note().after.get(CLEANUP_POLICY);
+        let has_other_policy = !edits.iter().any(|edit| edit.name == CLEANUP_POLICY)
+            && overrides
+                .as_ref()
+                .is_ok_and(|found| found.get(CLEANUP_POLICY) != policy);
         let checked = match &overrides {
             Ok(_) => {
                 member.wait_for_others().await;
@@ -399,6 +407,10 @@ impl<C: ClusterClient> Changing<'_, C> {
                     .get_or_insert(format!("it could not be verified: {error}"))
             }
             Ok((verdict, _)) if !is_safe(&verdict) => changed.verdict = Some(verdict),
+            // The new limits may have no effect now, and would get one unchecked when the policy is set back.
+            Ok(_) if has_other_policy => {
+                changed.cause = Some(format!("another client changed {CLEANUP_POLICY} meanwhile"))
+            }
             Ok((_, state)) => {
                 // A reader that a pass has overtaken has nothing more to lose, so no verdict names it.
                 let lost = lost_since(&changed.logs, &state, self.topic, &managed.readers);
@@ -432,16 +444,16 @@ impl<C: ClusterClient> Changing<'_, C> {
                 .iter()
                 .all(|edit| found.get(&edit.name) == edit.value.as_ref())
         };
-        self.agreed_overrides(edits, has_edits).await
+        self.agreed_overrides(&keys_of(edits), has_edits).await
     }
 
-    /// The overrides of the keys of `edits`, or all without any, once the brokers agree on some that are expected.
+    /// The overrides of these `keys`, or all without any, once the brokers agree on some that are expected.
     async fn agreed_overrides(
         &self,
-        edits: &[ConfigEdit],
+        keys: &[&str],
         is_expected: impl Fn(&Overrides) -> bool,
     ) -> Result<Overrides, ClusterError> {
-        let reported = self.reported_overrides(edits, &is_expected).await?;
+        let reported = self.reported_overrides(keys, &is_expected).await?;
         agreed(&reported)
             .filter(|agreed| is_expected(agreed))
             .cloned()
@@ -451,16 +463,15 @@ impl<C: ClusterClient> Changing<'_, C> {
     /// The same by broker, also where they keep disagreeing.
     pub(crate) async fn reported_overrides(
         &self,
-        edits: &[ConfigEdit],
+        keys: &[&str],
         is_expected: impl Fn(&Overrides) -> bool,
     ) -> Result<OverridesByBroker, ClusterError> {
         let until = Instant::now() + BROKERS_AGREE_WITHIN;
         let (_, up) = self.brokers().await?;
-        let keys: Vec<&str> = edits.iter().map(|edit| edit.name.as_str()).collect();
         loop {
             let answers = up.iter().map(async |broker| {
                 let settings =
-                    describe_topic(self.client, std::slice::from_ref(broker), self.topic, &keys).await?;
+                    describe_topic(self.client, std::slice::from_ref(broker), self.topic, keys).await?;
                 Ok::<_, ClusterError>((*broker, overrides(&settings)))
             });
             let found = OverridesByBroker::from_iter(try_join_all(answers).await?);
@@ -491,6 +502,10 @@ impl<C: ClusterClient> Changing<'_, C> {
         }
         Ok((metadata.brokers(), up))
     }
+}
+
+fn keys_of(edits: &[ConfigEdit]) -> Vec<&str> {
+    edits.iter().map(|edit| edit.name.as_str()).collect()
 }
 
 fn step_result(sent: Result<(), WriteError>, changed: &mut Changed) -> Result<StepResult, ChangeError> {
