@@ -16,14 +16,12 @@ impl Arrivals {
     /// Notes the ends of a poll, and forgets what no reader that is at most `longest_ms` behind needs.
     pub fn observe(&mut self, now: LogEnds, longest_ms: i64) {
         // A log that has shrunk has other records at those offsets, and a clock may have been set back.
-        self.0.retain(|earlier| {
-            earlier.at_ms <= now.at_ms
-                && earlier
-                    .offsets
-                    .iter()
-                    .zip(&now.offsets)
-                    .all(|(then, now)| then <= now)
-        });
+        self.0.retain(|earlier| earlier.at_ms <= now.at_ms);
+        for earlier in &mut self.0 {
+            for (then, now) in earlier.offsets.iter_mut().zip(&now.offsets) {
+                *then = (*then).min(*now);
+            }
+        }
         let needless = self
             .count_until(now.at_ms.saturating_sub(longest_ms))
             .saturating_sub(1);
@@ -45,14 +43,9 @@ impl Arrivals {
     /// The position of a reader that has read what arrived before `since_ms`, where timestamps put it at `stamped`.
     /// They decide about the records that were there before the first poll.
     pub fn position(&self, partition: i32, since_ms: i64, stamped: i64) -> i64 {
-        let later = self.count_until(since_ms);
-        match self.end(later, partition) {
-            // A record that arrived about then has a timestamp that agrees.
-            Some(end) if stamped < end => stamped,
-            _ => self
-                .end(later.saturating_sub(1), partition)
-                .map_or(stamped, |end| end.min(stamped)),
-        }
+        let before = self.count_until(since_ms).saturating_sub(1);
+        self.end(before, partition)
+            .map_or(stamped, |end| end.min(stamped))
     }
 
     fn count_until(&self, at_ms: i64) -> usize {
@@ -88,13 +81,28 @@ mod tests {
     }
 
     #[test]
-    fn a_backfill_is_unread_and_honest_timestamps_decide() {
+    fn a_backfill_is_unread_whatever_timestamps_follow_it() {
         let arrivals = steady(100);
         assert!(arrivals.0.len() <= STEPS + 2);
-        assert_eq!(arrivals.position(0, 52 * HOUR, 620), 620);
+        assert_eq!(arrivals.position(0, 52 * HOUR, 600), 600);
+        assert_eq!(arrivals.position(0, 52 * HOUR, 620), 610);
         assert_eq!(arrivals.position(0, 52 * HOUR, 1_100), 610);
         assert_eq!(arrivals.arrived_by(0, 52 * HOUR), 610);
         assert_eq!(arrivals.arrived_by(1, 52 * HOUR), 0);
+    }
+
+    #[test]
+    fn what_follows_a_truncation_is_unread() {
+        let mut arrivals = steady(5);
+        arrivals.observe(
+            LogEnds {
+                at_ms: 6 * HOUR,
+                offsets: vec![80],
+            },
+            48 * HOUR,
+        );
+        assert_eq!(arrivals.position(0, HOUR, 150), 80);
+        assert_eq!(arrivals.arrived_by(0, HOUR), 80);
     }
 
     #[test]

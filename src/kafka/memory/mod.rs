@@ -149,7 +149,7 @@ impl TopicMemory {
             }
         }
         let found = self.positions.observe(PolledPositions {
-            readers: &state.readers(topic),
+            readers: &state.doubting_last_read(state.readers(topic), topic, policy),
             logs: &logs,
             policy,
             offsets_retention_ms: poll.offsets_retention_ms,

@@ -62,11 +62,7 @@ pub async fn declared_readers(
                 // Records that came after the logs were read are no part of the check.
                 let position = listed.map_or(log.high_watermark, |offset| offset.min(log.high_watermark));
                 let since_ms = reader.unread_since_ms(now_ms).unwrap_or(i64::MIN);
-                let mut position = arrivals.position(partition.partition, since_ms, position);
-                // A young timestamp does not show when the older records before it arrived.
-                if arrivals.0.first().is_some_and(|ends| ends.at_ms <= since_ms) {
-                    position = position.min(arrivals.arrived_by(partition.partition, since_ms));
-                }
+                let position = arrivals.position(partition.partition, since_ms, position);
                 Ok(Position::from(PositionState::At(position.max(log.log_start))))
             });
             let positions: Result<Vec<Position>, ClusterError> = positions.collect();

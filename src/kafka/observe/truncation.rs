@@ -76,10 +76,18 @@ impl EpochEnds {
 }
 
 impl ClusterState {
-    /// The discovered readers of a topic. A group under `commitLastRead` is one further than its commit, so it is beyond
-    /// an epoch that ends there.
+    /// The discovered readers of a topic, as a policy reads their commits.
     pub(crate) fn discovered_readers_under(&self, topic: &Arc<str>, policy: &ReadersPolicy) -> Vec<Reader> {
-        let mut readers = self.discovered_readers(topic);
+        self.doubting_last_read(self.discovered_readers(topic), topic, policy)
+    }
+
+    /// A group under `commitLastRead` is one further than its commit, so it is beyond an epoch that ends there.
+    pub(crate) fn doubting_last_read(
+        &self,
+        mut readers: Vec<Reader>,
+        topic: &Arc<str>,
+        policy: &ReadersPolicy,
+    ) -> Vec<Reader> {
         for reader in &mut readers {
             if Reading::named(reader.kind, &reader.name, policy) != Reading::LastRead {
                 continue;
