@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_simulation::Setup;
+use tidemark_simulation::engine::{self, Manifest, Step};
 use tidemark_simulation::history::play;
 
 const CRD: &str = include_str!("../../crds/topics.tidemark.dev.yaml");
@@ -88,6 +89,46 @@ fn histories_on_kafka_draw_every_field() {
         ("config.segment.jitter.ms", ROLLS),
     ];
     assert_covers_schema(&Vec::from_iter(specs), &reasons);
+}
+
+#[test]
+fn histories_on_the_engine_draw_every_field_and_mostly_limits_per_partition() {
+    const INDEX: &str = "no segment of a history fills an index";
+    let manifests = |seed| {
+        engine::draw(seed).into_iter().filter_map(|step| match step {
+            Step::Declare(manifest) => Some(*manifest),
+            _ => None,
+        })
+    };
+    let manifests = Vec::from_iter((1..=200).flat_map(manifests));
+    let has_own_limit = |manifest: &&Manifest| {
+        let mut keys = manifest.config.partitions.values().flat_map(|own| own.keys());
+        keys.any(|key| key.starts_with("retention."))
+    };
+    assert!(manifests.iter().filter(has_own_limit).count() * 2 >= manifests.len());
+    let settings = [
+        ("index.interval.bytes", INDEX),
+        ("segment.index.bytes", INDEX),
+        (
+            "segment.jitter.ms",
+            "the engine draws the jitter, so no seed would replay",
+        ),
+        ("remote.storage.enable", "the engine rejects it"),
+        (
+            "tidemark.ignore.timestamps.ahead.ms",
+            "it acts on timestamps that a topic rejects by default; tests/engine/future.rs has them",
+        ),
+    ];
+    let paths = ["config", "partitionConfig[].config"]
+        .map(|layer| settings.map(|(key, reason)| (format!("{layer}.{key}"), reason)));
+    let mut reasons = Vec::from_iter(
+        paths
+            .iter()
+            .flatten()
+            .map(|(path, reason)| (path.as_str(), *reason)),
+    );
+    reasons.push(("clusterRef", "such a Topic is not on the engine"));
+    assert_covers_schema(&Vec::from_iter(manifests.iter().map(Manifest::spec)), &reasons);
 }
 
 #[test]

@@ -5,12 +5,11 @@ use tidemark_core::contract::{EffectiveConfig, InForce, PendingChange};
 use tidemark_core::settings::Overrides;
 
 use super::MAX_PARTITIONS;
-use crate::log::{DAY_MS, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS};
+use crate::log::{
+    CLEANUP_POLICY, DAY_MS, MAX_COMPACTION_LAG_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES, RETENTION_MS,
+    SEGMENT_BYTES, SEGMENT_MS,
+};
 
-pub const CLEANUP_POLICY: &str = "cleanup.policy";
-pub const COMPACTION_LAG: &str = "min.compaction.lag.ms";
-pub const MAX_COMPACTION_LAG: &str = "max.compaction.lag.ms";
-pub const SEGMENT_BYTES: &str = "segment.bytes";
 /// It replaces `segment.bytes`, whose lower bound no log of a history reaches.
 pub const SMALL_SEGMENT_BYTES: &str = "internal.segment.bytes";
 /// A setting that deletes nothing.
@@ -75,9 +74,13 @@ impl Config {
         Limits {
             retention_ms: under("delete", RETENTION_MS, 7 * DAY_MS),
             retention_bytes: under("delete", RETENTION_BYTES, UNLIMITED),
-            segment_ms: number(SEGMENT_MS, 7 * DAY_MS).min(under("compact", MAX_COMPACTION_LAG, UNLIMITED)),
+            segment_ms: number(SEGMENT_MS, 7 * DAY_MS).min(under(
+                "compact",
+                MAX_COMPACTION_LAG_MS,
+                UNLIMITED,
+            )),
             segment_bytes: number(SMALL_SEGMENT_BYTES, number(SEGMENT_BYTES, 1 << 30)),
-            compaction_lag_ms: under("compact", COMPACTION_LAG, 0),
+            compaction_lag_ms: under("compact", MIN_COMPACTION_LAG_MS, 0),
         }
     }
 

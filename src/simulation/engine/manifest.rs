@@ -9,12 +9,12 @@ use tidemark_core::contract::{
 use tidemark_core::random::Random;
 use tidemark_core::settings::Overrides;
 
-use super::limits::{
-    CLEANUP_POLICY, COMPACTION_LAG, Config, HARMLESS_KEY, MAX_COMPACTION_LAG, SEGMENT_BYTES,
-    SMALL_SEGMENT_BYTES,
-};
+use super::limits::{Config, HARMLESS_KEY, SMALL_SEGMENT_BYTES};
 use super::{GROUPS, HOUR_MS, MAX_PARTITIONS, MINUTE_MS, TOPIC};
-use crate::log::{DAY_MS, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS};
+use crate::log::{
+    CLEANUP_POLICY, DAY_MS, DELETE_RETENTION_MS, MAX_COMPACTION_LAG_MS, MIN_COMPACTION_LAG_MS,
+    RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS,
+};
 
 pub(super) const RETENTIONS_MS: [i64; 6] = [HOUR_MS, 12 * HOUR_MS, 3 * DAY_MS, 7 * DAY_MS, 30 * DAY_MS, -1];
 /// The three settings of the main job, each as often as it is drawn.
@@ -25,7 +25,6 @@ pub(super) const LIMIT_KEYS: [&str; 5] = [
     RETENTION_BYTES,
     SEGMENT_MS,
 ];
-const DELETE_RETENTION: &str = "delete.retention.ms";
 
 /// A Topic as people write it. Only a typo makes it invalid.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -108,8 +107,8 @@ pub(super) fn draw_value(random: &mut Random, key: &str) -> String {
         RETENTION_BYTES => &[0, 200, 320, 640, 1_000, 1 << 20, -1],
         SEGMENT_MS => &[MINUTE_MS, HOUR_MS, DAY_MS, 30 * DAY_MS],
         SMALL_SEGMENT_BYTES => &[160, 400, 1_000],
-        COMPACTION_LAG | DELETE_RETENTION => &[0, HOUR_MS, 3 * DAY_MS],
-        MAX_COMPACTION_LAG => &[4 * DAY_MS],
+        MIN_COMPACTION_LAG_MS | DELETE_RETENTION_MS => &[0, HOUR_MS, 3 * DAY_MS],
+        MAX_COMPACTION_LAG_MS => &[4 * DAY_MS],
         _ => &[1 << 20, 1 << 21],
     };
     random.pick(values).to_string()
@@ -149,10 +148,10 @@ impl Manifest {
             Edit::Compaction => {
                 draw_setting(&[CLEANUP_POLICY]);
                 draw_setting(&[
-                    COMPACTION_LAG,
-                    COMPACTION_LAG,
-                    MAX_COMPACTION_LAG,
-                    DELETE_RETENTION,
+                    MIN_COMPACTION_LAG_MS,
+                    MIN_COMPACTION_LAG_MS,
+                    MAX_COMPACTION_LAG_MS,
+                    DELETE_RETENTION_MS,
                 ]);
             }
             Edit::HarmlessSetting => draw_setting(&[HARMLESS_KEY]),

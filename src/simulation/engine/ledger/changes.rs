@@ -10,9 +10,10 @@ use super::objections::Certainty::{Certain, Possible};
 use super::objections::Change;
 use super::topic::{Promise, margin_ms, pending_config};
 use super::{Actor, Ledger, ensure};
-use crate::engine::limits::{CLEANUP_POLICY, Config, TopicLimits};
+use crate::engine::limits::{Config, TopicLimits};
 use crate::engine::operator::Resource;
 use crate::ledger::{Breach, Checked, Violation};
+use crate::log::CLEANUP_POLICY;
 
 /// What only the operator changes of a topic.
 fn declared(topic: &ObservedTopic) -> impl PartialEq + Debug {

@@ -117,14 +117,14 @@ impl Log {
     /// The first offset that a pass leaves on disk. It takes the segments below the log start, then those beyond the
     /// size limit, then the old ones.
     pub fn kept_by_pass(&self, limits: Limits, now_ms: i64) -> i64 {
-        let rules: [&dyn Fn(&Range<i64>) -> bool; 3] = [
-            &|segment| segment.end <= self.start && *segment != self.active(),
+        let rules: [&dyn Fn(Range<i64>) -> bool; 3] = [
+            &|segment| segment.end <= self.start && segment != self.active(),
             &|segment| self.bytes_from(segment.end) >= limits.retention_bytes,
-            &|segment| now_ms - self.newest_ms(segment.clone()) > limits.retention_ms,
+            &|segment| now_ms - self.newest_ms(segment) > limits.retention_ms,
         ];
         let mut segments = self.segments().peekable();
         for takes in rules {
-            while segments.next_if(takes).is_some() {}
+            while segments.next_if(|segment| takes(segment.clone())).is_some() {}
         }
         segments.next().map_or(self.end(), |segment| segment.start)
     }
