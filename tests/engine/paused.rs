@@ -155,3 +155,23 @@ async fn a_deletion_that_waited_before_the_pause_does_not_happen_in_it() {
     let gone = scene.control.delete("t", &request("d2")).await.unwrap();
     assert_eq!(gone.verdict, Outcome::Applied);
 }
+
+/// `run` pauses a topic whose manifest is missing, and requests the deletion when it has stayed so.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_whose_deletion_is_pending_is_not_reported_as_paused() {
+    let mut scene = Scene::read_to("g", 40, &Desired::new()).await;
+    scene.apply("t", &paused(&Desired::new())).await;
+    let request = DeleteTopic {
+        owner: "uid-1".to_owned(),
+        policy: Some(DeletionPolicy::Delete),
+        ..DeleteTopic::default()
+    };
+    assert!(scene.control.delete("t", &request).await.unwrap().pending);
+    assert!(!scene.observe("t").await.paused);
+    scene.restart(|_| {}).await;
+    assert!(!scene.observe("t").await.paused);
+
+    scene.apply("t", &paused(&Desired::new())).await;
+    let observed = scene.observe("t").await;
+    assert!(observed.paused && observed.pending.is_none());
+}

@@ -157,6 +157,10 @@ impl Observer {
         } else {
             Health::clone(&engine_health)
         };
+        let pending = self
+            .pending
+            .get(&record.name)
+            .map(|pending| self.pending_change(pending));
         ObservedTopic {
             name: record.name.clone(),
             id: format_id(record.id),
@@ -169,12 +173,10 @@ impl Observer {
             deletion_policy: record.deletion_policy,
             deletion_delay_ms: record.deletion_delay_ms,
             deletion_due_ms: record.deletion_due_ms,
-            paused: record.paused,
+            // A pause drops a pending deletion, so this one was requested later, and no pause holds it up.
+            paused: record.paused && !pending.as_ref().is_some_and(|pending| pending.deletion),
             in_force: record.layers.in_force(),
-            pending: self
-                .pending
-                .get(&record.name)
-                .map(|pending| self.pending_change(pending)),
+            pending,
             readers: self.reports.summary_of(topic, &readers),
             partitions,
             replicas: None,
