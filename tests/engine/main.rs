@@ -41,6 +41,7 @@ mod limits;
 mod links;
 mod log_directory;
 mod members;
+mod named_changes;
 mod open_transaction;
 mod paused;
 mod pending_changes;

@@ -67,7 +67,7 @@ impl Planned {
             .clone()
             .or_else(|| self.deletion())
             .into_iter()
-            .chain(self.verdict.changes.iter().map(SettingChange::shown))
+            .chain(SettingChange::all_shown(&self.verdict.changes))
             .collect();
         changes.join(", ")
     }

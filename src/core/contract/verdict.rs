@@ -400,6 +400,9 @@ pub struct SafeLimit {
     pub value: i64,
 }
 
+/// The most characters that list the partitions of a change; beyond that they are counted.
+const MAX_RANGES_LENGTH: usize = 24;
+
 /// One setting that would change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -418,21 +421,41 @@ pub struct SettingChange {
 impl SettingChange {
     /// `retention.ms 30d → 5d`.
     pub fn shown(&self) -> String {
+        self.shown_on(self.partition.as_slice())
+    }
+
+    /// Each of `changes` in words, in their order. The same change of several partitions is one item:
+    /// `retention.ms of partitions 0-2,5 30d → 5d`.
+    pub fn all_shown<'a>(changes: impl IntoIterator<Item = &'a Self>) -> Vec<String> {
+        let mut alike = BTreeMap::new();
+        for (index, change) in changes.into_iter().enumerate() {
+            let key = (&change.key, &change.from, &change.to, change.partition.is_some());
+            let (.., partitions) = alike.entry(key).or_insert((index, change, Vec::new()));
+            partitions.extend(change.partition);
+        }
+        let mut alike = Vec::from_iter(alike.into_values());
+        alike.sort_by_key(|(index, ..)| *index);
+        Vec::from_iter(
+            alike
+                .iter()
+                .map(|(_, change, partitions)| change.shown_on(partitions)),
+        )
+    }
+
+    fn shown_on(&self, partitions: &[i32]) -> String {
         let value = |value: &str| match (self.key.rsplit('.').next(), value.parse::<i64>()) {
             (Some("ms"), Ok(ms)) => show_duration_ms(ms),
             (Some("bytes"), Ok(bytes)) => show_bytes(bytes),
+            (Some("policy"), _) if value.is_empty() => "empty".to_owned(),
             _ => value.to_owned(),
         };
-        let of = self
-            .partition
-            .map(|partition| format!(" of partition {partition}"));
-        format!(
-            "{}{} {} → {}",
-            self.key,
-            of.unwrap_or_default(),
-            value(&self.from),
-            value(&self.to)
-        )
+        let of = match (partitions, text::ranges(partitions)) {
+            ([], _) => String::new(),
+            ([only], _) => format!(" of partition {only}"),
+            (_, ranges) if ranges.len() <= MAX_RANGES_LENGTH => format!(" of partitions {ranges}"),
+            _ => format!(" of {} partitions", partitions.len()),
+        };
+        format!("{}{of} {} → {}", self.key, value(&self.from), value(&self.to))
     }
 }
 

@@ -17,7 +17,7 @@ pub use facts::{
 };
 pub use fate::Fate;
 pub use trim::{PartitionCut, TrimFacts};
-pub use words::{NOT_ATOMIC, WITHOUT_COMMITS};
+pub use words::{NOT_ATOMIC, WITHOUT_COMMITS, deciding_in_words};
 
 use self::finding::Findings;
 use crate::contract::Outcome;

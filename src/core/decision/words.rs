@@ -4,10 +4,12 @@ use super::finding::Finding;
 use super::{Action, Decision, Facts, Rule, Unchecked};
 use crate::contract::{Explanation, MOST_READERS_LISTED, ReaderTotal, SettingChange, Verdict};
 use crate::keys::effects::LIMIT_KEYS;
-use crate::keys::shown;
 use crate::reason::Reason;
 use crate::telemetry::text;
 use crate::units::show_duration_ms;
+
+/// The most changes that a message names.
+const MAX_NAMED_CHANGES: usize = 4;
 
 /// What no check on a Kafka cluster sees.
 pub const WITHOUT_COMMITS: &str = "readers without commits, unless readers.declared names them";
@@ -131,19 +133,25 @@ impl Facts {
             Action::DeleteRecords => return losses.subject(),
             Action::DeleteTopic => return format!("{topic}: deletion"),
         };
-        let changes = deciding(&alteration.changes);
-        let has_other_keys = !changes.clone().all(is_of_limits);
-        if has_other_keys || (losses.change.is_none() && alteration.lowers && changes.clone().count() > 0) {
-            return format!("{topic}: {}", Vec::from_iter(changes.map(in_words)).join(", "));
+        let (changes, of_one_partition) = (deciding(&alteration.changes), losses.subject());
+        let count = changes.clone().count();
+        // The partition that decides may override one of the topic's changed limits.
+        let is_shown = |change: &SettingChange| {
+            change.partition.is_none()
+                && is_of_limits(change)
+                && (count == 1 || of_one_partition.contains(&change.key))
+        };
+        if !changes.clone().all(is_shown) || (losses.change.is_none() && alteration.lowers && count > 0) {
+            return format!("{topic}: {}", deciding_in_words(&alteration.changes));
         }
         if self.logs.table_loss.is_some() && alteration.changes.is_empty() {
             return format!("{topic}: spec.trim");
         }
-        losses.subject()
+        of_one_partition
     }
 }
 
-/// Whether the limits of the partition that decides show this change.
+/// Whether the limits of the partition that decides can show this change.
 fn is_of_limits(change: &SettingChange) -> bool {
     match change.key.as_str() {
         "cleanup.policy" => !change.from.contains("compact") && !change.to.contains("compact"),
@@ -151,10 +159,12 @@ fn is_of_limits(change: &SettingChange) -> bool {
     }
 }
 
-fn in_words(SettingChange { key, from, to, .. }: &SettingChange) -> String {
-    let value = |value: &str| match value {
-        "" => "empty".to_owned(),
-        _ => shown(key, value),
-    };
-    text::escaped(&format!("{key} {} → {}", value(from), value(to)))
+/// Those of `changes` that decide what is deleted, short enough for the first sentence of a message.
+pub fn deciding_in_words(changes: &[SettingChange]) -> String {
+    let mut named = SettingChange::all_shown(deciding(changes));
+    if named.len() > MAX_NAMED_CHANGES {
+        let more = named.split_off(MAX_NAMED_CHANGES - 1).len();
+        named.push(format!("and {more} more changes"));
+    }
+    text::escaped(&named.join(", "))
 }

@@ -95,7 +95,8 @@ pub struct GuardVerdict {
     pub already_lost: Vec<AlreadyLost>,
     /// Whether a `retention.ms` is a thousandth of the one in force, as if seconds were meant.
     pub looks_like_seconds: bool,
-    /// The partition on which most bytes were taken to arrive within the headroom, and how many.
+    /// Of the partitions whose size limit changes, the one on which most bytes were taken to arrive within the
+    /// headroom, and how many.
     pub arrivals: Option<(i32, i64)>,
     /// The partition on which a reader at the log end may stop for the shortest time, where that is less than
     /// the headroom.
@@ -166,6 +167,10 @@ pub fn check_readers(
         arrivals: projections
             .iter()
             .filter(|projection| projection.is_lowering() && projection.arrivals_bytes > 0)
+            .filter(|projection| {
+                let old = projection.in_force.size_limit_bytes();
+                matches!(projection.proposed, Proposed::Rules(new) if new.size_limit_bytes() != old)
+            })
             .map(|projection| (projection.partition, projection.arrivals_bytes))
             .max_by_key(|(_, bytes)| *bytes),
         short_stop: projections

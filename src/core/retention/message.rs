@@ -250,9 +250,7 @@ impl GuardVerdict {
                 unread_records(lost)
             ));
         }
-        let sets_size_limit = matches!(self.change, Some((old, Proposed::Rules(new)))
-            if old.size_limit_bytes() != new.size_limit_bytes());
-        if let Some((partition, bytes)) = self.arrivals.filter(|_| sets_size_limit) {
+        if let Some((partition, bytes)) = self.arrivals {
             verdict.add_detail(&format!(
                 "The check of retention.bytes includes {} that may arrive on partition {partition} within readers.headroom",
                 about_bytes(bytes)

@@ -119,6 +119,16 @@ pub fn shortened(value: &str) -> String {
     escaped(&truncated(value, MOST))
 }
 
+/// Sorted numbers as `0-11,14`.
+pub fn ranges(numbers: &[i32]) -> String {
+    let runs = numbers.chunk_by(|one, next| one.checked_add(1) == Some(*next));
+    let runs = runs.map(|run| match run {
+        [first, .., last] => format!("{first}-{last}"),
+        only => only.iter().map(ToString::to_string).collect(),
+    });
+    Vec::from_iter(runs).join(",")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

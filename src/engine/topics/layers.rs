@@ -78,9 +78,9 @@ impl Layers {
                 (ValueSource::Partition, overrides.unwrap_or(&none)),
             ])
         };
-        let of_topic = [None].into_iter().chain(partitions.into_iter().map(Some));
+        let scopes = [None].into_iter().chain(partitions.into_iter().map(Some));
         let mut changes: Vec<SettingChange> = Vec::new();
-        for partition in of_topic {
+        for partition in scopes {
             let (before, after) = (values(self, partition), values(other, partition));
             let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
             for key in keys {
@@ -93,7 +93,8 @@ impl Layers {
                 // What changes for the whole topic is reported once.
                 let is_known =
                     |known: &SettingChange| known.key == *key && known.from == from && known.to == to;
-                if from != to && !changes.iter().any(is_known) {
+                let mut of_topic = changes.iter().take_while(|known| known.partition.is_none());
+                if from != to && !of_topic.any(is_known) {
                     changes.push(SettingChange {
                         key: key.clone(),
                         partition,

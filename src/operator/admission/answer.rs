@@ -2,8 +2,8 @@
 //!
 //! Kubernetes asks for at most 120 characters a warning; the API server cuts one at 256, and drops what is
 //! above 4,096 in all.
-use tidemark_core::contract::{ClosestReader, Outcome, ProblemCode, ReaderAtRisk, SettingChange, Verdict};
-use tidemark_core::keys::effects::{KeyEffect, effect};
+use tidemark_core::contract::{ClosestReader, Outcome, ProblemCode, ReaderAtRisk, Verdict};
+use tidemark_core::decision::deciding_in_words;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
@@ -153,15 +153,24 @@ fn first_of_reader(lead: &str, reader: &ReaderAtRisk, reason: Reason) -> String 
     format!("{lead}: {}{rest}", fit(&reader.name, available(lead, &rest)))
 }
 
-/// The change with the worst reader and its total, then each reader.
+/// The change with the worst reader and its total, then each reader. A change that leaves no space for the total
+/// gets the second line.
 fn of_totals(lead: &str, verdict: &Verdict) -> Vec<String> {
-    let deciding = |change: &&SettingChange| effect(&change.key).is_some_and(KeyEffect::decides);
-    let change = verdict.changes.iter().find(deciding);
-    let lead = change.map_or_else(|| lead.to_owned(), |change| format!("{lead}: {}", change.shown()));
-    let worst = verdict.readers.first().map(|worst| {
+    let change = deciding_in_words(&verdict.changes);
+    let worst = verdict.readers.first().into_iter().flat_map(|worst| {
         let rest = format!(" {}", worst.loss());
-        let name = fit(&worst.name, available(&lead, &rest).max(SHORTEST_NAME));
-        fit(&format!("{lead}: {name}{rest}"), FIRST)
+        let line = |lead: &str| {
+            let name = fit(&worst.name, available(lead, &rest).max(SHORTEST_NAME));
+            format!("{lead}: {name}{rest}")
+        };
+        match line(&format!("{lead}: {change}")) {
+            _ if change.is_empty() => vec![fit(&line(lead), FIRST)],
+            whole if whole.chars().count() <= FIRST => vec![whole],
+            _ => vec![
+                fit(&line(lead), FIRST),
+                fit(&format!("change: {change}"), LONGEST),
+            ],
+        }
     });
     let listed = verdict.readers.iter().take(MOST_LINES).map(|reader| {
         let behind = reader
@@ -180,7 +189,7 @@ fn of_totals(lead: &str, verdict: &Verdict) -> Vec<String> {
         more => format!("{more} more readers are at risk; "),
     };
     let last = format!("{more}see tidemark explain {}", verdict.reason);
-    worst.into_iter().chain(listed).chain([last]).collect()
+    worst.chain(listed).chain([last]).collect()
 }
 
 /// The message, and all of it in a second line where it does not fit.

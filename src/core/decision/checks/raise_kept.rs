@@ -1,9 +1,9 @@
 //! A raise by another client may have been the rescue of a reader, so it is set back only where nothing speaks against
 //! that.
 use crate::contract::{ClosestReader, Outcome, SettingChange};
-use crate::decision::Facts;
 use crate::decision::facts::deciding;
 use crate::decision::finding::{Finding, Findings};
+use crate::decision::{Facts, deciding_in_words};
 use crate::keys::shown;
 use crate::reason::Reason;
 use crate::telemetry::text;
@@ -45,7 +45,7 @@ pub(in crate::decision) fn endangered(reader: &ClosestReader) -> String {
 }
 
 pub(in crate::decision) fn finding(topic: &str, changes: &[SettingChange], why: &str) -> Finding {
-    let change = Vec::from_iter(deciding(changes).map(SettingChange::shown)).join(", ");
+    let change = deciding_in_words(changes);
     let cause = format!("it would set back a raise by another client: {why}");
     let lead = format!("{topic}: {change} blocked, because");
     Finding::rules(Outcome::Refused, Reason::RaiseKept, &lead, &cause)
