@@ -71,6 +71,15 @@ pub fn is_internal(name: &str) -> bool {
     INTERNAL.contains(&name)
 }
 
+/// The message about a new topic whose name [collides](collide) with another, or leads to its directories.
+pub fn describe_collision(name: &str, other: &str) -> String {
+    let difference = match name.eq_ignore_ascii_case(other) {
+        true => "letter case, which the disk of the data directory ignores",
+        false => "'.' and '_', which share a metric name",
+    };
+    format!("topic {name} collides with existing topic {other}: they differ only in {difference}")
+}
+
 /// Whether two different names would share a metric name: Kafka refuses to create `a_b` beside `a.b`.
 pub fn collide(one: &str, other: &str) -> bool {
     one != other

@@ -44,6 +44,7 @@ use crate::state::data_directory::DataDirectoryError;
 use crate::state::log_starts::DurableLogStarts;
 use crate::state::unreadable::UnreadableRecords;
 use crate::state::{data_directory, state_check};
+use crate::topics::directories::PartitionDirectories;
 use crate::topics::record::TopicRecord;
 
 /// Why a directory at rest cannot be asked.
@@ -161,11 +162,18 @@ impl AtRest {
     /// An invalid setting, or a log that cannot be read.
     pub fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, OfflineError> {
         let record = self.records.get(topic);
+        let (files, logs) = (DiskFiles::shared(), self.data.join("logs"));
+        let directories = PartitionDirectories {
+            files: files.as_ref(),
+            logs: &logs,
+        };
+        let on_disk = directories.colliding(topic, 0..1)?;
         let collision = || {
             self.records
                 .keys()
                 .map(String::as_str)
                 .find(|other| collide(topic, other))
+                .or(on_disk.as_deref())
         };
         let facts = SpecFacts {
             owned_instead: planned::owned_instead(self.records.values(), record, desired.owner.as_ref()),

@@ -24,10 +24,8 @@ pub enum Refusal {
     /// The name breaks Kafka's rules.
     #[error("topicName {name:?}: {reason}")]
     InvalidName { name: String, reason: String },
-    /// The name differs from another one only in dots and underscores.
-    #[error(
-        "topic {name} collides with existing topic {other}: they differ only in '.' and '_', which share a metric name"
-    )]
+    /// The name differs from another one only in dots and underscores, or in letter case on a disk that ignores it.
+    #[error("{}", tidemark_core::names::describe_collision(name, other))]
     NameCollision { name: String, other: String },
     #[error("{0}")]
     InvalidPartitions(String),

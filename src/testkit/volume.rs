@@ -4,9 +4,10 @@ use std::process::Command;
 
 use tidemark_engine::upkeep::health::file_system;
 
+use super::process::Start;
 use super::temp::TempDir;
 
-/// A mounted tmpfs; unmounted when dropped.
+/// A mounted file system; unmounted when dropped.
 pub struct Volume {
     path: PathBuf,
     /// Goes after the mount.
@@ -14,7 +15,7 @@ pub struct Volume {
 }
 
 impl Volume {
-    /// In a folder of its own.
+    /// A tmpfs in a folder of its own.
     #[track_caller]
     pub fn new(name: &str, megabytes: u32) -> Self {
         let home = TempDir::new(name);
@@ -35,6 +36,25 @@ impl Volume {
         Self {
             path: path.to_path_buf(),
             _home: None,
+        }
+    }
+
+    /// An exFAT, which ignores letter case. It is mounted through FUSE, because not every kernel has a driver.
+    #[track_caller]
+    pub fn exfat(name: &str, megabytes: u64) -> Self {
+        let home = TempDir::new(name);
+        let (image, path) = (home.join("image"), home.join("mounted"));
+        let file = std::fs::File::create(&image).expect("an empty file");
+        file.set_len(megabytes << 20).expect("a sparse file");
+        Start::new("mkfs.exfat", "/usr/sbin/mkfs.exfat").arg(&image).run();
+        std::fs::create_dir(&path).expect("a folder in our own");
+        mount(
+            &path,
+            &["-t", "exfat-fuse", "-o", "loop", &image.display().to_string()],
+        );
+        Self {
+            path,
+            _home: Some(home),
         }
     }
 

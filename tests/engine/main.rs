@@ -37,6 +37,7 @@ mod kill;
 mod kill_clamp;
 mod kill_load;
 mod leader_epochs;
+mod letter_case;
 mod limits;
 mod links;
 mod log_directory;

@@ -48,7 +48,7 @@ pub struct SpecFacts<'a> {
     pub current: Option<CurrentTopic<'a>>,
     /// The topic that the resource has instead of this one.
     pub owned_instead: Option<&'a str>,
-    /// An existing topic whose name differs only in `.` and `_`.
+    /// An existing topic whose name differs only in `.` and `_`, or in letter case on a disk that ignores it.
     pub collides_with: Option<&'a str>,
 }
 
@@ -73,9 +73,7 @@ pub enum SpecRejection {
         owner.name
     )]
     Retained { name: String, owner: Owner },
-    #[error(
-        "topic {name} collides with existing topic {other}: they differ only in '.' and '_', which share a metric name"
-    )]
+    #[error("{}", crate::names::describe_collision(name, other))]
     Collides { name: String, other: String },
     #[error("partitionConfig[{partition}]: the topic has {}", partitions_of(*count))]
     NoSuchPartition { partition: i32, count: i32 },

@@ -194,9 +194,13 @@ impl Guard {
         let record = topics.by_name(name).map(|topic| &topic.record);
         let owned = desired.owner.iter().flat_map(|owner| topics.owned_by(owner));
         let records = owned.map(|topic| &topic.record);
+        let on_disk = match record {
+            Some(_) => None,
+            None => self.topics.opener.directories().colliding(name, 0..1)?,
+        };
         let facts = SpecFacts {
             owned_instead: planned::owned_instead(records, record, desired.owner.as_ref()),
-            collides_with: record.map_or_else(|| topics.colliding(name), |_| None),
+            collides_with: record.map_or_else(|| topics.colliding(name).or(on_disk.as_deref()), |_| None),
             ..planned::facts(name, record)
         };
         let (mut review, desired) = match facts.preview(desired) {

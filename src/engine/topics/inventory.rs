@@ -135,15 +135,13 @@ impl Inventory {
     ) -> Vec<LiveDirectory<'a>> {
         let (kept, removed): (Vec<_>, Vec<_>) = directories.into_iter().partition(|live| {
             let id = live.directory.topic_id.as_ref().ok().copied().flatten();
-            let deleted = match id {
-                Some(id) => deletions.iter().find(|deletion| deletion.id == id),
-                // Without an id of its own it is the deleted one only if no topic of that name is there now.
-                None if current.is_none() => deletions.iter().find(|deletion| {
-                    PartitionDirectoryName::parse(&live.directory.name)
-                        .is_some_and(|name| name.topic == deletion.name)
-                }),
-                None => None,
-            };
+            let topic = PartitionDirectoryName::parse(&live.directory.name).map(|name| name.topic);
+            // The id alone is no proof: see `directories`.
+            let mut of_name = deletions
+                .iter()
+                .filter(|deletion| Some(&deletion.name) == topic.as_ref());
+            // Without an id of its own it is the deleted one only if no topic of that name is there now.
+            let deleted = of_name.find(|deletion| id.map_or(current.is_none(), |id| deletion.id == id));
             if let Some(deleted) = deleted {
                 self.remove.push((live.directory.name.clone(), deleted.id));
             }

@@ -3,6 +3,7 @@ pub mod alter;
 pub mod catalog;
 pub(crate) mod checkpoints;
 pub mod describe;
+pub(crate) mod directories;
 pub mod inventory;
 mod layers;
 pub(crate) mod load;

@@ -21,6 +21,7 @@ use tidemark_log::recovery::recovery_progress::RecoveryProgress;
 use crate::state::log_starts::DurableLogStarts;
 use crate::state::permissions;
 use crate::topics::catalog::TopicState;
+use crate::topics::directories::PartitionDirectories;
 use crate::topics::record::TopicRecord;
 
 /// How a log was left.
@@ -99,6 +100,13 @@ pub(crate) struct PartitionOpener {
 }
 
 impl PartitionOpener {
+    pub fn directories(&self) -> PartitionDirectories<'_> {
+        PartitionDirectories {
+            files: self.files.as_ref(),
+            logs: &self.logs,
+        }
+    }
+
     /// The settings that the log of a partition works with: the topic's, within the limits of the engine.
     ///
     /// # Errors
@@ -114,7 +122,7 @@ impl PartitionOpener {
     /// Creates the directory of a partition and opens it.
     ///
     /// # Errors
-    /// It cannot be created or opened.
+    /// It cannot be created or opened, or belongs to another topic.
     pub fn create(&self, record: &TopicRecord, partition: i32) -> Result<Arc<PartitionLog>, LogError> {
         let directory = self
             .logs
@@ -127,7 +135,8 @@ impl PartitionOpener {
                     source,
                 });
             }
-            _ => {}
+            Err(_) => self.directories().check_vacant(&record.name, partition)?,
+            Ok(()) => {}
         }
         let metadata = directory.join(names::PARTITION_METADATA);
         checkpoints::write_topic_id(self.files.as_ref(), &metadata, record.id)?;

@@ -19,7 +19,7 @@ use tidemark_core::contract::EventKind;
 use tidemark_core::names as topic_names;
 use tidemark_core::settings::TopicSettings;
 use tidemark_core::telemetry::failpoints::fail_point;
-use tidemark_log::error::LogError;
+use tidemark_log::error::{LogError, PathContext as _};
 use tidemark_log::fs::files::FileKind;
 use tidemark_log::fs::names;
 use tidemark_log::phase::Phase;
@@ -105,7 +105,14 @@ impl TopicRegistry {
                 other: other.to_owned(),
             });
         }
-        self.check_partition_count(0, partitions, topics.partitions())
+        self.check_partition_count(0, partitions, topics.partitions())?;
+        self.check_directories(name, 0..partitions)
+    }
+
+    fn check_directories(&self, name: &str, added: std::ops::Range<i32>) -> Result<(), Refusal> {
+        let other = self.opener.directories().colliding(name, added)?;
+        let name = name.to_owned();
+        other.map_or(Ok(()), |other| Err(Refusal::NameCollision { name, other }))
     }
 
     fn check_partition_count(&self, now: i32, wanted: i32, in_all: usize) -> Result<(), Refusal> {
@@ -206,7 +213,10 @@ impl TopicRegistry {
                 .opener
                 .logs
                 .join(names::partition_directory(topic, partition));
-            if let Err(error) = removals::remove(self.opener.files.as_ref(), &directory) {
+            let vacant = self.opener.directories().check_vacant(topic, partition);
+            let remove =
+                |()| removals::remove(self.opener.files.as_ref(), &directory).at("remove", &directory);
+            if let Err(error) = vacant.and_then(remove) {
                 tracing::warn!(directory = %directory.display(), %error, "cannot remove the directory of a partition whose creation failed");
             }
         }
@@ -215,7 +225,8 @@ impl TopicRegistry {
     /// Grows a topic to `count` partitions; all of them count for `made_by` then.
     ///
     /// # Errors
-    /// Not more than there are, too many, or the disk does not take them.
+    /// Not more than there are, too many, their directories are those of another topic, or the disk does not
+    /// take them.
     pub fn grow(
         &self,
         _lock: &TopicLock<'_>,
@@ -237,6 +248,7 @@ impl TopicRegistry {
             )));
         }
         self.check_partition_count(now, count, self.catalog.snapshot().partitions())?;
+        self.check_directories(&topic.record.name, now..count)?;
         let mut record = topic.record.clone();
         record.partitions = count;
         record.made_by = made_by.or(record.made_by);
@@ -402,7 +414,18 @@ impl TopicRegistry {
         let delay = Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0));
         let due = self.config.clock.monotonic().saturating_add(delay);
         let unique = record.id.simple().to_string();
-        for partition in 0..record.partitions {
+        let of_others = match self
+            .opener
+            .directories()
+            .of_others(&record.name, 0..record.partitions)
+        {
+            Ok(of_others) => of_others,
+            Err(error) => {
+                tracing::warn!(topic = record.name, %error, "cannot find the partitions of a deleted topic; they are removed at the next start");
+                return;
+            }
+        };
+        for partition in (0..record.partitions).filter(|partition| !of_others.contains_key(partition)) {
             let live = logs.join(names::partition_directory(&record.name, partition));
             let marked = logs.join(names::deleted_directory(&record.name, partition, &unique));
             let is_foreign = |found: tidemark_log::fs::files::FileInfo| found.kind != FileKind::Directory;
