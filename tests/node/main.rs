@@ -59,7 +59,9 @@ fn a_blocked_change_shows_in_status_metrics_and_the_plugin() {
     let mut client = Client::start(node);
     produce_orders(&mut client);
     metrics_come_through_their_service(node);
-    HeldEdit::new(node, &mut client, "payments", "billing").goes_in(node, &mut client);
+    let held = HeldEdit::new(node, &mut client, "payments", "billing");
+    held.outlasts_the_pod(node);
+    held.goes_in(node, &mut client);
     kubectl_asks_the_engine(node);
     plugin_role::plans_and_cannot_control(node);
     console::the_plugin_opens_it(node);

@@ -117,7 +117,7 @@ fn a_foreground_deletion_ends(node: &Node) {
 fn the_namespace_with_everything_in_it(node: &Node, client: &mut Client) {
     node.apply(
         "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: payments, namespace: tidemark}\n\
-         spec: {partitions: 1, config: {retention.ms: 1d, segment.ms: 1h}, deletionPolicy: Delete}\n",
+         spec: {partitions: 2, config: {retention.ms: 1d, segment.ms: 1h}, deletionPolicy: Delete}\n",
     );
     topics_are_ready(node);
     client.produce("payments", now_ms(), &records("unread", 7));
