@@ -9,7 +9,11 @@ use std::path::{Path, PathBuf};
 
 use regex::Regex;
 use serde_json::Value;
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_kafka::client::{ConnectOptions, KafkaClient};
+use tidemark_protocol::client::ClientRecord;
 
+use super::many_topics::{commit_all, create_topics, produce};
 use super::peers::{checkout, source};
 use super::process::Start;
 
@@ -21,6 +25,10 @@ pub const DISCRIMINANTS: [&str; 6] = ["apiVersion", "code", "kind", "reason", "t
 
 /// The file of `--readers` in a recorded directory.
 pub const RULES_FILE: &str = "readers.yaml";
+
+/// The groups and partitions of a topic that has too many positions to store each by itself.
+pub const WIDE_GROUPS: usize = 41;
+pub const WIDE_PARTITIONS: i32 = 25;
 
 /// A binary, and the checkout that it was built from.
 #[derive(Debug, Clone)]
@@ -202,6 +210,34 @@ pub fn documents(yaml: &str) -> Vec<Value> {
 /// Whether a recorded directory has rules, `minAge` and a pending deletion, as those from 0.4.0 on do.
 pub fn has_lifetimes(home: &Path) -> bool {
     home.join(RULES_FILE).exists()
+}
+
+/// Whether a recorded directory of `run --kafka` has positions that are stored as bounds, as those from 0.5.0 on do.
+pub fn has_bounds(home: &Path) -> bool {
+    home.join("topics/wide.yaml").exists()
+}
+
+/// Creates a topic on Kafka with [`WIDE_PARTITIONS`], each with ten records that are two days old. The first
+/// `groups` of `worker-0`, `worker-1` and so on have read three to five of them.
+pub async fn create_wide(bootstrap: &str, name: &str, groups: usize) {
+    let (client, names) = (
+        KafkaClient::new(ConnectOptions::new([bootstrap])),
+        [name.to_owned()],
+    );
+    create_topics(bootstrap, &names, WIDE_PARTITIONS).await;
+    let records = vec![ClientRecord::new(SystemClock::new().wall_ms() - 48 * 3_600_000, "unread"); 10];
+    let partitions = (0..WIDE_PARTITIONS).map(|partition| (name, partition));
+    produce(&client, partitions.collect(), &records).await;
+    for (group, offset) in (0..groups).zip((3..=5).cycle()) {
+        commit_all(
+            &client,
+            &format!("worker-{group}"),
+            &names,
+            WIDE_PARTITIONS,
+            offset,
+        )
+        .await;
+    }
 }
 
 /// Writes `data`, `topics` and the rules of `home` to a `.tar.zst`, with the times of the files.

@@ -1,6 +1,7 @@
 //! The promises of a release on a Kafka cluster: the JSON of its commands, the metrics of its exporter, and
 //! the `./data` of `run --kafka`.
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -15,11 +16,12 @@ use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
 
 use crate::support::kafka::{Kafka, NODE_ID};
+use crate::support::many_topics::commit_all;
 use crate::support::ports::free_port;
 use crate::support::process::ProcessGuard;
 use crate::support::releases::{
-    Build, Facts, RULES_FILE, has_lifetimes, hold, metrics, pack, recording, records, shape, unpack, values,
-    write_facts,
+    Build, Facts, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, create_wide, has_bounds, has_lifetimes, hold,
+    metrics, pack, recording, records, shape, unpack, values, write_facts,
 };
 use crate::support::temp::TempDir;
 use crate::support::tidemark::request;
@@ -88,6 +90,14 @@ impl Scene {
         });
     }
 
+    fn catch_up_on_wide(&self, workers: Range<usize>) {
+        for worker in workers {
+            let (group, topics) = (format!("worker-{worker}"), ["wide".to_owned()]);
+            let commit = commit_all(&self.client, &group, &topics, WIDE_PARTITIONS, RECORDS);
+            self.runtime.block_on(commit);
+        }
+    }
+
     fn retention_ms(&self, topic: &str) -> Option<i64> {
         let resource = [ConfigResource::Topic(topic.to_owned())];
         let mut settings = self
@@ -108,13 +118,14 @@ impl Scene {
 
     /// The store of a `run` that is not running.
     fn store(&self) -> ManagedTopics {
-        ManagedTopics::open(&self.home.join("data/cluster.store")).unwrap()
+        eventually("the writer of a dropped store to close it", TIMEOUT, || {
+            ManagedTopics::open(&self.home.join("data/cluster.store"))
+        })
     }
 
-    /// Creates the topic of a pending deletion, and returns when that is due. A deletion ends if its topic
-    /// has another id, and only brokers choose ids, so the store gets the new one.
-    fn create_for_deletion(&self, name: &str) -> i64 {
-        self.create(name, &(7 * DAY_MS).to_string());
+    /// Gives the stored record of a topic the id that the topic has now. A deletion and positions hold only for
+    /// their id, and only brokers choose ids.
+    fn store_id(&self, name: &str) {
         let names = BTreeSet::from([Arc::from(name)]);
         let found = self.runtime.block_on(self.client.metadata(Some(&names))).unwrap();
         let id = Some(format_id(found[name].as_ref().unwrap().id));
@@ -123,7 +134,6 @@ impl Scene {
         managed.remembered.topic_id = managed.remembered.topic_id.and(id.clone());
         managed.remembered.declared_topic_id = managed.remembered.declared_topic_id.and(id);
         self.runtime.block_on(store.put(name, &managed)).unwrap();
-        managed.deletion_due_ms.expect("a pending deletion")
     }
 
     /// Changes `retention.ms` in a manifest, and nothing else of it.
@@ -236,7 +246,24 @@ fn run_goes_on_with_the_directory_of_a_release() {
                 scene.create(topic, &(7 * DAY_MS).to_string());
                 scene.commit(topic, RECORDS);
             }
-            scene.create_for_deletion("delayed")
+            scene.create("delayed", &(7 * DAY_MS).to_string());
+            scene.store_id("delayed");
+            scene
+                .store()
+                .get("delayed")
+                .deletion_due_ms
+                .expect("a pending deletion")
+        });
+        let wide_since = has_bounds(scene.home.path()).then(|| {
+            scene
+                .runtime
+                .block_on(create_wide(scene.kafka.bootstrap(), "wide", 1));
+            scene.catch_up_on_wide(2..WIDE_GROUPS);
+            scene.store_id("wide");
+            scene.status("wide").unwrap()["plan"]["since"]
+                .as_str()
+                .unwrap()
+                .to_owned()
         });
         let mut run = scene.run(&Build::current());
 
@@ -261,6 +288,9 @@ fn run_goes_on_with_the_directory_of_a_release() {
             scene.retention_ms("paused").is_none()
         });
 
+        if let Some(since) = wide_since {
+            bounds_keep_a_vanished_group(&scene, &since);
+        }
         if due_ms.is_some() {
             min_age_still_blocks(&scene);
             assert!(run.stop().success());
@@ -269,6 +299,22 @@ fn run_goes_on_with_the_directory_of_a_release() {
             assert_eq!(scene.retention_ms("delayed"), Some(7 * DAY_MS));
         }
     }
+}
+
+/// `worker-0` is still behind. `worker-1` has no commits on these brokers, so only the stored bounds name it.
+fn bounds_keep_a_vanished_group(scene: &Scene, since: &str) {
+    eventually("trim to keep records for both", TIMEOUT, || {
+        let status = scene.status("wide").unwrap();
+        let readers = status["trim"]["keptFor"].as_array().into_iter().flatten();
+        let names = BTreeSet::from_iter(readers.filter_map(|reader| reader["name"].as_str()));
+        let are_both = names == BTreeSet::from(["worker-0", "worker-1"]);
+        are_both.then_some(()).ok_or_else(|| status.to_string())
+    });
+    scene.until_reason("wide", "Ready", "SlowReader");
+    assert_eq!(scene.status("wide").unwrap()["plan"]["since"], since);
+    scene.catch_up_on_wide(0..2);
+    scene.until_reason("wide", "Ready", "Applied");
+    assert_eq!(scene.retention_ms("wide"), Some(DAY_MS));
 }
 
 /// The reader of these topics has caught up, and they allow losses.
@@ -307,6 +353,9 @@ fn record(build: &Build, folder: &Path) {
         scene.create(topic, &(6 * DAY_MS).to_string());
         scene.declare(topic, false, spec);
     }
+    scene
+        .runtime
+        .block_on(create_wide(scene.kafka.bootstrap(), "wide", WIDE_GROUPS));
     let mut run = scene.run(build);
     for topic in TOPICS.into_iter().chain(WITH_MIN_AGE).chain(["delayed"]) {
         scene.until_reason(topic, "Ready", "Applied");
@@ -329,8 +378,11 @@ fn record(build: &Build, folder: &Path) {
     // With trim, the positions of its readers are stored.
     let mut trimmed = spec("1d", "Refuse");
     trimmed["trim"] = json!({"olderThan": "12h"});
-    scene.declare("blocked", false, trimmed);
-    scene.until_reason("blocked", "TrimActive", "TrimWaiting");
+    for topic in ["blocked", "wide"] {
+        scene.declare(topic, false, trimmed.clone());
+        scene.until_reason(topic, "TrimActive", "TrimWaiting");
+        scene.until_reason(topic, "Ready", "SlowReader");
+    }
     scene.declare("paused", true, spec("1d", "Refuse"));
     scene.until_reason("paused", "Paused", "Paused");
     for topic in ["kept", "delayed"] {

@@ -15,7 +15,7 @@ use crate::support::kafka::Kafka;
 use crate::support::kube::KubeApi;
 use crate::support::ports::free_port;
 use crate::support::process::ProcessGuard;
-use crate::support::releases::{Build, recording, records, values};
+use crate::support::releases::{Build, WIDE_GROUPS, create_wide, recording, records, values};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request};
 use crate::support::wait::{eventually, until};
@@ -207,6 +207,14 @@ fn record(build: &Build, kube: &KubeApi, kafka: &Kafka, file: &Path) {
         json!({"readers": {"onLoss": "Clamp"}}),
         "Clamped",
     );
+    for (name, on_loss, reason) in [
+        ("split-blocked-stored", "Refuse", "SlowReader"),
+        ("split-clamped-stored", "Clamp", "Clamped"),
+    ] {
+        let spec = json!({"partitions": 2, "readers": {"onLoss": on_loss}, "partitionConfig": [
+            {"partition": 1, "config": {"retention.ms": "20d", "retention.bytes": "2Gi", "segment.ms": "1h"}}]});
+        lower(kube, engine.bootstrap(), name, spec, reason);
+    }
     lower(kube, engine.bootstrap(), "paused-stored", json!({}), "SlowReader");
     pause(kube, "paused-stored", true);
     until("the pause", TIMEOUT, || {
@@ -224,9 +232,13 @@ fn record(build: &Build, kube: &KubeApi, kafka: &Kafka, file: &Path) {
         let spec = json!({"clusterRef": {"name": "prod-stored"}, "readers": {"onLoss": "Clamp"}});
         lower(kube, kafka.bootstrap(), "on-kafka-stored", spec, "Clamped");
         let spec = json!({"clusterRef": {"name": "prod-stored"}, "trim": {"olderThan": "12h"}});
+        let wide = create_wide(kafka.bootstrap(), "wide-stored", WIDE_GROUPS);
+        tokio::runtime::Runtime::new().unwrap().block_on(wide);
+        apply(kube, "wide-stored", &spec.to_string());
         lower(kube, kafka.bootstrap(), "trimmed-stored", spec, "SlowReader");
         until("the positions to be stored", TIMEOUT, || {
             topic(kube, "trimmed-stored")["status"]["remembered"]["positions"].is_array()
+                && topic(kube, "wide-stored")["status"]["remembered"]["positionBounds"].is_array()
         });
         let spec = json!({"clusterRef": {"name": "prod-stored"}, "readers": {"onLoss": "Allow"}});
         lower(kube, kafka.bootstrap(), "ruled-stored", spec, "BelowMinAge");

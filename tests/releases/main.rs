@@ -23,6 +23,9 @@ mod fba6dad {
 }
 mod format_two;
 mod lifetimes;
+mod per_partition;
+#[path = "790469cc/rust_paths.rs"]
+mod rust_paths_790469cc;
 mod site;
 mod stored;
 mod surface;

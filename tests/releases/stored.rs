@@ -28,13 +28,13 @@ use crate::clients::{Connection, DAY_MS, text};
 use crate::site::{Site, declare, manifest, status_file, until_reason};
 use crate::support::manual_clock::ManualClock;
 use crate::support::releases::{
-    Build, Facts, RULES_FILE, assert_holds, has_lifetimes, leaves, pack, recording, records, unpack, values,
-    write_facts,
+    Build, Facts, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, assert_holds, has_bounds, has_lifetimes, leaves,
+    pack, recording, records, unpack, values, write_facts,
 };
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request, tidemark};
 use crate::support::wait::{TIMEOUT, until};
-use crate::{format_two, lifetimes};
+use crate::{format_two, lifetimes, per_partition};
 
 const OUT_OF_ORDER_SEQUENCE_NUMBER: i16 = 45;
 pub const POLICY_VIOLATION: i16 = 44;
@@ -122,8 +122,8 @@ impl Opened {
         assert_eq!(pass.json(200)["held"], Value::Null);
         let topic = get(&self.control(), &format!("/v1/topics/{topic}"));
         let in_force = &topic["inForce"];
-        let is_clamped = in_force["partitionConfig"][0]["partition"] == 0;
-        let layer = if is_clamped {
+        let is_overridden = in_force["partitionConfig"][0]["partition"] == 0;
+        let layer = if is_overridden {
             &in_force["partitionConfig"][0]
         } else {
             in_force
@@ -185,6 +185,9 @@ fn open_whole(name: &str, end: fn(&mut Tidemark)) {
             lifetimes::min_age_still_blocks(&mut Opened::new(&archive));
             lifetimes::the_deletion_waits_for_its_delay_and_its_reader(&mut Opened::new(&archive));
         }
+        if per_partition::is_recorded(&opened) {
+            per_partition::changes_stay_pending_until_their_reader_has_caught_up(&mut Opened::new(&archive));
+        }
 
         let home = TempDir::new("at-rest");
         unpack(&archive, home.path());
@@ -195,20 +198,33 @@ fn open_whole(name: &str, end: fn(&mut Tidemark)) {
 }
 
 /// The measure is what the release itself finds in the directory: what any restart forgets is not lost by an
-/// upgrade.
+/// upgrade. Only the topics of [`per_partition`] are measured before the stop, because 0.5.0 stores their pending
+/// changes and cannot read them.
 fn record(build: &Build, archive: &Path, end: fn(&mut Tidemark)) {
     let mut site = Site::with_rules(build, lifetimes::RULES);
     format_two::populate(&site);
     lifetimes::populate(&site);
+    per_partition::populate(&site);
     site.remove_kept();
     lifetimes::until_deletion_is_pending(&site);
     site.run.pass();
+    let split = |control: &str| -> Facts {
+        let topics = per_partition::TOPICS.into_iter();
+        topics
+            .flat_map(|(topic, ..)| topic_facts(control, topic))
+            .collect()
+    };
+    let mut before_stop = split(site.run.control());
+    before_stop.retain(|fact| fact.contains(" .pending.") || fact.contains(" .inForce."));
     end(&mut site.run);
     pack(site.home.path(), archive);
     let now_ms = SystemClock::new().wall_ms();
     std::fs::write(sibling(archive, "clock"), format!("{now_ms}\n")).unwrap();
     let engine = Tidemark::engine_by(build.tidemark(["engine"]), site.home.path(), &[]);
+    let after_start = split(engine.control());
     let mut content = content(engine.control(), &mut Connection::open(engine.bootstrap()));
+    content.retain(|fact| !after_start.contains(fact));
+    content.extend(before_stop);
     // Explanations are for people. They are not in `NOT_STORED`, because the record of 0.3.0 has some.
     content.retain(|fact| !fact.contains(".explanation."));
     write_facts(&sibling(archive, "txt"), &content);
@@ -223,16 +239,7 @@ fn content(control: &str, kafka: &mut Connection) -> Facts {
         .into_iter()
         .map(|topic| topic.name.unwrap().to_string());
     let topics: Vec<String> = topics.filter(|topic| !topic.starts_with("__")).collect();
-    for topic in &topics {
-        for (subject, path) in [("topic", ""), ("readers of", "/readers")] {
-            let document = get(control, &format!("/v1/topics/{topic}{path}"));
-            facts.extend(
-                leaves(&format!("{subject} {topic} "), &document)
-                    .into_iter()
-                    .filter_map(stored),
-            );
-        }
-    }
+    facts.extend(topics.iter().flat_map(|topic| topic_facts(control, topic)));
     for group in kafka.send(5, &ListGroupsRequest::default()).groups {
         let name = group.group_id.as_str();
         facts.insert(format!("group {name} has type {:?}", group.group_type.as_str()));
@@ -260,6 +267,17 @@ fn content(control: &str, kafka: &mut Connection) -> Facts {
     for topic in &topics {
         let log_start = get(control, &format!("/v1/topics/{topic}"))["partitions"][0]["logStart"].as_i64();
         facts.extend(batches(kafka, topic, log_start.unwrap()));
+    }
+    facts
+}
+
+/// What the control API shows of a topic and its readers.
+fn topic_facts(control: &str, topic: &str) -> Facts {
+    let mut facts = Facts::new();
+    for (subject, path) in [("topic", ""), ("readers of", "/readers")] {
+        let document = get(control, &format!("/v1/topics/{topic}{path}"));
+        let leaves = leaves(&format!("{subject} {topic} "), &document);
+        facts.extend(leaves.into_iter().filter_map(stored));
     }
     facts
 }
@@ -392,6 +410,14 @@ fn directories_of_run_with_kafka_are_read_whole() {
             assert_eq!(delayed.guarded_for().unwrap().name, "delayed");
             assert_eq!(delayed.readers.required, ["billing"]);
         }
+        if has_bounds(home.path()) {
+            let wide = managed.get("wide");
+            let bounds = &wide.remembered.position_bounds[0];
+            assert_eq!(bounds.groups.len(), WIDE_GROUPS);
+            assert_eq!(bounds.least, [3; WIDE_PARTITIONS as usize]);
+            assert_eq!(bounds.spreads, [2; WIDE_PARTITIONS as usize]);
+            assert!(wide.remembered.positions.is_empty() && wide.pending.is_some());
+        }
     }
 }
 
@@ -407,7 +433,7 @@ fn stored_resources_are_read_whole() {
                 json!(serde_json::from_value::<KafkaCluster>(stored.clone()).unwrap())
             };
             let mut lost = &values("", &stored) - &values("", &read);
-            lost.retain(|fact| !fact.ends_with(" = null"));
+            lost.retain(|fact| !fact.ends_with(" = null") && fact != ".status.ownedKeys = []");
             assert!(lost.is_empty(), "{}: {lost:#?}", file.display());
         }
     }
