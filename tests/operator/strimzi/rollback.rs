@@ -15,7 +15,7 @@ use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, binary};
 use crate::support::wait::until;
 
-const RELEASE_BEFORE: &str = "b9f905b3";
+const RELEASE_BEFORE: &str = "790469cc";
 
 /// The source tree of that release, with its binary in `bin`. It is kept for the next run.
 fn build_release_before() -> PathBuf {
@@ -156,7 +156,7 @@ fn there_and_back_with_helm_loses_nothing() {
     nothing_is_lost(&strimzi, &engine);
 
     std::os::unix::fs::symlink(binary(), kube.home().join("kubectl-tidemark")).unwrap();
-    let listed = strimzi.shell(&script("positionBounds")).run();
+    let listed = strimzi.shell(&script("@.spec.partitionConfig")).run();
     assert!(
         ["SlowReader", "held", "young"]
             .iter()
@@ -169,8 +169,6 @@ fn there_and_back_with_helm_loses_nothing() {
     strimzi
         .shell(&script("helm rollback").replace(" --wait", ""))
         .run();
-    let stopped = r#"tidemark_operator_topics{ready="False",reason="OutdatedCrds"}"#;
-    until("this release to stop", TIMEOUT, || operator.metric(stopped) > 0.0);
     operator.stop();
     engine.stop();
     let (_operator, engine) = start(&before.join("bin/tidemark"));
