@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{InForce, PartitionConfig, PartitionInForce, SettingChange, ValueSource};
-use tidemark_core::keys::InvalidValue;
+use tidemark_core::keys::{self, InvalidValue};
 use tidemark_core::settings;
 use tidemark_core::settings::{EffectiveValue, Overrides, TopicSettings};
 
@@ -21,6 +21,16 @@ pub struct Layers {
     pub partition_config: BTreeMap<i32, Overrides>,
 }
 
+fn with_source(
+    layer: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>,
+    source: ValueSource,
+) -> impl Iterator<Item = (String, EffectiveValue)> {
+    layer.into_iter().map(move |(key, value)| {
+        let value = value.into();
+        (key.into(), EffectiveValue { value, source })
+    })
+}
+
 impl Layers {
     /// The settings of one partition.
     ///
@@ -36,15 +46,12 @@ impl Layers {
     /// What is in force, with the source of each value: every key that a layer sets, and those a status
     /// always shows.
     pub fn in_force(&self) -> InForce {
-        let values = settings::in_force(&[
-            (ValueSource::EngineDefault, &self.engine_defaults),
-            (ValueSource::Topic, &self.config),
-        ]);
-        let config = values
-            .into_iter()
-            .filter(|(key, value)| {
-                value.source != ValueSource::Default || ALWAYS_SHOWN.contains(&key.as_str())
-            })
+        let defaults = ALWAYS_SHOWN
+            .iter()
+            .filter_map(|key| Some((*key, keys::topic_key(key)?.default?)));
+        let config = with_source(defaults, ValueSource::Default)
+            .chain(with_source(&self.engine_defaults, ValueSource::EngineDefault))
+            .chain(with_source(&self.config, ValueSource::Topic))
             .collect();
         let partition_config = self
             .partition_config
@@ -52,10 +59,7 @@ impl Layers {
             .filter(|(_, own)| !own.is_empty())
             .map(|(partition, own)| PartitionInForce {
                 partition: *partition,
-                config: settings::in_force(&[(ValueSource::Partition, own)])
-                    .into_iter()
-                    .filter(|(_, value)| value.source == ValueSource::Partition)
-                    .collect(),
+                config: with_source(own, ValueSource::Partition).collect(),
             })
             .collect();
         InForce {
