@@ -11,6 +11,7 @@ use tidemark_core::remembered::{
     CommitState, GroupPartitions, MOST_STORED_POSITIONS, PositionBounds, Remembered, RememberedPosition,
 };
 use tidemark_core::telemetry::defences::Defence;
+use tidemark_core::telemetry::text::ranges;
 
 use super::{BEFORE_ALL, Commit, GroupPartition, LastPositions, OTHER_GROUPS};
 
@@ -229,17 +230,7 @@ fn bounded(bounds: &PositionBounds, partition: i32) -> Commit {
     }
 }
 
-/// Sorted numbers as `0-11,14`.
-fn ranges(numbers: &[i32]) -> String {
-    let runs = numbers.chunk_by(|one, next| one.checked_add(1) == Some(*next));
-    let runs = runs.map(|run| match run {
-        [first, .., last] => format!("{first}-{last}"),
-        only => only.iter().map(ToString::to_string).collect(),
-    });
-    Vec::from_iter(runs).join(",")
-}
-
-/// The ranges of such a text; `None` for one that cannot be read.
+/// The ranges of a text like `0-11,14`; `None` for one that cannot be read.
 fn runs(ranges: &str) -> impl Iterator<Item = Option<RangeInclusive<i32>>> {
     ranges.split(',').map(|run| {
         let (first, last) = run.split_once('-').unwrap_or((run, run));
