@@ -218,6 +218,9 @@ impl History {
             return Ok(());
         }
         self.settle_engine()?;
+        if self.operator == Operator::Stopped || self.resource.is_none() {
+            self.observe(Actor::Engine)?;
+        }
         if self.operator != Operator::Stopped {
             self.settle_operator().await?;
             self.ledger.check_reconciled(self.resource.as_ref())?;

@@ -262,12 +262,18 @@ impl Ledger {
         }
         let is_exact =
             is_of_reader && certain == possible && !certain.losses.is_empty() && !certain.cleans_sooner;
+        let is_complete =
+            verdict.readers_at_risk.len() + verdict.more_readers_at_risk as usize == certain.losses.len();
         let at_risk = verdict.readers_at_risk.iter();
         let listed = BTreeMap::from_iter(
             at_risk.map(|one| ((one.name.clone(), one.partition as usize), one.records_at_risk)),
         );
         ensure(
-            !is_exact || listed == certain.losses,
+            !is_exact
+                || (is_complete
+                    && listed
+                        .iter()
+                        .all(|(reader, lost)| certain.losses.get(reader) == Some(lost))),
             Breach::Mispredicted,
             format_args!("{certain:?}, but the verdict has {listed:?}"),
         )

@@ -98,7 +98,10 @@ impl Ledger {
             read.and_then(|(at_ms, _)| topic.read_since(partition, at_ms - margin_ms / LOOKS_PER_MARGIN));
         let long_read = long_read.filter(|(at_ms, _)| *at_ms > topic.margin_since_ms);
         let [read_to, long_read_to] = [read, long_read].map(|look| Some(look?.1));
-        self.volatile.trim_positions.push([read_to, long_read_to]);
+        let is_near =
+            |at_ms: i64| read.is_some_and(|(first_ms, _)| first_ms - at_ms <= margin_ms / LOOKS_PER_MARGIN);
+        let looks = topic.trim_looks.iter().filter(|(at_ms, _)| is_near(*at_ms));
+        self.volatile.trim_looks.extend(looks.cloned());
         check(found <= old_to, Breach::TrimmedYoung)?;
         check(found <= log.boundary_below(next), Breach::TrimmedUnread)?;
         check(

@@ -131,6 +131,11 @@ impl Readers {
         group.first_partitions = Some(partitions.min(group.first_partitions.unwrap_or(partitions)));
         for (partition, offset) in offsets {
             group.positions[*partition] = Position::Committed(*offset);
+            let ended = self
+                .vanished
+                .iter_mut()
+                .filter(|gone| (gone.group, gone.partition) == (name, *partition));
+            ended.for_each(|gone| gone.unread.end = 0);
         }
         group.commits().collect()
     }
