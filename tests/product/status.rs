@@ -145,6 +145,7 @@ fn run_does_not_start_until_an_unreadable_status_file_is_removed() {
     for words in ["exit code 1", "default/orders.yaml", "unreadable", "remove"] {
         assert!(printed.contains(words), "{printed}");
     }
+    assert!(transcript(home, "status").contains("remove the status file"));
     std::fs::remove_file(folder.join("orders.yaml")).unwrap();
     let mut run = Tidemark::run(home, &[]);
     until("a new status file", TIMEOUT, || {

@@ -14,7 +14,9 @@ use tidemark_operator::resource::conditions::{
 };
 use tidemark_operator::resource::manifest::{ManifestState, ValidationError};
 use tidemark_operator::resource::topic::Topic;
-use tidemark_operator::source::directory::status_files::{CONTROL, StatusFiles, VALIDATION_ERRORS};
+use tidemark_operator::source::directory::status_files::{
+    CONTROL, StatusFiles, VALIDATION_ERRORS, unreadable_record,
+};
 
 use super::screen::{Screen, Shown, changed, shown};
 use super::{StatusView, selects};
@@ -171,8 +173,7 @@ impl<'a> StatusDirectory<'a> {
                 let Ok(text) = std::fs::read_to_string(&file) else {
                     continue;
                 };
-                let topic: Topic =
-                    serde_yaml::from_str(&text).with_context(|| format!("read {}", file.display()))?;
+                let topic: Topic = serde_yaml::from_str(&text).with_context(|| unreadable_record(&file))?;
                 if self.view.wants_topic(&topic) {
                     found.push(topic);
                 }

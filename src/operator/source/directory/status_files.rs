@@ -65,11 +65,7 @@ impl StatusFiles {
     pub fn check_records(&self) -> io::Result<()> {
         match self.paths().find(|path| read(path).is_none()) {
             None => Ok(()),
-            Some(path) => Err(io::Error::other(format!(
-                "the status file {} is unreadable; check that the manifest of its Topic exists and is up to date, then \
-                 remove the status file",
-                path.display()
-            ))),
+            Some(path) => Err(io::Error::other(unreadable_record(&path))),
         }
     }
 
@@ -249,6 +245,15 @@ fn remove_if_there(path: &Path) -> io::Result<()> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     }
+}
+
+/// The error about a record that cannot be read, with its cure.
+pub fn unreadable_record(path: &Path) -> String {
+    format!(
+        "the status file {} is unreadable; check that the manifest of its Topic exists and is up to date, then \
+         remove the status file",
+        path.display()
+    )
 }
 
 fn read(path: &Path) -> Option<Topic> {
