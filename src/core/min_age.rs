@@ -52,6 +52,28 @@ pub fn below_min_age(min_age_ms: Option<i64>, retention_ms: Option<i64>) -> Opti
     Some(NotApplied::new(Reason::BelowMinAge, cut.to_string()))
 }
 
+/// The same for the first of so many `partitions` that does not, given the `value` of a setting on each. The message names
+/// the partition unless they are all alike.
+pub fn below_min_age_on<'a>(
+    min_age_ms: Option<i64>,
+    partitions: i32,
+    value: impl Fn(i32, &str) -> Option<&'a str>,
+) -> Option<NotApplied> {
+    let retention_ms = |partition: i32| {
+        // The engine leaves Kafka's default out of what is in force.
+        let policy = value(partition, "cleanup.policy").unwrap_or("delete");
+        RetentionLimits::from_settings(policy, value(partition, "retention.ms")?.parse().ok()?, -1).age_ms
+    };
+    let limits = Vec::from_iter(min_age_ms.map(|_| 0..partitions.max(1))?.map(retention_ms));
+    let (partition, mut below) = (0..)
+        .zip(&limits)
+        .find_map(|(partition, ms)| Some((partition, below_min_age(min_age_ms, *ms)?)))?;
+    if limits.iter().any(|ms| *ms != limits[0]) {
+        below.message.insert_str(0, &format!("partition {partition}: "));
+    }
+    Some(below)
+}
+
 /// How the limits in force delete records that are younger than `minAge`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MinAgeCut {

@@ -5,7 +5,6 @@ use tidemark_core::max_age::{exact_duration, show_max_age};
 use tidemark_core::min_age;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
-use tidemark_core::survey::RetentionLimits;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::show_duration_ms;
 
@@ -39,23 +38,11 @@ pub(crate) fn max_age(found: &ObservedMaxAge) -> StatusMaxAge {
 
 /// Why a Topic whose settings are in force is not ready: the `retention.ms` of a partition is below its `minAge`.
 pub(crate) fn below_min_age(found: &ObservedTopic) -> Option<NotApplied> {
-    let below = |partition: i32| {
-        let value = |key: &str| found.in_force.value_on(partition, key);
-        let limits = RetentionLimits::from_settings(
-            value("cleanup.policy").unwrap_or("delete"),
-            value("retention.ms")?.parse().ok()?,
-            -1,
-        );
-        let mut below = min_age::below_min_age(found.readers_policy.min_age_ms, limits.age_ms)?;
-        if !found.in_force.partition_config.is_empty() {
-            below.message.insert_str(0, &format!("partition {partition}: "));
-        }
-        Some(below)
-    };
-    found
-        .readers_policy
-        .min_age_ms
-        .and_then(|_| (0..found.partition_count().max(1)).find_map(below))
+    min_age::below_min_age_on(
+        found.readers_policy.min_age_ms,
+        found.partition_count(),
+        |partition, key| found.in_force.value_on(partition, key),
+    )
 }
 
 /// `TrimActive` and `MaxAgeOk`. They follow storage, which has what was applied last while an edit is

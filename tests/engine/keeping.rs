@@ -251,3 +251,26 @@ async fn a_deletion_by_a_client_is_reported_with_no_reader_behind() {
             .contains("tidemark_topics_deleted_outside_total 1")
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_holds_min_age_to_the_limits_that_partitions_have() {
+    let with = |desired: Desired| {
+        desired
+            .unset("retention.ms")
+            .partitions(2)
+            .partition(0, "retention.ms", 30 * DAY)
+            .partition(1, "retention.ms", 20 * DAY)
+    };
+    let mut scene = Scene::new().await;
+    scene.apply("t", &with(Desired::new())).await;
+    let kept = scene.control.plan("t", &with(keeping(20 * DAY)).0).await.unwrap();
+    assert_ne!(kept.verdict, Outcome::Refused, "{}", kept.message);
+    let unkept = scene.control.plan("t", &with(keeping(25 * DAY)).0).await.unwrap();
+    assert!(
+        unkept
+            .message
+            .contains("partition 1: retention.ms 20d is below minAge 25d"),
+        "{}",
+        unkept.message
+    );
+}

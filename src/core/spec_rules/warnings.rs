@@ -4,10 +4,9 @@ use crate::contract::{
     SettingChange, Verdict,
 };
 use crate::keys::effects::keeps_as_long;
-use crate::min_age::below_min_age;
+use crate::min_age::below_min_age_on;
 use crate::reason::Reason;
 use crate::settings::Overrides;
-use crate::survey::RetentionLimits;
 use crate::telemetry::short_names::ShortNames;
 use crate::telemetry::text;
 use crate::units::{HOUR_MS, about_bytes, show_duration_ms};
@@ -192,17 +191,22 @@ pub(super) fn unkept_min_age(min_age_ms: Option<i64>, verdict: &Verdict) -> Opti
     if matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped) {
         return None;
     }
-    let value = |key: &str| {
-        let mut changes = verdict.changes.iter();
-        let change = changes.find(|change| change.key == key && change.partition.is_none());
-        change
-            .map(|change| &change.to)
-            .or(verdict.in_force.config.get(key).map(|one| &one.value))
-    };
-    // The engine leaves Kafka's default out of what is in force.
-    let policy = value("cleanup.policy").map_or("delete", String::as_str);
-    let limits = RetentionLimits::from_settings(policy, value("retention.ms")?.parse().ok()?, -1);
-    below_min_age(min_age_ms, limits.age_ms)
+    below_min_age_on(min_age_ms, verdict.partition_count, |partition, key| {
+        let changed_on = |scope: Option<i32>| {
+            let mut changes = verdict.changes.iter();
+            Some(
+                changes
+                    .find(|change| change.key == key && change.partition == scope)?
+                    .to
+                    .as_str(),
+            )
+        };
+        let mut overrides = verdict.in_force.partition_config.iter();
+        let inherits = !overrides.any(|own| own.partition == partition && own.config.contains_key(key));
+        changed_on(Some(partition))
+            .or(changed_on(None).filter(|_| inherits))
+            .or(verdict.in_force.value_on(partition, key))
+    })
 }
 
 /// Whether a change that passes raises the `retention.ms` of the topic.
