@@ -16,6 +16,10 @@ fn produce(bench: &mut Bench<'_>, codec: &str, acks: &str, idempotent: bool) -> 
         ensure(reported == first || reported == -1, || {
             format!("the first offset is {reported} for {first}")
         })?;
+        // Without an acknowledgement, the next connection could overtake this one.
+        if acks == "0" && first == 0 {
+            bench.client.read(&topic, 0, json!("beginning"), 300)?;
+        }
     }
     let found = bench.client.read(&topic, 0, json!("beginning"), 307)?;
     same(&found, &expected(0, &[one, two].concat()))
