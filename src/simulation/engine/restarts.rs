@@ -106,8 +106,8 @@ pub(super) fn compare(
 /// What the engine's decisions during one step have depended on, and a restart does not keep.
 #[derive(Debug, Default)]
 pub(super) struct Volatile {
-    /// The times and positions that trim had seen throughout the safety margin before each pass.
-    pub trim_looks: Vec<(i64, Vec<i64>)>,
+    /// The starts since `trim` was edited, if the safety margin of a pass has reached back to the last of them.
+    pub starts_within_trim_margin: u32,
     /// Each time and partition at which the consumer without a group has counted.
     pub fetches: BTreeSet<(i64, usize)>,
     /// Whether a log has been growing while a size limit was in force or pending.
@@ -122,7 +122,7 @@ impl Volatile {
             (self.fetches != other.fetches, IntendedDifference::FetchGrace),
             (self.has_append_rate, IntendedDifference::AppendRate),
             (
-                self.trim_looks != other.trim_looks,
+                self.starts_within_trim_margin != other.starts_within_trim_margin,
                 IntendedDifference::TrimMargin,
             ),
             (self.idle_rolls != other.idle_rolls, IntendedDifference::IdleRoll),

@@ -80,6 +80,7 @@ impl Ledger {
         topic.has_drifted |= actor == Actor::Client;
         if older_than_ms(&before) != older_than_ms(found) {
             topic.trim_looks.clear();
+            topic.starts_since_trim_edit = 0;
         }
         if margin_ms(&before.readers_policy) != margin_ms(&found.readers_policy) {
             topic.margin_since_ms = now_ms;

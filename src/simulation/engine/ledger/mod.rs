@@ -112,6 +112,7 @@ impl Ledger {
             let twins = topic.promises.iter_mut().flat_map(|promise| &mut promise.twins);
             twins.chain(&mut topic.logs).for_each(Log::restart);
             topic.trim_looks.clear();
+            topic.starts_since_trim_edit += 1;
         }
     }
 

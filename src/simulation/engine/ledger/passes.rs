@@ -98,10 +98,9 @@ impl Ledger {
             read.and_then(|(at_ms, _)| topic.read_since(partition, at_ms - margin_ms / LOOKS_PER_MARGIN));
         let long_read = long_read.filter(|(at_ms, _)| *at_ms > topic.margin_since_ms);
         let [read_to, long_read_to] = [read, long_read].map(|look| Some(look?.1));
-        let is_near =
-            |at_ms: i64| read.is_some_and(|(first_ms, _)| first_ms - at_ms <= margin_ms / LOOKS_PER_MARGIN);
-        let looks = topic.trim_looks.iter().filter(|(at_ms, _)| is_near(*at_ms));
-        self.volatile.trim_looks.extend(looks.cloned());
+        if read.is_none_or(|(at_ms, _)| at_ms - topic.trim_looks[0].0 <= margin_ms / LOOKS_PER_MARGIN) {
+            self.volatile.starts_within_trim_margin = topic.starts_since_trim_edit;
+        }
         check(found <= old_to, Breach::TrimmedYoung)?;
         check(found <= log.boundary_below(next), Breach::TrimmedUnread)?;
         check(

@@ -28,6 +28,7 @@ pub struct Topic {
     pub deletable_from_ms: Option<i64>,
     /// Since the last start or edit of `trim`, the slowest position on each partition whenever trim has looked.
     pub trim_looks: Vec<(i64, Vec<i64>)>,
+    pub starts_since_trim_edit: u32,
     /// When the safety margin last changed.
     pub margin_since_ms: i64,
 }
@@ -63,6 +64,7 @@ impl Topic {
             was_compacted: false,
             deletable_from_ms: None,
             trim_looks: Vec::new(),
+            starts_since_trim_edit: 0,
             margin_since_ms: 0,
         }
     }
