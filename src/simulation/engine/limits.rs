@@ -23,7 +23,7 @@ pub struct Config {
     pub partitions: BTreeMap<usize, Overrides>,
 }
 
-/// The limits of one partition. A higher value always keeps more, and a limit without effect is [`UNLIMITED`].
+/// The limits of one partition. A higher value always keeps more, and a limit without effect is `UNLIMITED`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     pub retention_ms: i64,
