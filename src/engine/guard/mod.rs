@@ -173,6 +173,14 @@ impl Guard {
         }
         let committed = self.commit(lock, topic, transition, Some((&evaluation, before)))?;
         drop(commit_lock);
+        // What a clamp has raised is in force for good, so the verdict of the rest must stop naming it.
+        if !is_resumed
+            && let Some(stored) = self.topics.catalog.by_name(&topic.record.name)
+            && let Some(baseline) = &stored.record.before
+            && layers::might_lower_any(baseline, topic.record.baseline())
+        {
+            self.pending.wake(&topic.record.name);
+        }
         Ok(self.report(topic, committed))
     }
 
