@@ -159,7 +159,7 @@ fn is_of_limits(change: &SettingChange) -> bool {
     }
 }
 
-/// Those of `changes` that decide what is deleted, short enough for the first sentence of a message.
+/// Names the `changes` that decide what is deleted, briefly enough for the first sentence of a message.
 pub fn deciding_in_words(changes: &[SettingChange]) -> String {
     let mut named = SettingChange::all_shown(deciding(changes));
     if named.len() > MAX_NAMED_CHANGES {

@@ -95,7 +95,7 @@ pub struct GuardVerdict {
     pub already_lost: Vec<AlreadyLost>,
     /// Whether a `retention.ms` is a thousandth of the one in force, as if seconds were meant.
     pub looks_like_seconds: bool,
-    /// Of the partitions whose size limit changes, the one on which most bytes were taken to arrive within the
+    /// The partition with a changed size limit on which most bytes were taken to arrive within the
     /// headroom, and how many.
     pub arrivals: Option<(i32, i64)>,
     /// The partition on which a reader at the log end may stop for the shortest time, where that is less than

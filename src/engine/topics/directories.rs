@@ -20,7 +20,7 @@ pub(crate) struct PartitionDirectories<'a> {
 }
 
 impl PartitionDirectories<'_> {
-    /// Those `partitions` of `topic` whose names lead to a directory of another topic, each with that topic.
+    /// The `partitions` of `topic` whose names lead to a directory of another topic, each with that topic.
     ///
     /// # Errors
     /// The log directory cannot be read.

@@ -102,7 +102,7 @@ pub struct ClusterGroups {
     without_offsets_topic: bool,
     /// The commits that have a leader epoch, until they are compared with the logs.
     epoch_commits: Vec<EpochCommit>,
-    /// Those at the very end of a past epoch. If one names the last record that was read, that record was cut off.
+    /// Commits at the very end of a past epoch. If one names the last record that was read, that record was cut off.
     pub(super) at_epoch_end: Vec<EpochCommit>,
     lacks_barrier: bool,
     pub(super) lacks_epoch_ends: bool,
