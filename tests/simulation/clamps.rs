@@ -19,12 +19,12 @@ const CLAMPED: Spec = Spec {
     ..DAY
 };
 
-/// The limit in force is a clamp, just above this age of the reader's next record.
+/// The limit in force is a clamp, just over twelve hours above this age of the reader's next record.
 #[track_caller]
 fn assert_clamped_to(simulation: &Simulation, age_ms: i64) {
     let in_force = setting(simulation, RETENTION_MS).unwrap();
     assert!(
-        (age_ms..age_ms + HOUR_MS).contains(&in_force) && is_clamp(in_force),
+        (age_ms + 12 * HOUR_MS..age_ms + 13 * HOUR_MS).contains(&in_force) && is_clamp(in_force),
         "{in_force} for {age_ms}\n{}",
         simulation.trace()
     );
@@ -41,6 +41,33 @@ async fn release(simulation: &Simulation) {
     simulation.retain(ORDERS);
     settle(simulation).await;
     assert!(simulation.world().resources[ORDERS].is_none());
+}
+
+#[test]
+fn a_clamp_holds_without_tidemark_for_as_long_as_its_status_says() {
+    for (headroom_s, hours) in [(None, 12), (Some(20 * 3_600), 20)] {
+        play(3, async |simulation| {
+            declare(
+                simulation,
+                Spec {
+                    headroom_s,
+                    ..CLAMPED
+                },
+            )
+            .await;
+            // The next step is almost due.
+            simulation.wait(480).await;
+            let (_, message) = simulation.condition("RetentionApplied").unwrap();
+            assert!(
+                message.contains(&format!("keeps unread records for {hours}h,")),
+                "{message}"
+            );
+            simulation.kill();
+            simulation.wait(hours * 3_600).await;
+            simulation.world().pass();
+            assert!(simulation.log_start(0) <= 3, "{}", simulation.trace());
+        });
+    }
 }
 
 #[test]

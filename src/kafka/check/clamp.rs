@@ -32,15 +32,36 @@ pub async fn least_retention_ms(
     policy: &ReadersPolicy,
     now_ms: i64,
 ) -> Result<i64, PlanError> {
+    Ok(clamp_floor(client, state, topic, policy, 0, now_ms)
+        .await?
+        .least_ms)
+}
+
+/// The least `retention.ms` of a clamp, and the time for which that value leaves every reader its next record.
+pub(crate) struct ClampFloor {
+    pub least_ms: i64,
+    pub holds_ms: i64,
+}
+
+/// Works as [`least_retention_ms`] does, with a headroom of at least `reserve_ms`.
+pub(crate) async fn clamp_floor(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    topic: &Arc<str>,
+    policy: &ReadersPolicy,
+    reserve_ms: i64,
+    now_ms: i64,
+) -> Result<ClampFloor, PlanError> {
     let failed = |error| PlanError::Topic(topic.to_string(), error);
     let unknown = || failed(ClusterError::from(ErrorCode::UnknownTopicOrPartition));
     let metadata = state.topics.get(topic).ok_or_else(unknown)?;
     let metadata = metadata.as_ref().map_err(|error| failed(error.clone()))?;
     let settings = SettingsChange::read(client, topic, &metadata.brokers(), &[]).await?;
+    let holds_ms = policy.headroom_ms.unwrap_or(settings.headroom_ms).max(reserve_ms);
     let check = ReaderCheck {
         lowering: Lowering::DELETION,
         now_ms,
-        headroom_ms: policy.headroom_ms.unwrap_or(settings.headroom_ms),
+        headroom_ms: holds_ms,
     };
     let readers = counted_readers(state.readers(topic), policy);
     let numbers: Vec<i32> = metadata.partitions.keys().copied().collect();
@@ -68,8 +89,9 @@ pub async fn least_retention_ms(
             None => i64::MAX,
         })
     });
-    partitions
+    let least_ms = partitions
         .buffered(AT_ONCE)
         .try_fold(0, async |least: i64, needed| Ok(least.max(needed)))
-        .await
+        .await?;
+    Ok(ClampFloor { least_ms, holds_ms })
 }

@@ -7,19 +7,21 @@ use tidemark_core::keys::effects::LIMIT_KEYS;
 use tidemark_core::note::Note;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
+use tidemark_core::units::about_duration_ms;
 use tokio::time::Instant;
 
 use super::changes::Changes;
 use super::decide::{ClampFacts, FormerLimits, decide_clamp};
 use super::describe;
+use crate::ClusterState;
+use crate::check::clamp::clamp_floor;
 use crate::check::plan::mark_clamped;
 use crate::client::ClusterClient;
 use crate::memory::managed::{ClampedLimits, ManagedTopic};
-use crate::{ClusterState, least_retention_ms};
 
 impl<C: ClusterClient> Changes<'_, C> {
     /// Applies a blocked lowering as far as readers allow. Limits are lowered as readers advance, and raised
-    /// for one that does not: what is unread is always kept for the headroom at least.
+    /// for one that does not: what is unread is always kept for the headroom and for the reserve.
     pub(super) async fn clamp(
         &self,
         topic: &Arc<str>,
@@ -33,19 +35,22 @@ impl<C: ClusterClient> Changes<'_, C> {
         let before = earlier.as_ref().map_or(&change.before, |clamped| &clamped.before);
         let former = self.former_limits(topic, before).await?;
         let last_step_ms = earlier.as_ref().map(|clamped| clamped.at_ms);
+        let (client, reserve_ms) = (self.cluster.client(), former.reserve_ms());
+        let floor = Box::pin(clamp_floor(
+            client,
+            &state,
+            topic,
+            &managed.readers,
+            reserve_ms,
+            now_ms,
+        ))
+        .await?;
         let steps = decide_clamp(ClampFacts {
             change,
             blocked: &blocked,
             former: &former,
             last_step_ms,
-            least_ms: Box::pin(least_retention_ms(
-                self.cluster.client(),
-                &state,
-                topic,
-                &managed.readers,
-                now_ms,
-            ))
-            .await?,
+            least_ms: floor.least_ms,
             now_ms,
         });
         let record = |at_ms| ClampedLimits {
@@ -71,6 +76,10 @@ impl<C: ClusterClient> Changes<'_, C> {
         }
         let mut clamped = blocked;
         mark_clamped(&mut clamped, Fate::Clamped);
+        clamped.add_sentence(&format!(
+            "Without Tidemark, the clamp keeps unread records for {}, but no longer than the former limit would",
+            about_duration_ms(floor.holds_ms)
+        ));
         Ok(clamped)
     }
 

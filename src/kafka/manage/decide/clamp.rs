@@ -11,6 +11,8 @@ use crate::memory::managed::{ClampedLimits, ManagedTopic};
 
 /// How often a clamped change is taken a step further, ms.
 const STEP_INTERVAL_MS: i64 = 600_000;
+/// The upper bound of [`FormerLimits::reserve_ms`].
+const MAX_RESERVE_MS: i64 = 12 * 3_600_000;
 const RETENTION_MS: &str = "retention.ms";
 /// Among the limits from before a clamp, the `retention.ms` that the topic inherited: the brokers' name for it.
 const INHERITED_MS: &str = "log.retention.ms";
@@ -79,6 +81,12 @@ impl FormerLimits {
         }
     }
 
+    /// Returns the least time for which a clamp keeps unread records when nothing adjusts it, ms. The brokers go on
+    /// deleting while Tidemark is down.
+    pub fn reserve_ms(&self) -> i64 {
+        (self.most_ms / 10).min(MAX_RESERVE_MS)
+    }
+
     /// `present` with these limits.
     pub fn restored(&self, present: &Overrides) -> Overrides {
         let mut restored = present.clone();
@@ -99,7 +107,7 @@ pub struct ClampFacts<'a> {
     pub former: &'a FormerLimits,
     /// When the last step was taken, ms.
     pub last_step_ms: Option<i64>,
-    /// The least `retention.ms` that leaves every reader its next record for the headroom.
+    /// The least `retention.ms` that leaves every reader its next record for the headroom and for the reserve.
     pub least_ms: i64,
     pub now_ms: i64,
 }

@@ -286,3 +286,12 @@ fn a_clamp_is_recognised_by_its_mark_and_then_has_no_upper_bound() {
         [overrides(&[(AGE, 40 * DAY + MARGIN)]), overrides(&[(AGE, -1)])]
     );
 }
+
+#[test]
+fn the_reserve_of_a_clamp_is_a_tenth_of_the_former_limit_up_to_twelve_hours() {
+    let reserve_ms = |before: Pairs<'_>| FormerLimits::new(&overrides(before), Some(2 * DAY)).reserve_ms();
+    assert_eq!(reserve_ms(&[(AGE, DAY)]), DAY / 10);
+    assert_eq!(reserve_ms(&[]), DAY / 5);
+    assert_eq!(reserve_ms(&[(AGE, 30 * DAY)]), DAY / 2);
+    assert_eq!(reserve_ms(&[(AGE, -1)]), DAY / 2);
+}
