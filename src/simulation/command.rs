@@ -108,6 +108,11 @@ impl Command {
         self.manager.change(self.one(&self.desired(config))).await
     }
 
+    /// Returns the topics for which the terminal shows that a rollback is being retried.
+    pub fn retried_rollbacks(&self) -> Vec<Arc<str>> {
+        self.manager.retried_rollbacks().topics()
+    }
+
     pub async fn trim(&self) -> Vec<TrimEnd> {
         self.trim_as(None).await
     }

@@ -111,6 +111,24 @@ fn a_change_that_cannot_be_verified_is_rolled_back_and_promises_no_other_try() {
 }
 
 #[test]
+fn a_rollback_outlasts_several_timeouts_and_is_shown_meanwhile() {
+    play(async |simulation, command| {
+        let (end, ()) = tokio::join!(command.change(retention(10)), async {
+            until_write(simulation).await;
+            commit(simulation, "billing", 4);
+            for _ in 0..3 {
+                simulation.world().network.next_write = Some(Fault::Lost);
+                until_write(simulation).await;
+            }
+            assert_eq!(command.retried_rollbacks(), ["orders".into()]);
+        });
+        assert_eq!(verdict(end).reason, Reason::SlowReader);
+        assert_eq!(simulation.retention_days(), Some(50));
+        assert!(command.retried_rollbacks().is_empty());
+    });
+}
+
+#[test]
 fn a_change_that_cannot_be_rolled_back_is_reported_as_unverified() {
     play(async |simulation, command| {
         let refusing = async {

@@ -5,7 +5,7 @@ use anyhow::{anyhow, ensure};
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_kafka::assumptions;
 use tidemark_kafka::client::KafkaClient;
-use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, TrimEnd};
+use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, RetriedRollbacks, TrimEnd};
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_operator::resource::target::Target;
 use tokio_util::sync::CancellationToken;
@@ -75,6 +75,10 @@ impl Applier for ClusterApplier<'_> {
 
     async fn change(&self, one: &Candidate) -> ChangeEnd {
         self.manager.change(one.change()).await
+    }
+
+    fn retried_rollbacks(&self) -> RetriedRollbacks {
+        self.manager.retried_rollbacks()
     }
 
     async fn trim(

@@ -9,7 +9,7 @@ use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use tidemark_core::contract::{Outcome, PartitionTrim, Verdict};
 use tidemark_core::reason::Reason;
-use tidemark_kafka::manage::once::{ChangeEnd, OneChange, TrimEnd};
+use tidemark_kafka::manage::once::{ChangeEnd, OneChange, RetriedRollbacks, TrimEnd};
 use tidemark_operator::resource::target::Target;
 use tokio_util::sync::CancellationToken;
 
@@ -104,6 +104,12 @@ trait Applier {
     async fn plan(&self, asking: &Asking<'_>, topics: &[String]) -> anyhow::Result<Vec<Candidate>>;
 
     async fn change(&self, one: &Candidate) -> ChangeEnd;
+
+    /// Returns a live view of the rollbacks that are being retried. An engine has none, because it checks and applies
+    /// under one lock.
+    fn retried_rollbacks(&self) -> RetriedRollbacks {
+        RetriedRollbacks::default()
+    }
 
     /// Watches the readers for the safety margin, and trims once. `waits` is told how long that still takes, ms.
     /// After `stop`, the topics that were not trimmed have no end.

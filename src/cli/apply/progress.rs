@@ -113,13 +113,9 @@ impl<'a> Progress<'a> {
         let changed: Vec<&Candidate> = due.iter().filter(|one| one.changes_settings()).collect();
         let (ended, total) = (Arc::new(AtomicUsize::new(0)), changed.len());
         for wave in changed.chunks(A::WAVE).take_while(|_| self.goes_on()) {
-            let count = Arc::clone(&ended);
+            let (count, retried) = (Arc::clone(&ended), applier.retried_rollbacks());
             let line = ProgressLine::passing(move || {
-                let ended = count.load(Ordering::Relaxed);
-                format!(
-                    "checking, changing and verifying: {ended} of {} done",
-                    topics(total)
-                )
+                describe_changes(count.load(Ordering::Relaxed), total, &retried.topics())
             });
             let changes = wave.iter().map(async |one| {
                 self.set(one, TopicProgress::Unverified);
@@ -257,5 +253,33 @@ fn after_trim(one: &Candidate, end: &TrimEnd) -> TopicProgress {
         // A plan that says that a partition stays has passed all the same.
         Some(reason) if Some(reason) != planned => TopicProgress::Blocked,
         Some(_) | None => TopicProgress::Done,
+    }
+}
+
+/// Returns the progress line of the changes. A rollback that is `retried` replaces the count, because records are at
+/// risk until it succeeds.
+fn describe_changes(ended: usize, total: usize, retried: &[Arc<str>]) -> String {
+    if retried.is_empty() {
+        return format!(
+            "checking, changing and verifying: {ended} of {} done",
+            topics(total)
+        );
+    }
+    let retried = Vec::from_iter(retried.iter().map(AsRef::as_ref));
+    format!(
+        "retrying a rollback that is not confirmed: {}",
+        named(&retried, false)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_progress_line_names_a_rollback_that_is_retried() {
+        assert!(!describe_changes(0, 2, &[]).contains("rollback"));
+        let line = describe_changes(0, 2, &["orders".into()]);
+        assert!(line.contains("rollback") && line.contains("orders"), "{line}");
     }
 }

@@ -17,7 +17,7 @@ use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
 use super::lockstep::{Lockstep, Member};
-use super::rollback::{lost_since, noted_logs};
+use super::rollback::{RollbackRetry, lost_since, noted_logs};
 use super::steps::{Apply, ApplyOutcome, Step, StepResult, Verification, edits};
 use crate::batcher::Batcher;
 use crate::check::error::PlanError;
@@ -36,8 +36,6 @@ pub use crate::write::error::{ChangeError, confirm_cluster};
 use crate::write::permit::Permit;
 use crate::write::{Sender, WriteError};
 
-/// How long a step is repeated that fails. After that the change stays as noted, and is resumed later.
-const RETRY_FOR: Duration = Duration::from_secs(15);
 /// How long the brokers of a topic may take to have the same settings.
 const BROKERS_AGREE_WITHIN: Duration = Duration::from_secs(5);
 const READ_AGAIN_AFTER: Duration = Duration::from_millis(25);
@@ -104,7 +102,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     /// Takes a change to its end, side by side with the others that use `polls`. `managed` is stored with every step.
     ///
     /// # Errors
-    /// When the cluster does not take the change, or a step gets no answer for 15 s. If the change was noted
+    /// When the cluster does not take the change, or a rollback keeps failing. If the change was noted
     /// by then, it still is, and [`Apply::resume`] goes on with it.
     pub(crate) async fn run_with(
         &self,
@@ -124,7 +122,7 @@ impl<C: ClusterClient> Changing<'_, C> {
                 .unwrap_or_default(),
             cause: None,
         };
-        let (mut failure, mut until) = (None, None);
+        let (mut failure, mut since, mut attempts) = (None, None, 0);
         let mut run = Run {
             sender,
             polls,
@@ -141,7 +139,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             // Only these steps and what follows them are ever repeated.
             if matches!(step, Step::RollBack(_) | Step::DropNote) {
-                until.get_or_insert_with(|| Instant::now() + RETRY_FOR);
+                since.get_or_insert_with(Instant::now);
             }
             let result = match Box::pin(self.take(&mut run, &change, managed, &mut changed)).await {
                 Ok(result) => result,
@@ -152,9 +150,13 @@ impl<C: ClusterClient> Changing<'_, C> {
             };
             change = change.report(&result);
             let next = change.next();
-            if let Some(until) = until.filter(|_| next == step || matches!(next, Step::RollBack(_))) {
-                if Instant::now() >= until {
+            if let Some(since) = since.filter(|_| next == step || matches!(next, Step::RollBack(_))) {
+                attempts += 1;
+                if sender.writer.rollback.is_exhausted(since.elapsed(), attempts) {
                     return Err(failure.unwrap_or_else(|| disagreement().into()));
+                }
+                if let RollbackRetry::InPlace(retried) = &sender.writer.rollback {
+                    retried.begin(self.topic);
                 }
                 tokio::time::sleep(PAUSE).await;
             }

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use tidemark_core::contract::{
     DesiredTopic, EngineEvent, EventKind, ObservedTrim, Outcome, PartitionTrim, Verdict,
 };
@@ -28,9 +27,11 @@ use super::queue::MAX_CONCURRENT_CHANGES;
 use super::{AnnotatedTopic, ClusterStorage, describe, known_topic};
 use crate::ages::LifetimeSettings;
 use crate::apply::change::confirm_cluster;
+pub use crate::apply::rollback::RetriedRollbacks;
+use crate::apply::rollback::RollbackRetry;
 use crate::client::ClusterClient;
 use crate::edits::edits;
-use crate::memory::managed::{DurableTopics, ManagedTopic, ManagedTopics, NotDurable};
+use crate::memory::managed::{ManagedTopic, ManagedTopics};
 use crate::observe::observer::POLL_INTERVAL;
 
 /// The polls that a trim gives an obstacle to pass, once its safety margin is over.
@@ -135,7 +136,7 @@ pub fn pause_for(left_ms: Option<i64>) -> Duration {
 
 /// A manager that makes each change once.
 #[derive(Debug)]
-pub struct OnceManager<C>(ClusterStorage<C>);
+pub struct OnceManager<C>(ClusterStorage<C>, RetriedRollbacks);
 
 impl<C: ClusterClient> OnceManager<C> {
     /// The changes that may run side by side.
@@ -143,12 +144,21 @@ impl<C: ClusterClient> OnceManager<C> {
 
     /// With `assumes_apache_kafka` it also writes to brokers of which the guard has to assume something.
     pub fn new(client: C, clock: Arc<dyn Clock>, assumes_apache_kafka: bool) -> Self {
-        let storage = ClusterStorage::new(client, ManagedTopics::new(Box::new(InMemory), None), clock);
+        let mut storage = ClusterStorage::new(client, ManagedTopics::in_memory(None), clock);
+        let retried = RetriedRollbacks::default();
+        if let Some(writer) = &mut storage.cluster.writer {
+            writer.rollback = RollbackRetry::InPlace(retried.clone());
+        }
         storage
             .cluster
             .mode
             .set_assumes_apache_kafka(assumes_apache_kafka);
-        Self(storage)
+        Self(storage, retried)
+    }
+
+    /// Returns a live view of the rollbacks that are being retried.
+    pub fn retried_rollbacks(&self) -> RetriedRollbacks {
+        self.1.clone()
     }
 
     pub fn client(&self) -> &C {
@@ -172,6 +182,7 @@ impl<C: ClusterClient> OnceManager<C> {
             Ok(Some(verdict)) => ChangeEnd::Decided(Box::new(verdict)),
             Err(error) => ChangeEnd::Failed(error),
         };
+        self.1.end(topic);
         // Or a poll for trim would try a blocked change again.
         self.0.topics().forget_unowned(topic);
         match end {
@@ -431,24 +442,5 @@ fn drain(events: &mut Receiver<EngineEvent>) -> Vec<EngineEvent> {
             Err(TryRecvError::Lagged(_)) => {}
             Err(TryRecvError::Empty | TryRecvError::Closed) => return drained,
         }
-    }
-}
-
-/// Stores nothing, and lets a change go on.
-#[derive(Debug)]
-struct InMemory;
-
-impl DurableTopics for InMemory {
-    fn pin<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<(), NotDurable>> {
-        Box::pin(async { Ok(()) })
-    }
-
-    fn store<'a>(
-        &'a self,
-        _: &'a str,
-        _: Option<&'a ManagedTopic>,
-        _: Option<&'a ManagedTopic>,
-    ) -> BoxFuture<'a, Result<(), NotDurable>> {
-        Box::pin(async { Ok(()) })
     }
 }

@@ -196,6 +196,11 @@ impl ManagedTopics {
         }
     }
 
+    /// Returns topics that are stored nowhere, of the cluster with this id if that is known.
+    pub fn in_memory(cluster_id: Option<String>) -> Self {
+        Self::new(Box::new(InMemory), cluster_id)
+    }
+
     /// Topics in a file, which is created if it is not there.
     ///
     /// # Errors
@@ -391,5 +396,24 @@ impl DurableTopics for NoRecords {
         _: Option<&'a ManagedTopic>,
     ) -> BoxFuture<'a, Result<(), NotDurable>> {
         Box::pin(async { Err(NotDurable("this process only reads".to_owned())) })
+    }
+}
+
+/// Stores nothing, and lets a change go on.
+#[derive(Debug)]
+struct InMemory;
+
+impl DurableTopics for InMemory {
+    fn pin<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<(), NotDurable>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn store<'a>(
+        &'a self,
+        _: &'a str,
+        _: Option<&'a ManagedTopic>,
+        _: Option<&'a ManagedTopic>,
+    ) -> BoxFuture<'a, Result<(), NotDurable>> {
+        Box::pin(async { Ok(()) })
     }
 }

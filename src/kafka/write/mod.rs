@@ -24,6 +24,7 @@ use tokio::time::Instant;
 use self::error::{ChangeError, confirm_cluster};
 use self::permit::{Permit, Write, WriteConditions};
 use self::replaced::ReplacedValues;
+use crate::apply::rollback::RollbackRetry;
 use crate::batcher::Batcher;
 use crate::client::deadline::{has_passed, send_by};
 use crate::client::{
@@ -66,6 +67,7 @@ pub(crate) struct Writer {
     /// `None` where there is no election.
     pub leadership: Option<Leadership>,
     pub sent: Mutex<SentWrites>,
+    pub rollback: RollbackRetry,
     /// Alterations that are due at the same time share their requests.
     alterations: Batcher<Permit, Result<(), WriteError>>,
 }
