@@ -886,6 +886,13 @@ spec:
                   its topic is kept.
                 type: object
                 x-kubernetes-map-type: atomic
+              topicMinAges:
+                additionalProperties:
+                  format: int64
+                  type: integer
+                description: The last minAge of each topic in ms, which an adoption is compared with.
+                type: object
+                x-kubernetes-map-type: atomic
               topicOwners:
                 additionalProperties:
                   type: string

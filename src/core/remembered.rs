@@ -14,6 +14,12 @@ pub struct Remembered {
     /// The declared settings that decide what is deleted, as they were last applied.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub applied: BTreeMap<String, String>,
+    /// The brokers' defaults of the main limits, as they were last checked.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub defaults: BTreeMap<String, String>,
+    /// The minAge that was last in force, in ms.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub min_age_ms: Option<i64>,
     /// Whether the topic was compacted and has had no limit since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_compacted: bool,

@@ -57,6 +57,47 @@ pub fn lowered_defaults(before: &SettingsByBroker, now: &SettingsByBroker) -> Op
     (!lowered.former.is_empty()).then_some(lowered)
 }
 
+/// The defaults of these settings are stored, so that a lowering is noticed across a restart.
+const STORED_DEFAULTS: [&str; 7] = [
+    "cleanup.policy",
+    "delete.retention.ms",
+    "min.compaction.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+    "segment.bytes",
+    "segment.ms",
+];
+
+/// Returns, for each stored setting, the default that keeps least among the brokers of a topic. Brokers that merely
+/// differ from each other then look like no lowering.
+pub(crate) fn defaults_to_store(settings: &SettingsByBroker) -> Overrides {
+    let least = |key: &str| {
+        let mut values = settings
+            .brokers
+            .iter()
+            .filter_map(|one| one.broker.defaults.get(key));
+        let least = values.clone().min_by_key(|value| rank(key, value))?;
+        let is_least = values.all(|value| keeps_as_long(key, Some(least), Some(value)));
+        is_least.then(|| (key.to_owned(), least.clone()))
+    };
+    STORED_DEFAULTS.into_iter().filter_map(least).collect()
+}
+
+/// Returns `settings` with each default that keeps less than the `stored` one replaced by that.
+pub(crate) fn with_stored_defaults(settings: &SettingsByBroker, stored: &Overrides) -> SettingsByBroker {
+    let mut former = settings.clone();
+    for one in &mut former.brokers {
+        for (key, value) in stored {
+            if !keeps_as_long(key, Some(value), one.broker.defaults.get(key).map(String::as_str)) {
+                Arc::make_mut(&mut one.broker)
+                    .defaults
+                    .insert(key.clone(), value.clone());
+            }
+        }
+    }
+    former
+}
+
 /// Where the logs of a topic began at one poll, and where its live groups were.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LogStarts {
@@ -164,6 +205,17 @@ mod tests {
                 None
             );
         }
+    }
+
+    #[test]
+    fn brokers_that_differ_are_no_lowering_after_a_restart() {
+        let before = SettingsByBroker::of_words(
+            "",
+            &["retention.ms=7", "retention.ms=14 cleanup.policy=compact,delete"],
+        );
+        let stored = defaults_to_store(&before);
+        assert_eq!(stored["retention.ms"], "7");
+        assert_eq!(with_stored_defaults(&before, &stored), before);
     }
 
     #[test]

@@ -374,9 +374,14 @@ impl Cluster {
         self.unsettle(0);
     }
 
+    /// Gives the brokers this default `retention.bytes`.
+    pub fn set_default_retention_bytes(&mut self, bytes: i64) {
+        self.publish(|image| image.defaults.retention_bytes = bytes);
+    }
+
     /// Gives the brokers a default `retention.bytes`, which no log comes near.
     pub fn limit_size(&mut self) {
-        self.publish(|image| image.defaults.retention_bytes = 1_000_000_000);
+        self.set_default_retention_bytes(1_000_000_000);
     }
 
     pub(crate) fn set_overrides(&mut self, topic: usize, overrides: Overrides) {

@@ -113,3 +113,26 @@ fn the_raise_that_is_advised_keeps_records_that_are_older_than_the_limit() {
         assert!(warnings.contains("(24d)"), "{warnings}");
     });
 }
+
+#[test]
+fn a_default_that_is_lowered_while_tidemark_is_down_is_pinned_and_reported_once() {
+    play(0, async |simulation| {
+        simulation.kill();
+        simulation.world().cluster.set_default_retention_bytes(1);
+        for _ in 0..2 {
+            simulation.restart();
+            simulation.wait(60).await;
+            assert_eq!(
+                setting(simulation, RETENTION_BYTES),
+                Some(-1),
+                "{}",
+                simulation.trace()
+            );
+        }
+        let events = simulation.events(EventKind::LoweredBehindReader);
+        assert!(
+            matches!(&events[..], [only] if only.contains("by a default of the cluster")),
+            "{events:?}"
+        );
+    });
+}

@@ -36,7 +36,8 @@ fn a_wrong_reset_can_be_undone_for_a_headroom() {
             ("reader_kept_bytes", 0.0),
             ("reader_lost_records_total", 0.0),
             ("reader_possibly_lost_records_total", 0.0),
-            ("retention_lowered_outside_total", 0.0),
+            // The new default counts, and no trim does.
+            ("retention_lowered_outside_total", 1.0),
             ("trim_older_than_seconds", 432_000.0),
         ] {
             assert_eq!(metric(simulation, name), Some(value), "{name}");

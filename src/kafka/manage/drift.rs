@@ -76,6 +76,7 @@ impl<C: ClusterClient> Drift<'_, C> {
         if let (None, Some(metadata)) = (&managed.owner, now.state.metadata(topic)) {
             writers.follow_id(topic, metadata.id);
         }
+        writers.learn_defaults(topic, settings, &managed.remembered.defaults);
         let present = settings.overrides();
         let expected = writers.expected(topic, || managed.as_left(&present));
         if !undo_of_drift(&expected, &present, managed).is_empty()

@@ -18,6 +18,7 @@ use super::declarations::PolledTopics;
 use super::forgotten::PositionMemory;
 use crate::ClusterState;
 use crate::ages::{AgeWatch, DeclaredMaxAge};
+use crate::check::prover::RETENTION_MS;
 use crate::client::ClusterClient;
 use crate::exporter::lifetimes::LifetimeFigures;
 use crate::memory::TopicMemory;
@@ -25,6 +26,7 @@ use crate::memory::managed::ManagedTopic;
 use crate::memory::positions::GroupPartition;
 use crate::observe::settings::ClusterSettings;
 use crate::observe::snapshot::Snapshot;
+use crate::outside::defaults_to_store;
 use crate::trim::{TrimRound, TrimmedTopic, TrimmedTopics, Trimmer};
 
 /// The conditions `TrimActive` and `MaxAgeOk` of a topic; each is absent unless it is declared.
@@ -269,7 +271,23 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
             managed.owner.is_some() && managed.deletion.is_none() && self.memory.is_declared(managed);
         let id = |known: &TopicMemory| known.topic_id().filter(|_| is_declared).map(str::to_owned);
         let polled_id = self.memory.positions.read(topic, stored, id);
+        let has_topic = managed.guarded_for().is_some();
+        let defaults = match self.cluster.writers.accepted_defaults(topic) {
+            None => stored.defaults.clone(),
+            // Each write of a KafkaTopic wakes Strimzi and GitOps tools, so one with its own limit gets none.
+            Some(accepted) if !has_topic && accepted.overrides().contains_key(RETENTION_MS) => {
+                BTreeMap::new()
+            }
+            Some(accepted) => defaults_to_store(&accepted),
+        };
         let due = Remembered {
+            defaults,
+            // Only an apply shortens the `minAge` of a Topic, because its reconciliation reports that.
+            min_age_ms: if has_topic {
+                managed.last_min_age_ms()
+            } else {
+                managed.readers.min_age_ms
+            },
             clock_doubted_until_ms: doubt.filter(|_| trims || managed.deletion_due_ms.is_some()),
             declared_topic_id: polled_id.or_else(|| stored.declared_topic_id.clone()),
             ..due

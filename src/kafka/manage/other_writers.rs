@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use crate::observe::newest::{OverridesByBroker, ReportedOverrides};
 use crate::observe::settings::SettingsByBroker;
-use crate::outside::{LogStarts, LoweredDefaults, lowered_defaults};
+use crate::outside::{LogStarts, LoweredDefaults, lowered_defaults, with_stored_defaults};
 
 /// So many changes by others within [`FLIPS_WITHIN_MS`] come from a controller, not from a person.
 const FLIPS: usize = 3;
@@ -110,9 +110,18 @@ impl OtherWriters {
         })
     }
 
-    /// Takes these as the defaults of a topic unless some are known, so that those at its adoption count.
-    pub fn learn_defaults(&self, topic: &str, settings: SettingsByBroker) {
-        self.with_history(topic, |history| _ = history.defaults.get_or_insert(settings));
+    /// Gives a topic its first defaults: those that an earlier process has `stored`, or else those of `settings`.
+    pub fn learn_defaults(&self, topic: &str, settings: &SettingsByBroker, stored: &Overrides) {
+        self.with_history(topic, |history| {
+            if history.defaults.is_none() && !settings.brokers.is_empty() {
+                history.defaults = Some(with_stored_defaults(settings, stored));
+            }
+        });
+    }
+
+    /// Returns the settings of a topic whose defaults were last accepted.
+    pub fn accepted_defaults(&self, topic: &str) -> Option<SettingsByBroker> {
+        self.topics.lock().get(topic)?.defaults.clone()
     }
 
     /// From now on, what is lower than these defaults was lowered.

@@ -40,6 +40,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
             managed.own(&Overrides::new());
             managed.clamped = None;
         }
+        if !exists || managed.guarded_for().is_none() {
+            // The defaults at its creation or adoption count.
+            managed.remembered.defaults.clear();
+        }
+        managed.remembered.min_age_ms = desired.readers.min_age_ms;
         managed.owner.clone_from(&desired.owner);
         managed.retained_for = None;
         managed.readers = desired.readers.clone();
@@ -74,6 +79,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
             &managed,
         ))
         .await?;
+        observed.readers_policy.min_age_ms = managed.last_min_age_ms();
         self.polls.note_observed(topic, &observed.readers);
         self.lifetimes().add_to(&mut observed, &managed, &state).await;
         if let (None, Some(rival)) = (&observed.pending, self.cluster.rival(topic)) {
@@ -136,7 +142,9 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
             .observer
             .settings()
             .under(&state, topic, Overrides::new());
-        self.cluster.writers.learn_defaults(topic, defaults);
+        self.cluster
+            .writers
+            .learn_defaults(topic, &defaults, &managed.remembered.defaults);
         let topics = self.existence();
         let Some(metadata) = metadata else {
             return Box::pin(topics.create(topic, &mut managed, desired)).await;

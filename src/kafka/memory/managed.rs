@@ -100,6 +100,12 @@ impl ManagedTopic {
         self.owner.as_ref().or(deleting)
     }
 
+    /// Returns the `minAge` that a declaration is compared with, ms. After a restart or an adoption, `readers` may
+    /// already have a shorter one that no apply has reported.
+    pub fn last_min_age_ms(&self) -> Option<i64> {
+        self.readers.min_age_ms.max(self.remembered.min_age_ms)
+    }
+
     /// Whether a change of its settings is pending, or was interrupted.
     pub fn is_unfinished(&self) -> bool {
         let pending = self.pending.as_ref().is_some_and(|pending| !pending.deletion);
@@ -324,6 +330,13 @@ impl ManagedTopics {
             .filter(|managed| managed.owner.as_ref() == Some(owner))
         {
             managed.readers = readers;
+        }
+    }
+
+    /// Notes in memory the `minAge` that a topic had under its former owner.
+    pub fn inherit_min_age(&self, topic: &str, former_ms: Option<i64>) {
+        if let Some(managed) = self.topics.lock().get_mut(topic) {
+            managed.remembered.min_age_ms = managed.remembered.min_age_ms.max(former_ms);
         }
     }
 

@@ -314,6 +314,10 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
     pub topic_owners: BTreeMap<String, String>,
+    /// The last minAge of each topic in ms, which an adoption is compared with.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+    pub topic_min_ages: BTreeMap<String, i64>,
     /// By topic, the deletions of Topics with spec.deletionDelay that are still to come. If an entry is lost,
     /// its topic is kept.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -82,10 +82,13 @@ fn apply(strimzi: &Strimzi, manifest: &Value) {
 fn passes(strimzi: &Strimzi, manifest: &Value) {
     let (stored, warnings) = dry_run(strimzi, manifest).unwrap();
     let annotations = |object: &Value| {
-        object["metadata"]["annotations"]
+        let mut all = object["metadata"]["annotations"]
             .as_object()
             .cloned()
-            .unwrap_or_default()
+            .unwrap_or_default();
+        // The leader writes this one, and not the webhook.
+        all.remove("tidemark.dev/remembered");
+        all
     };
     assert_eq!(annotations(&stored), annotations(manifest), "{warnings}");
     apply(strimzi, manifest);

@@ -43,6 +43,7 @@ pub fn annotations_trim_and_check(strimzi: &Strimzi, manage: impl FnOnce()) {
     }
     let plain = annotated(retaining(TOPIC, MONTH), "tidemark.dev/readers", "headroom: 1s");
     apply(strimzi, &plain);
+    a_min_age_that_an_earlier_leader_has_stored_is_missed(strimzi);
     for (name, value, words) in [
         (TRIM, "30d", "must be below retention.ms"),
         (TRIM, "soon", TRIM),
@@ -110,6 +111,17 @@ pub fn annotations_trim_and_check(strimzi: &Strimzi, manage: impl FnOnce()) {
     apply(strimzi, &plain);
     until_status(strimzi, "trim-status", None);
     until_status(strimzi, "max-age-status", None);
+}
+
+fn a_min_age_that_an_earlier_leader_has_stored_is_missed(strimzi: &Strimzi) {
+    let stored = format!("tidemark.dev/remembered={}", json!({"minAgeMs": 3 * DAY}));
+    strimzi
+        .kubectl(&["annotate", "--overwrite", "kafkatopic", TOPIC, &stored])
+        .run();
+    let events = strimzi.kubectl(&["get", "events", "--field-selector=reason=MinAgeWeakened"]);
+    until("the event MinAgeWeakened", TIMEOUT, || {
+        events.run().contains("minAge 3d is removed")
+    });
 }
 
 /// Every group has read all of the paused topic, which `trimming` resumes.

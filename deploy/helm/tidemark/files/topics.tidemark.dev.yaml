@@ -2144,6 +2144,11 @@ spec:
                       name is deleted for it.
                     nullable: true
                     type: string
+                  defaults:
+                    additionalProperties:
+                      type: string
+                    description: The brokers' defaults of the main limits, as they were last checked.
+                    type: object
                   deletionAwaitsReader:
                     description: Whether the pending deletion was blocked because no reader was known.
                     type: boolean
@@ -2167,6 +2172,11 @@ spec:
                       - offsets
                       type: object
                     type: array
+                  minAgeMs:
+                    description: The minAge that was last in force, in ms.
+                    format: int64
+                    nullable: true
+                    type: integer
                   positionBounds:
                     description: >-
                       Bounds that replace the positions where those are too many, with one entry for

@@ -61,7 +61,7 @@ pub(crate) struct HoldReleaser {
     /// By uid, the generation that is not applied yet and has passed its check.
     passed: Mutex<HashMap<String, Option<i64>>>,
     /// By topic, the `minAge` that it had when a KafkaTopic last declared it, ms.
-    min_ages: Mutex<HashMap<String, i64>>,
+    min_ages: Mutex<HashMap<String, Option<i64>>>,
     /// The KafkaTopics of the namespace that is guarded, once they have been listed.
     kafka_topics: Mutex<Option<KafkaTopics>>,
 }
@@ -328,7 +328,7 @@ impl HoldReleaser {
             .await;
     }
 
-    /// Emits an event for each topic whose `minAge` is shorter than at the poll before.
+    /// Emits an event for each topic whose `minAge` is shorter than at the poll before, or else than is stored.
     async fn report_min_ages(&self, listed: &ListedKafkaTopics) {
         for (object, topic) in &listed.reported {
             let Some((topic, policy)) = topic
@@ -337,10 +337,15 @@ impl HoldReleaser {
             else {
                 continue;
             };
-            let former_ms = match policy.min_age_ms {
-                Some(ms) => self.min_ages.lock().insert(topic.clone(), ms),
-                None => self.min_ages.lock().remove(topic),
-            };
+            let stored_ms = listed
+                .watched
+                .remembered
+                .get(topic)
+                .and_then(|stored| stored.min_age_ms);
+            let former_ms = self.min_ages.lock().get(topic).copied().unwrap_or(stored_ms);
+            if former_ms.or(policy.min_age_ms).is_some() {
+                self.min_ages.lock().insert(topic.clone(), policy.min_age_ms);
+            }
             if let Some(warning) = shorter_min_age(former_ms, policy.min_age_ms) {
                 self.publish(&reference(object), &events::min_age_weakened(&warning))
                     .await;

@@ -23,6 +23,7 @@ struct Holder<'a> {
     topic: Option<Arc<Topic>>,
     topic_id: Option<String>,
     is_deletion_pending: bool,
+    min_age_ms: Option<i64>,
 }
 
 /// The order of Topics that declare one topic: the least owns it. `false` comes first.
@@ -119,7 +120,16 @@ impl KafkaClusters {
                     former_owners.push(holder.owner);
                 }
                 Some(_) => {}
-                None => holder.forget(name).await,
+                None => {
+                    if topic_id(topic).is_none() {
+                        cluster
+                            .reconciler
+                            .storage()
+                            .topics()
+                            .inherit_min_age(name, holder.min_age_ms);
+                    }
+                    holder.forget(name).await;
+                }
             }
         }
         match former_owners.is_empty() {
@@ -159,6 +169,7 @@ impl KafkaClusters {
         let holder = |route: &'a Route| {
             let known = known(route, name);
             let is_released = route.served.is_some() && known.owner.is_none();
+            let min_age_ms = known.last_min_age_ms();
             let owner = known.owner.or(known.retained_for)?;
             let topic = self
                 .shared
@@ -177,6 +188,7 @@ impl KafkaClusters {
                 topic,
                 topic_id: in_status.or(known.remembered.declared_topic_id),
                 is_deletion_pending: known.deletion_due_ms.is_some(),
+                min_age_ms,
             })
         };
         others.filter_map(holder).collect()

@@ -2,8 +2,11 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::ObjectReference;
+use kube::Resource as _;
 use serde_json::json;
 use tidemark_core::contract::Owner;
+use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::remembered::{CommitState, Remembered};
 use tidemark_kafka::apply::managed::{ManagedTopic, NotDurable};
 
@@ -19,6 +22,11 @@ pub(super) fn stored(managed: &ManagedTopic) -> Option<PendingDeletion> {
     let mut remembered = managed.remembered.clone();
     // Only trim needs those that the cluster has too.
     remembered.retain_positions(|state| state != CommitState::Committed);
+    // All records share one status, and `readers` has the `minAge`.
+    remembered.min_age_ms = None;
+    remembered
+        .defaults
+        .retain(|key, _| effect(key) == Some(KeyEffect::Segments));
     Some(PendingDeletion {
         owner: format!("{}/{}", owner.namespace, owner.name),
         uid: owner.uid.clone(),

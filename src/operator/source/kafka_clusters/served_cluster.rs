@@ -10,6 +10,7 @@ use tidemark_core::contract::{
     DeclaredReader, DesiredTopic, Outcome, Owner, PendingChange, ReadersPolicy, Verdict,
 };
 use tidemark_core::reason::Reason;
+use tidemark_core::remembered::Remembered;
 use tidemark_core::storage::DRIFT_REQUEST;
 use tidemark_kafka::apply::managed::{ClampedLimits, ManagedTopic};
 use tidemark_kafka::client::KafkaClient;
@@ -33,6 +34,8 @@ const AT_ONCE: usize = 32;
 
 /// Bytes of names in `status.topicOwners` at most; a whole resource may have 1.5 MiB.
 const MOST_OWNER_BYTES: usize = 512 << 10;
+/// The names in `status.topicMinAges` have at most this many bytes.
+const MAX_MIN_AGE_BYTES: usize = 64 << 10;
 
 /// A cluster that has topics of Topics.
 pub struct ServedCluster {
@@ -184,6 +187,21 @@ impl ServedCluster {
         fitting.collect()
     }
 
+    /// Returns `status.topicMinAges`. Where not all fit, the topics whose Topic is gone come first.
+    pub(super) fn min_ages(&self) -> BTreeMap<String, i64> {
+        let mut topics = self.reconciler.storage().topics().all();
+        topics.sort_by_key(|(_, managed)| managed.owner.is_some());
+        let ages = topics
+            .into_iter()
+            .filter_map(|(topic, managed)| Some((topic, managed.last_min_age_ms()?)));
+        let mut bytes = 0;
+        let fitting = ages.take_while(|(topic, _)| {
+            bytes += topic.len();
+            bytes <= MAX_MIN_AGE_BYTES
+        });
+        fitting.collect()
+    }
+
     /// Makes `topic` the owner of its topic if it has the right to, with what its status has kept. Of Topics
     /// that come together the oldest has it, then the least uid. A topic that was kept for another Topic
     /// takes `spec.adopt`.
@@ -213,6 +231,13 @@ impl ServedCluster {
             None => first_owners.insert(name.to_owned(), created(topic)),
         };
         let mut managed = recalled(topic, us);
+        if topic
+            .status
+            .as_ref()
+            .is_none_or(|status| status.remembered.is_none())
+        {
+            managed.remembered.min_age_ms = former.last_min_age_ms();
+        }
         managed.note = managed.note.or(former.note);
         if is_unreadable {
             // For an owner, any write of the stored fields would replace this one, and a corrected one would not be
@@ -275,6 +300,10 @@ pub(super) fn recorded(status: &KafkaClusterStatus, topic: &str) -> ManagedTopic
                 namespace: namespace.to_owned(),
                 name: name.to_owned(),
             }),
+            remembered: Remembered {
+                min_age_ms: status.topic_min_ages.get(topic).copied(),
+                ..Remembered::default()
+            },
             ..ManagedTopic::default()
         }
     })
@@ -316,7 +345,7 @@ fn qualified(owner: &Owner) -> String {
 }
 
 /// What a cluster does not store about the topic of a Topic, from the Topic and its status.
-fn recalled(topic: &Topic, us: &Owner) -> ManagedTopic {
+pub(super) fn recalled(topic: &Topic, us: &Owner) -> ManagedTopic {
     let status = topic.status.clone().unwrap_or_default();
     let desired = desired::checked(topic, us.clone());
     // An invalid spec declares nothing. As a pending change, that would reset every setting.

@@ -533,6 +533,7 @@ impl Worker {
         }
         if let Some(served) = &self.served {
             status.topic_owners = served.owners();
+            status.topic_min_ages = served.min_ages();
             status.overdue_deletions = served.overdue.lock().iter().take(MAX_OVERDUE).cloned().collect();
         }
         let updated = self.status.update(|written| {
@@ -567,7 +568,7 @@ pub(super) fn every_topic() -> EngineEvent {
     }
 }
 
-fn manages(cluster: &KafkaCluster) -> bool {
+pub(super) fn manages(cluster: &KafkaCluster) -> bool {
     cluster.spec.mode == Some(ClusterMode::Manage)
 }
 
