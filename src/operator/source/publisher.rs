@@ -6,10 +6,11 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use kube::{Client, Resource as _};
 use parking_lot::Mutex;
+use tidemark_core::contract::Owner;
 
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
-use crate::resource::topic::Topic;
+use crate::resource::topic::{Topic, TopicSpec};
 
 /// How long an event that is repeated is counted on the first one, as `kubectl` and the API server's own
 /// components do.
@@ -102,6 +103,15 @@ impl EventPublisher {
         self.published
             .lock()
             .retain(|_, published| published.at.elapsed() < SERIES);
+    }
+}
+
+/// Returns the reference for an event about a Topic that no longer exists.
+pub(crate) fn deleted_topic(owner: Owner) -> ObjectReference {
+    ObjectReference {
+        namespace: Some(owner.namespace),
+        uid: Some(owner.uid),
+        ..Topic::new(&owner.name, TopicSpec::default()).object_ref(&())
     }
 }
 

@@ -482,7 +482,7 @@ impl HoldReleaser {
         self.publish(&resource, &reported).await;
     }
 
-    async fn publish(&self, resource: &ObjectReference, event: &TopicEvent) {
+    pub(super) async fn publish(&self, resource: &ObjectReference, event: &TopicEvent) {
         self.events
             .publish_about(resource, event, &event.note, &self.metrics)
             .await;

@@ -9,6 +9,7 @@ mod lending;
 mod lookup;
 mod one_owner;
 mod pending_deletions;
+pub(crate) mod raises;
 mod records;
 mod removal;
 mod same_brokers;
@@ -99,7 +100,7 @@ pub struct KafkaClusters {
     /// `None` until the KafkaClusters have been listed.
     clusters: Mutex<Option<BTreeMap<Key, ClusterWorker>>>,
     guards: watch::Sender<Option<Arc<Guards>>>,
-    /// They report on KafkaTopics that have lost their guard.
+    /// They report on KafkaTopics that have lost their guard, and on deletions that have lost their KafkaCluster.
     unguarded: Mutex<JoinSet<()>>,
     /// Held from the check that no other KafkaCluster has a topic until it is claimed.
     claims: Mutex<()>,
@@ -242,6 +243,22 @@ impl KafkaClusters {
         }
     }
 
+    /// Emits events for the pending deletions of a KafkaCluster that is gone.
+    fn report_cancelled_deletions(&self, gone: &ClusterWorker) {
+        if self.shared.role == WorkerRole::Standby {
+            return;
+        }
+        let events = pending_deletions::cancelled_with(&gone.resource.borrow());
+        let holds = Arc::clone(&gone.holds);
+        self.unguarded.lock().spawn(async move {
+            for (resource, event) in events {
+                // A namespace that is being deleted takes no events.
+                tracing::warn!(kind = resource.kind, name = resource.name, "{}", event.note);
+                holds.publish(&resource, &event).await;
+            }
+        });
+    }
+
     fn holds(&self) -> Arc<HoldReleaser> {
         let Shared {
             client,
@@ -278,6 +295,7 @@ impl KafkaClusters {
                 && !run.stop.is_cancelled()
             {
                 run.stop.cancel();
+                self.report_cancelled_deletions(run);
                 // Its Topics report that it is gone. Without a listener the operator is stopping.
                 let _stopping = self.shared.events.unbounded_send((known.clone(), every_topic()));
             }

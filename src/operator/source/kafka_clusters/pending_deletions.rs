@@ -10,7 +10,9 @@ use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::remembered::{CommitState, Remembered};
 use tidemark_kafka::apply::managed::{ManagedTopic, NotDurable};
 
-use crate::resource::kafka_cluster::PendingDeletion;
+use crate::events::TopicEvent;
+use crate::resource::kafka_cluster::{KafkaCluster, PendingDeletion};
+use crate::source::publisher::deleted_topic;
 
 /// Bytes of all of them at most. A resource may have 1.5 MiB, and a field with more values could not be read back.
 const MAX_BYTES: usize = 448 << 10;
@@ -76,6 +78,27 @@ pub(super) fn set(
          ended, or set spec.deletionPolicy to Retain",
         MAX_BYTES >> 10
     )))
+}
+
+/// Returns the events about the pending deletions that end with `cluster`, each with the resource that it is about.
+pub(super) fn cancelled_with(cluster: &KafkaCluster) -> Vec<(ObjectReference, TopicEvent)> {
+    let mut events = Vec::new();
+    for (topic, record) in cluster.status.iter().flat_map(|status| &status.pending_deletions) {
+        let note = format!(
+            "topic {topic} stays on the Kafka cluster: its deletion, due at {}, is cancelled because KafkaCluster {} \
+             was deleted or is no longer watched. To delete the topic, declare it and delete its Topic again",
+            record.due_time,
+            cluster.qualified_name()
+        );
+        let event = TopicEvent::warning("DeletionCancelled", "Delete", &note);
+        let former = recalled(record).and_then(|managed| managed.retained_for);
+        let resources = former
+            .map(deleted_topic)
+            .into_iter()
+            .chain([cluster.object_ref(&())]);
+        events.extend(resources.map(|resource| (resource, event.clone())));
+    }
+    events
 }
 
 #[cfg(test)]

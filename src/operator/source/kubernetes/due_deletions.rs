@@ -1,6 +1,5 @@
 //! Deletes the topics of the engine and of each Kafka cluster whose `deletionDelay` is over.
 use futures::{FutureExt as _, future};
-use k8s_openapi::api::core::v1::ObjectReference;
 use kube::{Api, Resource as _};
 use parking_lot::Mutex;
 use tidemark_core::contract::{OwnedTopic, ReadersPolicy};
@@ -11,9 +10,10 @@ use crate::backend::storage::Storage;
 use crate::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, report_fates, request_due};
 use crate::resource::bounded::Bounded;
 use crate::resource::overdue_deletion::OverdueDeletion;
-use crate::resource::topic::{Topic, TopicSpec};
+use crate::resource::topic::Topic;
 use crate::source::directory::scan::Key;
 use crate::source::kafka_clusters::ServedCluster;
+use crate::source::publisher::deleted_topic;
 
 /// A KafkaCluster that is served; `None` is the engine.
 type Cluster<'a> = Option<(&'a Key, &'a ServedCluster)>;
@@ -54,13 +54,8 @@ async fn delete_on<S: Storage, T: Storage>(
         if event.warning {
             tracing::warn!("{}", event.note);
         }
-        let former = ObjectReference {
-            namespace: Some(owner.namespace),
-            uid: Some(owner.uid),
-            ..Topic::new(&owner.name, TopicSpec::default()).object_ref(&())
-        };
         let cluster = cluster.map(|(_, cluster)| cluster.resource().object_ref(&()));
-        for resource in [former].into_iter().chain(cluster) {
+        for resource in [deleted_topic(owner)].into_iter().chain(cluster) {
             context
                 .events
                 .publish_about(&resource, &event, &event.note, &context.metrics)
