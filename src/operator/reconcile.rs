@@ -67,6 +67,11 @@ pub trait Owners: Send + Sync {
         None
     }
 
+    /// Returns whether the doubt is only about the rules, so that the settings of the resource are up to date.
+    fn doubts_only_rules(&self, _owner: &Owner) -> bool {
+        false
+    }
+
     /// Stores on the resource that its delay is about to be requested, where `Retain` can still be set after that. If the
     /// answer is lost, the resource then waits until the delay is taken back.
     fn record_delay(&self, _topic: &Topic) -> impl Future<Output = Result<(), NotApplied>> + Send {
@@ -213,11 +218,19 @@ impl<S: Storage> Reconciler<S> {
         // That of a change which an earlier apply left to the storage.
         let ended = || (ownership == Ownership::Ours).then(|| self.storage.take_verdict(name))?;
         let answer = answer.or_else(|| ended().map(Ok));
-        let suspended = if is_in_doubt || is_rejected(&plan, answer.as_ref()) {
+        let mut suspended = if is_in_doubt || is_rejected(&plan, answer.as_ref()) {
             self.suspend(topic, us, &before).await
         } else {
             Ok(false)
         };
+        if is_in_doubt
+            && owners.doubts_only_rules(us)
+            && ownership == Ownership::Ours
+            && let Ok(is_paused) = suspended
+        {
+            let raised = Box::pin(suspension::raise(self.storage.as_ref(), topic, us)).await;
+            suspended = raised.map(|is_raised| is_raised || is_paused);
+        }
         let after = match (&answer, &suspended) {
             (Some(Ok(_)), _) | (_, Ok(true)) => self.observe(name).await,
             _ => before,
@@ -231,7 +244,7 @@ impl<S: Storage> Reconciler<S> {
         };
         let mut reconciliation = report(&facts, done, figures_after);
         if let Err(error) = suspended {
-            warn!(topic = name, %error, "cannot pause a topic whose declaration is not valid");
+            warn!(topic = name, %error, "cannot pause or raise a topic whose declaration is not valid");
             reconciliation.next = Next::Retry;
         }
         reconciliation

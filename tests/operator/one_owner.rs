@@ -70,6 +70,11 @@ impl Site {
         })
     }
 
+    /// Returns the overrides of a topic as Kafka's tool prints them.
+    fn overrides(&self, topic: &str) -> String {
+        self.kafka.configs(["--describe", "--topic", topic])
+    }
+
     fn commit(&self, topic: &str, offset: &str) {
         let line = format!(
             "--bootstrap-server {} --group billing --topic {topic} --reset-offsets --execute --to-offset {offset}",
@@ -113,6 +118,8 @@ fn a_topic_has_one_owner_and_its_deletion_a_visible_end() {
     until("the row to go", TIMEOUT, || {
         site.status("old")["overdueDeletions"].is_null()
     });
+    a_min_age_is_compared_across_a_restart(&mut site);
+    a_deleted_cluster_reports_its_pending_deletions(&site);
     old_crds_lift_no_block(&mut site);
 }
 
@@ -177,6 +184,7 @@ fn a_move_keeps_the_topic(site: &mut Site) {
     delete(kube, "first");
     gone(kube, "first");
     assert_eq!(ready(kube, "second", "True/Applied")["status"]["topicId"], id);
+    assert!(event(kube, "second", "MinAgeWeakened").contains("5d"));
 
     // The rules of one hold on the other, and an adoption ends the other's pending deletion.
     apply(
@@ -254,7 +262,92 @@ fn a_namespace_with_its_cluster_goes(site: &Site) {
     assert!(site.has("delayed") && site.has("prompt") && site.has("moved"));
 }
 
+fn a_min_age_is_compared_across_a_restart(site: &mut Site) {
+    let kube = &site.kube;
+    for name in ["edited", "left"] {
+        apply(kube, name, "{clusterRef: {name: new}, minAge: 5d}");
+        until("minAge to be stored", TIMEOUT, || {
+            site.status("new")["topicMinAges"][name].is_number()
+                && topic(kube, name)["status"]["remembered"]["minAgeMs"].is_number()
+        });
+    }
+    site.operator.kill();
+    apply(kube, "edited", "{clusterRef: {name: new}, minAge: 1d}");
+    delete(kube, "left");
+    apply(
+        kube,
+        "adopter",
+        "{clusterRef: {name: new}, topicName: left, adopt: true}",
+    );
+    site.operator.start_again();
+    for name in ["edited", "adopter"] {
+        assert!(event(kube, name, "MinAgeWeakened").contains("5d"));
+        ready(kube, name, "True/Applied");
+    }
+}
+
+fn a_deleted_cluster_reports_its_pending_deletions(site: &Site) {
+    let kube = &site.kube;
+    declare_cluster(kube, "brief", &Site::spec(&site.kafka, ""));
+    apply(
+        kube,
+        "spared",
+        &format!("{{clusterRef: {{name: brief}}, deletionDelay: 1d, {DELETE}}}"),
+    );
+    ready(kube, "spared", "True/Applied");
+    kubectl(kube, ["delete", "topic", "spared"]).run();
+    kubectl(kube, ["delete", "kafkacluster", "brief"]).run();
+    for name in ["spared", "brief"] {
+        assert!(event(kube, name, "DeletionCancelled").contains("topic spared stays"));
+    }
+    assert!(site.has("spared"));
+}
+
+/// Leaves the Topic `clamped` between the former 8 days and the declared second, and the Topic `raised` at a day.
+fn declare_what_needs_a_raise(site: &Site) {
+    let kube = &site.kube;
+    let spec = |limit: &str| {
+        format!(
+            "{{clusterRef: {{name: new}}, config: {{retention.ms: {limit}}}, readers: {{onLoss: Clamp}}}}"
+        )
+    };
+    for (name, limit) in [("raised", "1d"), ("clamped", "8d")] {
+        apply(kube, name, &spec(limit));
+        ready(kube, name, "True/Applied");
+    }
+    produce(
+        site.kafka.bootstrap(),
+        "clamped",
+        0,
+        &["a", "b"].map(str::to_owned),
+    );
+    site.commit("clamped", "1");
+    apply(kube, "clamped", &spec("1s"));
+    assert_ne!(
+        ready(kube, "clamped", "False/Clamped")["status"]["retention"],
+        "8d"
+    );
+}
+
+fn only_raises_are_applied(site: &Site) {
+    apply(
+        &site.kube,
+        "raised",
+        "{clusterRef: {name: new}, config: {retention.ms: 2d, retention.bytes: 1Gi}}",
+    );
+    until("two raises", TIMEOUT, || {
+        site.operator.log().matches("limits are raised").count() >= 2
+    });
+    assert!(site.overrides("clamped").contains("retention.ms=691200000"));
+    let raised = site.overrides("raised");
+    assert!(
+        raised.contains("retention.ms=172800000") && !raised.contains("retention.bytes"),
+        "{raised}"
+    );
+}
+
 fn old_crds_lift_no_block(site: &mut Site) {
+    declare_what_needs_a_raise(site);
     let kube = &site.kube;
     apply(
         kube,
@@ -286,12 +379,18 @@ fn old_crds_lift_no_block(site: &mut Site) {
         .run();
         if field == "minAge" {
             site.operator.kill();
-            site.operator.start_again();
+            site.operator.spawn_again();
         }
         until("the alert", TIMEOUT, || site.operator.metric(not_ready) > 0.0);
         assert!(site.operator.log().contains(&format!("spec.{field}")));
         event(kube, "guarded", "OutdatedCrds");
+        // A process that was ready before the CRDs changed stays so.
+        assert_eq!(site.operator.is_ready(), field != "minAge");
+        if field == "minAge" {
+            only_raises_are_applied(site);
+        }
         install(kube);
+        site.operator.wait_until_ready();
         until("the operator to go on", TIMEOUT, || {
             site.operator.metric(not_ready) < 1.0
         });

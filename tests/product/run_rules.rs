@@ -121,6 +121,33 @@ fn a_rule_is_in_force_without_a_restart_and_a_broken_file_lifts_nothing() {
 }
 
 #[test]
+fn a_raise_does_not_wait_for_a_broken_file() {
+    let scene = Scene::new("1s");
+    scene.protect();
+    scene.declare("1d", &json!({}));
+    scene.until_ready("BelowMinAge", "minAge 20d");
+    scene.write_rules("- {topics: [orders");
+    scene.until_ready("Invalid", "rules.yaml");
+
+    scene.declare("40d", &json!({}));
+    until("the raise that replaces a blocked change", TIMEOUT, || {
+        scene.days() == 40
+    });
+    scene.declare(
+        "50d",
+        &json!({"config": {"retention.ms": "50d", "retention.bytes": "1Gi"}}),
+    );
+    until("the raise beside a lowering", TIMEOUT, || {
+        scene.days() == 50 && scene.topic()["paused"] == true
+    });
+    assert_eq!(
+        scene.topic()["inForce"]["config"]["retention.bytes"]["value"],
+        "-1"
+    );
+    assert!(!scene.can_purge());
+}
+
+#[test]
 fn a_rule_that_disappears_counts_for_one_more_safety_margin() {
     let scene = Scene::new("1h");
     scene.protect();

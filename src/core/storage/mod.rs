@@ -126,6 +126,16 @@ pub trait Storage: Debug + Send + Sync + 'static {
         desired: &DesiredTopic,
     ) -> impl Future<Output = Result<Verdict, StorageError>> + Send;
 
+    /// Applies only those declared settings that keep records longer, if the owner of `desired` owns the topic. That
+    /// is safe while it is unknown what protects the topic. Returns whether settings have changed.
+    fn raise(
+        &self,
+        _topic: &str,
+        _desired: &DesiredTopic,
+    ) -> impl Future<Output = Result<bool, StorageError>> + Send {
+        std::future::ready(Ok(false))
+    }
+
     /// The verdict on a change that an apply answered with `Progressing`, once, when the change has ended.
     fn take_verdict(&self, _topic: &str) -> Option<Verdict> {
         None

@@ -9,6 +9,7 @@
 //! |---|---|
 //! | the calls of a reconciliation | `storage` |
 //! | changes of settings, their queue, clamps, what stops them late | `changes`, `queue`, `clamp`, `objections` |
+//! | raises while nothing can be checked | `raises` |
 //! | creation, partitions and deletion | `topics` |
 //! | what others have changed | `drift` |
 //! | what is declared and reported of trim and `maxAge` | `lifetimes` |
@@ -39,6 +40,7 @@ mod other_writers;
 mod poller;
 mod purges;
 mod queue;
+mod raises;
 mod reader_events;
 mod storage;
 mod topics;

@@ -189,6 +189,11 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
         Ok(verdict)
     }
 
+    async fn raise(&self, topic: &str, desired: &DesiredTopic) -> Result<bool, StorageError> {
+        let _lock = self.cluster.locks.lock(topic).await;
+        Box::pin(self.changes().raise_only(&Arc::from(topic), desired)).await
+    }
+
     async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
         let _lock = self.cluster.locks.lock(topic).await;
         Box::pin(self.existence().delete_or_release(&Arc::from(topic), request)).await

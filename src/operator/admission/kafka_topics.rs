@@ -155,6 +155,7 @@ impl KafkaTopicWebhook {
             .and_then(|(guards, scope)| guards.cluster_for(&scope));
         let objects = std::slice::from_ref(object);
         let reviewed = match (cluster, write) {
+            (None, Some(write)) if guards.is_none() && write.only_raises_limits() => Reviewed::ALLOWED,
             (None, _) if guards.is_none() && review::scope(object).is_some() => Reviewed::starting(),
             (None, Some(write)) => Reviewed::unchecked(write.unguarded()),
             (None, None) => Reviewed::ALLOWED,

@@ -385,6 +385,10 @@ impl Storage for ControlClient {
         .await
     }
 
+    async fn raise(&self, topic: &str, desired: &DesiredTopic) -> Result<bool, StorageError> {
+        Box::pin(super::engine_raises::raise(self, topic, desired)).await
+    }
+
     async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
         let query = serde_urlencoded::to_string(request)
             .map_err(|error| StorageError::InvalidAnswer(error.to_string()))?;

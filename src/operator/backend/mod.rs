@@ -1,5 +1,6 @@
 //! Where topics are stored: an [`engine`] or a [`kafka`] cluster, behind [`storage::Storage`].
 pub mod engine;
+mod engine_raises;
 pub mod engine_survey;
 #[cfg(test)]
 pub(crate) mod fake_storage;

@@ -3,7 +3,7 @@
 //! The topic is paused and not released: it keeps its readers and access rules, and the next apply goes on. A
 //! Kafka cluster needs none of this, because it trims, and tries a pending change, only for a Topic that
 //! `Storage::confirm_trim` has named.
-use tidemark_core::contract::{DesiredTopic, ProblemCode};
+use tidemark_core::contract::{DesiredTopic, Owner, ProblemCode};
 use tidemark_core::spec_rules::StorageKind;
 
 use crate::backend::storage::{Storage, StorageError};
@@ -17,6 +17,16 @@ pub(crate) fn owned_name(topic: &Topic) -> &str {
     let status = topic.status.as_ref();
     let owned = status.and_then(|status| status.topic_name.as_deref());
     owned.unwrap_or_else(|| topic.topic_name())
+}
+
+/// Applies the raises that a Topic declares, unless it is invalid, paused or being deleted. Returns whether settings
+/// have changed.
+pub(crate) async fn raise(storage: &impl Storage, topic: &Topic, us: &Owner) -> Result<bool, StorageError> {
+    let declares = topic.metadata.deletion_timestamp.is_none() && !topic.is_paused();
+    match desired::checked(topic, us.clone()) {
+        Ok(desired) if declares => storage.raise(topic.topic_name(), &desired).await,
+        _ => Ok(false),
+    }
 }
 
 /// Pauses trim and a pending change of settings, and adds what the spec says to protect records: Kafka clients are held

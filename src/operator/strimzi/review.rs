@@ -9,9 +9,10 @@ use tidemark_core::keys::effects::only_raises;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 
-use super::{api, duplicates};
+use super::{api, check, duplicates};
 use crate::resource::bounded::UNREADABLE;
 use crate::resource::hold::{self, Annotations, HELD, Pause, VERDICT};
+use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::kafka_topic::{
     CLUSTER_LABEL, MANAGED_ANNOTATION, PAUSE_ANNOTATION, READERS_ANNOTATION, StrimziHandling,
 };
@@ -182,6 +183,27 @@ impl<'a> KafkaTopicWrite<'a> {
             && self.keeps_spec_of(old)
             && scope(old) == scope(self.new)
             && REVIEWED_ANNOTATIONS.iter().all(is_same)
+    }
+
+    /// Returns whether the write edits nothing but settings, and deletes nothing sooner than the spec that Strimzi had.
+    /// That can be decided without a KafkaCluster.
+    pub(crate) fn only_raises_limits(self) -> bool {
+        let Some(old) = self.applied_before() else {
+            return false;
+        };
+        let mut rest = self.new.clone();
+        if let Some(config) = rest.data.pointer_mut("/spec/config") {
+            config.clone_from(&old.data["spec"]["config"]);
+        }
+        let config = |object| Some(check::read(object, &KafkaCluster::default()).ok()?.desired.config);
+        KafkaTopicWrite {
+            old: None,
+            new: &rest,
+        }
+        .changes_nothing_since(old)
+            && config(old)
+                .zip(config(self.new))
+                .is_some_and(|(before, after)| only_raises(&before, &after))
     }
 
     /// Whether it is the leader's hold on a spec that is stored already. That keeps a spec from Strimzi, and needs

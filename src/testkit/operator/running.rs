@@ -147,9 +147,19 @@ impl Operator {
 
     #[track_caller]
     pub fn start_again(&mut self) {
+        self.spawn_again();
+        self.wait_until_ready();
+    }
+
+    /// Starts the process, and does not wait for it to be ready.
+    #[track_caller]
+    pub fn spawn_again(&mut self) {
         self.expire_leases();
         self.process = Some(self.start.spawn(&self.home));
-        self.wait_until_ready();
+    }
+
+    pub fn is_ready(&self) -> bool {
+        request(&self.probes, "GET", "/readyz", None, None).is_ok_and(|reply| reply.status == 200)
     }
 
     /// Until it leads and has listed the Topics, or stands by.

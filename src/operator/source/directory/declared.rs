@@ -51,6 +51,11 @@ impl Owners for DeclaredTopics<'_> {
         Some("To keep the topic, restore its manifest".to_owned())
     }
 
+    fn doubts_only_rules(&self, owner: &Owner) -> bool {
+        let key = (owner.namespace.clone(), owner.name.clone());
+        self.doubt.is_some() && self.kept.get(&key).is_some_and(|entry| entry.doubt.is_none())
+    }
+
     fn doubt(&self, owner: &Owner) -> Option<NotApplied> {
         let key = (owner.namespace.clone(), owner.name.clone());
         self.kept.get(&key)?.doubt.as_ref().or(self.doubt).cloned()

@@ -1,7 +1,7 @@
 //! The file of rules, which is read again with the manifests.
 //!
 //! It can be read half written, so an entry that disappears goes on protecting for one safety margin. While the file is
-//! missing or invalid, it is unknown what protects a topic, and nothing is changed.
+//! missing or invalid, it is unknown what protects a topic, and limits are only raised.
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -79,7 +79,7 @@ impl RulesInForce {
     /// Takes up a reading of the file. Returns whether the doubt about it has begun, changed or ended.
     pub fn take(&mut self, reading: &RulesReading, now: Instant) -> bool {
         let doubt = reading.as_ref().err().map(|why| {
-            let message = format!("nothing is changed until the file of --readers is mended: {why}");
+            let message = format!("limits are only raised until the file of --readers is mended: {why}");
             NotApplied::new(Reason::Invalid, message)
         });
         if let Ok(rules) = reading

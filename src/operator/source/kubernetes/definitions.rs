@@ -1,4 +1,4 @@
-//! Nothing is done under CRDs that lack fields of this release.
+//! Limits are only raised under CRDs that lack fields of this release.
 //!
 //! An API server drops such fields from what it returns, so a Topic would seem to have no `minAge`, and its block would be
 //! lifted. It drops them from what it stores with any write, so no status is written either.
@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
+use futures::future::BoxFuture;
 use kube::runtime::events::Reporter;
 use kube::{Client, CustomResourceExt as _, Resource as _};
 use parking_lot::Mutex;
@@ -13,6 +14,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tidemark_core::reason::Reason;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::ClusterSettings;
 use crate::events::TopicEvent;
@@ -58,6 +60,15 @@ pub(super) struct DefinitionCheck {
 }
 
 impl DefinitionCheck {
+    fn new(client: &Client, settings: &ClusterSettings) -> Self {
+        Self {
+            client: client.clone(),
+            metrics: settings.metrics.clone(),
+            passed_at: Arc::default(),
+            failed: CancellationToken::new(),
+        }
+    }
+
     /// Returns if the CRDs have all fields now. Otherwise the term ends.
     pub async fn pass(&self) {
         if !self.missing_fields().await.is_empty() {
@@ -138,21 +149,28 @@ impl DefinitionCheck {
     }
 }
 
+/// Keeps a process from being ready until it has found the CRDs current once, so that a rollout without them fails.
+pub(super) fn unready_until_current(client: &Client, settings: &ClusterSettings) -> AbortOnDropHandle<()> {
+    let (check, unready) = (DefinitionCheck::new(client, settings), settings.readiness.hold());
+    AbortOnDropHandle::new(tokio::spawn(async move {
+        while !check.missing_fields().await.is_empty() {
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+        drop(unready);
+    }))
+}
+
 /// Runs `term` to its end, which comes after `stop`. Whenever the CRDs lack fields it is dropped, and begun again when they
-/// have them. It must pass the check before it acts on what it has listed.
-pub(super) async fn while_current<F: Future<Output = ()>>(
+/// have them. It must pass the check before it acts on what it has listed. Between two terms, `meanwhile` runs.
+pub(super) async fn while_current<'a, F: Future<Output = ()>>(
     client: &Client,
     settings: &ClusterSettings,
     (role, stop): (WorkerRole, &CancellationToken),
     mut term: impl FnMut(DefinitionCheck, CancellationToken) -> F,
+    meanwhile: impl Fn() -> BoxFuture<'a, ()>,
 ) {
     while !stop.is_cancelled() {
-        let check = DefinitionCheck {
-            client: client.clone(),
-            metrics: settings.metrics.clone(),
-            passed_at: Arc::default(),
-            failed: CancellationToken::new(),
-        };
+        let check = DefinitionCheck::new(client, settings);
         let ended = stop.child_token();
         let checking = async {
             loop {
@@ -166,10 +184,13 @@ pub(super) async fn while_current<F: Future<Output = ()>>(
             () = checking => {}
             () = term(check.clone(), ended.clone()) => return,
         }
-        // A pod that is not ready would hold up the rollback that replaces it.
+        // A pod that has been ready stays so, or it would hold up the rollback that replaces it.
         settings.readiness.set_ready(true);
-        stop.run_until_cancelled(until_current(&check, settings, role))
-            .await;
+        tokio::select! {
+            () = stop.cancelled() => {}
+            () = until_current(&check, settings, role) => {}
+            () = meanwhile() => {}
+        }
     }
 }
 
@@ -199,7 +220,7 @@ fn describe(missing: &[String]) -> String {
         more => format!(" and {more} more fields"),
     };
     format!(
-        "the installed CRDs are older than this operator, and lack {}{more}. It applies, lowers and deletes nothing, and \
+        "the installed CRDs are older than this operator, and lack {}{more}. It only raises limits, and \
          statuses are out of date, until the CRDs of this release are installed. What to do: tidemark explain OutdatedCrds",
         named.join(", ")
     )

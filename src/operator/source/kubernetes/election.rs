@@ -1,14 +1,15 @@
 //! Leads while this process holds the lease, and stands by while another one does.
 use std::sync::Arc;
 
-use futures::future;
+use futures::{FutureExt as _, future};
 use kube::{Api, Client};
 use tidemark_core::telemetry::clock::Clock;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::definitions::while_current;
+use super::definitions::{unready_until_current, while_current};
+use super::raises::keep_raising;
 use super::{ClusterSettings, lead, standby};
 use crate::backend::no_engine::NoEngine;
 use crate::backend::storage::Storage;
@@ -61,6 +62,7 @@ async fn elect<S: Storage>(
     let ClusterSettings {
         metrics, readiness, ..
     } = &settings;
+    let _unready = unready_until_current(&client, &settings);
     let (lease, mut role) = watch::channel(LeaseRole::Unknown);
     let stopped = CancellationToken::new();
     let elector = Elector {
@@ -94,7 +96,11 @@ async fn elect<S: Storage>(
             let shared = (Arc::clone(&storage), Arc::clone(&clock));
             lead((client.clone(), check), shared, settings.clone(), ended)
         };
-        let work = while_current(&client, &settings, (WorkerRole::Leader, &lost), term);
+        let raising = || {
+            let shared = settings.shared(&client, Arc::clone(&clock), WorkerRole::Leader);
+            keep_raising(&*storage, shared, &settings).boxed()
+        };
+        let work = while_current(&client, &settings, (WorkerRole::Leader, &lost), term, raising);
         // Without the lease the work ends where it stands, as by a kill: the next leader goes on with it.
         tokio::select! {
             biased;

@@ -11,6 +11,7 @@ mod last_writes;
 mod listen;
 mod orphans;
 mod owners;
+mod raises;
 mod settings;
 mod standby;
 mod topic_index;
@@ -45,9 +46,7 @@ use self::listen::{listen, listen_to_clusters, wake_blocked};
 pub use self::settings::ClusterSettings;
 use self::topic_index::TopicIndex;
 use super::finalizers::{self, FinalizerState};
-use super::kafka_clusters::{
-    Claim, KafkaClusters, Place, ServedCluster, Shared, WatchedResources, WorkerRole,
-};
+use super::kafka_clusters::{Claim, KafkaClusters, Place, ServedCluster, Shared, WorkerRole};
 use super::publisher::EventPublisher;
 use super::writes;
 use crate::backend::storage::{NoStorage, Storage};
@@ -171,17 +170,8 @@ async fn lead<S: Storage>(
     let (wake, woken) = unbounded();
     let (events, cluster_events) = unbounded();
     let shared = Shared {
-        client: client.clone(),
-        namespaces: settings.watched_namespaces(),
-        trusted_namespaces: settings.trusted_namespaces.clone(),
-        collector: settings.clusters.collector.clone(),
-        clock,
-        metrics: settings.metrics.clone(),
         events,
-        storages: settings.storages.clone(),
-        role: WorkerRole::Leader,
-        leadership: settings.clusters.leadership.clone(),
-        watched: WatchedResources::default(),
+        ..settings.shared(&client, clock, WorkerRole::Leader)
     };
     let context = Arc::new(Context::new(storage, shared, &settings, wake, stop.clone()));
     let mut stores = Vec::new();

@@ -1,16 +1,19 @@
 //! Which Topics an operator reconciles, and what it shares with the rest of its process.
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures::channel::mpsc::unbounded;
 use kube::Client;
 use kube::api::{Api, ListParams};
 use kube::runtime::watcher;
+use tidemark_core::telemetry::clock::Clock;
 use tokio::sync::watch;
 
 use crate::backend::inspect::Storages;
 use crate::lease::LeaseTimes;
 use crate::metrics::OperatorMetrics;
 use crate::probes::Readiness;
-use crate::source::kafka_clusters::ClusterLookup;
+use crate::source::kafka_clusters::{ClusterLookup, Shared, WatchedResources, WorkerRole};
 
 /// Which Topics, and how.
 #[derive(Debug, Clone)]
@@ -63,6 +66,23 @@ impl ClusterSettings {
             storages: Storages::default(),
             metrics: OperatorMetrics::new(),
             readiness: Readiness::default(),
+        }
+    }
+
+    /// Returns what the workers of Kafka clusters need in a role. Nothing listens to their events.
+    pub(super) fn shared(&self, client: &Client, clock: Arc<dyn Clock>, role: WorkerRole) -> Shared {
+        Shared {
+            client: client.clone(),
+            namespaces: self.watched_namespaces(),
+            trusted_namespaces: self.trusted_namespaces.clone(),
+            collector: self.clusters.collector.clone(),
+            clock,
+            metrics: self.metrics.clone(),
+            events: unbounded().0,
+            storages: self.storages.clone(),
+            role,
+            leadership: self.clusters.leadership.clone(),
+            watched: WatchedResources::default(),
         }
     }
 

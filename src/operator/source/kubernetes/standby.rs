@@ -2,7 +2,6 @@
 //! cluster, so that it gives the leader's answers at `kubectl apply`. It writes to neither.
 use std::sync::Arc;
 
-use futures::channel::mpsc::unbounded;
 use futures::{FutureExt as _, StreamExt as _, future};
 use kube::Client;
 use kube::runtime::reflector::{self, Store};
@@ -12,7 +11,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::definitions::{DefinitionCheck, while_current};
 use super::{ClusterSettings, watches};
-use crate::source::kafka_clusters::{Shared, WatchedResources, WorkerRole};
+use crate::source::kafka_clusters::WorkerRole;
 
 /// Follows until the handle is dropped. The process is not ready before it can answer.
 pub(super) fn follow(
@@ -39,6 +38,7 @@ pub(super) fn follow(
             &settings,
             (WorkerRole::Standby, &CancellationToken::new()),
             term,
+            || future::pending().boxed(),
         )
         .await;
     }))
@@ -50,20 +50,9 @@ async fn stand_by(
     settings: &ClusterSettings,
     check: DefinitionCheck,
 ) {
-    let clusters = settings.clusters.begin(Shared {
-        client: client.clone(),
-        namespaces: settings.watched_namespaces(),
-        trusted_namespaces: settings.trusted_namespaces.clone(),
-        collector: settings.clusters.collector.clone(),
-        clock,
-        metrics: settings.metrics.clone(),
-        // No Topic is reconciled here.
-        events: unbounded().0,
-        storages: settings.storages.clone(),
-        role: WorkerRole::Standby,
-        leadership: settings.clusters.leadership.clone(),
-        watched: WatchedResources::default(),
-    });
+    let clusters = settings
+        .clusters
+        .begin(settings.shared(client, clock, WorkerRole::Standby));
     let (mut stores, mut watching) = (Vec::new(), Vec::new());
     for api in settings.apis(client) {
         let (store, writer) = reflector::store();

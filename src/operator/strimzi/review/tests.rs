@@ -142,3 +142,21 @@ fn the_match_condition_names_what_a_review_depends_on() {
         assert!(webhook.contains(&format!("'{name}'")), "{name}");
     }
 }
+
+#[test]
+fn only_a_plain_raise_needs_no_kafka_cluster() {
+    for (before, retention_ms, written, expected) in [
+        (json!({}), 8, json!({}), true),
+        (json!({}), 6, json!({}), false),
+        (json!({MIN_AGE_ANNOTATION: "1d"}), 8, json!({}), false),
+        (hold("billing"), 8, json!({}), false),
+        (hold("billing"), 8, hold("billing"), false),
+    ] {
+        let (old, new) = (object(7, &before), object(retention_ms, &written));
+        assert_eq!(
+            update(&old, &new).only_raises_limits(),
+            expected,
+            "{before} {retention_ms}"
+        );
+    }
+}

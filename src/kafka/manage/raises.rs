@@ -1,0 +1,61 @@
+//! Raises the limits of a topic while it is unknown what protects it.
+use std::sync::Arc;
+
+use tidemark_core::contract::{DesiredTopic, EventKind};
+use tidemark_core::note::Note;
+use tidemark_core::storage::StorageError;
+use tokio::time::Instant;
+
+use super::changes::Changes;
+use super::drift::Drift;
+use super::known_topic;
+use super::other_writers::Rival;
+use crate::client::ClusterClient;
+use crate::edits::{CLEANUP_POLICY, edits, restore};
+
+impl<C: ClusterClient> Changes<'_, C> {
+    /// Ends a clamp, which cannot follow its readers now, and applies the declared limits that keep records longer.
+    /// Returns whether settings may have changed.
+    pub(super) async fn raise_only(
+        &self,
+        topic: &Arc<str>,
+        desired: &DesiredTopic,
+    ) -> Result<bool, StorageError> {
+        let cluster = self.cluster;
+        let mut managed = cluster.topics().get(topic);
+        let state = cluster.observer.state_with(topic).await?;
+        cluster.mode.identify(cluster.client(), &state).await?;
+        let is_ours = managed.owner.is_some()
+            && managed.owner == desired.owner
+            && !matches!(cluster.rival(topic), Some(Rival::KafkaTopic(_)));
+        if !is_ours || !cluster.mode.manages() || known_topic(&state, topic)?.is_none() {
+            return Ok(false);
+        }
+        self.end_noted(topic, &mut managed).await?;
+        // An alteration would make what others have changed the expected settings.
+        Drift { cluster }.check_overrides(topic, &managed).await?;
+        let was_clamped = managed.clamped.is_some();
+        self.unclamp(topic, &mut managed).await?;
+        let read_at = Instant::now();
+        let before = cluster.newest_overrides(topic).await?;
+        let mut after = managed.overrides_after(&before, &desired.config);
+        restore(&mut after, &before, CLEANUP_POLICY);
+        let declared = Note {
+            before,
+            after,
+            ..Note::default()
+        };
+        let Some((permit, after)) = cluster.changing(topic).permit_raises(&declared, read_at).await? else {
+            return Ok(was_clamped);
+        };
+        let raised = Note { after, ..declared };
+        let verdict = self.raise(&mut managed, &raised, permit).await?;
+        for edit in edits(&raised.before, &raised.after) {
+            restore(&mut managed.remembered.applied, &raised.after, &edit.name);
+            managed.owned_keys.insert(edit.name);
+        }
+        cluster.topics().put(topic, &managed).await?;
+        cluster.emit(EventKind::Applied, topic, &managed, verdict.message);
+        Ok(true)
+    }
+}

@@ -1,0 +1,72 @@
+//! Connects to a Kafka cluster for raises alone, while no status may be written.
+use std::sync::Arc;
+
+use tidemark_core::contract::NotApplied;
+use tidemark_core::reason::Reason;
+use tidemark_kafka::apply::managed::{ManagedTopic, ManagedTopics};
+use tidemark_kafka::client::KafkaClient;
+
+use super::connection::connector;
+use super::served_cluster::{owner, recalled, recorded};
+use super::worker::manages;
+use super::{Shared, discovery};
+use crate::backend::kafka::{ClusterStorage, Declarations, KafkaStorage};
+use crate::resource::conditions::READY;
+use crate::resource::kafka_cluster::KafkaCluster;
+use crate::resource::topic::Topic;
+use crate::strimzi::guards::Guards;
+
+/// Returns whether `cluster` is managed, and the statuses show that `topic` owns its topic there.
+pub(crate) fn is_managed_on(topic: &Topic, cluster: &KafkaCluster) -> bool {
+    let ours = owner(cluster);
+    let status = cluster.status.as_ref();
+    manages(cluster)
+        && topic.cluster() == Some((ours.namespace, ours.name))
+        && cluster.check_allowed(topic).is_ok()
+        && topic
+            .condition(READY)
+            .is_some_and(|ready| ready.reason != Reason::Conflict)
+        && status
+            .and_then(|status| recorded(status, topic.topic_name()).retained_for)
+            .is_some_and(|recorded| recorded.is_namesake_of(&owner(topic)))
+}
+
+/// Returns a storage in which these `topics` own their topics. It stores nothing, and nothing polls it.
+///
+/// # Errors
+/// The connection settings or the Secrets cannot be used.
+pub(crate) async fn connect(
+    shared: &Shared,
+    guards: &Guards,
+    cluster: &KafkaCluster,
+    topics: &[&Topic],
+) -> Result<KafkaStorage, NotApplied> {
+    let kafka = discovery::read_kafka(shared, guards, cluster).await;
+    let found = discovery::resolve(shared, cluster, kafka.as_ref()).await?;
+    let client = KafkaClient::with_connector(connector(&found.cluster.spec, &found.secrets)?);
+    let managed = ManagedTopics::in_memory(found.cluster.status.and_then(|status| status.cluster_id));
+    for topic in topics {
+        // The rest would lead to checks, which the spec may lack fields for.
+        let ManagedTopic {
+            owner,
+            owned_keys,
+            clamped,
+            ..
+        } = recalled(topic, &owner(*topic));
+        managed.recall(
+            topic.topic_name(),
+            ManagedTopic {
+                owner,
+                owned_keys,
+                clamped,
+                ..ManagedTopic::default()
+            },
+        );
+    }
+    let storage = ClusterStorage::new(client, managed, Arc::clone(&shared.clock));
+    storage.declare(Declarations {
+        assumes_apache_kafka: cluster.spec.assume_apache_kafka == Some(true),
+        ..Declarations::default()
+    });
+    Ok(storage.with_leadership(shared.leadership.clone()))
+}
