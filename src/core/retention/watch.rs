@@ -83,7 +83,17 @@ impl Watch {
     /// Waits until a clamped change can step down on any partition. `steps` are the partitions of
     /// [`GuardVerdict::blocked`] with what was applied there.
     pub fn until_step(guard_verdict: &GuardVerdict, steps: &[(i32, Clamped)]) -> Self {
-        let positions = steps.iter().map(|(partition, step)| (*partition, step.steps_at));
+        // A size limit is safe as soon as the unread bytes fit, which can be in the middle of a segment.
+        let blocked = guard_verdict.blocked.iter();
+        let safe_at: HashMap<i32, i64> = blocked.map(|one| (one.partition, one.safe_at)).collect();
+        let positions = steps.iter().map(|(partition, step)| {
+            (
+                *partition,
+                safe_at
+                    .get(partition)
+                    .map_or(step.steps_at, |at| step.steps_at.min(*at)),
+            )
+        });
         Self::over(guard_verdict, true, positions)
     }
 
