@@ -22,8 +22,12 @@ pub(super) async fn raise(
         partition_config: desired.partition_config.clone(),
         ..found.as_desired()
     };
-    let changes = engine.plan(topic, &declared).await?.changes;
-    let Some(raised) = raising_part(declared, &found, &changes) else {
+    let planned = engine.plan(topic, &declared).await?;
+    // A value above a clamp may still be below the limit from before it.
+    if found.pending.is_some() && planned.lowering.is_some() {
+        return Ok(false);
+    }
+    let Some(raised) = raising_part(declared, &found, &planned.changes) else {
         return Ok(false);
     };
     // The engine applies nothing to a paused topic, and must not trim while the pause is lifted.
