@@ -2152,6 +2152,32 @@ spec:
                   deletionAwaitsReader:
                     description: Whether the pending deletion was blocked because no reader was known.
                     type: boolean
+                  groupTimes:
+                    description: When the groups of those positions were last seen, and when they last committed.
+                    items:
+                      description: The times that are known of one group.
+                      properties:
+                        committedAfterMs:
+                          description: >-
+                            A time before its newest commit, in ms since 1970. Offsets that go soon after
+                            it were deleted.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        lastSeenMs:
+                          description: >-
+                            When a poll last showed the offsets of a group that has stopped or is gone, in
+                            ms since 1970.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        name:
+                          description: The id of the group.
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    type: array
                   logEnds:
                     description: With declared readers, where the logs ended at some moments, the earliest first.
                     items:
@@ -2175,6 +2201,11 @@ spec:
                   minAgeMs:
                     description: The minAge that was last in force, in ms.
                     format: int64
+                    nullable: true
+                    type: integer
+                  partitions:
+                    description: The number of partitions that the topic had when the positions were stored.
+                    format: int32
                     nullable: true
                     type: integer
                   positionBounds:
@@ -2236,8 +2267,8 @@ spec:
                     type: array
                   positions:
                     description: |-
-                      Where groups were last seen, up to an hour ago. With trim it has all groups, and otherwise those that are
-                      gone or beyond the end of the log.
+                      Where groups were last seen, up to an hour ago. With trim it has all groups, and otherwise those that have
+                      stopped, block a change, are gone, or are beyond the end of the log.
                     items:
                       description: A group on one partition.
                       properties:
@@ -2282,6 +2313,46 @@ spec:
                     description: The id of the topic that the positions are on.
                     nullable: true
                     type: string
+                  uncommitted:
+                    description: The readers that have blocked a change and have no commit.
+                    items:
+                      description: A reader without a commit that has blocked a change.
+                      properties:
+                        kind:
+                          description: The kind of the reader, such as Group or Mirror.
+                          type: string
+                        name:
+                          description: The name of the reader.
+                          type: string
+                        positions:
+                          description: Its last positions, sorted by partition.
+                          items:
+                            description: Where a reader without a commit was last seen on one partition.
+                            properties:
+                              lastSeenMs:
+                                description: When it was last seen there, in ms since 1970.
+                                format: int64
+                                type: integer
+                              next:
+                                description: The first offset that it had not read. Without one, it reads from the log start.
+                                format: int64
+                                nullable: true
+                                type: integer
+                              partition:
+                                description: The number of the partition.
+                                format: int32
+                                type: integer
+                            required:
+                            - lastSeenMs
+                            - partition
+                            type: object
+                          type: array
+                      required:
+                      - kind
+                      - name
+                      - positions
+                      type: object
+                    type: array
                   wasCompacted:
                     description: Whether the topic was compacted and has had no limit since.
                     type: boolean

@@ -14,6 +14,7 @@ pub mod min_age;
 pub mod names;
 pub mod newtypes;
 pub mod note;
+pub mod positions;
 #[cfg(feature = "test-support")]
 pub mod random;
 pub mod reason;

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::positions::UncommittedReader;
+
 /// The most positions that are stored of one topic. A list that is this long may lack some.
 pub const MOST_STORED_POSITIONS: usize = 1_000;
 
@@ -36,8 +38,8 @@ pub struct Remembered {
     /// The id of the topic that the positions are on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic_id: Option<String>,
-    /// Where groups were last seen, up to an hour ago. With trim it has all groups, and otherwise those that are
-    /// gone or beyond the end of the log.
+    /// Where groups were last seen, up to an hour ago. With trim it has all groups, and otherwise those that have
+    /// stopped, block a change, are gone, or are beyond the end of the log.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MOST_STORED_POSITIONS))]
     pub positions: Vec<RememberedPosition>,
@@ -45,6 +47,15 @@ pub struct Remembered {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 3))]
     pub position_bounds: Vec<PositionBounds>,
+    /// The number of partitions that the topic had when the positions were stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partitions: Option<i32>,
+    /// When the groups of those positions were last seen, and when they last committed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub group_times: Vec<GroupTimes>,
+    /// The readers that have blocked a change and have no commit.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub uncommitted: Vec<UncommittedReader>,
     /// With declared readers, where the logs ended at some moments, the earliest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log_ends: Vec<LogEnds>,
@@ -65,7 +76,7 @@ impl Remembered {
         self.position_bounds.retain(|bounds| is_kept(bounds.standing));
     }
 
-    /// The groups whose offsets are gone, and for which trim waits.
+    /// The groups whose offsets are gone, and which still count.
     pub fn vanished_groups(&self) -> BTreeSet<&str> {
         let positions = self.positions.iter();
         let exact = positions.filter(|position| position.standing == CommitState::Vanished);
@@ -79,6 +90,20 @@ impl Remembered {
             .map(String::as_str)
             .collect()
     }
+}
+
+/// The times that are known of one group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct GroupTimes {
+    /// The id of the group.
+    pub name: String,
+    /// When a poll last showed the offsets of a group that has stopped or is gone, in ms since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_seen_ms: Option<i64>,
+    /// A time before its newest commit, in ms since 1970. Offsets that go soon after it were deleted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub committed_after_ms: Option<i64>,
 }
 
 /// Between which offsets some groups were. A partition that the lists lack has no bounds.
@@ -147,7 +172,7 @@ pub enum CommitState {
     Committed,
     // It lay beyond the end of the log, so it says nothing about the records that have come since.
     BeyondEnd,
-    // It is gone, and trim waits for the group.
+    // It is gone, and the group still counts.
     Vanished,
     // It is gone, and only the losses of the group are still counted.
     Released,

@@ -56,7 +56,7 @@ use state::state_check::StateCheck;
 use tidemark_broker::groups::Groups;
 use tidemark_broker::limits::Limits;
 use tidemark_broker::transactions::Transactions;
-use tidemark_core::contract::{EngineEvent, ObservedTopic, PassReport};
+use tidemark_core::contract::{EngineEvent, ObservedTopic, PassReport, ReaderKind};
 use tidemark_core::telemetry::metrics::Metrics;
 use topics::registry::TopicRegistry;
 use upkeep::cleaner::Cleaner;
@@ -186,6 +186,15 @@ impl Engine {
     pub fn check_woken_changes(&self) -> Result<(), Refusal> {
         let woken = self.guard.pending.take_woken();
         woken.iter().try_for_each(|topic| self.runner.recheck(topic))
+    }
+
+    /// Whether a consumer without a group is remembered on a topic, because it has blocked a change.
+    pub fn remembers_consumer(&self, topic: &str, name: &str) -> bool {
+        let (topic, consumers) = (
+            self.topics.catalog.by_name(topic),
+            &self.guard.checker.readers.consumers,
+        );
+        topic.is_some_and(|topic| consumers.of(topic.record.id).contains(ReaderKind::Fetcher, name))
     }
 
     /// Checks all pending changes, as happens at least once a minute.

@@ -21,6 +21,7 @@ use tidemark_broker::groups::topics::TopicImage;
 use tidemark_core::contract::{DesiredTopic, PartitionConfig, Verdict};
 use tidemark_core::decision::{Doubt, decide};
 use tidemark_core::names::collide;
+use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CheckPeriod, PositionState, Reader};
 use tidemark_core::spec_rules::SpecFacts;
@@ -39,6 +40,7 @@ use crate::guard::compaction::DataTimes;
 use crate::guard::decide::DeclaredTopic;
 use crate::guard::facts::ProposedChange;
 use crate::guard::{declare, layers, planned, trim_spec};
+use crate::readers::consumers::RememberedConsumers;
 use crate::refusal::Refusal;
 use crate::state::data_directory::DataDirectoryError;
 use crate::state::log_starts::DurableLogStarts;
@@ -91,6 +93,7 @@ pub struct AtRest {
     unreadable: UnreadableRecords,
     log_starts: DurableLogStarts,
     groups: Groups,
+    consumers: RememberedConsumers,
     clock: Arc<dyn Clock>,
     check_interval: Duration,
     _lock: Option<fs::File>,
@@ -146,6 +149,7 @@ impl AtRest {
             data: data.to_owned(),
             scratch: scratch.to_owned(),
             unreadable: UnreadableRecords::find(&store, records.values())?.0,
+            consumers: RememberedConsumers::load(store.clone())?,
             store,
             records,
             log_starts,
@@ -226,6 +230,16 @@ impl AtRest {
             reports.insert(number, self.inspect(&record.name, number)?);
         }
         let mut readers = self.groups.readers(&record.name, record.id, record.partitions);
+        let log = |partition| {
+            reports
+                .get(&partition)
+                .map(|report| report.log_start..report.log_end)
+        };
+        recall_expired(&mut readers, &desired.readers, log);
+        add_gone(
+            &mut readers,
+            &self.consumers.as_gone(record, &desired.readers, log),
+        );
         readers.extend(desired.readers.declared.iter().map(|declared| {
             let since_ms = declared.unread_since_ms(now_ms).unwrap_or(i64::MIN);
             let positions = reports.values().map(|report| first_unread(report, since_ms));

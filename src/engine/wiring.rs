@@ -30,6 +30,7 @@ use crate::observe::observer::Observer;
 use crate::observe::reader_summaries::{Listeners, ReaderReports};
 use crate::observe::scrape::{Scrape, ScrapeCollector};
 use crate::readers::TopicReaders;
+use crate::readers::consumers::RememberedConsumers;
 use crate::readers::vanished::VanishedReaders;
 use crate::readers::watch::ReaderWatch;
 use crate::resources::Resources;
@@ -104,6 +105,7 @@ struct Wiring<'a> {
     authorizer: Option<Arc<Authorizer>>,
     commit_lock: Arc<CommitLock>,
     groups: Arc<Groups>,
+    consumers: Arc<RememberedConsumers>,
     listeners: Arc<Listeners>,
     catalog: Arc<Catalog>,
     state_check: Arc<StateCheck>,
@@ -155,6 +157,7 @@ impl<'a> Wiring<'a> {
             log_starts: Arc::new(log_starts),
             producer_ids: Arc::new(producer_ids),
             groups: Arc::new(groups),
+            consumers: Arc::new(RememberedConsumers::load(store.clone())?),
             state_check: Arc::new(state_check),
             catalog: Arc::default(),
             control,
@@ -278,6 +281,7 @@ impl<'a> Wiring<'a> {
             groups: Arc::clone(&self.groups),
             clock_guard: Arc::clone(&self.clock_guard),
             clock: Arc::clone(&self.config.clock),
+            consumers: Arc::clone(&self.consumers),
             commit_moves: Arc::clone(&self.listeners.commit_moves),
         }
     }

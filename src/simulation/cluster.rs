@@ -106,7 +106,8 @@ pub struct Cluster {
     pub logs: Logs,
     coordinators: [Coordinator; COORDINATORS],
     brokers: [Broker; 3],
-    pub is_tailed: bool,
+    /// The group whose member is assigned `orders`, and never commits.
+    pub tailed_by: Option<&'static str>,
     /// Whether the brokers know `require_stable`.
     pub has_stable_reads: bool,
     /// Whether the brokers deny that `__consumer_offsets` exists, as those of some services do.
@@ -184,7 +185,7 @@ impl Cluster {
             image,
             logs: Default::default(),
             coordinators: Default::default(),
-            is_tailed: false,
+            tailed_by: None,
             has_stable_reads: true,
             hides_offsets_topic: false,
             fetch_throttle: None,

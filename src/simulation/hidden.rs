@@ -60,6 +60,11 @@ impl World {
         self.hidden.compacted = self.hidden.syncs.len() - 1;
     }
 
+    /// Tidemark may no longer describe the topic of the syncs.
+    pub fn hide_syncs(&mut self) {
+        self.hidden.syncs.clear();
+    }
+
     /// The share group accepts the rest of the log. Its start offset is one acknowledgement behind.
     pub fn accept_all(&mut self) {
         let (start, end) = (

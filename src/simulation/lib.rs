@@ -275,7 +275,6 @@ impl Simulation {
             .deletions
             .push((terms, now_ms + spec.deletion_delay_s.unwrap_or(0) * 1_000));
         ledger.forgive();
-        ledger.forget_positions(now_ms);
     }
 
     /// Sets `deletionPolicy: Retain`, which lets a Topic go whose deletion is blocked.
@@ -297,7 +296,6 @@ impl Simulation {
 
     fn edit(&self, topic: usize, spec: Option<Spec>, edit: impl FnOnce(&mut Topic)) {
         let world = &mut *self.world();
-        let now_ms = world.now_ms();
         let is_editable = |resource: &&mut Resource| resource.topic.metadata.deletion_timestamp.is_none();
         let Some(resource) = world.resources[topic].as_mut().filter(is_editable) else {
             return;
@@ -314,9 +312,6 @@ impl Simulation {
         world.ledgers[topic].redeclare();
         if let Some(declared) = declared {
             world.note(format_args!("{}{DECLARES}{declared}", TOPICS[topic]));
-        }
-        if spec.is_some_and(|spec| spec.older_than_days.is_none()) {
-            world.ledgers[topic].forget_positions(now_ms);
         }
         self.manager().inspect(|manager| manager.notice_edit(topic));
     }

@@ -25,7 +25,7 @@ use crate::LEASE;
 use crate::answers::CLUSTER_ID;
 use crate::client::SimulatedClient;
 use crate::cluster::{PARTITIONS, TOPICS, topic_named};
-use crate::ledger::Breach;
+use crate::ledger::{Breach, CompletePoll};
 use crate::process::{Host, Poll};
 use crate::spec::{Rule, Spec};
 use crate::world::{Shared, World};
@@ -53,6 +53,8 @@ impl Manager {
             let mut world = world.lock();
             world.leader = host.number;
             world.cluster.unsettle(0);
+            let now_ms = world.now_ms();
+            world.ledgers.iter_mut().for_each(|ledger| ledger.restart(now_ms));
             for (name, stored) in TOPICS.iter().zip(&world.stored) {
                 // Only what is written outlasts a process.
                 let written = stored
@@ -337,11 +339,16 @@ impl World {
         let min_age_ms = after
             .min_age_ms
             .filter(|_| is_calm && before == after && facts.ahead_ms == 0 && facts.clock_set_ms < began_ms);
-        let can_store = facts.waiting_until_ms < began_ms;
+        let poll = CompletePoll {
+            began_ms,
+            ended_ms: now_ms,
+            trims: before.trims && after.trims,
+            can_store: facts.waiting_until_ms < began_ms,
+        };
         let polled = self.ledgers[topic].polled(
             process,
-            began_ms,
-            before.trims && after.trims && can_store,
+            poll,
+            &self.cluster.logs[topic],
             min_age_ms.filter(is_uncut),
         );
         self.check(topic, polled);

@@ -335,9 +335,15 @@ impl World {
     pub(crate) fn store(&mut self, topic: usize, managed: Option<ManagedTopic>) {
         // A topic that no Topic declares is not guarded.
         if managed.as_ref().is_none_or(|managed| managed.owner.is_none()) {
-            let now_ms = self.now_ms();
             self.ledgers[topic].forgive();
-            self.ledgers[topic].forget_positions(now_ms);
+        }
+        let now_ms = self.now_ms();
+        match &managed {
+            None => self.ledgers[topic].forget_positions(now_ms),
+            Some(managed) if managed.owner.is_none() || managed.trim.is_none() => {
+                self.ledgers[topic].end_trim()
+            }
+            Some(_) => {}
         }
         let min_age = |managed: &Option<ManagedTopic>| managed.as_ref().map(|one| one.readers.min_age_ms);
         if min_age(&managed) != min_age(&self.stored[topic]) {
@@ -347,7 +353,6 @@ impl World {
         let ignored = readers.and_then(|readers| {
             Some(&readers.ignored.first()?.group).filter(|group| !readers.required.contains(group))
         });
-        let now_ms = self.now_ms();
         self.ledgers[topic].ignore(ignored.map(|group| group.as_str().into()), now_ms);
         if managed.as_ref().is_none_or(|managed| {
             managed.owner.is_none()

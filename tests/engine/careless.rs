@@ -45,7 +45,7 @@ impl Installation for OnEngine {
             self.run.start_again();
             self.run.pass();
             until("the offsets to expire", TIMEOUT, || {
-                // A group that has vanished is still among the readers of a trimmed topic.
+                // A group that has vanished is still among the readers.
                 let page = self.run.http("GET", "/metrics", None).body;
                 let mut groups = page.lines().filter(|line| line.starts_with("tidemark_groups{"));
                 groups.all(|line| line.ends_with(" 0"))

@@ -243,12 +243,14 @@ async fn a_topic_with_an_unreadable_record_deletes_nothing_until_the_state_is_co
     for (table, cause) in [
         (Table::PendingChanges, "pending change"),
         (Table::Engine, "vanished group"),
+        (Table::Engine, "consumers without a group"),
     ] {
         let mut scene = Scene::read_to("g", 100, &base()).await;
         scene.apply("other", &base()).await;
         let id = parse_id(&scene.observe("t").await.id).unwrap();
-        let key = match table {
-            Table::Engine => format!("vanished-reader/{id}/billing"),
+        let key = match cause {
+            "vanished group" => format!("vanished-reader/{id}/billing"),
+            "consumers without a group" => format!("blocking-consumers/{id}"),
             _ => "t".to_owned(),
         };
         while_stopped(&mut scene, |batch| _ = batch.put(table, key, "{")).await;

@@ -221,9 +221,9 @@ fn a_group_that_vanishes_under_an_outdated_epoch_holds_trim_beyond_a_small_purge
     }
 }
 
-/// The guarantee names this exception, and the ledger has to know it.
+/// No position is stored while a change waits for a broker.
 #[test]
-fn positions_are_not_stored_while_a_quota_holds_up_a_change() {
+fn a_stopped_group_is_stored_before_a_quota_holds_up_a_change() {
     play(UNTRIMMED, async |simulation| {
         simulation.world().cluster.throttle(Some(Duration::from_secs(29)));
         simulation.declare(LOWERED.trimmed_after(5));
@@ -234,6 +234,6 @@ fn positions_are_not_stored_while_a_quota_holds_up_a_change() {
         commit(simulation, "audit", 10);
         simulation.start();
         simulation.wait(90).await;
-        assert_eq!(simulation.log_start(0), 10, "{}", simulation.trace());
+        assert_eq!(simulation.log_start(0), 4, "{}", simulation.trace());
     });
 }

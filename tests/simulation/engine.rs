@@ -1,6 +1,6 @@
 //! Histories on the real engine: random ones on fixed seeds, and the faults that such histories have found.
-use tidemark_core::contract::{OnLoss, WhenNone};
-use tidemark_simulation::engine::{Manifest, Step, play, scene};
+use tidemark_core::contract::{DeletionPolicy, IgnoredReader, OnLoss, WhenNone};
+use tidemark_simulation::engine::{Manifest, Place, Step, play, scene};
 use tidemark_simulation::log::{DAY_MS, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS};
 use tidemark_simulation::search::search;
 use tidemark_simulation::{Setup, Totals};
@@ -144,4 +144,90 @@ fn old_records_in_a_smaller_segment_do_not_take_the_young_ones_before_them() {
         Step::Wait(0),
     ]);
     assert_eq!((outcome.totals.lowered, outcome.totals.losses_reported), (1, 0));
+}
+
+fn ignore(manifest: &mut Manifest, pattern: &str) -> Step {
+    manifest.readers.ignored.push(IgnoredReader {
+        group: pattern.to_owned(),
+        reason: "it is retired".to_owned(),
+    });
+    declare(manifest)
+}
+
+/// A topic that keeps a month is lowered behind a reader, beside `audit`, which has read all.
+fn blocked_by(reader: Step) -> (Manifest, Vec<Step>) {
+    let mut topic = Manifest::new(1);
+    let steps = vec![
+        set(&mut topic, &[(0, RETENTION_MS, 30 * DAY_MS)]),
+        produce(0, &[9]),
+        Step::CommitAll("audit", 100),
+        reader,
+        set(&mut topic, &[(0, RETENTION_MS, 5 * DAY_MS)]),
+    ];
+    (topic, steps)
+}
+
+/// Nothing is lowered by `steps`, and each of the `ways_out` after them lets the change in.
+fn assert_blocked_until(steps: &[Step], ways_out: impl IntoIterator<Item = Step>) {
+    let outcome = scene(steps);
+    assert_eq!((outcome.totals.blocked, outcome.totals.lowered), (1, 0));
+    for way_out in ways_out {
+        let outcome = scene(&[steps, std::slice::from_ref(&way_out)].concat());
+        assert_eq!(outcome.totals.lowered, 1, "{way_out:?}");
+    }
+}
+
+#[test]
+fn an_expired_group_blocks_until_it_has_read_is_ignored_or_is_overtaken() {
+    let (mut topic, mut steps) = blocked_by(Step::CommitAll("billing", 0));
+    steps.push(Step::Wait(8 * DAY_MS));
+    let read = Step::CommitAll("billing", 100);
+    assert_blocked_until(
+        &steps,
+        [read, ignore(&mut topic, "billing"), Step::Wait(14 * DAY_MS)],
+    );
+}
+
+#[test]
+fn a_job_without_a_group_blocks_between_its_runs_for_as_long_as_offsets_last() {
+    let fetch = |percent| {
+        Step::Fetch(Place {
+            partition: 0,
+            percent,
+        })
+    };
+    let (mut topic, mut steps) = blocked_by(fetch(0));
+    steps.push(Step::Wait(6 * DAY_MS));
+    assert_blocked_until(
+        &steps,
+        [fetch(100), ignore(&mut topic, "job@*"), Step::Wait(DAY_MS)],
+    );
+}
+
+#[test]
+fn a_deletion_waits_for_an_expired_group() {
+    let mut topic = Manifest::new(1);
+    topic.deletion_policy = DeletionPolicy::Delete;
+    let outcome = scene(&[
+        set(&mut topic, &[(0, RETENTION_MS, 30 * DAY_MS)]),
+        produce(0, &[9]),
+        Step::CommitAll("billing", 0),
+        Step::DeleteResource,
+        Step::Wait(8 * DAY_MS),
+    ]);
+    assert_eq!((outcome.totals.blocked, outcome.totals.topics_deleted), (1, 0));
+}
+
+#[test]
+fn a_commit_within_a_segment_ends_the_clamp_of_a_size_limit() {
+    let mut topic = Manifest::new(1);
+    topic.readers.on_loss = OnLoss::Clamp;
+    let outcome = scene(&[
+        declare(&topic),
+        produce(0, &[0, 0, 0]),
+        Step::CommitAll("billing", 17),
+        set(&mut topic, &[(0, RETENTION_BYTES, 320)]),
+        Step::CommitAll("billing", 67),
+    ]);
+    assert_eq!((outcome.totals.blocked, outcome.totals.lowered), (1, 1));
 }

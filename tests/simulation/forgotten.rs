@@ -118,23 +118,6 @@ async fn block(simulation: &mut Simulation) {
     declare(simulation, LOWERED).await;
     let verdict = observe(simulation).await.pending.unwrap().verdict;
     assert_eq!(verdict.reason, Reason::SlowReader);
-    assert!(
-        verdict.warnings.concat().contains("offsets.retention.minutes"),
-        "{verdict:?}"
-    );
-}
-
-#[test]
-fn a_change_reports_that_its_reader_went_away() {
-    play(10, async |simulation| {
-        block(simulation).await;
-        simulation.world().remove_groups(&["slow".into()], true);
-        settle(simulation).await;
-        assert_eq!(
-            simulation.events(EventKind::Released),
-            ["orders: pending change released because group slow went away without catching up"]
-        );
-    });
 }
 
 #[test]

@@ -117,7 +117,7 @@ fn somebody_who_tails_the_topic_blocks_a_lowering_and_is_in_no_danger() {
             simulation.world().produce(partition, 5, 20);
             commit(simulation, "billing", partition, 10);
         }
-        simulation.world().cluster.is_tailed = true;
+        simulation.world().cluster.tailed_by = Some(tidemark_simulation::cluster::TAIL);
         simulation.declare(Spec {
             retention_days: 10,
             ..SPEC

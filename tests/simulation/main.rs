@@ -17,6 +17,7 @@ mod engine;
 mod faults;
 mod forgotten;
 mod generators;
+mod gone_readers;
 mod habits;
 mod histories;
 mod interrupted;

@@ -22,6 +22,9 @@ use crate::groups::step::Now;
 
 /// How long a client counts as a reader after a fetch.
 pub const RETENTION_MS: i64 = 600_000;
+/// A member that dies has fetched for at most this long after its last commit. Those fetches belong to its group until
+/// they expire, or it would be remembered as a consumer without a group.
+const LAST_FETCHES_MS: i64 = 60_000;
 /// A source or group member without its texts, a connection, or a topic of a connection, bytes.
 const NODE: usize = 256;
 /// A position, bytes.
@@ -375,6 +378,13 @@ impl Fetchers {
                 for connections in positions.values_mut() {
                     connections.sort_unstable();
                 }
+                let fetches = source
+                    .connections
+                    .values()
+                    .filter_map(|one| one.topics.get(&topic_id));
+                let newest_ms = fetches.flat_map(BTreeMap::values).map(|last| last.at_ms).max();
+                let since_ms =
+                    newest_ms.map_or(since_ms, |ms| since_ms.min(ms.saturating_sub(LAST_FETCHES_MS)));
                 let members = source
                     .members
                     .iter()
@@ -422,7 +432,14 @@ impl Fetchers {
                 source
                     .connections
                     .retain(|_, connection| !connection.topics.is_empty());
-                source.members.retain(|_, at_ms| *at_ms > since_ms);
+                let grace_ms = if source.connections.is_empty() {
+                    0
+                } else {
+                    LAST_FETCHES_MS
+                };
+                source
+                    .members
+                    .retain(|_, at_ms| at_ms.saturating_add(grace_ms) > since_ms);
                 let is_empty =
                     source.connections.is_empty() && source.members.is_empty() && source.restored.is_empty();
                 let bytes = if is_empty { 0 } else { source.weight() };

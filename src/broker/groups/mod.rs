@@ -223,10 +223,15 @@ impl Groups {
         self.expires_from_ms.store(from_ms, Ordering::Relaxed);
     }
 
+    /// Whether clients have had the time to come back since the start.
+    pub fn may_expire(&self) -> bool {
+        self.runtime.now().monotonic_ms >= self.expires_from_ms.load(Ordering::Relaxed)
+    }
+
     /// Removes expired commits and groups; called regularly. `required` holds topic and group of those that a
     /// topic requires.
     pub fn expire(&self, required: &HashSet<(String, String)>) {
-        if self.runtime.now().monotonic_ms >= self.expires_from_ms.load(Ordering::Relaxed) {
+        if self.may_expire() {
             let log_start = |topic: &str, partition| self.log_ends.get()?.log_start(topic, partition);
             self.runtime
                 .step(|coordinator, step| coordinator.expire_with_logs(required, log_start, step));
@@ -271,6 +276,11 @@ impl Groups {
     /// on an earlier topic of that name are [`tidemark_core::retention::PositionState::EarlierTopic`].
     pub fn readers(&self, topic: &str, id: Uuid, partitions: i32) -> Vec<Reader> {
         self.standalone.readers(topic, id, partitions)
+    }
+
+    /// The names of the clients that have fetched a topic and committed on it in the last ten minutes.
+    pub fn committing_clients(&self, topic: &str, id: Uuid) -> Vec<Arc<str>> {
+        self.standalone.committing_clients(topic, id)
     }
 
     /// The commits that have expired or were deleted since the last call.

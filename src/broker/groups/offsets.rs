@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
+use tidemark_core::contract::ReaderKind;
 use tidemark_core::newtypes::TopicRef;
+use tidemark_core::retention::is_lasting_reader;
 
 use crate::groups::record::{
     CommittedOffset, CoordinatorRecord, FormerPosition, Interest, PositionKey, RemovalReason,
@@ -477,9 +479,14 @@ impl CommittedOffsets {
             ranked.extend(of_topic.iter().rev().enumerate());
         }
         // Expired positions first: without one on a deleted topic, the guard would not know that the group
-        // reads the topic.
-        ranked.sort_by_key(|(newer, (_, former))| {
-            (former.reason == RemovalReason::TopicDeleted, Reverse(*newer))
+        // reads the topic. Those of throw-away groups count for nothing.
+        ranked.sort_by_cached_key(|(newer, (key, former))| {
+            let is_lasting = is_lasting_reader(ReaderKind::Group, &key.group, false);
+            (
+                former.reason == RemovalReason::TopicDeleted,
+                is_lasting,
+                Reverse(*newer),
+            )
         });
         let displaced = ranked.into_iter().take(surplus).map(|(_, position)| position);
         old.iter()

@@ -272,6 +272,12 @@ impl StandaloneConsumers {
         groups.chain(consumers).chain(unknown).collect()
     }
 
+    pub fn committing_clients(&self, topic: &str, id: Uuid) -> Vec<Arc<str>> {
+        let fetchers = self.fetchers.on(topic, id, self.runtime.now().monotonic_ms);
+        let committing = fetchers.into_iter().filter(|fetcher| !fetcher.members.is_empty());
+        committing.map(|fetcher| fetcher.name).collect()
+    }
+
     pub fn fetched_by_groups(&self, topic: &str, id: Uuid) -> FetchedByGroups {
         let fetchers = self.fetchers.on(topic, id, self.runtime.now().monotonic_ms);
         FetchedByGroups::from_fetchers(&self.runtime.coordinator(), topic, &fetchers)

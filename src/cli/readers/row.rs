@@ -56,6 +56,9 @@ pub struct ReaderRow {
     /// `offsets.retention.minutes` in ms, for a stopped group whose offsets will expire with unread records.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_after_ms: Option<i64>,
+    /// Whether it has dropped out of view, and counts where it was last seen.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub gone: bool,
     /// Whether it is a MirrorMaker 2.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub mirror: bool,
@@ -120,6 +123,7 @@ fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderR
         open_transaction: position.open_transaction,
         live: reader.live,
         expires_after_ms: reader.expires_after_ms,
+        gone: position.is_gone,
         mirror: reader.kind == ReaderKind::Mirror,
         ignored: reader.ignored.is_some(),
         lost: (position.lost > 0).then_some(position.lost),

@@ -34,8 +34,9 @@ pub fn by_partition(rows: &[ReaderRow], below_ms: Option<i64>, columns: usize) -
             .as_ref()
             .map(|cause| text::escaped(&text::truncated(cause, MAX_CAUSE)));
         let state: Vec<String> = row
-            .state
-            .as_deref()
+            .gone
+            .then_some("gone")
+            .or(row.state.as_deref())
             .or(row.live.map(|is_live| if is_live { "live" } else { "stopped" }))
             .map(text::escaped)
             .into_iter()
@@ -103,6 +104,7 @@ pub fn by_reader(rows: &[ReaderRow], below_ms: Option<i64>, columns: usize) -> S
         let known = rows.iter().filter_map(|row| row.lag).fold(0, i64::saturating_add);
         let state = match (sum.ignored, sum.live) {
             (true, _) => "ignored".to_owned(),
+            _ if rows.iter().all(|row| row.gone) => "gone".to_owned(),
             (false, Some(true)) => "live".to_owned(),
             (false, Some(false)) => "stopped".to_owned(),
             (false, None) => text::escaped(sum.state.as_deref().unwrap_or("-")),

@@ -112,22 +112,9 @@ pub fn section(view: &TopicView) -> Markup {
                     } }
                 } }
                 (pager(positions.len(), &view.address))
-                @if view.topic.trim.is_some() && positions.iter().any(|(reader, _)| can_expire(view, reader)) {
-                    p.note {
-                        "A restart of the operator forgets a group whose offsets have expired, so its headroom may end before "
-                        "the ceiling. " code { "readers.required" } " prevents that."
-                    }
-                }
             }
         }
     }
-}
-
-/// Whether it is a group that can stop counting when its offsets expire: nothing stores those of a KafkaTopic.
-fn can_expire(view: &TopicView, reader: &ObservedReader) -> bool {
-    let is_required = view.topic.readers_policy.required.contains(&reader.name);
-    let is_stored = view.is_exact || view.topic.owner.is_some();
-    reader.state.is_some() && reader.ignored.is_none() && !is_required && !is_stored
 }
 
 /// `ignored: WHY`, for a reader that does not count.

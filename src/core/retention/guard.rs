@@ -16,7 +16,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::effect::effect;
-use super::losses::{AtRisk, Losses, Worst};
+use super::losses::{AtRisk, LastSeen, Losses, Worst};
 use super::projected_partition::{ProjectedPartition, Proposed, ReleaseConditions, ShortStop};
 use super::readers::{Counted, CountedPosition, PositionState, Reader, Reading, Unknown, has_known_reader};
 use super::rules::Rules;
@@ -363,6 +363,7 @@ fn at_risk_later(projection: &ProjectedPartition, reader: &Reader) -> AtRisk {
         unread: 0,
         certain_to: None,
         reading: Reading::FromStart,
+        gone: None,
         safe_at: i64::MAX,
         log_start: projection.log_start,
         start: projection.start_proposed,
@@ -438,7 +439,9 @@ fn at_risk(
     let lost = next.max(unread.clone().next()?.start)..unread.next_back()?.end;
     (lost.start < safe_at).then(|| AtRisk {
         kind: match position.state {
-            PositionState::Absent | PositionState::Expired(_) if required => ReaderKind::Required,
+            PositionState::Absent | PositionState::Expired(_) | PositionState::Gone(_) if required => {
+                ReaderKind::Required
+            }
             _ => reader.kind,
         },
         name: Arc::clone(&reader.name),
@@ -452,6 +455,7 @@ fn at_risk(
         lost,
         certain_to: projection.certain_to,
         reading,
+        gone: (position.is_gone() && !required).then_some(LastSeen(position.updated_ms)),
         safe_at,
         log_start: projection.log_start,
         start: projection.start_proposed,

@@ -22,6 +22,7 @@ pub struct AtRisk {
     /// Where `start` is an upper bound: the offset up to which records go for certain.
     pub(super) certain_to: Option<i64>,
     pub(super) reading: Reading,
+    pub(super) gone: Option<LastSeen>,
     /// The position from which it is no longer in the way: after the last data record that would be taken.
     pub safe_at: i64,
     pub log_start: i64,
@@ -32,6 +33,10 @@ pub struct AtRisk {
     /// Whether an open transaction blocks consumers with `isolation.level=read_committed` at its position.
     pub blocked_by_transaction: bool,
 }
+
+/// When a reader that is gone was last seen, ms; negative where that is not known.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct LastSeen(pub i64);
 
 impl AtRisk {
     /// Records at risk, as a span of offsets: an upper bound where there are gaps and markers, exact where
@@ -55,6 +60,8 @@ pub struct Losses {
     pairs: Vec<Pair>,
     /// By the reader's place.
     totals: BTreeMap<usize, ReaderTotal>,
+    /// The first reader that is gone.
+    pub(super) gone: Option<(ReaderKind, Arc<str>)>,
 }
 
 /// What one reader would lose on one partition.
@@ -157,6 +164,9 @@ impl Losses {
         if !risk.counted_position.is_unknown() {
             let certain = risk.records_at_least().unwrap_or(risk.records());
             total.records_at_least = total.records_at_least.saturating_add(certain);
+        }
+        if self.gone.is_none() {
+            self.gone = risk.gone.map(|_| (risk.kind, Arc::clone(&risk.name)));
         }
         if total.detail.is_none() {
             total.detail = risk.detail();

@@ -2,7 +2,7 @@
 use std::fmt::{self, Write as _};
 
 use super::guard::{Decision, GuardVerdict};
-use super::losses::AtRisk;
+use super::losses::{AtRisk, LastSeen};
 use super::projected_partition::{Proposed, ShortStop};
 use super::readers::{CountedPosition, Reading, Unknown};
 use super::rules::Rules;
@@ -46,9 +46,21 @@ impl fmt::Display for Unknown {
     }
 }
 
+impl fmt::Display for LastSeen {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match jiff::Timestamp::from_second(self.0 / 1_000) {
+            Ok(time) if self.0 >= 0 => write!(formatter, "gone, last seen {time}"),
+            _ => formatter.write_str("gone, last seen before Tidemark restarted"),
+        }
+    }
+}
+
 impl AtRisk {
     /// Why the reader is at risk, where its position alone does not show it.
     pub fn detail(&self) -> Option<String> {
+        if let Some(last_seen) = self.gone {
+            return Some(last_seen.to_string());
+        }
         Some(match self.counted_position {
             CountedPosition::At(_) if self.blocked_by_transaction => {
                 "an open transaction blocks consumers with isolation.level=read_committed here".to_owned()
@@ -81,7 +93,7 @@ impl AtRisk {
             return format!("{kind} {} {FROM_START}", text::name(&self.name));
         }
         let offset = match self.kind {
-            _ if self.reading == Reading::LastRead => "next offset",
+            _ if self.reading == Reading::LastRead || self.gone.is_some() => "next offset",
             ReaderKind::Group | ReaderKind::Required => "committed offset",
             ReaderKind::Fetcher => "fetch offset",
             ReaderKind::Share => "start offset",
@@ -238,6 +250,18 @@ impl GuardVerdict {
         {
             verdict
                 .add_sentence("Waiting does not help: such a reader blocks every lowering and the deletion");
+        }
+        if let Some((kind, name)) = self
+            .losses
+            .gone
+            .as_ref()
+            .filter(|_| self.decision != Decision::Apply)
+        {
+            verdict.add_next_step(&format!(
+                "The {} {} is gone and still counts: if it will not return, list it under spec.readers.ignored",
+                kind.noun(),
+                text::name(name)
+            ));
         }
         if !self.already_lost.is_empty() {
             let lost = self

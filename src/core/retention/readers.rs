@@ -31,13 +31,22 @@ pub enum PositionState {
     BeyondEpoch(i64),
     /// It reads the partition, and the brokers cannot report its position now.
     Unreadable,
+    /// It has dropped out of view, and still counts. This is the first offset that it may not have read.
+    Gone(i64),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Position {
     pub state: PositionState,
-    /// When it was committed or fetched, in milliseconds; negative where that is not known.
+    /// When it was committed, fetched or last seen, in milliseconds; negative where that is not known.
     pub updated_ms: i64,
+}
+
+impl Position {
+    /// Whether it is known only because it is remembered.
+    pub fn is_gone(self) -> bool {
+        matches!(self.state, PositionState::Gone(_))
+    }
 }
 
 impl Default for Position {
@@ -95,7 +104,7 @@ impl Reader {
     }
 
     /// Whether all that is known of it is that its commits have expired.
-    fn is_gone(&self) -> bool {
+    fn has_only_expired(&self) -> bool {
         let gone =
             |position: &Position| matches!(position.state, PositionState::Absent | PositionState::Expired(_));
         self.positions.iter().all(gone)
@@ -115,9 +124,11 @@ impl Reader {
         // The syncs of a mirror stay on the cluster, so one that is required keeps its positions.
         if self.kind == ReaderKind::Mirror && Role::of(self, policy) == Role::Required {
             for position in &mut reader.to_mut().positions {
-                if let PositionState::Expired(last) = position.state {
-                    position.state = last.map_or(PositionState::Assigned, PositionState::At);
-                }
+                position.state = match position.state {
+                    PositionState::Expired(last) => last.map_or(PositionState::Assigned, PositionState::At),
+                    PositionState::Gone(next) => PositionState::At(next),
+                    other => other,
+                };
             }
         }
         reader
@@ -161,6 +172,11 @@ impl Reading {
     /// The next offset of a reader that has committed `offset`. What is negative is no offset, and stays so.
     pub fn next_offset(self, offset: i64) -> i64 {
         offset.saturating_add(i64::from(self == Self::LastRead && offset >= 0))
+    }
+
+    /// What a reader commits whose next offset is `next`.
+    pub fn commit_for(self, next: i64) -> i64 {
+        next.saturating_sub(self.next_offset(0))
     }
 
     fn position(self, stored: PositionState) -> PositionState {
@@ -220,7 +236,9 @@ impl CountedPosition {
             PositionState::At(offset) => Some(Self::At(offset)),
             PositionState::BeyondEnd(offset) => Some(Self::Unknown(Unknown::OnceBeyondEnd(offset))),
             PositionState::EarlierTopic(offset) => Some(Self::Unknown(Unknown::EarlierTopic(offset))),
-            // A group whose commits expired by Kafka's rules does not count, unless it is required.
+            PositionState::Gone(_) if required => Some(Self::Unknown(Unknown::Expired(None))),
+            PositionState::Gone(next) => Some(Self::At(next)),
+            // An expired commit that still counts has become `Gone`.
             PositionState::Expired(last) if required => Some(Self::Unknown(Unknown::Expired(last))),
             PositionState::Expired(_) => None,
         }
@@ -293,7 +311,7 @@ impl Role {
     fn counts(self, reader: &Reader) -> bool {
         match self {
             Self::Required => true,
-            Self::Counted => !reader.is_gone(),
+            Self::Counted => !reader.has_only_expired(),
             Self::Ignored(_) => false,
         }
     }

@@ -48,15 +48,9 @@ impl fmt::Display for VanishedGroup<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let topic = self.topic;
         let cause = match self.cause {
-            VanishCause::Expired => {
-                "its offsets expired (offsets.retention.minutes); only a group under spec.readers.required goes on \
-                 blocking changes"
-            }
+            VanishCause::Expired => "its offsets expired (offsets.retention.minutes)",
             VanishCause::Deleted => "a client deleted its offsets",
-            VanishCause::Unknown => {
-                "its offsets expired (offsets.retention.minutes) or were deleted; only a group under \
-                 spec.readers.required goes on blocking changes"
-            }
+            VanishCause::Unknown => "its offsets expired (offsets.retention.minutes) or were deleted",
         };
         write!(
             formatter,
@@ -88,11 +82,12 @@ pub fn is_expiry_warning(warning: &str) -> bool {
     warning.contains(EXPIRES)
 }
 
-const EXPIRES: &str = "after that (offsets.retention.minutes); it then blocks no change";
+const EXPIRES: &str =
+    "after that (offsets.retention.minutes); its consumers then fall back to auto.offset.reset";
 
 fn expiry_after(group: &str, stop: &str, offsets_retention_ms: i64) -> String {
     format!(
-        "group {} {stop} its offsets expire {} {EXPIRES}, unless it is listed under spec.readers.required",
+        "group {} {stop} its offsets expire {} {EXPIRES}",
         text::name(group),
         show_duration_ms(offsets_retention_ms)
     )

@@ -145,6 +145,11 @@ impl LossTracker {
                 let key = (topic.name.clone(), reader.kind, reader.name.clone());
                 let mut tracked = before.remove(&key).unwrap_or_default();
                 for one in &reader.positions {
+                    // Who remembers a reader that is gone reports its losses.
+                    if one.is_gone {
+                        tracked.remove(&one.partition);
+                        continue;
+                    }
                     let Some(log) = topic.partition(one.partition) else {
                         continue;
                     };

@@ -109,6 +109,9 @@ pub struct PositionSurvey {
     /// When the position was last committed or fetched, ms; known on the engine only.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub updated_ms: Option<i64>,
+    /// Whether the reader has dropped out of view, and counts where it was last seen.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_gone: bool,
     /// The transaction that is open at its next record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_transaction: Option<OpenTransaction>,

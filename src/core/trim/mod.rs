@@ -2,14 +2,12 @@
 //! read it. These are the pure rules that the engine and Kafka clusters share.
 //!
 //! Whatever is unknown or in doubt means that nothing is trimmed.
-mod readers;
 mod record;
 mod segments;
 mod stall;
 mod state;
 mod window;
 
-pub use readers::recall_expired;
 pub use record::{TrimRecord, TrimSums, list_offsets, list_readers, record_of_deletion};
 pub use segments::{SegmentTrim, TrimRule};
 pub use stall::TrimStall;

@@ -8,8 +8,7 @@ use tidemark_core::decision::{Doubt, ReaderFacts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention;
 use tidemark_core::retention::{
-    CheckPeriod, Clamped, Decision, GuardVerdict, ProjectedPartition, Proposed, Reader, Rules, Watch,
-    counted_readers,
+    CheckPeriod, Clamped, Decision, GuardVerdict, ProjectedPartition, Proposed, Rules, Watch, counted_readers,
 };
 use tidemark_core::telemetry::clock::millis;
 
@@ -204,9 +203,8 @@ impl Checker {
             .doubts
             .extend((!unreadable.is_empty()).then_some(Doubt::Unreadable(unreadable)));
         describe_readers(&self.readers, topic, &mut facts.readers, now_ms);
-        match facts.readers.losses.decision {
-            Decision::Apply => self.add_slowest(topic, &change, &proposed, &mut facts.readers),
-            Decision::Refuse | Decision::Clamp => self.add_expiry(topic, &change, &mut facts.readers),
+        if facts.readers.losses.decision == Decision::Apply {
+            self.add_slowest(topic, &change, &proposed, &mut facts.readers);
         }
         let losses = &facts.readers.losses;
         let (clamped, watch) = if losses.decision == Decision::Clamp {
@@ -253,17 +251,6 @@ impl Checker {
             .iter()
             .filter_map(|slowest| slowest.unread_bytes(now_ms))
             .collect();
-    }
-
-    /// Adds the warning about the first reader at risk whose offsets will expire.
-    fn add_expiry(&self, topic: &TopicState, change: &ProposedChange<'_>, facts: &mut ReaderFacts) {
-        let is_at_risk = |reader: &&Reader| facts.losses.at_risk.iter().any(|risk| risk.name == reader.name);
-        let at_risk = change.readers.iter().filter(is_at_risk).cloned();
-        let counted = counted_readers(at_risk.collect(), change.policy);
-        let expiring = self.readers.expiring(topic, &counted, change.period.now_ms);
-        facts
-            .warnings
-            .extend(expiring.first().map(|group| self.readers.expiry_warning(group)));
     }
 }
 

@@ -158,6 +158,11 @@ impl Guard {
         if plan.is_some() {
             return Ok(transition.verdict);
         }
+        if matches!(transition.verdict.verdict, Outcome::Refused | Outcome::Clamped) {
+            self.checker
+                .readers
+                .remember_blockers(topic, &evaluation.losses().losses);
+        }
         history::note(&mut transition, history, pending_record);
         // Where a client has removed them, the event names it already.
         let is_explained = transition
@@ -165,7 +170,7 @@ impl Guard {
             .iter()
             .any(|(kind, _)| *kind == EventKind::Released);
         if let (Some(pending), PendingUpdate::Drop) = (&pending, &transition.pending)
-            && is_resumed
+            && (is_resumed || matches!(transition.topic, TopicChange::Delete))
             && !is_explained
         {
             let released = records::of_release(&self.checker.readers, topic, &pending.verdict);

@@ -98,7 +98,7 @@ impl Guard {
         if let Some(trim) = desired.trim {
             let at_start = policy.declared.iter();
             let readers = match &topic {
-                Some(topic) => checker.readers.of_trim(topic, policy, now_ms),
+                Some(topic) => checker.readers.under(topic, policy, now_ms),
                 None => at_start
                     .map(|reader| Reader::declared(&reader.name, [PositionState::Assigned]))
                     .collect(),

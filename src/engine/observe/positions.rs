@@ -17,10 +17,11 @@ pub(crate) fn position_of(
     counted: &CountedReader,
     now_ms: i64,
 ) -> Option<PositionSurvey> {
-    let updated_ms = counted.reader.position(partition).updated_ms;
+    let stored = counted.reader.position(partition);
     let mut found = PositionSurvey {
         partition,
-        updated_ms: (updated_ms >= 0).then_some(updated_ms),
+        updated_ms: (stored.updated_ms >= 0).then_some(stored.updated_ms),
+        is_gone: stored.is_gone(),
         kept_bytes: kept_bytes(readers, topic, partition, counted, now_ms),
         ..PositionSurvey::default()
     };

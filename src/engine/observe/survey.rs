@@ -2,11 +2,12 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{PositionQuery, ReaderKind, ReaderList, ReadersPolicy, SegmentQuery};
-use tidemark_core::retention::{CountedReader, Role, counted_readers};
+use tidemark_core::retention::{CountedReader, Role, Rules, counted_readers};
 use tidemark_core::survey::{NoSafeValue, ReaderSurvey, Survey, SurveyPage, SurveyQuery, TopicSurvey};
 
 use super::observer::Observer;
 use super::positions::{position_of, with_age};
+use crate::readers::watch::limits_of;
 use crate::refusal::Refusal;
 use crate::topics::catalog::TopicState;
 
@@ -50,6 +51,15 @@ impl Observer {
             .under(&topic.record.name, topic.record.readers.clone());
         let readers = self.survey_readers(topic, &policy, PositionQuery::default(), now_ms);
         let mut surveyed = TopicSurvey::of_engine(&observed, readers, query);
+        // A clamp follows its readers, so they lose records only to the limits from before it.
+        if let Some(former) = topic
+            .record
+            .before
+            .as_ref()
+            .and_then(|before| before.settings(0).ok())
+        {
+            surveyed.limits = Some(limits_of(&Rules::from(&former)));
+        }
         surveyed.offsets_retention_ms = Some(self.readers.offsets_retention_ms);
         for partition in &mut surveyed.partitions {
             partition.deleted_bytes = topic.log(partition.partition).and_then(|log| {

@@ -5,7 +5,7 @@ use tidemark_core::contract::{DesiredTopic, ObservedTrim};
 use tidemark_core::retention::{
     CheckPeriod, PassView, PositionState, Reader, SegmentProfile, counted_readers,
 };
-use tidemark_core::trim::{TrimRule, recall_expired, trim_state};
+use tidemark_core::trim::{TrimRule, trim_state};
 use tidemark_log::inspect::partition::PartitionReport;
 use tidemark_log::inspect::plan;
 
@@ -23,13 +23,7 @@ pub(super) fn for_existing_topic(
     period: CheckPeriod,
 ) -> Option<Box<ObservedTrim>> {
     let policy = desired.trim?;
-    let mut readers = readers.to_vec();
-    recall_expired(&mut readers, &desired.readers, |partition| {
-        reports
-            .get(&partition)
-            .map(|report| report.log_start..report.log_end)
-    });
-    let readers = counted_readers(readers, &desired.readers);
+    let readers = counted_readers(readers.to_vec(), &desired.readers);
     let findings = reports.iter().map(|(&partition, report)| {
         let rule = TrimRule {
             ceiling: promises::rules(proposed, partition),

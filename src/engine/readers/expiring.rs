@@ -36,7 +36,7 @@ impl TopicReaders {
         names
     }
 
-    /// What verdicts and events say of such a group.
+    /// What an event says of such a group.
     pub fn expiry_warning(&self, group: &str) -> String {
         expiry_warning(group, self.offsets_retention_ms)
     }

@@ -1,23 +1,27 @@
 //! The readers of topics: who counts, how long each may stop, and what is reported of them.
+pub(crate) mod consumers;
 pub(crate) mod declared;
 mod expiring;
 pub(crate) mod record_times;
 pub(crate) mod vanished;
 pub(crate) mod watch;
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidemark_broker::groups::{Groups, fetchers};
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::{
     CommitMoves, CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Role, Rules,
     counted_readers,
 };
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_core::trim::{headroom_until_expiry, recall_expired};
+use tidemark_core::trim::headroom_until_expiry;
 use tidemark_log::partition::PartitionLog;
 
+use self::consumers::RememberedConsumers;
 use crate::topics::catalog::TopicState;
 use crate::upkeep::clock_guard::ClockGuard;
 
@@ -25,6 +29,7 @@ use crate::upkeep::clock_guard::ClockGuard;
 #[derive(Debug, Clone)]
 pub(crate) struct TopicReaders {
     pub groups: Arc<Groups>,
+    pub consumers: Arc<RememberedConsumers>,
     pub clock_guard: Arc<ClockGuard>,
     pub clock: Arc<dyn Clock>,
     pub commit_moves: Arc<Mutex<CommitMoves>>,
@@ -35,35 +40,30 @@ pub(crate) struct TopicReaders {
 }
 
 impl TopicReaders {
-    /// Every reader of a topic, those that its policy ignores too. With `trim`, those of trim.
+    /// Every reader of a topic, those that its policy ignores too.
     pub fn all(&self, topic: &TopicState) -> Vec<Reader> {
         self.all_under(topic, &topic.record.readers)
     }
 
     /// The same under another policy.
     pub fn all_under(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
-        let now_ms = self.clock_guard.now_for_verdict();
-        match topic.record.trim {
-            Some(_) => self.of_trim(topic, policy, now_ms),
-            None => self.under(topic, policy, now_ms),
-        }
+        self.under(topic, policy, self.clock_guard.now_for_verdict())
     }
 
-    /// [`Self::under`] with the groups that trim still waits for although their offsets have expired.
-    pub fn of_trim(&self, topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -> Vec<Reader> {
-        let mut readers = self.under(topic, policy, now_ms);
-        recall_expired(&mut readers, policy, |partition| {
-            let bounds = topic.log(partition)?.bounds();
-            Some(bounds.log_start..bounds.log_end)
-        });
-        readers
-    }
-
-    /// The readers of the guard, with those that `policy` declares where they are at `now_ms`.
+    /// The readers of the guard and of trim: those that are there or gone, and those that `policy` declares where they
+    /// are at `now_ms`.
     pub fn under(&self, topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -> Vec<Reader> {
         let mut readers = self.observed(topic);
+        recall_expired(&mut readers, policy, |partition| offsets(topic, partition));
+        add_gone(&mut readers, &self.consumers_as_gone(topic, policy));
         readers.extend(declared::readers(topic, policy, now_ms));
         readers
+    }
+
+    /// The remembered consumers without a group, as they count where they are gone.
+    pub fn consumers_as_gone(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
+        self.consumers
+            .as_gone(&topic.record, policy, |partition| offsets(topic, partition))
     }
 
     /// The readers that are known by their commits, subscriptions and fetches.
@@ -132,6 +132,12 @@ impl TopicReaders {
     }
 }
 
+/// The offsets of a log from its start to its end; `None` while it is offline.
+fn offsets(topic: &TopicState, partition: i32) -> Option<Range<i64>> {
+    let bounds = topic.log(partition)?.bounds();
+    Some(bounds.log_start..bounds.log_end)
+}
+
 /// How long a reader may stop before it no longer counts and trim takes a record of it, ms, where that is less
 /// than `enough_ms`. A group that counts does so until the ceiling is reached, also when its offsets expire.
 fn headroom_under_trim(
@@ -146,10 +152,12 @@ fn headroom_under_trim(
     let position = reader.position(partition);
     let expiry_ms = match role {
         Role::Ignored(_) => None,
-        Role::Counted if reader.kind == ReaderKind::Fetcher => (position.updated_ms >= 0).then(|| {
-            let expires_ms = position.updated_ms.saturating_add(fetchers::RETENTION_MS);
-            expires_ms.saturating_sub(now_ms)
-        }),
+        Role::Counted if reader.kind == ReaderKind::Fetcher && !position.is_gone() => {
+            (position.updated_ms >= 0).then(|| {
+                let expires_ms = position.updated_ms.saturating_add(fetchers::RETENTION_MS);
+                expires_ms.saturating_sub(now_ms)
+            })
+        }
         Role::Counted | Role::Required => return None,
     };
     if expiry_ms >= Some(enough_ms) {

@@ -3,12 +3,14 @@
 //!
 //! A group is remembered until those records are gone, it is back, or it is ignored; also over a restart.
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tidemark_broker::groups::removed_commits::RemovedCommit;
 use tidemark_core::contract::{EventKind, ReaderKind};
+use tidemark_core::positions::{KnownPosition, Sighting, outlasts_its_offsets, step};
 use tidemark_core::retention::{
     CountedPosition, LastPosition, Reader, Reading, Role, VanishCause, VanishedGroup,
 };
@@ -16,6 +18,7 @@ use tidemark_core::telemetry::text;
 use tidemark_log::store::{Batch, Store, StoreError, Table};
 use uuid::Uuid;
 
+use crate::readers::offsets;
 use crate::readers::watch::ReaderWatch;
 use crate::topics::catalog::TopicState;
 
@@ -34,33 +37,57 @@ pub struct VanishedReader {
     partitions: BTreeMap<i32, UnreadOffsets>,
 }
 
+/// A [`KnownPosition`] that is gone or released, as it is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
 struct UnreadOffsets {
     /// The first one that it has neither read nor lost.
     next: i64,
-    /// The log end when it vanished.
+    /// The log end when it vanished, or when it ceased to count.
     end: i64,
-    /// Whether trim waits for it, so that the records which came since are its own too.
-    holds_trim: bool,
+    /// Whether it still counts, so that the records which came since are its own too.
+    #[serde(rename = "holdsTrim")]
+    counts: bool,
 }
 
 impl UnreadOffsets {
+    /// `end` is that of the log when the commit went.
+    fn of(position: Option<KnownPosition>, end: i64) -> Self {
+        let (next, end, counts) = match position {
+            Some(KnownPosition::Gone { next, .. }) => (*next.start(), end, true),
+            Some(KnownPosition::Released { unread, .. }) => (unread.start, unread.end, false),
+            _ => (end, end, false),
+        };
+        Self { next, end, counts }
+    }
+
     /// Moves on with a log of these offsets; answers how many records are lost.
-    fn follow(&mut self, log_start: i64, log_end: i64) -> i64 {
-        if log_start <= self.next {
-            return 0;
-        }
-        if std::mem::take(&mut self.holds_trim) {
-            self.end = log_end;
-        }
-        let lost = log_start.min(self.end).saturating_sub(self.next);
-        self.next = log_start;
-        lost.max(0)
+    fn follow(&mut self, log: Range<i64>) -> i64 {
+        let (last_seen_ms, is_certain) = (None, true);
+        let before = match self.counts {
+            true => KnownPosition::Gone {
+                next: self.next..=self.next,
+                last_seen_ms,
+                is_certain,
+            },
+            false => KnownPosition::Released {
+                unread: self.next..self.end,
+                is_certain,
+            },
+        };
+        let stepped = step(
+            Some(before),
+            Sighting::Missing { last_seen_ms },
+            log.into(),
+            Reading::NextOffset,
+        );
+        *self = Self::of(stepped.position, self.end);
+        stepped
+            .lost
+            .map_or(0, |lost| lost.offsets.end - lost.offsets.start)
     }
 
     fn is_left(&self) -> bool {
-        self.holds_trim || self.next < self.end
+        self.counts || self.next < self.end
     }
 }
 
@@ -91,9 +118,8 @@ impl VanishedReader {
             if state.is_some_and(|state| CountedPosition::of(state, false, i64::MAX).is_some()) {
                 return false;
             }
-            unread.holds_trim &= topic.record.trim.is_some();
-            if let Some(bounds) = topic.log(*partition).map(|log| log.bounds()) {
-                lost = lost.saturating_add(unread.follow(bounds.log_start, bounds.log_end));
+            if let Some(log) = offsets(topic, *partition) {
+                lost = lost.saturating_add(unread.follow(log));
             }
             unread.is_left()
         });
@@ -248,31 +274,31 @@ impl VanishedReaders {
             return None;
         }
         let reading = Reading::named(ReaderKind::Group, group, &record.readers);
+        let goes_on =
+            cause == VanishCause::Expired && outlasts_its_offsets(ReaderKind::Group, group, &record.readers);
         let mut positions = Vec::new();
         let mut partitions = BTreeMap::new();
         for RemovedCommit { key, last, .. } in commits {
-            let Some(bounds) = topic.log(key.partition).map(|log| log.bounds()) else {
+            let Some(log) = offsets(topic, key.partition) else {
                 continue;
             };
-            let next = reading.next_offset(last.offset);
-            let is_known = last.is_on(record.id) && !last.beyond_end && next <= bounds.log_end;
-            let is_in_log = is_known && next >= bounds.log_start;
-            let unread = UnreadOffsets {
-                next: if is_in_log { next } else { bounds.log_start },
-                end: bounds.log_end,
-                holds_trim: is_in_log && cause == VanishCause::Expired && record.trim.is_some(),
+            let (offset, end) = (last.offset, log.end);
+            let before = match last.is_on(record.id) && !last.beyond_end {
+                true => KnownPosition::Committed { offset },
+                false => KnownPosition::NotBegun,
             };
-            positions.push(LastPosition {
+            // The engine has seen the last commit, so it knows whether the next record is deleted.
+            let seen = match goes_on && last.is_on(record.id) && reading.next_offset(offset) >= log.start {
+                true => Sighting::Missing { last_seen_ms: None },
+                false => Sighting::Ended,
+            };
+            let stepped = step(Some(before), seen, log.into(), reading);
+            positions.extend(stepped.vanished_at.map(|next| LastPosition {
                 partition: key.partition,
-                // Restoring a commit that was no position would skip records.
-                offset: if is_known {
-                    last.offset
-                } else {
-                    bounds.log_start - reading.next_offset(0)
-                },
-                unread: unread.end.saturating_sub(unread.next),
-            });
-            partitions.insert(key.partition, unread);
+                offset: reading.commit_for(next),
+                unread: end - next,
+            }));
+            partitions.insert(key.partition, UnreadOffsets::of(stepped.position, end));
         }
         let vanished = VanishedGroup {
             topic: &record.name,

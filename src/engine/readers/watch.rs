@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidemark_broker::groups::fetchers;
 use tidemark_core::contract::{EventKind, ReaderKind};
+use tidemark_core::positions::add_gone;
 use tidemark_core::retention::{CountedPosition, CountedReader, Reader, Role, Rules, counted_readers};
 use tidemark_core::survey::{RetentionLimits, after_a_loss};
 use tidemark_core::telemetry::clock::millis;
@@ -27,6 +28,8 @@ type ReaderOnPartition = (String, Arc<str>, i32);
 #[derive(Debug, Default)]
 pub(crate) struct LowHeadroom {
     readers: BTreeSet<ReaderOnPartition>,
+    /// Those of them that only trim endangers.
+    by_trim: BTreeSet<ReaderOnPartition>,
     /// Topics and their groups whose offsets will expire.
     expiring: BTreeSet<(String, Arc<str>)>,
 }
@@ -60,11 +63,18 @@ pub(crate) struct ReaderWatch {
 }
 
 impl ReaderWatch {
-    /// Counts, per reader, the records that a pass deleted before they were read. `declared` are the declared
-    /// readers as they were before it: their positions follow the log.
-    pub fn count_lost(&self, topic: &TopicState, declared: Vec<Reader>, moved: &[MovedStart]) {
+    /// Counts, per reader, the records that a pass deleted before they were read. The `declared` readers and
+    /// the consumers that are `gone` are as they were before it: their positions follow the log.
+    pub fn count_lost(
+        &self,
+        topic: &TopicState,
+        declared: Vec<Reader>,
+        gone: &[Reader],
+        moved: &[MovedStart],
+    ) {
         let name = &topic.record.name;
         let mut readers = self.readers.observed(topic);
+        add_gone(&mut readers, gone);
         readers.extend(declared);
         for counted in counted_readers(readers, &topic.record.readers) {
             let is_live = || {
@@ -161,8 +171,9 @@ impl ReaderWatch {
                 let by_trim =
                     || headroom_under_trim(topic, partition, reader, Role::Counted, now_ms, trim_alert_ms?);
                 if by_settings || by_trim().is_some() {
-                    let name = Arc::clone(&reader.name);
-                    low.readers.insert((topic.record.name.clone(), name, partition));
+                    let key = (topic.record.name.clone(), Arc::clone(&reader.name), partition);
+                    low.by_trim.extend((!by_settings).then(|| key.clone()));
+                    low.readers.insert(key);
                 }
             }
         }
@@ -211,25 +222,28 @@ impl ReaderWatch {
         &self,
         LowHeadroom {
             readers: low,
+            by_trim,
             expiring,
         }: LowHeadroom,
     ) {
         self.report_expiring(expiring);
         let before = std::mem::replace(&mut *self.low.lock(), low.clone());
-        for (topic, reader, partition) in low.difference(&before) {
+        for key @ (topic, reader, partition) in low.difference(&before) {
             let Some(state) = self.catalog.by_name(topic) else {
                 continue;
             };
-            let reader = text::name(reader);
-            let rules = state.log(*partition).map(|log| Rules::from(&*log.settings()));
-            let limits = rules.map(|rules| RetentionLimits {
-                age_ms: rules.age_limit_ms(),
-                size_bytes: rules.size_limit_bytes(),
-            });
+            let limits = state
+                .log(*partition)
+                .map(|log| limits_of(&Rules::from(&*log.settings())));
+            let cure = match by_trim.contains(key) {
+                true => "trim waits for a consumer without a group only ten minutes, so list it under spec.readers.declared"
+                    .to_owned(),
+                false => format!("let it catch up, or raise {}", limits.unwrap_or_default().raise_advice()),
+            };
             let message = format!(
-                "{reader} is about to lose records of topic {topic} partition {partition}: its headroom is below the alert \
-                 threshold; let it catch up, or raise {}",
-                limits.unwrap_or_default().raise_advice()
+                "{} is about to lose records of topic {topic} partition {partition}: its headroom is below the alert \
+                 threshold; {cure}",
+                text::name(reader)
             );
             self.events.emit(
                 EventKind::HeadroomLow,
@@ -238,5 +252,12 @@ impl ReaderWatch {
                 message,
             );
         }
+    }
+}
+
+pub(crate) fn limits_of(rules: &Rules) -> RetentionLimits {
+    RetentionLimits {
+        age_ms: rules.age_limit_ms(),
+        size_bytes: rules.size_limit_bytes(),
     }
 }

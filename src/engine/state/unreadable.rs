@@ -6,12 +6,14 @@
 use std::collections::HashMap;
 
 use tidemark_core::contract::{EventKind, Owner};
+use tidemark_core::positions::UncommittedReaders;
 use tidemark_core::telemetry::text;
 use tidemark_log::store::{Batch, Store, StoreError, Table};
 use uuid::Uuid;
 
 use crate::events::Events;
 use crate::guard::pending::PendingRecord;
+use crate::readers::consumers;
 use crate::readers::vanished::{self, VanishedReader};
 use crate::topics::record::TopicRecord;
 
@@ -62,6 +64,15 @@ impl UnreadableRecords {
                 found.add(
                     topic,
                     &format!("vanished group: {error}"),
+                    EventKind::RetentionBlocked,
+                );
+                marks.remove(Table::Engine, key);
+            } else if let Some(topic) = topic_after(consumers::KEY_PREFIX)
+                && let Err(error) = serde_json::from_slice::<UncommittedReaders>(&value)
+            {
+                found.add(
+                    topic,
+                    &format!("consumers without a group: {error}"),
                     EventKind::RetentionBlocked,
                 );
                 marks.remove(Table::Engine, key);

@@ -57,7 +57,7 @@ impl<'a> ReaderLimits<'a> {
     pub fn stop_before(&self, log: &PartitionLog) -> i64 {
         let slowest = self
             .is_promised(log.partition())
-            .then(|| self.slowest(log, |_| None));
+            .then(|| Self::slowest(self.readers.iter(), log, |_| None));
         slowest.flatten().map_or(i64::MAX, |(offset, _)| offset)
     }
 
@@ -67,8 +67,10 @@ impl<'a> ReaderLimits<'a> {
             ReaderKind::Group | ReaderKind::Required => self.fetched.offset(&reader.name, log.partition()),
             _ => None,
         };
+        // The start of a compacted log does not move, so a reader that is gone would keep them for ever.
+        let is_there = |counted: &&CountedReader| !counted.reader.position(log.partition()).is_gone();
         self.keeps_tombstones
-            .then(|| self.slowest(log, fetched))
+            .then(|| Self::slowest(self.readers.iter().filter(is_there), log, fetched))
             .flatten()
     }
 
@@ -86,15 +88,15 @@ impl<'a> ReaderLimits<'a> {
             })
     }
 
-    /// The first offset that a counted reader has not read, and that reader. `fetched` stands in for the
+    /// The first offset that one of the `readers` has not read, and that reader. `fetched` stands in for the
     /// commit of a subscriber that has none.
-    fn slowest(
-        &self,
+    fn slowest<'r>(
+        readers: impl Iterator<Item = &'r CountedReader>,
         log: &PartitionLog,
         fetched: impl Fn(&Reader) -> Option<i64>,
-    ) -> Option<(i64, &Reader)> {
+    ) -> Option<(i64, &'r Reader)> {
         let bounds = log.bounds();
-        let positions = self.readers.iter().filter_map(|counted| {
+        let positions = readers.filter_map(|counted| {
             let position = match counted.counted_position(log.partition(), bounds.log_end)? {
                 CountedPosition::FromStart => fetched(&counted.reader)
                     .filter(|offset| *offset <= bounds.log_end)

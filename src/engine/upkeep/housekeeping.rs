@@ -131,6 +131,9 @@ impl Housekeeping {
         }
         self.passes.begin_trims();
         self.passes.vanished.report();
+        for topic in self.passes.readers.follow_consumers(&self.topics.catalog) {
+            self.runner.guard.pending.wake(&topic);
+        }
         self.runner.wake_due();
         self.reports.refresh();
         self.report_damage();
@@ -225,6 +228,7 @@ impl Housekeeping {
             groups.map(|group| (topic.record.name.clone(), group.clone()))
         });
         self.groups.expire(&required.collect::<HashSet<_>>());
+        self.passes.readers.expire_consumers();
         let expiration_ms = millis(self.config.producer_id_expiration);
         let idle_since_ms = self.config.clock.wall_ms().saturating_sub(expiration_ms);
         self.each_log(|_, _, log| {

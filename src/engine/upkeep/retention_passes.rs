@@ -152,13 +152,14 @@ impl RetentionPasses {
     /// Kafka's three rules on one topic.
     fn retain(&self, topic: &TopicState, now_ms: Option<i64>, found: &mut Found) {
         let declared = declared::readers(topic, &topic.record.readers, now_ms.unwrap_or(found.report.at_ms));
+        let gone = self.readers.consumers_as_gone(topic, &topic.record.readers);
         match now_ms {
             Some(now_ms) => self.pass_over(topic, now_ms, found),
             None => self.report_skipped(topic, &mut found.report),
         }
         let moved = std::mem::take(&mut found.moved);
         if !moved.is_empty() {
-            self.watch.count_lost(topic, declared, &moved);
+            self.watch.count_lost(topic, declared, &gone, &moved);
             self.pending.wake(&topic.record.name);
         }
     }

@@ -371,7 +371,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             .await
             .map(|mut state| {
                 state.verdicts = Arc::clone(self.verdicts);
-                state.recall(noted);
+                state.recall(noted, self.clock.wall_ms());
                 Arc::new(state)
             });
         vec![state; count]

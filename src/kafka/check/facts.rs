@@ -200,6 +200,7 @@ impl ObservedChange<'_> {
             }
         }
         found.warnings.extend(match is_blocked {
+            true if self.state.is_recalled(self.topic) => None,
             true => self.expiry_warning(&found.losses),
             false => self.unproven_mirror(),
         });
@@ -278,8 +279,8 @@ impl ObservedChange<'_> {
         all
     }
 
-    /// A warning about the first stopped group that blocks the change until its offsets expire. A cluster
-    /// does not say when a group has stopped.
+    /// A warning about the first stopped group that blocks the change, for a check that remembers nothing. A
+    /// cluster does not say when a group has stopped.
     fn expiry_warning(&self, losses: &GuardVerdict) -> Option<String> {
         let group = losses.at_risk.iter().find(|reader| {
             reader.kind == ReaderKind::Group
@@ -287,10 +288,13 @@ impl ObservedChange<'_> {
                 && !self.state.groups.is_subscribed(&reader.name, self.topic)
         })?;
         let kept_ms = self.settings.offsets_retention_ms?;
-        Some(match self.state.groups.only_commits(&group.name) {
+        let warning = match self.state.groups.only_commits(&group.name) {
             true => possible_expiry_warning(&group.name, kept_ms),
             false => expiry_warning(&group.name, kept_ms),
-        })
+        };
+        Some(format!(
+            "{warning}, and this check no longer counts it unless it is listed under spec.readers.required"
+        ))
     }
 
     fn doubt_about_mirror(&self, losses: &GuardVerdict) -> Option<String> {

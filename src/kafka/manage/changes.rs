@@ -60,6 +60,23 @@ pub(super) struct Changes<'a, C> {
     pub lifetimes: &'a LifetimeMemory,
 }
 
+impl<C: ClusterClient> Cluster<C> {
+    /// Says so if a change or deletion goes on because a reader that had `blocked` it counts no more.
+    pub(super) fn report_absent(
+        &self,
+        topic: &Arc<str>,
+        managed: &ManagedTopic,
+        blocked: &Verdict,
+        state: &ClusterState,
+    ) {
+        // A reader that is ignored now has not gone away.
+        let counted = counted_readers(state.readers(topic), &ReadersPolicy::default());
+        if let Some(message) = released_by_absence(topic, blocked, &counted) {
+            self.emit(EventKind::Released, topic, managed, message);
+        }
+    }
+}
+
 impl<C: ClusterClient> Changes<'_, C> {
     /// Ends a change that was interrupted, then tries the pending one, and has the Topic reconciled.
     /// `retried_at` is the poll that asks for it; without one, it is the edit that an apply has queued.
@@ -137,8 +154,7 @@ impl<C: ClusterClient> Changes<'_, C> {
         declared: DeclaredSettings<'_>,
         run: LoweringRun<'_>,
     ) -> Result<(Verdict, Option<EventKind>), StorageError> {
-        let noted = self.lifetimes.positions.noted(topic, &managed.remembered);
-        self.cluster.noted.set(topic, noted);
+        self.lifetimes.positions.publish(self.cluster, topic, managed);
         let read_at = Instant::now();
         let before = Drift {
             cluster: self.cluster,
@@ -197,11 +213,19 @@ impl<C: ClusterClient> Changes<'_, C> {
         if let (Some(table), Outcome::Applied | Outcome::Unchanged) = (table, verdict.verdict) {
             managed.remembered.was_compacted = table == TableChange::Uncompacted;
         }
+        Box::pin(
+            self.lifetimes
+                .on(self.cluster)
+                .remember_blockers(topic, managed, &verdict),
+        )
+        .await;
         let blocked = managed.pending.as_ref().map(|pending| pending.verdict.clone());
         let event = settle(managed, declared, &mut verdict, self.cluster.now_ms());
         self.cluster.topics().put(topic, managed).await?;
-        if let (Some(EventKind::Resumed), Some(blocked)) = (event, blocked) {
-            self.report_absent(topic, managed, &blocked).await;
+        if let (Some(EventKind::Resumed), Some(blocked)) = (event, blocked)
+            && let Ok(state) = self.cluster.observer.fresh_state_with(topic).await
+        {
+            self.cluster.report_absent(topic, managed, &blocked, &state);
         }
         if action == ChangeAction::Queue && matches!(run, LoweringRun::Queued) {
             self.queue.push(topic, None, managed.clamped.is_some());
@@ -227,17 +251,6 @@ impl<C: ClusterClient> Changes<'_, C> {
             }
         }
         self.cluster.changing(topic).permit_raise(note, read_at).await
-    }
-
-    /// Says so if a change went in because a reader that had `blocked` it is gone.
-    async fn report_absent(&self, topic: &Arc<str>, managed: &ManagedTopic, blocked: &Verdict) {
-        if let Ok(state) = self.cluster.observer.fresh_state_with(topic).await {
-            // A reader that is ignored now has not gone away.
-            let counted = counted_readers(state.readers(topic), &ReadersPolicy::default());
-            if let Some(message) = released_by_absence(topic, blocked, &counted) {
-                self.cluster.emit(EventKind::Released, topic, managed, message);
-            }
-        }
     }
 
     async fn table_change(

@@ -3,7 +3,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemark_core::contract::{EventKind, ReadersPolicy};
+use tidemark_core::contract::{EventKind, Outcome, ReadersPolicy, Verdict};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::survey::ReaderLoss;
 
@@ -15,7 +15,6 @@ use crate::client::ClusterClient;
 use crate::memory::managed::ManagedTopic;
 use crate::memory::{PolledTopic, TopicMemory, TopicNews};
 use crate::observe::agreement::confirm_missing;
-use crate::observe::noted::NotedTopic;
 use crate::observe::observer::PollScope as _;
 use crate::observe::snapshot::Snapshot;
 
@@ -46,12 +45,18 @@ impl PositionMemory {
     }
 
     /// Reads the memory of a topic. Before the first poll, and on a standby, what is `stored` counts.
-    pub fn read<T>(&self, topic: &str, stored: &Remembered, read: impl FnOnce(&TopicMemory) -> T) -> T {
+    pub fn read<T>(
+        &self,
+        topic: &str,
+        stored: &Remembered,
+        policy: &ReadersPolicy,
+        read: impl FnOnce(&TopicMemory) -> T,
+    ) -> T {
         let topics = self.topics.lock();
         let known = topics.get(topic);
         match known.filter(|known| known.is_recalled() || stored.topic_id.is_none()) {
             Some(known) => read(known),
-            None => read(&TopicMemory::recalled(stored)),
+            None => read(&TopicMemory::recalled(stored, policy)),
         }
     }
 
@@ -113,9 +118,24 @@ impl PositionMemory {
         losses
     }
 
-    /// What the polls of a topic have to know: when its records arrived, and which commits are no positions.
-    pub fn noted(&self, topic: &str, stored: &Remembered) -> NotedTopic {
-        self.read(topic, stored, TopicMemory::noted)
+    /// Changes the memory of a topic; `None` while what is `stored` waits for the first poll.
+    fn update<T>(
+        &self,
+        topic: &str,
+        stored: &Remembered,
+        update: impl FnOnce(&mut TopicMemory) -> T,
+    ) -> Option<T> {
+        let mut topics = self.topics.lock();
+        let known = topics.entry(topic.to_owned()).or_default();
+        (known.is_recalled() || stored.topic_id.is_none()).then(|| update(known))
+    }
+
+    /// Has the next polls and checks of a topic completed with what is remembered of it.
+    pub fn publish<C>(&self, cluster: &Cluster<C>, topic: &str, managed: &ManagedTopic) {
+        let policy = &managed.readers;
+        self.read(topic, &managed.remembered, policy, |known| {
+            cluster.noted.set(topic, known.noted(policy))
+        });
     }
 
     /// What is to be stored of a topic; `None` before its first poll.
@@ -166,7 +186,16 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
                 began_ms: start.wall_ms,
                 ended_ms: cluster.now_ms(),
             });
+            if self
+                .memory
+                .trimmer
+                .clock_doubted_until_ms(cluster.clock())
+                .is_none()
+            {
+                known.expire(cluster.now_ms());
+            }
             positions.report(cluster, topic, managed, news);
+            cluster.noted.set(topic, known.noted(&managed.readers));
             all.insert(topic.clone(), known);
         }
         for (topic, mut known) in unlisted.iter().filter_map(|topic| before.remove_entry(topic)) {
@@ -178,6 +207,45 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
                 all.insert(topic, known);
             }
         }
-        cluster.noted.retain(|topic| all.contains_key(topic));
+        // A topic that was declared during this poll may be in the middle of a check.
+        cluster
+            .noted
+            .retain(|topic| all.contains_key(topic) || declared.managed.contains(topic));
+    }
+
+    /// Remembers the readers that block a change, and puts them into `managed`. So they are stored before any status
+    /// reports the block.
+    pub async fn remember_blockers(&self, topic: &Arc<str>, managed: &mut ManagedTopic, verdict: &Verdict) {
+        if verdict.readers.is_empty() || !matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped) {
+            return;
+        }
+        let (cluster, positions, began_ms) = (self.cluster, &self.memory.positions, self.cluster.now_ms());
+        let (policy, stored) = (&managed.readers, &managed.remembered);
+        let needs_poll = positions.update(topic, stored, |known| {
+            known.note_blockers(&verdict.readers, policy, began_ms)
+        });
+        // If this poll fails, the next regular one has their positions.
+        let state = match needs_poll {
+            Some(true) => cluster.observer.fresh_state_with(topic).await.ok(),
+            _ => None,
+        };
+        let (trims, ended_ms) = (self.has_trim(topic, managed), cluster.now_ms());
+        let due = positions.update(topic, stored, |known| {
+            if let Some(state) = &state {
+                known.add_blockers(PolledTopic {
+                    topic,
+                    state,
+                    policy,
+                    stored: None,
+                    offsets_retention_ms: None,
+                    began_ms,
+                    ended_ms,
+                });
+            }
+            known.due(stored, policy, trims, ended_ms)
+        });
+        if let Some(due) = due {
+            managed.remembered = due;
+        }
     }
 }

@@ -23,7 +23,6 @@ use crate::observe::observed::observed;
 use crate::observe::snapshot::Snapshot;
 use crate::planned::TopicPlanner;
 use crate::survey::disks::directories;
-use crate::survey::positions::add_vanished;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 use crate::{ClusterState, least_retention_ms};
 
@@ -158,11 +157,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
             .survey(self.cluster.client(), now, &request, policy);
         let mut survey = Box::pin(surveyed).await;
         let managed = declared.all();
-        for (topic, _) in self.lifetimes().trimmed_topics(&managed) {
-            add_vanished(&mut survey, &topic, &self.lifetimes().vanished(&topic, &managed));
-        }
         self.lifetimes().complete(&mut survey, &now.state, &managed);
-        // Trim and the groups that have vanished are known only now.
+        // Trim is known only now.
         survey.diagnose(query.trim_older_than_ms);
         for topic in &mut survey.topics {
             if let Some(disk) = &mut topic.disk {

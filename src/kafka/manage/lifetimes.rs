@@ -8,7 +8,6 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
-use tidemark_core::retention::PositionState;
 use tidemark_core::survey::Survey;
 use tidemark_core::trim::{TrimObstacle, TrimSums};
 use tokio::time::Instant;
@@ -23,7 +22,6 @@ use crate::client::ClusterClient;
 use crate::exporter::lifetimes::LifetimeFigures;
 use crate::memory::TopicMemory;
 use crate::memory::managed::ManagedTopic;
-use crate::memory::positions::GroupPartition;
 use crate::observe::settings::ClusterSettings;
 use crate::observe::snapshot::Snapshot;
 use crate::outside::defaults_to_store;
@@ -98,6 +96,13 @@ pub(super) struct LifetimeMemory {
 }
 
 impl LifetimeMemory {
+    pub fn on<'a, C>(&'a self, cluster: &'a Cluster<C>) -> Lifetimes<'a, C> {
+        Lifetimes {
+            cluster,
+            memory: self,
+        }
+    }
+
     /// The settings of a topic have changed.
     pub fn outdate(&self, topic: &str) {
         self.ages.outdate(topic);
@@ -222,26 +227,7 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
                 topic.trim_advice = None;
                 topic.advice = topic.advice.filter(|advice| advice.retention_ms > floor_ms);
             }
-            // It is not among the readers, and a lowering would delete what it had not read.
-            if !self.vanished(&topic.name, topics).is_empty() {
-                (topic.advice, topic.trim_advice) = (None, None);
-            }
         }
-    }
-
-    /// By group and partition, where groups were when they vanished with records of a topic unread.
-    pub fn vanished(&self, topic: &str, topics: &PolledTopics) -> Vec<(GroupPartition, i64)> {
-        let unknown = Remembered::default();
-        let stored = topics.get(topic).map_or(&unknown, |managed| &managed.remembered);
-        let corrections = self
-            .memory
-            .positions
-            .read(topic, stored, TopicMemory::corrections);
-        let vanished = corrections.into_iter().filter_map(|(key, state)| match state {
-            PositionState::Expired(offset) => Some((key, offset?)),
-            _ => None,
-        });
-        vanished.collect()
     }
 
     /// Whether `trim` is declared, whatever stands in its way.
@@ -270,7 +256,7 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
         let is_declared =
             managed.owner.is_some() && managed.deletion.is_none() && self.memory.is_declared(managed);
         let id = |known: &TopicMemory| known.topic_id().filter(|_| is_declared).map(str::to_owned);
-        let polled_id = self.memory.positions.read(topic, stored, id);
+        let polled_id = self.memory.positions.read(topic, stored, &managed.readers, id);
         let has_topic = managed.guarded_for().is_some();
         let defaults = match self.cluster.writers.accepted_defaults(topic) {
             None => stored.defaults.clone(),
@@ -355,19 +341,16 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
             .mode
             .why_unchanged()
             .map(|why| TrimObstacle::new(Reason::ObserveOnly, why));
-        let declared = TrimmedTopic {
+        let (policy, now_ms) = (&declared.readers, self.cluster.now_ms());
+        let arrived = |known: &TopicMemory| known.arrived(policy, now_ms);
+        Some(TrimmedTopic {
+            arrived: self
+                .memory
+                .positions
+                .read(topic, &managed.remembered, policy, arrived),
             obstacle: observes.or(declared.obstacle),
             ..declared
-        };
-        let now_ms = self.cluster.now_ms();
-        Some(
-            self.memory
-                .positions
-                .read(topic, &managed.remembered, |known| TrimmedTopic {
-                    arrived: known.arrived(&declared.readers, now_ms),
-                    ..declared.remembering(known)
-                }),
-        )
+        })
     }
 
     fn obstacle_of_owner(&self, topic: &str, owner: &Owner, managed: &ManagedTopic) -> Option<TrimObstacle> {

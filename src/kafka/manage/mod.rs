@@ -50,7 +50,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::{Owner, PolicyRules, ReadersPolicy, WhenNone};
+use tidemark_core::contract::{Owner, PolicyRules, ReadersPolicy, Verdict, WhenNone};
 use tidemark_core::event_history::EventHistory;
 use tidemark_core::keys;
 use tidemark_core::reason::Reason;
@@ -223,8 +223,25 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// When the cluster as a whole cannot be asked.
     pub async fn observe_now(&self, topics: &BTreeSet<Arc<str>>) -> Result<ClusterState, ClusterError> {
         let mut state = ClusterState::observe(self.client(), Some(topics)).await?;
-        state.recall(&self.cluster.noted);
+        state.recall(&self.cluster.noted, self.cluster.now_ms());
         Ok(state)
+    }
+
+    /// Adds to a poll what the resource of a topic has `stored`, which no poll of this process may have read yet.
+    pub fn recall(&self, state: &mut ClusterState, topic: &str, policy: &ReadersPolicy, stored: &Remembered) {
+        let noted = self
+            .lifetimes
+            .positions
+            .read(topic, stored, policy, |known| known.noted(policy));
+        state.recall_topic(&Arc::from(topic), &noted, self.cluster.now_ms());
+    }
+
+    /// Remembers the readers that block a change of a watched topic.
+    pub async fn remember_blockers(&self, topic: &str, verdict: &Verdict) {
+        let mut watched = self.cluster.declared().get(topic);
+        self.lifetimes()
+            .remember_blockers(&Arc::from(topic), &mut watched, verdict)
+            .await;
     }
 
     /// The topics, as they are stored.

@@ -199,8 +199,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             topics.entry(topic).or_default();
         }
         for (topic, managed) in &topics {
-            let noted = self.lifetimes.positions.noted(topic, &managed.remembered);
-            self.cluster.noted.set(topic, noted);
+            self.lifetimes.positions.publish(&self.cluster, topic, managed);
         }
         self.cluster.observer.poll().await
     }

@@ -132,6 +132,7 @@ impl<C: ClusterClient> Topics<'_, C> {
         if let Some(why) = self.why_kept(topic) {
             return self.release(topic, managed, request, &why).await;
         }
+        self.lifetimes.positions.publish(self.cluster, topic, &managed);
         let checked_at = Instant::now();
         let state = self.cluster.observer.fresh_state_with(topic).await?;
         self.cluster.mode.identify(self.cluster.client(), &state).await?;
@@ -185,6 +186,12 @@ impl<C: ClusterClient> Topics<'_, C> {
         if request.dry_run {
             return Ok(verdict);
         }
+        Box::pin(
+            self.lifetimes
+                .on(self.cluster)
+                .remember_blockers(topic, &mut managed, &verdict),
+        )
+        .await;
         managed.remembered.deletion_awaits_reader |=
             (verdict.verdict, verdict.reason) == (Outcome::Refused, Reason::NoReadersKnown);
         let evidence = DeletionEvidence {
@@ -205,6 +212,10 @@ impl<C: ClusterClient> Topics<'_, C> {
             }
             Err(DeletionObstacle::Blocked) => None,
             Err(DeletionObstacle::ReadToEndSince(since_ms)) => {
+                if let (Some(blocked), None) = (&managed.deletion, managed.read_to_end_since_ms) {
+                    self.cluster
+                        .report_absent(topic, &managed, &blocked.verdict, &state);
+                }
                 decision.postpone(&mut verdict);
                 Some(since_ms)
             }
@@ -267,6 +278,10 @@ impl<C: ClusterClient> Topics<'_, C> {
         take_owner_off(&mut managed);
         managed.paused = false;
         managed.deletion_due_ms = Some(now_ms.saturating_add(delay_ms));
+        // Trim has ended, so the groups that read on need no room in the record of the deletion.
+        if let Some(remembered) = self.lifetimes.on(self.cluster).to_remember(topic, &managed) {
+            managed.remembered = remembered;
+        }
         managed.remembered.declared_topic_id = Some(format_id(metadata.id));
         self.cluster.topics().put(topic, &managed).await?;
         let message = describe_delay(topic, delay_ms);

@@ -31,7 +31,8 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
         let locks = join_all(locks).await;
         let mut permits = Vec::new();
         for ((topic, below), lock) in deletions.into_iter().zip(&locks) {
-            let Some(declared) = declared.get(&topic) else {
+            // The poll lacks the remembered readers of a topic that was declared after it began.
+            let Some(declared) = declared.get(&topic).filter(|_| now.state.is_recalled(&topic)) else {
                 continue;
             };
             let managed = self.cluster.topics().get(&topic);

@@ -6,35 +6,56 @@ pub(crate) mod positions;
 pub(crate) mod sent;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::sync::Arc;
 
-use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
+use tidemark_core::contract::{EventKind, ReaderKind, ReaderTotal, ReadersPolicy};
+use tidemark_core::positions::{LostOffsets, UncommittedReaders, outlasts_its_offsets};
 use tidemark_core::remembered::{LogEnds, Remembered};
-use tidemark_core::retention::{PositionState, VanishedGroup};
+use tidemark_core::retention::{Reader, VanishedGroup};
 use tidemark_core::survey::ReaderLoss;
 use tidemark_core::trim::list_readers;
+use tidemark_core::units::{DAY_MS, MINUTE_MS};
 use tidemark_log::fs::checkpoints::format_id;
 
 use self::arrivals::Arrivals;
 use self::positions::{GroupPartition, LastPositions, PolledPositions};
-use crate::ClusterState;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::observe::noted::NotedTopic;
+use crate::survey::expiring::COMMIT_EXPECTED_MS;
+use crate::{ClusterState, LogOffsets};
 
 /// How often positions that have only moved are stored, ms. An old one keeps more.
 const STORE_INTERVAL_MS: i64 = 3_600_000;
 /// They are stored this often within `offsets.retention.minutes`, if that is more often. So the last commit of a group
 /// is stored before it expires.
 const STORES_UNTIL_EXPIRY: i64 = 4;
+/// For so long after a reader last blocked a change, its position is stored although it reads on, ms.
+const BLOCKS_FOR_MS: i64 = 10 * MINUTE_MS;
+/// Kafka's default of `offsets.retention.minutes`, for brokers that do not report theirs, ms.
+const DEFAULT_OFFSETS_RETENTION_MS: i64 = 7 * DAY_MS;
+/// The most bytes of JSON for the readers without commits, and the bytes of one beside its name, or of one position.
+const MAX_UNCOMMITTED_BYTES: usize = 32 << 10;
+const UNCOMMITTED_BYTES: usize = 72;
+
+/// How long the commits of a group stand still before it counts as stopped, ms.
+fn stopped_after_ms(offsets_retention_ms: Option<i64>) -> i64 {
+    well_before_expiry(COMMIT_EXPECTED_MS, offsets_retention_ms)
+}
+
+fn well_before_expiry(ms: i64, offsets_retention_ms: Option<i64>) -> i64 {
+    offsets_retention_ms.map_or(ms, |kept_ms| ms.min(kept_ms / STORES_UNTIL_EXPIRY))
+}
 
 /// The memory of the topic with one id. It starts over when another topic has the name.
 #[derive(Debug, Default)]
 pub struct TopicMemory {
     topic_id: String,
-    positions: LastPositions,
-    /// By partition, at the last poll.
-    log_starts: Vec<i64>,
+    positions: Arc<LastPositions>,
+    uncommitted: UncommittedReaders,
+    /// By name, when a reader last blocked a change, ms.
+    blockers: BTreeMap<String, i64>,
+    /// The number of partitions at the last poll that had every log.
+    partitions: usize,
     arrivals: Arrivals,
     /// Whether what was stored of it is in here.
     is_recalled: bool,
@@ -57,6 +78,35 @@ pub struct PolledTopic<'a> {
     pub ended_ms: i64,
 }
 
+impl PolledTopic<'_> {
+    /// The readers that the cluster shows.
+    fn readers(&self) -> Vec<Reader> {
+        self.state
+            .doubting_last_read(self.state.shown_readers(self.topic), self.topic, self.policy)
+    }
+
+    pub(crate) fn positions<'a>(
+        &'a self,
+        readers: &'a [Reader],
+        logs: &'a [(i32, LogOffsets)],
+    ) -> PolledPositions<'a> {
+        let partitions = self
+            .state
+            .metadata(self.topic)
+            .map(|found| found.partitions.len());
+        PolledPositions {
+            readers,
+            groups: &self.state.groups,
+            topic: self.topic,
+            logs,
+            policy: self.policy,
+            offsets_retention_ms: self.offsets_retention_ms,
+            has_all_since_ms: (partitions == Some(logs.len())).then_some(self.began_ms),
+            now_ms: self.ended_ms,
+        }
+    }
+}
+
 /// What has gone since the poll before.
 #[derive(Debug, Default)]
 pub struct TopicNews {
@@ -73,18 +123,23 @@ pub struct TopicNews {
 
 impl TopicMemory {
     /// As a process that has not polled yet has it.
-    pub fn recalled(stored: &Remembered) -> Self {
+    pub fn recalled(stored: &Remembered, policy: &ReadersPolicy) -> Self {
         let mut memory = Self::default();
-        memory.recall(stored);
+        memory.recall(stored, policy);
         memory
     }
 
-    fn recall(&mut self, stored: &Remembered) {
+    fn recall(&mut self, stored: &Remembered, policy: &ReadersPolicy) {
         self.is_recalled = true;
         let id = stored.topic_id.as_ref();
         if let Some(id) = id.filter(|id| self.topic_id.is_empty() || self.topic_id == **id) {
             self.topic_id.clone_from(id);
-            self.positions.recall(stored);
+            Arc::make_mut(&mut self.positions).recall(stored, policy);
+            for reader in &stored.uncommitted {
+                if !self.uncommitted.contains(reader.kind, &reader.name) {
+                    self.uncommitted.0.push(reader.clone());
+                }
+            }
             self.arrivals = Arrivals(stored.log_ends.clone());
         }
     }
@@ -114,7 +169,7 @@ impl TopicMemory {
                 );
                 news.events.push(lost_with_topic(message, &[]));
             }
-            self.recall(stored);
+            self.recall(stored, poll.policy);
         }
         let is_deleted = state.topics.contains_key(topic) && state.lacks(topic);
         if is_confirmed && (is_deleted || id.as_ref().is_some_and(|id| *id != self.topic_id)) {
@@ -124,7 +179,7 @@ impl TopicMemory {
         }
         self.offsets_retention_ms = poll.offsets_retention_ms.or(self.offsets_retention_ms);
         // A group that may be hidden has not vanished.
-        if state.groups.incomplete.is_empty() && id.is_some() {
+        if !state.groups.may_hide_groups() && id.is_some() {
             self.observe_readers(poll, &mut news);
         }
         news
@@ -134,10 +189,10 @@ impl TopicMemory {
         let PolledTopic {
             topic, state, policy, ..
         } = poll;
-        let logs = state.logs_of(topic);
-        let has_all_logs = state.metadata(topic).map(|found| found.partitions.len()) == Some(logs.len());
-        if has_all_logs {
-            self.log_starts = logs.iter().map(|(_, log)| log.log_start).collect();
+        let (readers, logs) = (poll.readers(), state.logs_of(topic));
+        let polled = poll.positions(&readers, &logs);
+        if polled.has_all_since_ms.is_some() {
+            self.partitions = logs.len();
             let ends = LogEnds {
                 at_ms: poll.ended_ms,
                 offsets: logs.iter().map(|(_, log)| log.high_watermark).collect(),
@@ -148,14 +203,8 @@ impl TopicMemory {
                 None => self.arrivals = Arrivals::default(),
             }
         }
-        let found = self.positions.observe(PolledPositions {
-            readers: &state.doubting_last_read(state.readers(topic), topic, policy),
-            logs: &logs,
-            policy,
-            offsets_retention_ms: poll.offsets_retention_ms,
-            has_all_since_ms: has_all_logs.then_some(poll.began_ms),
-            now_ms: poll.ended_ms,
-        });
+        self.follow_uncommitted(&readers, policy, poll.ended_ms);
+        let found = Arc::make_mut(&mut self.positions).observe(polled);
         for ((group, cause), positions) in &found.vanished {
             let cause = *cause;
             let vanished = VanishedGroup {
@@ -175,8 +224,73 @@ impl TopicMemory {
                 facts: EventFacts::Readers(vec![group.to_string()]),
             });
         }
-        news.of_vanished = losses(topic, found.possibly_lost, false);
-        news.of_vanished.extend(losses(topic, found.lost, true));
+        news.of_vanished = found
+            .lost
+            .into_iter()
+            .map(|(key, lost)| loss(topic, key, lost))
+            .collect();
+    }
+
+    fn follow_uncommitted(&mut self, readers: &[Reader], policy: &ReadersPolicy, now_ms: i64) {
+        self.blockers
+            .retain(|_, at_ms| now_ms.abs_diff(*at_ms) < BLOCKS_FOR_MS.unsigned_abs());
+        self.uncommitted.follow(readers, now_ms);
+        for reader in readers {
+            if self.blockers.contains_key(&*reader.name) {
+                self.uncommitted.remember(reader, policy, now_ms);
+            } else if reader.kind == ReaderKind::Mirror {
+                // It never commits, so it would be stored for as long as it runs.
+                self.uncommitted
+                    .0
+                    .retain(|known| !known.is(reader.kind, &reader.name));
+            }
+        }
+    }
+
+    /// Forgets the readers without commits that have been gone for as long as offsets last. The time has to be trusted.
+    pub fn expire(&mut self, now_ms: i64) {
+        let kept_ms = self.offsets_retention_ms.unwrap_or(DEFAULT_OFFSETS_RETENTION_MS);
+        self.uncommitted.expire(now_ms, kept_ms);
+    }
+
+    /// These readers block a change. Returns whether [`Self::add_blockers`] needs a poll for any of them.
+    pub fn note_blockers(&mut self, readers: &[ReaderTotal], policy: &ReadersPolicy, now_ms: i64) -> bool {
+        let mut needs_poll = false;
+        for ReaderTotal { kind, name, .. } in readers {
+            let is_new = self.blockers.insert(name.clone(), now_ms).is_none();
+            let is_known = self.positions.contains(name) || self.uncommitted.contains(*kind, name);
+            needs_poll |= is_new
+                && !is_known
+                && !matches!(kind, ReaderKind::Declared | ReaderKind::Required)
+                && outlasts_its_offsets(*kind, name, policy);
+        }
+        needs_poll
+    }
+
+    /// Takes in the positions of the readers that block a change, without waiting for the next regular poll.
+    pub fn add_blockers(&mut self, poll: PolledTopic<'_>) {
+        let id = poll
+            .state
+            .metadata(poll.topic)
+            .map(|metadata| format_id(metadata.id));
+        let is_known = |id: &String| self.topic_id.is_empty() || *id == self.topic_id;
+        let Some(id) = id
+            .filter(is_known)
+            .filter(|_| !poll.state.groups.may_hide_groups())
+        else {
+            return;
+        };
+        self.topic_id = id;
+        let (readers, logs) = (poll.readers(), poll.state.logs_of(poll.topic));
+        for reader in readers
+            .iter()
+            .filter(|reader| self.blockers.contains_key(&*reader.name))
+        {
+            self.uncommitted.remember(reader, poll.policy, poll.ended_ms);
+            if reader.kind == ReaderKind::Group {
+                Arc::make_mut(&mut self.positions).add(reader, poll.positions(&readers, &logs));
+            }
+        }
     }
 
     /// Another client has deleted the topic, and with it what its groups had not read.
@@ -191,9 +305,9 @@ impl TopicMemory {
         }
     }
 
-    /// The topic was deleted here. Its check could not count the groups that had vanished, so their loss is reported.
+    /// The topic was deleted here. What the groups that had vanished have lost with it is reported.
     pub fn deleted(mut self, topic: &str, policy: &ReadersPolicy) -> TopicNews {
-        self.positions.keep_gone();
+        Arc::make_mut(&mut self.positions).keep_gone();
         let with_topic = self.take_unread(topic, policy);
         let event = describe_unread(&with_topic).map(|unread| {
             let message = format!("{topic}: the topic was deleted with {unread} before it vanished");
@@ -210,26 +324,23 @@ impl TopicMemory {
     /// Forgets the logs, and returns what the groups had not read of them.
     fn take_unread(&mut self, topic: &str, policy: &ReadersPolicy) -> Vec<ReaderLoss> {
         self.arrivals = Arrivals::default();
-        let log_starts = std::mem::take(&mut self.log_starts);
-        let log_start = |partition| {
-            let known = usize::try_from(partition)
-                .ok()
-                .and_then(|index| log_starts.get(index));
-            known.copied().unwrap_or(0)
-        };
-        losses(
-            topic,
-            std::mem::take(&mut self.positions).unread(log_start, policy),
-            false,
-        )
+        (self.partitions, self.uncommitted, self.blockers) = Default::default();
+        let unread = std::mem::take(&mut self.positions).unread(policy).into_iter();
+        unread
+            .map(|(key, offsets)| {
+                loss(
+                    topic,
+                    key,
+                    LostOffsets {
+                        offsets,
+                        is_certain: false,
+                    },
+                )
+            })
+            .collect()
     }
 
-    /// What trim is to take instead of the positions of a poll.
-    pub fn corrections(&self) -> BTreeMap<GroupPartition, PositionState> {
-        self.positions.corrections()
-    }
-
-    /// The groups of which a commit is gone, each once for every such commit.
+    /// The groups of which a commit is gone.
     pub fn gone(&self) -> impl Iterator<Item = &Arc<str>> {
         self.positions.gone()
     }
@@ -238,7 +349,7 @@ impl TopicMemory {
     pub fn arrived(&self, policy: &ReadersPolicy, now_ms: i64) -> BTreeMap<String, Vec<i64>> {
         let arrived = policy.declared.iter().map(|reader| {
             let offsets = reader.unread_since_ms(now_ms).map(|since_ms| {
-                let partitions = (0..).take(self.log_starts.len());
+                let partitions = (0..).take(self.partitions);
                 partitions
                     .map(|partition| self.arrivals.arrived_by(partition, since_ms))
                     .collect()
@@ -248,18 +359,28 @@ impl TopicMemory {
         arrived.collect()
     }
 
-    /// What every check of the topic needs: when its records arrived, and which commits are no positions.
-    pub(crate) fn noted(&self) -> NotedTopic {
-        let corrections = self.corrections().into_iter();
-        let beyond_end = corrections.filter_map(|(key, state)| match state {
-            PositionState::BeyondEnd(offset) => Some((key, offset)),
-            _ => None,
-        });
+    /// What every poll and check of the topic is completed with.
+    pub(crate) fn noted(&self, policy: &ReadersPolicy) -> NotedTopic {
         NotedTopic {
             topic_id: self.topic_id.clone(),
             arrivals: self.arrivals.clone(),
-            beyond_end: beyond_end.collect(),
+            positions: Arc::clone(&self.positions),
+            uncommitted: self.uncommitted.clone(),
+            policy: policy.clone(),
+            offsets_retention_ms: self.offsets_retention_ms,
         }
+    }
+
+    /// The readers without commits, with as many of their positions as fit.
+    fn uncommitted_to_store(&self) -> UncommittedReaders {
+        let (mut stored, mut room) = (self.uncommitted.clone(), MAX_UNCOMMITTED_BYTES);
+        stored.0.retain_mut(|reader| {
+            room = room.saturating_sub(UNCOMMITTED_BYTES + reader.name.len());
+            reader.positions.truncate(room / UNCOMMITTED_BYTES);
+            room -= reader.positions.len() * UNCOMMITTED_BYTES;
+            !reader.positions.is_empty()
+        });
+        stored
     }
 
     /// What is to be stored: what is `stored` already while that is recent enough, and keeps no fewer records.
@@ -270,23 +391,26 @@ impl TopicMemory {
         trims: bool,
         now_ms: i64,
     ) -> Remembered {
-        let positions = self.positions.to_store(policy, trims);
-        let log_ends = self.arrivals.0.clone();
-        let topic_id = (!positions.is_empty() || !log_ends.is_empty()).then(|| self.topic_id.clone());
-        // What an earlier process has stored is of unknown age.
+        let positions = self
+            .positions
+            .to_store(policy, |group| trims || self.blockers.contains_key(group));
+        let (log_ends, uncommitted) = (self.arrivals.0.clone(), self.uncommitted_to_store());
+        let is_empty = positions.is_empty() && log_ends.is_empty() && uncommitted.0.is_empty();
+        let topic_id = (!is_empty).then(|| self.topic_id.clone());
+        // What an earlier process has stored is no older than the last sighting in it.
+        let sightings = stored.group_times.iter().filter_map(|times| times.last_seen_ms);
         let stored_ms = match &self.stored {
             Some((seen, since_ms)) if seen == stored => *since_ms,
             Some(_) => now_ms,
-            None => i64::MIN,
+            None => sightings.max().unwrap_or(i64::MIN),
         };
         self.stored = Some((stored.clone(), stored_ms));
         // A group that was reset to an earlier offset has more to lose than is stored.
         let keeps_enough = topic_id == stored.topic_id
             && log_ends.is_empty() == stored.log_ends.is_empty()
-            && positions.have_only_advanced(stored);
-        let interval_ms = self.offsets_retention_ms.map_or(STORE_INTERVAL_MS, |kept_ms| {
-            STORE_INTERVAL_MS.min(kept_ms / STORES_UNTIL_EXPIRY)
-        });
+            && positions.have_only_advanced(stored)
+            && uncommitted.have_only_advanced(&stored.uncommitted);
+        let interval_ms = well_before_expiry(STORE_INTERVAL_MS, self.offsets_retention_ms);
         if keeps_enough && now_ms.abs_diff(stored_ms) < interval_ms.unsigned_abs() {
             return stored.clone();
         }
@@ -294,6 +418,9 @@ impl TopicMemory {
             topic_id,
             positions: positions.exact,
             position_bounds: positions.bounds,
+            partitions: positions.partitions,
+            group_times: positions.times,
+            uncommitted: uncommitted.0,
             log_ends,
             ..stored.clone()
         }
@@ -320,14 +447,13 @@ fn describe_unread(lost: &[ReaderLoss]) -> Option<String> {
     })
 }
 
-fn losses(topic: &str, lost: Vec<(GroupPartition, Range<i64>)>, certain: bool) -> Vec<ReaderLoss> {
-    let loss = |((group, partition), offsets): (GroupPartition, _)| ReaderLoss {
+fn loss(topic: &str, (group, partition): GroupPartition, lost: LostOffsets) -> ReaderLoss {
+    ReaderLoss {
         topic: topic.to_owned(),
         partition,
         kind: ReaderKind::Group,
         reader: group.to_string(),
-        offsets,
-        certain,
-    };
-    lost.into_iter().map(loss).collect()
+        offsets: lost.offsets,
+        certain: lost.is_certain,
+    }
 }

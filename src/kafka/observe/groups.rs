@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::keys::shortened;
+use tidemark_core::positions::KnownPosition;
 use tidemark_core::retention::{Position, PositionState, Reader};
 use tidemark_core::survey::{ReaderSurvey, restores_table};
 use tidemark_protocol::error_code::ErrorCode;
@@ -23,7 +24,6 @@ use crate::client::{
     NeededAcl, Positions, TopicMetadata, TopicPartition,
 };
 use crate::memory::arrivals::Arrivals;
-use crate::memory::positions::GroupPartition;
 
 /// The topic whose partitions divide the groups among the brokers.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -110,6 +110,8 @@ pub struct ClusterGroups {
     changelogs: BTreeSet<Arc<str>>,
     /// By topic, when its records arrived, where that is remembered. Declared readers are located by it.
     pub(super) arrivals: BTreeMap<Arc<str>, Arrivals>,
+    /// By topic whose readers are remembered, those that count where the cluster does not show them.
+    pub(super) gone: BTreeMap<Arc<str>, Vec<Reader>>,
     /// Why the list is not complete, if so: the first reason of each kind of request.
     pub incomplete: Vec<ReadersIncomplete>,
 }
@@ -214,6 +216,7 @@ impl ClusterGroups {
             .filter(|group| !group.subscribes && !has_members(group));
         let mut observed = Self {
             arrivals: BTreeMap::new(),
+            gone: BTreeMap::new(),
             by_topic: by_topic(groups, &listings),
             live: live.collect(),
             moving: BTreeMap::new(),
@@ -308,6 +311,14 @@ impl ClusterGroups {
             .any(|why| is_of_broker(why) && !why.is_denied())
     }
 
+    /// Whether a group that is not listed may exist all the same. Some brokers deny [`OFFSETS_TOPIC`] to everybody.
+    pub(crate) fn may_hide_groups(&self) -> bool {
+        !self
+            .incomplete
+            .iter()
+            .all(ReadersIncomplete::denies_offsets_topic)
+    }
+
     /// The faults of a cluster for which these brokers give no evidence, in words.
     pub(crate) fn unchecked(&self) -> impl Iterator<Item = &'static str> {
         let barrier =
@@ -342,14 +353,13 @@ impl ClusterGroups {
         });
     }
 
-    /// Makes the positions on a topic unknown that are still these commits, which lay beyond the end of their log.
-    pub(super) fn doubt(&mut self, topic: &str, commits: &[(GroupPartition, i64)]) {
-        for ((group, partition), offset) in commits {
-            if let Some(position) = self.position_mut(topic, group, *partition)
-                && matches!(*position, PositionState::At(at) | PositionState::BeyondEpoch(at) if at == *offset)
-            {
-                *position = PositionState::BeyondEnd(*offset);
-            }
+    /// Makes a position unknown if it is still this commit, which lay beyond the end of its log.
+    pub(super) fn doubt(&mut self, topic: &str, group: &str, partition: i32, truncated: &KnownPosition) {
+        if let Some(position) = self.position_mut(topic, group, partition)
+            && let PositionState::At(offset) | PositionState::BeyondEpoch(offset) = *position
+            && truncated.may_be_commit(offset)
+        {
+            *position = PositionState::BeyondEnd(offset);
         }
     }
 

@@ -111,8 +111,8 @@ pub struct ClusterMirrors {
 struct Mirror {
     sync_topic: Arc<str>,
     alias: Arc<str>,
-    /// Whether its last sync is older than `offsets.retention.minutes`.
-    has_expired: bool,
+    /// The time of its last sync, ms, if that is older than `offsets.retention.minutes`.
+    silent_since_ms: Option<i64>,
     /// The mirror's syncs on the topics of the poll.
     syncs: BTreeMap<Arc<str>, SyncsOfTopic>,
     /// The partitions of these topics that have got a sync since the poll before.
@@ -163,14 +163,15 @@ impl ClusterMirrors {
                 found.unread.push(UnreadMirror { alias, error });
                 continue;
             }
-            let silent_ms = syncs.newest_ms.map(|newest_ms| now_ms.saturating_sub(newest_ms));
+            let has_expired =
+                |newest_ms: &i64| kept_ms.is_some_and(|kept| now_ms.saturating_sub(*newest_ms) > kept);
             let polled = topics
                 .keys()
                 .filter_map(|topic| Some((Arc::clone(topic), syncs.by_topic.get(topic)?.clone())));
             found.mirrors.push(Mirror {
                 sync_topic: Arc::clone(sync_topic),
                 alias,
-                has_expired: silent_ms.zip(kept_ms).is_some_and(|(silent, kept)| silent > kept),
+                silent_since_ms: syncs.newest_ms.filter(has_expired),
                 syncs: polled.collect(),
                 advancing: last_offsets(syncs, topics)
                     .into_iter()
@@ -219,17 +220,22 @@ impl ClusterMirrors {
         self.mirrors.iter().filter_map(move |mirror| {
             let syncs = mirror.syncs.get(topic)?;
             let position = |partition| match syncs.get(&partition) {
-                sync if mirror.has_expired => {
+                sync if mirror.silent_since_ms.is_some() => {
                     PositionState::Expired(sync.filter(|sync| !sync.was_beyond_end).map(Progress::position))
                 }
                 Some(sync) if sync.was_beyond_end => PositionState::BeyondEnd(sync.synced_to()),
                 Some(sync) => PositionState::At(sync.position()),
                 None => PositionState::Assigned,
             };
+            let updated_ms = mirror.silent_since_ms.unwrap_or(-1);
             Some(Reader {
                 kind: ReaderKind::Mirror,
                 name: Arc::clone(&mirror.alias),
-                positions: (0..).take(partitions).map(position).map(Position::from).collect(),
+                positions: (0..)
+                    .take(partitions)
+                    .map(position)
+                    .map(|state| Position { state, updated_ms })
+                    .collect(),
             })
         })
     }

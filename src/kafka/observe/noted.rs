@@ -1,33 +1,36 @@
 //! What a manager knows from earlier polls, and a new poll cannot show.
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::positions::UncommittedReaders;
 use tidemark_log::fs::checkpoints::format_id;
 
 use super::state::ClusterState;
+use crate::memory::PolledTopic;
 use crate::memory::arrivals::Arrivals;
-use crate::memory::positions::GroupPartition;
+use crate::memory::positions::LastPositions;
 
 /// What is known of one topic, also from the polls of an earlier process.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug)]
 pub(crate) struct NotedTopic {
     pub topic_id: String,
     pub arrivals: Arrivals,
-    /// The commits that lay beyond the end of their log, each with its offset.
-    pub beyond_end: Vec<(GroupPartition, i64)>,
+    pub positions: Arc<LastPositions>,
+    pub uncommitted: UncommittedReaders,
+    /// The policy by which the positions are read.
+    pub policy: ReadersPolicy,
+    pub offsets_retention_ms: Option<i64>,
 }
 
-/// The topics of which there is anything to know, by name.
+/// The guarded topics, by name.
 #[derive(Debug, Default)]
 pub(crate) struct NotedTopics(Mutex<HashMap<String, NotedTopic>>);
 
 impl NotedTopics {
     pub fn set(&self, topic: &str, noted: NotedTopic) {
-        if noted.arrivals.0.is_empty() && noted.beyond_end.is_empty() {
-            self.0.lock().remove(topic);
-        } else {
-            self.0.lock().insert(topic.to_owned(), noted);
-        }
+        self.0.lock().insert(topic.to_owned(), noted);
     }
 
     pub fn retain(&self, is_kept: impl Fn(&str) -> bool) {
@@ -36,15 +39,60 @@ impl NotedTopics {
 }
 
 impl ClusterState {
-    /// Adds what is `noted` of the topics that still have the same id. Call it before declared readers are located.
-    pub(crate) fn recall(&mut self, noted: &NotedTopics) {
+    /// Adds what is `noted` of its topics. Call it before declared readers are located.
+    pub(crate) fn recall(&mut self, noted: &NotedTopics, now_ms: i64) {
         let noted = noted.0.lock();
-        for (topic, metadata) in &self.topics {
-            let known = noted.get(&**topic).zip(metadata.as_ref().ok());
-            if let Some((noted, _)) = known.filter(|(noted, found)| noted.topic_id == format_id(found.id)) {
-                self.groups.doubt(topic, &noted.beyond_end);
-                self.groups.arrivals.insert(topic.clone(), noted.arrivals.clone());
+        for topic in Vec::from_iter(self.topics.keys().cloned()) {
+            if let Some(noted) = noted.get(&*topic) {
+                self.recall_topic(&topic, noted, now_ms);
             }
         }
+    }
+
+    /// Adds what is `noted` of one topic, if that still has the same id.
+    pub(crate) fn recall_topic(&mut self, topic: &Arc<str>, noted: &NotedTopic, now_ms: i64) {
+        self.groups.gone.entry(Arc::clone(topic)).or_default();
+        let found = self
+            .metadata(topic)
+            .filter(|found| noted.topic_id == format_id(found.id));
+        let Some(partitions) = found.map(|found| found.partitions.len()) else {
+            return;
+        };
+        for (group, partition, commit) in noted.positions.truncated() {
+            self.groups.doubt(topic, group, partition, commit);
+        }
+        if !noted.arrivals.0.is_empty() {
+            self.groups
+                .arrivals
+                .insert(Arc::clone(topic), noted.arrivals.clone());
+        }
+        let poll = PolledTopic {
+            topic,
+            state: self,
+            policy: &noted.policy,
+            stored: None,
+            offsets_retention_ms: noted.offsets_retention_ms,
+            began_ms: now_ms,
+            ended_ms: now_ms,
+        };
+        let (readers, logs) = (self.groups.readers(topic, partitions), self.logs_of(topic));
+        let mut gone = noted
+            .positions
+            .gone_in(poll.positions(&readers, &logs), partitions);
+        // Each check applies its own policy.
+        let nobody_ignored = ReadersPolicy::default();
+        gone.extend(
+            noted
+                .uncommitted
+                .as_gone(partitions, &nobody_ignored, |partition| {
+                    self.offsets(topic, partition)
+                }),
+        );
+        self.groups.gone.insert(Arc::clone(topic), gone);
+    }
+
+    /// Whether it has the readers of a topic that are gone. The poll of a command has not.
+    pub(crate) fn is_recalled(&self, topic: &str) -> bool {
+        self.groups.gone.contains_key(topic)
     }
 }

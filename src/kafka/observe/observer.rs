@@ -241,7 +241,7 @@ impl<C: ClusterClient, S: PollScope> Observer<C, S> {
         };
         self.scope.confirm_cluster(&state.cluster.id).await?;
         state.verdicts = Arc::clone(&self.verdicts);
-        state.recall(&self.noted);
+        state.recall(&self.noted, self.clock.wall_ms());
         state
             .read_declared(&self.client, &declared, self.clock.wall_ms())
             .await;

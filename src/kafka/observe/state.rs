@@ -1,7 +1,10 @@
 //! One poll of a cluster: who reads, and where each log starts and ends.
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::Reader;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
@@ -183,8 +186,32 @@ impl ClusterState {
         readers
     }
 
-    /// The groups with a position or an assignment on a topic, and the mirrors that copy it.
+    /// The readers that the cluster shows, and those that still count although they are gone.
     pub(crate) fn discovered_readers(&self, topic: &Arc<str>) -> Vec<Reader> {
+        let mut readers = self.shown_readers(topic);
+        // Only mirrors leave expired positions on a cluster, and no policy reads theirs in another way.
+        recall_expired(&mut readers, &ReadersPolicy::default(), |partition| {
+            self.offsets(topic, partition)
+        });
+        add_gone(
+            &mut readers,
+            self.groups.gone.get(topic).map_or(&[], Vec::as_slice),
+        );
+        readers
+    }
+
+    /// The offsets of a log from its start to its high watermark, if they are known.
+    pub(super) fn offsets(&self, topic: &Arc<str>, partition: i32) -> Option<Range<i64>> {
+        let log = self
+            .logs
+            .get(&TopicPartition::new(topic, partition))?
+            .as_ref()
+            .ok()?;
+        Some(log.log_start..log.high_watermark)
+    }
+
+    /// The groups with a position or an assignment on a topic, and the mirrors that copy it.
+    pub(crate) fn shown_readers(&self, topic: &Arc<str>) -> Vec<Reader> {
         let Some(metadata) = self.metadata(topic) else {
             return Vec::new();
         };

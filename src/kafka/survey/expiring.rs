@@ -18,7 +18,7 @@ use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
 
 /// How long a process that polls waits for a commit of a group that never had members, ms.
-pub(super) const COMMIT_EXPECTED_MS: i64 = 10 * MINUTE_MS;
+pub(crate) const COMMIT_EXPECTED_MS: i64 = 10 * MINUTE_MS;
 
 /// By topic and group, where it stands without members.
 #[derive(Debug, Default)]
@@ -48,6 +48,7 @@ impl StoppedGroups {
             let stopped = topic.readers.iter_mut().filter(|reader| {
                 reader.kind == ReaderKind::Group
                     && !reader.required
+                    && !reader.positions.iter().all(|one| one.is_gone)
                     && reader.ignored.is_none()
                     && !now.state.groups.is_subscribed(&reader.name, &topic.name)
             });

@@ -8,7 +8,7 @@ mod ages;
 mod deleted;
 mod details;
 pub mod disks;
-mod expiring;
+pub(crate) mod expiring;
 mod freed;
 pub(crate) mod in_the_way;
 mod limits;

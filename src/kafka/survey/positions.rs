@@ -7,10 +7,8 @@ use tidemark_core::retention::{CountedPosition, CountedReader, Reading, Role, Un
 use tidemark_core::survey::{
     NoSafeValue, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, Survey, TopicSurvey, UnknownCause,
 };
-use tidemark_core::telemetry::text;
 
 use crate::client::{ClusterClient, TopicPartition};
-use crate::memory::positions::GroupPartition;
 use crate::observe::state::ClusterState;
 
 /// A topic with offsets and positions. Its lags are spans of offsets so far.
@@ -103,6 +101,7 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
 fn position(reader: &CountedReader, partition: &PartitionSurvey) -> Option<PositionSurvey> {
     let mut found = PositionSurvey {
         partition: partition.partition,
+        is_gone: reader.reader.position(partition.partition).is_gone() && !reader.required,
         ..PositionSurvey::default()
     };
     let offsets = match &partition.offsets {
@@ -135,39 +134,6 @@ fn position(reader: &CountedReader, partition: &PartitionSurvey) -> Option<Posit
         }
     }
     Some(found)
-}
-
-/// Adds the groups that have vanished from a topic at their last offsets, where trim waits for them.
-pub fn add_vanished(survey: &mut Survey, topic: &str, vanished: &[(GroupPartition, i64)]) {
-    let Some(found) = survey.topics.iter_mut().find(|found| found.name == topic) else {
-        return;
-    };
-    for of_group in vanished.chunk_by(|((one, _), _), ((other, _), _)| one == other) {
-        let Some(((group, _), _)) = of_group.first() else {
-            continue;
-        };
-        let positions = of_group.iter().filter_map(|((_, partition), offset)| {
-            let mut position = PositionSurvey {
-                partition: *partition,
-                ..PositionSurvey::default()
-            };
-            position.move_to(*offset, *found.partition(*partition)?.offsets.as_ref().ok()?);
-            Some(position)
-        });
-        let positions = positions.collect();
-        // A group that is required, or has other commits, is there already.
-        if !found.readers.iter().any(|reader| reader.name == **group) {
-            found.readers.push(ReaderSurvey {
-                live: Some(false),
-                ..ReaderSurvey::new(ReaderKind::Group, group, positions)
-            });
-        }
-        survey.problems.push(format!(
-            "group {} has vanished from topic {topic}: trim waits for it at or before its last position, but it blocks no change \
-             unless it is under readers.required; readers.ignored lets trim go on",
-            text::name(group)
-        ));
-    }
 }
 
 /// Reads the offsets of groups below a log start once more. A poll reads positions before logs, so a group that

@@ -79,7 +79,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             began_ms: self.now_ms,
             ended_ms: self.now_ms,
         });
-        let mut declared = TrimmedTopic::new(policy, desired.readers.clone()).remembering(&memory);
+        let mut declared = TrimmedTopic::new(policy, desired.readers.clone());
         if spec.trims_once {
             let margin_ms = desired
                 .readers

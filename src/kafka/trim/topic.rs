@@ -8,15 +8,13 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CLOCK_TOLERANCE_MS, CountedReader, PositionState, Reader, counted_readers};
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::text;
-use tidemark_core::trim::{self, PartitionFinding, ReaderFinding, TrimObstacle, recall_expired};
+use tidemark_core::trim::{self, PartitionFinding, ReaderFinding, TrimObstacle};
 use tidemark_log::fs::checkpoints::format_id;
 
 use super::decide::{TrimLimits, TrimStep};
 use super::examine::ExaminedPartition;
 use crate::ages::LifetimeSettings;
 use crate::client::{ClusterError, TopicPartition};
-use crate::memory::TopicMemory;
-use crate::memory::positions::GroupPartition;
 use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
 use crate::write::permit::DeclaredTrim;
 
@@ -33,8 +31,6 @@ pub struct TrimmedTopic {
     pub coming_retention_ms: Option<i64>,
     /// By partition, the offset below which a person has agreed to a single trim. Nothing else goes.
     pub confirmed: Option<BTreeMap<i32, i64>>,
-    /// What earlier polls have shown of commits that are gone, or that lay beyond the end of their log.
-    pub corrections: BTreeMap<GroupPartition, PositionState>,
     /// By declared reader and partition, the offset below which records arrived before its `behindAtMost`. A plan
     /// has none, and shows what goes once that time has passed.
     pub arrived: BTreeMap<String, Vec<i64>>,
@@ -50,7 +46,6 @@ impl TrimmedTopic {
             recorded_id: None,
             coming_retention_ms: None,
             confirmed: None,
-            corrections: BTreeMap::new(),
             arrived: BTreeMap::new(),
         }
     }
@@ -62,15 +57,6 @@ impl TrimmedTopic {
             readers: self.readers.clone(),
             recorded_id: self.recorded_id.clone(),
             coming_retention_ms: self.coming_retention_ms,
-        }
-    }
-
-    /// With the groups that have vanished.
-    #[must_use]
-    pub(crate) fn remembering(self, memory: &TopicMemory) -> Self {
-        Self {
-            corrections: memory.corrections(),
-            ..self
         }
     }
 
@@ -121,20 +107,13 @@ impl TrimmedTopic {
         topic: &Arc<str>,
         located: Option<&Result<Vec<Reader>, ClusterError>>,
     ) -> Vec<Reader> {
-        let partitions = state.metadata(topic).map_or(0, |found| found.partitions.len());
         let mut readers = state.discovered_readers_under(topic, &self.readers);
-        correct(&mut readers, &self.corrections, partitions);
-        recall_expired(&mut readers, &self.readers, |partition| {
-            let log = state.logs.get(&TopicPartition::new(topic, partition))?.as_ref();
-            // Where the log is unknown, it may have the next record.
-            Some(log.map_or(0..i64::MAX, |log| log.log_start..log.high_watermark))
-        });
         for (alias, partition) in state.mirrors.unproven(topic, &self.readers) {
             let is_it = |reader: &&mut Reader| reader.kind == ReaderKind::Mirror && *reader.name == *alias;
             let mirror = readers.iter_mut().find(is_it);
             if let Some(position) =
                 mirror.and_then(|one| one.positions.get_mut(usize::try_from(partition).ok()?))
-                && matches!(position.state, PositionState::At(_))
+                && matches!(position.state, PositionState::At(_) | PositionState::Gone(_))
             {
                 position.state = PositionState::Assigned;
             }
@@ -385,38 +364,4 @@ fn by_arrival(mut reader: Reader, arrived: &BTreeMap<String, Vec<i64>>) -> Reade
         }
     }
     reader
-}
-
-/// Puts what is remembered in the place of the positions of a poll, unless the group has committed since.
-fn correct(
-    readers: &mut Vec<Reader>,
-    corrections: &BTreeMap<GroupPartition, PositionState>,
-    partitions: usize,
-) {
-    let groups = readers
-        .iter()
-        .enumerate()
-        .filter(|(_, reader)| reader.kind == ReaderKind::Group);
-    let mut places: BTreeMap<Arc<str>, usize> = groups
-        .map(|(index, reader)| (Arc::clone(&reader.name), index))
-        .collect();
-    for ((group, partition), remembered) in corrections {
-        let index = *places.entry(Arc::clone(group)).or_insert_with(|| {
-            readers.push(Reader::group(group, vec![PositionState::Absent; partitions]));
-            readers.len() - 1
-        });
-        let position = usize::try_from(*partition).ok();
-        let Some(position) = position.and_then(|position| readers[index].positions.get_mut(position)) else {
-            continue;
-        };
-        match (position.state, *remembered) {
-            (PositionState::At(now) | PositionState::BeyondEpoch(now), PositionState::BeyondEnd(then))
-                if now == then =>
-            {
-                position.state = *remembered
-            }
-            (PositionState::Absent, _) => position.state = *remembered,
-            _ => {}
-        }
-    }
 }

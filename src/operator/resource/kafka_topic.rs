@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
 use tidemark_core::contract::{DeletionPolicy, DesiredTopic, OnLoss, Owner, ReadersPolicy, WhenNone};
+use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
 use tidemark_core::{keys, names, suggestions};
 
@@ -102,6 +103,8 @@ pub struct StrimziTopic {
     pub desired: DesiredTopic,
     /// `spec.replicas`, which is not in `desired`: no change of it deletes a record.
     pub replicas: Option<i16>,
+    /// What the operator has stored on the live object. A manifest has none.
+    pub remembered: Remembered,
 }
 
 /// Reads one KafkaTopic as the API server sends it. `namespace` is that of an object that names none.
@@ -168,6 +171,7 @@ pub(super) fn of_document(node: &Node, namespace: &str) -> Result<StrimziTopic, 
         topic,
         desired,
         replicas,
+        remembered: Remembered::default(),
     })
 }
 

@@ -74,7 +74,9 @@ pub(crate) fn read(
         // Strimzi applies no clamp, and only a waiver accepts a loss.
         read.desired.readers.on_loss = OnLoss::Refuse;
     }
-    if lifetimes::has_unreadable_memory(object) {
+    if let Some(remembered) = lifetimes::remembered(object) {
+        read.remembered = remembered;
+    } else if lifetimes::has_unreadable_memory(object) {
         // A reader from the start blocks every lowering and deletion, and no raise.
         read.desired.readers.declared.push(DeclaredReader {
             name: format!("({})", lifetimes::unreadable_memory()),

@@ -19,7 +19,7 @@ use crate::resource::kafka_topic::StrimziTopic;
 
 /// Readers and logs of some topics as they are now. A poll could be too old: there is no second check.
 pub(crate) struct LiveTopics<'a> {
-    client: &'a KafkaClient,
+    storage: &'a ClusterStorage<KafkaClient>,
     state: ClusterState,
     clock: &'a dyn Clock,
 }
@@ -33,15 +33,35 @@ impl<'a> LiveTopics<'a> {
         topics: impl Iterator<Item = &StrimziTopic>,
         clock: &'a dyn Clock,
     ) -> Result<Self, NotApplied> {
-        let names: BTreeSet<Arc<str>> = topics.map(|read| Arc::from(read.topic.topic_name())).collect();
+        let topics = Vec::from_iter(topics);
+        let names: BTreeSet<Arc<str>> = topics
+            .iter()
+            .map(|read| Arc::from(read.topic.topic_name()))
+            .collect();
         let state = storage.observe_now(&names).await;
-        let state = state.map_err(|error| blocked_by_error(&StorageError::from(error)))?;
+        let mut state = state.map_err(|error| blocked_by_error(&StorageError::from(error)))?;
         if let Some(known) = known.filter(|known| *known != state.cluster.id) {
             let message = format!("cluster {} answers in the place of {known}", state.cluster.id);
             return Err(NotApplied::new(Reason::IdentityMismatch, message));
         }
-        let client = storage.client();
-        Ok(Self { client, state, clock })
+        for read in topics {
+            storage.recall(
+                &mut state,
+                read.topic.topic_name(),
+                &read.desired.readers,
+                &read.remembered,
+            );
+        }
+        Ok(Self {
+            storage,
+            state,
+            clock,
+        })
+    }
+
+    /// Has the readers remembered that hold a KafkaTopic.
+    pub(crate) async fn remember_blockers(&self, read: &StrimziTopic, verdict: &Verdict) {
+        Box::pin(self.storage.remember_blockers(read.topic.topic_name(), verdict)).await;
     }
 
     /// What to say if a change goes in because a reader that had `blocked` it is gone.
@@ -64,7 +84,7 @@ impl<'a> LiveTopics<'a> {
 
     fn planner(&self) -> TopicPlanner<'_, KafkaClient> {
         TopicPlanner {
-            client: self.client,
+            client: self.storage.client(),
             state: &self.state,
             now_ms: self.clock.wall_ms(),
         }

@@ -19,7 +19,7 @@ use uuid::Uuid;
 
 use crate::answers;
 use crate::cluster::{
-    COORDINATORS, ORDERS, Partition, TAIL, TOPICS, Term, coordinator_of, partitions, topic_named,
+    COORDINATORS, ORDERS, Partition, TOPICS, Term, coordinator_of, partitions, topic_named,
 };
 use crate::hidden::{SHARE_GROUP, SYNCS_TOPIC};
 use crate::log::{Log, RECORD_BYTES};
@@ -240,9 +240,13 @@ impl ClusterClient for SimulatedClient {
                         subscribes: true,
                     });
                 }
-                if world.cluster.is_tailed && number == coordinator_of(TAIL) {
+                if let Some(group) = world
+                    .cluster
+                    .tailed_by
+                    .filter(|group| number == coordinator_of(group))
+                {
                     listed.push(GroupListing {
-                        id: TAIL.into(),
+                        id: group.into(),
                         kind: Some(GroupType::Classic),
                         state: "Stable".to_owned(),
                         subscribes: true,

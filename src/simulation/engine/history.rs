@@ -7,11 +7,12 @@ use tidemark_core::reason::Reason;
 use tidemark_core::storage::NoStorage;
 use tidemark_operator::reconcile::Next;
 
-use super::MAX_PARTITIONS;
+use super::clients::JOB;
 use super::ledger::{Actor, Ledger};
 use super::operator::{self, Resource};
 use super::sidecar::{START_MS, Sidecar};
 use super::steps::{Step, Stop};
+use super::{MAX_PARTITIONS, TOPIC};
 use crate::ledger::{Breach, Checked, Violation};
 
 /// Neither process needs more rounds than this to settle.
@@ -209,6 +210,9 @@ impl History {
     /// Shows the ledger what `actor` has done. Returns whether the settings or the pending change are others now.
     fn observe(&mut self, actor: Actor) -> Result<bool, Violation> {
         let events = self.take_events();
+        if self.sidecar.engine.remembers_consumer(TOPIC, JOB) {
+            self.ledger.remember_consumer()?;
+        }
         self.ledger
             .observe(actor, self.resource.as_ref(), self.sidecar.observe(), &events)
     }

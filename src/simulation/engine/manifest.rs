@@ -168,7 +168,7 @@ impl Manifest {
             }
             Edit::Required => readers.required = Vec::from_iter(is_set.then_some(group)),
             Edit::Ignored => {
-                let group = random.pick(&[&group, &group, "a*", "*"]).to_owned();
+                let group = random.pick(&[&group, &group, "a*", "job@*", "*"]).to_owned();
                 let reason = "it is retired".to_owned();
                 readers.ignored = Vec::from_iter(is_set.then_some(IgnoredReader { group, reason }));
             }

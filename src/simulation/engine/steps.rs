@@ -72,12 +72,14 @@ enum Trouble {
     DeleteTopic,
     DeleteResource,
     ShortWait,
+    /// Two weeks pass without an edit, in which only one group reads.
+    QuietWeeks,
     RestartEngine,
     StopOperator,
     KillOperator,
 }
 
-const TROUBLES: [Trouble; 13] = {
+const TROUBLES: [Trouble; 14] = {
     use Trouble::*;
     [
         Replay,
@@ -90,6 +92,7 @@ const TROUBLES: [Trouble; 13] = {
         DeleteTopic,
         DeleteResource,
         ShortWait,
+        QuietWeeks,
         RestartEngine,
         StopOperator,
         KillOperator,
@@ -243,6 +246,13 @@ impl Team {
             Trouble::DeleteTopic => Step::DeleteTopic,
             Trouble::DeleteResource => Step::DeleteResource,
             Trouble::ShortWait => Step::Wait(random.pick(&[0, 1, 4, 6]) * MINUTE_MS),
+            Trouble::QuietWeeks => {
+                for _ in 0..2 {
+                    self.steps.push(Step::CommitAll(group, 100));
+                    self.wait(7 * DAY_MS - HOUR_MS);
+                }
+                return;
+            }
             Trouble::RestartEngine => Step::RestartEngine(random.pick(&[Stop::Clean, Stop::Crash])),
             Trouble::StopOperator => Step::StopOperator,
             Trouble::KillOperator => Step::KillOperator,

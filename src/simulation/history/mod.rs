@@ -1,4 +1,5 @@
 //! Random histories: a careless team, its producers and readers, and a troubled cluster.
+mod absences;
 mod manifests;
 mod prediction;
 mod settling;
@@ -11,6 +12,7 @@ use tidemark_core::random::Random;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
+use self::absences::WayOut;
 pub use self::steps::Step;
 use crate::cluster::{Partition, partitions};
 use crate::{Moment, Outcome, Setup, Simulation, Spec};
@@ -46,6 +48,8 @@ const TROUBLES: &[Step] = {
     &[
         DeleteGroup,
         ExpireGroup,
+        QuietWeeks,
+        Outage,
         StartOver,
         Abandon,
         OutdateEpochs,
@@ -140,6 +144,7 @@ pub fn play_with(setup: Setup, topics: usize, troubles: &[Step]) -> Outcome {
             taken: Vec::new(),
             cut_ends: Vec::new(),
             command: None,
+            way_out: None,
             calm_at: Instant::now(),
         };
         team.begin().await;
@@ -168,6 +173,8 @@ struct Team<'a> {
     command: Option<AbortOnDropHandle<()>>,
     /// When the last process that was frozen runs again.
     calm_at: Instant,
+    /// How the second group ceases to count at the end, if it does not come back.
+    way_out: Option<WayOut>,
 }
 
 fn seconds(count: u64) -> Duration {

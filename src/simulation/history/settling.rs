@@ -3,12 +3,14 @@ use tidemark_core::contract::OnLoss;
 use tokio::time::sleep_until;
 
 use super::{GROUPS, Step, THROW_AWAY_GROUP, Team, crowd};
-use crate::cluster::partitions;
+use crate::cluster::{ORDERS, partitions};
 use crate::log::DAY_MS;
 use crate::{Breach, Spec};
 
 /// The polls within which all that is allowed has happened, once the faults have ended.
 const POLLS_TO_SETTLE: u64 = 8;
+/// The polls after which a way out is taken again.
+const POLLS_PER_WAY_OUT: u64 = 5;
 const OLDER_THAN_DAYS: i64 = 5;
 
 impl Team<'_> {
@@ -20,9 +22,6 @@ impl Team<'_> {
             let mut world = self.simulation.world();
             (world.network.next_read, world.network.next_write) = (None, None);
             world.set_clock_ahead(0);
-            if self.taken.contains(&Step::Crowd) {
-                world.remove_groups(&crowd(), false);
-            }
         }
         self.simulation.start();
         self.simulation.set_observes_only(false);
@@ -42,6 +41,7 @@ impl Team<'_> {
                 spec.cleanup_policy.get_or_insert("delete");
             }
         }
+        self.way_out = self.choose_way_out();
         self.simulation.set_rule(None);
         // A position that is in doubt becomes known with the commit of another offset.
         for (partition, cut_end) in std::mem::take(&mut self.cut_ends) {
@@ -52,6 +52,9 @@ impl Team<'_> {
         sleep_until(self.calm_at).await;
         let old_before_ms = self.simulation.world().now_ms() - OLDER_THAN_DAYS * DAY_MS;
         for polls in 1.. {
+            if polls % POLLS_PER_WAY_OUT == 2 {
+                self.take_way_out().await;
+            }
             let missing = Vec::from_iter(
                 (0..self.specs.len()).filter_map(|topic| Some((topic, self.missing(topic, old_before_ms)?))),
             );
@@ -75,6 +78,7 @@ impl Team<'_> {
         use Step::*;
         let count = |steps: &[Step]| self.taken.iter().filter(|step| steps.contains(step)).count();
         let owed = [
+            (self.way_out.is_some(), 2 * POLLS_PER_WAY_OUT),
             (count(&[SpoilRead, SpoilWrite]) > 0, 7),
             (count(&[StartEmpty]) > 0, 2),
             (count(&[Throttle]) > 0, 6),
@@ -105,6 +109,8 @@ impl Team<'_> {
             Abandon,
             DeleteGroup,
             ExpireGroup,
+            QuietWeeks,
+            Outage,
             StartOver,
             Replace,
             DeleteResource,
@@ -126,6 +132,15 @@ impl Team<'_> {
             }
         }
         self.catch_up(topic);
+        if self.taken.contains(&Step::Crowd) {
+            // After a restart, this name stands for those of them that were too many to store.
+            self.specs[topic].ignored = Some("tidemark-unremembered-groups");
+            let mut world = self.simulation.world();
+            for partition in partitions(ORDERS) {
+                let end = world.cluster.log(partition).end();
+                world.commit(&crowd(), partition, end, false);
+            }
+        }
         if self.taken.contains(&Step::Abandon) {
             self.simulation.world().look(THROW_AWAY_GROUP, topic);
         }
@@ -146,18 +161,26 @@ impl Team<'_> {
         if may_be_table && reason("Ready").as_deref() == Some("CompactedData") {
             self.specs[topic].on_loss = Some(OnLoss::Allow);
         }
+        // A raise of a table stays until its manifest is edited.
+        if may_be_table && reason("Ready").as_deref() == Some("RaiseKept") {
+            self.specs[topic].retention_days = if self.specs[topic].retention_days == 70 {
+                71
+            } else {
+                70
+            };
+        }
         let spec = self.specs[topic];
         let declared = self.simulation.world().resources[topic]
             .as_ref()
             .and_then(|resource| resource.spec);
         if declared != Some(spec) {
-            // The way out of a deletion that `minAge` or a declared reader blocks.
+            // The way out of a deletion that `minAge`, a declared reader or a group without a name blocks.
             let goes_by_age = |world: &crate::World| {
                 world.stored[topic]
                     .as_ref()
                     .is_some_and(|one| one.readers.min_age_ms.is_some() || !one.readers.declared.is_empty())
             };
-            if goes_by_age(&self.simulation.world()) {
+            if goes_by_age(&self.simulation.world()) || self.taken.contains(&Step::Crowd) {
                 self.simulation.retain(topic);
             }
             self.simulation.declare_topic(topic, spec);
@@ -179,9 +202,7 @@ impl Team<'_> {
             return Some("MaxAgeOk is wrong");
         }
         let mut logs = world.cluster.logs[topic].iter();
-        (spec.can_trim()
-            && !self.taken.contains(&Step::Crowd)
-            && logs.any(|log| log.start < log.first_since(old_before_ms)))
-        .then_some("old records that all have read are not trimmed")
+        (spec.older_than_days.is_some() && logs.any(|log| log.start < log.first_since(old_before_ms)))
+            .then_some("old records that all have read are not trimmed")
     }
 }

@@ -8,7 +8,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::manifests::{COMPACTION_DAYS, MARGINS_S, RETENTION_DAYS, SIZES};
 use super::{GROUPS, THROW_AWAY_GROUP, Team, crowd, seconds};
 use crate::cluster::{
-    BROKERS, COORDINATORS, Health, OFFSETS_RETENTION_MS, PARTITIONS, Partition, partitions,
+    BROKERS, COORDINATORS, Health, OFFSETS_RETENTION_MS, PARTITIONS, Partition, TAIL, partitions,
 };
 use crate::log::{DAY_MS, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES};
 use crate::{Fault, Moment, Spec};
@@ -27,6 +27,10 @@ pub enum Step {
     Heal,
     DeleteGroup,
     ExpireGroup,
+    /// Two weeks pass without an edit, in which a group expires.
+    QuietWeeks,
+    /// Hours pass without Tidemark.
+    Outage,
     /// A group is deleted, and commits on only one partition. The groups of such a history subscribe.
     StartOver,
     /// All groups are deleted, and a throw-away group may have a look.
@@ -184,6 +188,8 @@ impl Team<'_> {
             }
             Step::TakeOver => simulation.take_over(seconds(self.random.pick(&[1, 25]))).await,
             Step::ExpireGroup => self.expire(target.group).await,
+            Step::QuietWeeks => self.quiet_weeks(target).await,
+            Step::Outage => self.outage(target).await,
             Step::Heal => self.heal(),
             Step::Lag => self.trouble(target.broker, Health::Lagging),
             Step::CutOff => self.trouble(target.broker, Health::CutOff),
@@ -234,7 +240,7 @@ impl Team<'_> {
     }
 
     pub(super) fn catch_up(&mut self, topic: usize) {
-        GROUPS
+        GROUPS[..if self.way_out.is_some() { 1 } else { 2 }]
             .iter()
             .for_each(|group| self.simulation.world().catch_up(group, topic));
     }
@@ -274,7 +280,7 @@ impl Team<'_> {
     }
 
     /// Waits until the offsets of a group expire.
-    async fn expire(&mut self, group: &str) {
+    pub(super) async fn expire(&mut self, group: &str) {
         let left_ms = {
             let world = self.simulation.world();
             let commits = world.cluster.commits_of(group).into_iter().flatten();
@@ -287,7 +293,7 @@ impl Team<'_> {
 
     pub(super) fn heal(&mut self) {
         let cluster = &mut self.simulation.world().cluster;
-        cluster.is_tailed = false;
+        cluster.tailed_by = None;
         cluster.throttle(None);
         cluster
             .troubled()
@@ -355,7 +361,7 @@ impl Team<'_> {
                 world.commit(&groups, partition, offset, false);
             }
             Step::Pass => world.pass(),
-            Step::Tail => world.cluster.is_tailed = true,
+            Step::Tail => world.cluster.tailed_by = Some(TAIL),
             Step::ReadAndPurge => {
                 GROUPS
                     .iter()

@@ -83,10 +83,7 @@ impl Ledger {
         let fail = |breach: Breach, why: &str| {
             Err(breach.because(format_args!("{record:?} of partition {partition}: {why}")))
         };
-        let holds = |progress: Progress| match sent.is_command {
-            true => progress.has_not_read(record),
-            false => progress.holds_trim(record),
-        };
+        let holds = |progress: Progress| progress.keeps(record, sent);
         let older_than_ms = terms.spec.older_than_days.unwrap_or(0) * DAY_MS;
         if record.written_ms() >= sent.at_ms - older_than_ms {
             return fail(Breach::TrimmedYoung, "it is younger than olderThan");

@@ -18,6 +18,7 @@ use tidemark_core::settings::Overrides;
 use self::alterations::CheckedEdit;
 pub(crate) use self::alterations::Overtaken;
 pub(crate) use self::deletions::Trim;
+pub(crate) use self::positions::CompletePoll;
 use self::positions::Positions;
 use self::reports::Reports;
 use crate::cluster::{Commit, PARTITIONS};
@@ -42,6 +43,8 @@ pub enum Breach {
     LoweredBehindReader,
     LoweredUnchecked,
     NotRolledBack,
+    /// A clamp has reached an unread record within the time for which it holds without Tidemark.
+    ClampRanOut,
     BelowMinAge,
     WithoutReader,
     RaiseSetBack,
@@ -266,6 +269,9 @@ impl Ledger {
     /// `group` commits `offset`, and so has read the records of a partition below the serial number `next`.
     pub fn commit(&mut self, group: &Arc<str>, partition: usize, (offset, next): (i64, u64), now_ms: i64) {
         self.positions[partition].commit(group, (offset, next), now_ms);
+        self.positions
+            .iter_mut()
+            .for_each(|positions| positions.stir(group, now_ms));
         self.reports.commit(group, partition, offset);
     }
 
@@ -283,7 +289,18 @@ impl Ledger {
         self.reports.remove_group(group);
     }
 
-    /// The topic has no `trim`, or no Topic, so its positions are not stored.
+    pub fn end_trim(&mut self) {
+        self.positions.iter_mut().for_each(Positions::end_trim);
+    }
+
+    /// Another manager has started.
+    pub fn restart(&mut self, now_ms: i64) {
+        self.positions
+            .iter_mut()
+            .for_each(|positions| positions.restart(now_ms));
+    }
+
+    /// Nothing is stored of the topic.
     pub fn forget_positions(&mut self, now_ms: i64) {
         self.positions
             .iter_mut()

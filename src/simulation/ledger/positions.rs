@@ -2,6 +2,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::Sent;
 use crate::cluster::{Commit, OFFSETS_RETENTION_MS};
 use crate::log::{Log, Record};
 use crate::spec::Terms;
@@ -10,12 +11,14 @@ use crate::spec::Terms;
 const POLLS_TO_REMEMBER: usize = 2;
 /// The earlier one is replaced within this time.
 const STORE_INTERVAL_MS: i64 = OFFSETS_RETENTION_MS / 4;
+/// A group whose commits stand still for this long before unread records has stopped, and is stored without `trim` too.
+const STOPPED_AFTER_MS: i64 = OFFSETS_RETENTION_MS / 4;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
     /// The group has read the records below this serial number.
     Reads(u64),
-    /// So it had when its offsets expired, and trim waits for it.
+    /// So it had when its offsets expired, and it still counts.
     Expired(u64),
     /// It has a commit of which nobody can know that its records were replaced.
     Misled,
@@ -28,6 +31,14 @@ pub struct Position {
     history: Vec<(i64, Progress)>,
     /// When the complete polls under `trim` since the last commit began.
     polls: Vec<i64>,
+    /// The beginning and the end of each complete poll of this manager that has found the group stopped or gone.
+    idle_polls: Vec<(i64, i64)>,
+    /// Only a poll that begins after this time can be among those.
+    stirred_ms: i64,
+    /// Whether those were enough to have it stored.
+    is_stored_as_idle: bool,
+    /// Whether this manager has seen the last commit.
+    is_in_memory: bool,
     /// The commits that its log was cut below. Each is in doubt also when the group commits it again.
     doubted: Vec<i64>,
     /// Whether its commit is one of those, or it has none.
@@ -45,12 +56,36 @@ impl Progress {
         matches!(self, Self::Reads(next) if next <= record.serial)
     }
 
-    pub fn holds_trim(self, record: &Record) -> bool {
-        matches!(self, Self::Reads(next) | Self::Expired(next) if next <= record.serial)
+    /// Whether a write has to leave this record. A command knows nothing of the groups that have expired.
+    pub fn keeps(self, record: &Record, sent: &Sent) -> bool {
+        self.has_not_read(record)
+            || (!sent.is_command && matches!(self, Self::Expired(next) if next <= record.serial))
     }
 }
 
 impl Position {
+    fn is_stored(&self) -> bool {
+        self.is_stored_as_idle || self.polls.len() >= POLLS_TO_REMEMBER
+    }
+
+    /// No poll has seen it as it is now.
+    fn forget_polls(&mut self) {
+        (
+            self.polls,
+            self.idle_polls,
+            self.is_stored_as_idle,
+            self.is_in_memory,
+        ) = Default::default();
+    }
+
+    /// A group that is still there may not look stopped any more.
+    fn stir(&mut self, now_ms: i64) {
+        self.stirred_ms = now_ms;
+        if !matches!(self.now(), Progress::Expired(_)) {
+            (self.idle_polls, self.is_stored_as_idle) = Default::default();
+        }
+    }
+
     pub fn now(&self) -> Progress {
         self.history
             .last()
@@ -67,7 +102,7 @@ impl Position {
             _ => false,
         };
         let earlier = self.history.iter().filter_map(|(_, progress)| match progress {
-            Progress::Reads(next) if !is_stored => Some(*next),
+            Progress::Reads(next) if !is_stored && !self.is_in_memory => Some(*next),
             _ => None,
         });
         earlier.fold(next, u64::min)
@@ -114,7 +149,7 @@ impl Positions {
     pub fn commit(&mut self, group: &Arc<str>, (offset, next): (i64, u64), now_ms: i64) {
         let position = self.0.entry(Arc::clone(group)).or_default();
         position.history.push((now_ms, Progress::Reads(next)));
-        position.polls.clear();
+        position.forget_polls();
         position.is_unknown = position.doubted.contains(&offset);
         position.uncommitted_until_ms = position.uncommitted_until_ms.min(now_ms);
     }
@@ -130,12 +165,12 @@ impl Positions {
         };
         let is_lost = |next| log.start > 0 && next <= log.record(log.start - 1).serial;
         let progress = match position.now() {
-            Progress::Expired(_) => return,
+            Progress::Expired(_) if has_expired => return,
             Progress::Reads(next)
                 if has_expired
                     && has_unread(next)
                     && !is_lost(next)
-                    && position.polls.len() >= POLLS_TO_REMEMBER =>
+                    && (position.is_in_memory || position.is_stored()) =>
             {
                 Progress::Expired(next)
             }
@@ -147,6 +182,7 @@ impl Positions {
     /// An expired group counts until its next record is deleted, by the commit that was stored.
     pub fn delete(&mut self, records: &[Record], now_ms: i64) {
         if let Some(last) = records.last() {
+            self.0.values_mut().for_each(|position| position.stir(now_ms));
             self.release(now_ms, |position, next| {
                 position.least_stored(next) <= last.serial
             });
@@ -163,13 +199,38 @@ impl Positions {
 
     pub fn forget(&mut self, now_ms: i64) {
         self.release(now_ms, |_, _| true);
-        self.0.values_mut().for_each(|position| position.polls.clear());
+        self.0.values_mut().for_each(Position::forget_polls);
+    }
+
+    /// A group has committed, on this partition or another.
+    pub fn stir(&mut self, group: &str, now_ms: i64) {
+        self.0
+            .get_mut(group)
+            .into_iter()
+            .for_each(|position| position.stir(now_ms));
+    }
+
+    /// Groups that read on are no longer stored.
+    pub fn end_trim(&mut self) {
+        let present = self
+            .0
+            .values_mut()
+            .filter(|position| !matches!(position.now(), Progress::Expired(_)) || position.is_in_memory);
+        present.for_each(|position| position.polls.clear());
+    }
+
+    /// A new manager knows only what is stored.
+    pub fn restart(&mut self, now_ms: i64) {
+        self.release(now_ms, |position, _| !position.is_stored());
+        for position in self.0.values_mut() {
+            (position.idle_polls, position.is_in_memory) = Default::default();
+        }
     }
 
     /// Nothing is remembered of a group while it is ignored.
     pub fn forget_group(&mut self, group: &str, now_ms: i64) {
         if let Some(position) = self.0.get_mut(group) {
-            position.polls.clear();
+            position.forget_polls();
             if matches!(position.now(), Progress::Expired(_)) {
                 position.history.push((now_ms, Progress::Absent));
             }
@@ -178,10 +239,12 @@ impl Positions {
 
     /// An expired group goes on counting if its next record is among those up to `last_kept`.
     pub fn cut(&mut self, last_kept: Option<Record>, beyond: &[(Arc<str>, Commit)], now_ms: i64) {
+        self.0.values_mut().for_each(|position| position.stir(now_ms));
         for (group, commit) in beyond {
             let position = self.0.get_mut(group).unwrap();
             // What is remembered has no epoch, so a poll has to see the cut before the commit expires.
-            (position.is_unknown, position.polls) = (true, Vec::new());
+            position.is_unknown = true;
+            position.forget_polls();
             position.doubted.push(commit.offset);
             if commit.epoch.is_none() {
                 position.history.push((now_ms, Progress::Misled));
@@ -190,14 +253,46 @@ impl Positions {
         self.release(now_ms, |_, next| last_kept.is_none_or(|last| last.serial < next));
     }
 
-    /// A complete poll under `trim`, which began at `began_ms`, has ended.
-    pub fn polled(&mut self, began_ms: i64, ignored: Option<&Arc<str>>) {
+    /// A complete poll has ended.
+    pub fn polled(&mut self, poll: CompletePoll, log: &Log, ignored: Option<&Arc<str>>) {
         for (_, position) in self.0.iter_mut().filter(|(group, _)| Some(*group) != ignored) {
-            let is_seen = position
+            let Some(&(_, progress)) = position
                 .history
                 .last()
-                .is_some_and(|(at_ms, progress)| *at_ms < began_ms && matches!(progress, Progress::Reads(_)));
-            position.polls.extend(is_seen.then_some(began_ms));
+                .filter(|(at_ms, _)| *at_ms < poll.began_ms)
+            else {
+                continue;
+            };
+            let (Progress::Reads(next) | Progress::Expired(next)) = progress else {
+                continue;
+            };
+            if progress == Progress::Reads(next) {
+                position.is_in_memory = true;
+                position
+                    .polls
+                    .extend((poll.trims && poll.can_store).then_some(poll.began_ms));
+            }
+            let seen = log.between(0, log.end_at(poll.began_ms - 1)).last();
+            if poll.can_store
+                && position.stirred_ms < poll.began_ms
+                && seen.is_some_and(|last| next <= last.serial)
+            {
+                position.idle_polls.push((poll.began_ms, poll.ended_ms));
+            }
+            if let [(_, first_ms), .., (last_but_one_ms, _), _] = position.idle_polls[..] {
+                position.is_stored_as_idle |= last_but_one_ms - first_ms >= STOPPED_AFTER_MS;
+            }
         }
     }
+}
+
+/// A poll that has met no fault.
+#[derive(Debug, Clone, Copy)]
+pub struct CompletePoll {
+    pub began_ms: i64,
+    pub ended_ms: i64,
+    /// Whether the topic has had `trim` all that time.
+    pub trims: bool,
+    /// Whether no change of the topic has waited for a broker.
+    pub can_store: bool,
 }

@@ -1,5 +1,5 @@
 //! Who counts as a reader under a declaration, and whether they let records go.
-use super::{Breach, Checked, Ledger, Sent};
+use super::{Breach, Checked, Ledger, Sent, TopicLogs};
 use crate::log::{Log, Record};
 use crate::spec::{DECLARED_READER, Terms};
 
@@ -52,6 +52,18 @@ impl Ledger {
         })
     }
 
+    /// Whether the groups have read all that a pass may take by a limit that reaches back to `young_from_ms`.
+    pub fn has_read_before(&self, young_from_ms: i64, logs: &TopicLogs, terms: Terms) -> Checked {
+        self.positions.iter().zip(logs).try_for_each(|(positions, log)| {
+            let last = log.between(0, log.first_since(young_from_ms)).last();
+            let behind = last
+                .and_then(|last| positions.find(terms, (i64::MAX, i64::MAX), |one| one.has_not_read(last)));
+            behind.map_or(Ok(()), |group| {
+                Err(Breach::ClampRanOut.because(format_args!("{group} has not read {last:?}")))
+            })
+        })
+    }
+
     /// Whether a group shows that somebody takes care of the topic.
     pub(super) fn is_lasting(&self, group: &str, terms: Terms) -> bool {
         terms.counts(group) && !self.looks.contains(group)
@@ -69,7 +81,7 @@ impl Ledger {
         let Some(last) = last else { return Ok(()) };
         let positions = &self.positions[partition];
         let behind = positions.find(terms, (sent.checked_ms, i64::MAX), |progress| {
-            progress.has_not_read(last)
+            progress.keeps(last, sent)
         });
         let missing = terms
             .required()

@@ -7,7 +7,7 @@ use tidemark_core::survey::ReaderLoss;
 use tidemark_kafka::EventFacts;
 
 use super::positions::Positions;
-use super::{Breach, Checked, Ledger, TopicLogs};
+use super::{Breach, Checked, CompletePoll, Ledger, TopicLogs};
 use crate::cluster::{PARTITIONS, TAIL};
 use crate::log::Log;
 
@@ -336,13 +336,18 @@ impl Ledger {
         Ok(before - reports.debts.len())
     }
 
-    /// A complete poll that began at `began_ms` has ended. It has to have reported all that was lost before.
-    pub fn polled(&mut self, process: usize, began_ms: i64, trims: bool, min_age_ms: Option<i64>) -> Checked {
-        if trims {
-            self.positions
-                .iter_mut()
-                .for_each(|positions| positions.polled(began_ms, self.reports.ignored.as_ref()));
+    /// A complete poll has ended. It has to have reported all that was lost before.
+    pub fn polled(
+        &mut self,
+        process: usize,
+        poll: CompletePoll,
+        logs: &TopicLogs,
+        min_age_ms: Option<i64>,
+    ) -> Checked {
+        for (positions, log) in self.positions.iter_mut().zip(logs) {
+            positions.polled(poll, log, self.reports.ignored.as_ref());
         }
+        let began_ms = poll.began_ms;
         let reports = &mut self.reports;
         let before = reports.polled.replace(Poll {
             began_ms,

@@ -105,7 +105,7 @@ impl Ledger {
     }
 
     pub fn expire_group(&mut self, group: &'static str) {
-        // A cluster's manager stores no positions for a topic without trim, so nothing is known to wait for.
+        // Without trim, a cluster's manager stores a group only once that has stood still for ten minutes.
         let is_trimmed = self.declared.is_some_and(|spec| spec.older_than_days.is_some());
         self.remove_group(group, true);
         for partition in self.partitions.iter_mut().filter(|_| !is_trimmed) {

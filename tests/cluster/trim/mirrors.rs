@@ -35,7 +35,7 @@ async fn a_mirror_is_a_reader_and_its_target_ends_with_every_record() {
     a_stopped_mirror_blocks_a_lowering(&mirror).await;
     trim_follows_a_mirror_that_is_killed(&mirror).await;
     a_discovered_mirror_only_keeps_records(peers).await;
-    a_silent_mirror_expires_unless_it_is_required(peers).await;
+    a_silent_mirror_counts_until_it_is_ignored(peers).await;
     a_sync_is_not_believed_beyond_the_end_and_is_read_once(peers).await;
     a_mirror_is_found_under_any_separator(peers).await;
     a_refused_record_is_kept_and_a_marker_is_not(peers).await;
@@ -252,14 +252,18 @@ async fn a_discovered_mirror_only_keeps_records(peers: &Peers) {
     );
 }
 
-async fn a_silent_mirror_expires_unless_it_is_required(peers: &Peers) {
+async fn a_silent_mirror_counts_until_it_is_ignored(peers: &Peers) {
     peers.days("views", &[], 10).await;
     sync(peers, "retired", "views", 1, 8).await;
-    until_printed(&lowering(peers, "views", ""), 0, "1 reader checked");
+    until_printed(&lowering(peers, "views", ""), 2, "next offset 2 (gone, last seen");
+    until_printed(
+        &lowering(peers, "views", "--ignore-group retired"),
+        0,
+        "1 reader checked",
+    );
     let required = lowering(peers, "views", "--require-group retired");
     until_printed(&required, 2, "mirror retired, partition 0: next offset 2");
 
-    // Trim waits for it as for a group whose offsets have expired.
     let process = process(peers);
     process.apply("views", &desired("views", FLOOR)).await;
     process.settle().await;

@@ -17,6 +17,7 @@ use tidemark_broker::groups::stored::{
     self as codec, PendingEdit, PendingOffset, PendingOffsetRecord, StandaloneConsumer, StoredId,
 };
 use tidemark_core::contract::{EngineEvent, ReaderKind};
+use tidemark_core::positions::UncommittedReaders;
 use tidemark_core::telemetry::clock::Uptime;
 use tidemark_core::telemetry::metrics::TopicReader;
 use tidemark_engine::events::event_file::EventFile;
@@ -137,6 +138,7 @@ impl StoredTable<'_> {
 
     fn single_values(&self, draw: &mut Generator) {
         self.json(&draw.any::<VanishedReader>());
+        self.json(&UncommittedReaders(draw.any()));
         self.json(&draw.any::<Tombstones>());
         let reading = ClockReading {
             wall_ms: draw.any(),

@@ -1,8 +1,10 @@
 //! A group that vanishes with unread records.
 use kafka_protocol::messages::{DeleteGroupsRequest, GroupId};
 use kafka_protocol::protocol::StrBytes;
-use tidemark_core::contract::{EventKind, EventList, IgnoredReader, Outcome};
+use tidemark_core::contract::{EventKind, EventList, IgnoredReader, OnLoss, Outcome};
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::Storage as _;
+use tidemark_core::survey::SurveyPage;
 
 use super::reports::metric;
 use super::{after_pass, at_once, requiring, trimmed};
@@ -79,13 +81,7 @@ async fn a_stopped_group_is_warned_of_before_it_expires_unless_it_is_required() 
         (0, requiring(lower, "billing"), 0),
     ] {
         scene.clock.advance_ms(days * DAY);
-        let verdict = scene.apply("t", &desired).await;
-        let warnings = verdict.warnings.concat();
-        assert_eq!(
-            warnings.matches("offsets.retention.minutes").count(),
-            expiring,
-            "{warnings}"
-        );
+        scene.apply("t", &desired).await;
         scene.pass().await;
         assert_eq!(
             metric(&scene, "tidemark_readers_expiring").await,
@@ -94,7 +90,7 @@ async fn a_stopped_group_is_warned_of_before_it_expires_unless_it_is_required() 
     }
     let events = history(&scene, EventKind::HeadroomLow).await;
     assert!(
-        events.len() == 1 && events[0].ends_with("spec.readers.required"),
+        events.len() == 1 && events[0].ends_with("auto.offset.reset"),
         "{events:?}"
     );
 }
@@ -109,28 +105,31 @@ async fn a_loss_right_after_the_deletion_of_a_group_is_counted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_expired_group_releases_a_lowering_and_when_ignored_trim() {
+async fn an_expired_group_blocks_a_lowering_and_trim_until_it_is_ignored() {
     let mut scene = Scene::read_to("billing", 25, &at_once(trimmed())).await;
     let lower = at_once(trimmed()).set("retention.ms", 6 * DAY);
     scene
         .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
         .await;
     expire_billing(&mut scene).await;
-    let released = eventually("the release", async || {
-        history(&scene, EventKind::Released).await.pop().ok_or("no event")
-    });
-    assert_eq!(
-        released.await,
-        "t: pending change released because group billing went away without catching up"
-    );
+    scene.restart(|_| {}).await;
+    let message = scene.observe("t").await.pending.unwrap().verdict.message;
+    for words in [
+        "next offset 25 (gone, last seen 20",
+        "list it under spec.readers.ignored",
+    ] {
+        assert!(message.contains(words), "{message}");
+    }
 
-    let ignoring = at_once(trimmed()).readers(|readers| {
+    let ignoring = lower.readers(|readers| {
         readers.ignored = vec![IgnoredReader {
             group: "billing".to_owned(),
             reason: String::new(),
         }];
     });
-    scene.apply("t", &ignoring).await;
+    scene
+        .apply_expecting("t", &ignoring, Outcome::Applied, "Applied")
+        .await;
     assert_eq!(after_pass(&scene).await, (100, Reason::Trimming));
     assert_eq!(history(&scene, EventKind::RecordsLost).await, [""; 0]);
 }
@@ -171,4 +170,36 @@ async fn every_deletion_has_a_record_and_what_a_deleted_group_loses_is_counted()
     );
     let lost = history(&scene, EventKind::RecordsLost).await.pop().unwrap();
     assert!(lost.starts_with("up to 50 records of topic t"), "{lost}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_that_blocks_before_its_first_commit_is_not_remembered_beside_its_group() {
+    let mut scene = Scene::read_to("billing", 25, &Desired::new()).await;
+    scene.clock.advance_ms(60 * MINUTE);
+    scene.kafka.fetch("t", 0, 25, 0).await.unwrap();
+    let verdict = scene.apply("t", &Desired::new().set("retention.ms", DAY)).await;
+    assert_eq!(verdict.readers.len(), 2, "{verdict:?}");
+    scene.kafka.commit("billing", "t", 0, 100).await.unwrap();
+    scene.resumed("t").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn under_a_clamp_the_former_limit_counts_for_raises_and_advice() {
+    let mut scene = Scene::read_to("billing", 25, &Desired::new()).await;
+    let clamping = |days: i64| {
+        let desired = Desired::new().set("retention.ms", days * DAY);
+        desired.readers(|readers| readers.on_loss = OnLoss::Clamp)
+    };
+    scene.apply("t", &clamping(30)).await;
+    scene
+        .apply_expecting("t", &clamping(1), Outcome::Clamped, "Clamped")
+        .await;
+    let page: SurveyPage = scene.control.get("/v1/survey").await.unwrap();
+    assert_eq!(page.survey.topics[0].limits.unwrap().age_ms, Some(30 * DAY));
+    for (days, is_raised) in [(20, false), (40, true)] {
+        assert_eq!(
+            scene.control.raise("t", &clamping(days).0).await.unwrap(),
+            is_raised
+        );
+    }
 }

@@ -181,5 +181,24 @@ fn records_that_only_memory_keeps_are_named(strimzi: &Strimzi) {
             .all(|status| status.contains("group nightly are gone, and only this resource"));
         is_named.then_some(()).ok_or(statuses.join("\n"))
     });
+    let lowered = retaining(TOPIC, 2 * DAY);
+    for (ignored, is_held) in [
+        ("{group: billing}", true),
+        ("{group: billing}, {group: nightly}", false),
+    ] {
+        let readers = format!("{{whenNone: Allow, ignored: [{ignored}]}}");
+        let (stored, _) = dry_run(
+            strimzi,
+            &annotated(lowered.clone(), "tidemark.dev/readers", &readers),
+        )
+        .unwrap();
+        let annotations = &stored["metadata"]["annotations"];
+        assert_eq!(annotations[super::HELD].is_string(), is_held, "{annotations}");
+        assert_eq!(
+            annotations.to_string().contains("gone, last seen"),
+            is_held,
+            "{annotations}"
+        );
+    }
     strimzi.commit("nightly", TOPIC, 10);
 }

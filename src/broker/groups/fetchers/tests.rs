@@ -179,3 +179,12 @@ fn who_comes_or_goes_back_is_news() {
         [true, false, false, true, false]
     );
 }
+
+#[test]
+fn the_last_fetch_of_a_member_that_dies_stays_with_its_group() {
+    let (fetchers, member) = (Fetchers::limited(1 << 20), client("app", 1));
+    fetchers.attribute(&member, &("billing".into(), "m".into()), ["t"], 0);
+    fetch(&fetchers, &member, 0, 7, 5_000);
+    fetchers.sweep(RETENTION_MS + 1_000);
+    assert_eq!(fetchers.on("t", TOPIC, RETENTION_MS + 1_000)[0].members.len(), 1);
+}

@@ -472,7 +472,7 @@ impl RetentionPasses {
             cuts: cuts.collect(),
             readers: &self
                 .readers
-                .of_trim(topic, policy, self.clock_guard.now_for_verdict()),
+                .under(topic, policy, self.clock_guard.now_for_verdict()),
         };
         decide(facts.into()).is_allowed()
     }

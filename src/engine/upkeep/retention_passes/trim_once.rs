@@ -38,7 +38,7 @@ impl RetentionPasses {
             .map_err(|invalid| Refusal::InvalidRequest(invalid.to_string()))?;
         let now_ms = time_ms.unwrap_or_else(|| self.clock_guard.now_for_verdict());
         self.vanished.note_removed();
-        let readers = self.readers.of_trim(&topic, &policy, now_ms);
+        let readers = self.readers.under(&topic, &policy, now_ms);
         let survey = TrimSurvey {
             policy: trim,
             headroom_ms: self.readers.headroom_ms(&policy),

@@ -6,14 +6,18 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::positions::{KnownPosition, outlasts_its_offsets};
 use tidemark_core::remembered::{
-    CommitState, GroupPartitions, MOST_STORED_POSITIONS, PositionBounds, Remembered, RememberedPosition,
+    CommitState, GroupPartitions, GroupTimes, MOST_STORED_POSITIONS, PositionBounds, Remembered,
+    RememberedPosition,
 };
+use tidemark_core::retention::Reading;
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::text::ranges;
 
-use super::{BEFORE_ALL, Commit, GroupPartition, LastPositions, OTHER_GROUPS};
+use super::group::{Activity, GroupMemory, Source};
+use super::{LastPositions, OTHER_GROUPS, counts, reading};
 
 /// The most bytes of JSON in a list of positions, the bytes of one beside its group, and those of its spread.
 const MOST_BYTES: usize = 90 << 10;
@@ -27,14 +31,32 @@ const GROUP_BYTES: usize = 28;
 const MOST_BOUNDED: usize = 1_500;
 /// The most commits that are recalled. Anybody may have edited what is stored.
 const MOST_RECALLED: usize = 2_000_000;
+/// The most bytes of JSON for the times of groups, and the bytes of one beside its name.
+const MAX_TIMES_BYTES: usize = 12 << 10;
+const TIMES_BYTES: usize = 72;
 
-type Entry<'a> = (&'a GroupPartition, &'a Commit);
+/// A position in the terms of what is stored, where every offset is a commit.
+#[derive(Debug, Clone, Copy)]
+struct Row<'a> {
+    group: &'a str,
+    partition: i32,
+    state: CommitState,
+    least: i64,
+    most: i64,
+    end: i64,
+}
 
-/// What is stored of the positions on one topic. One of the two lists is empty.
+/// The bounds of a commit of which nothing is known. A group that commits the last record that it has read stands at -1
+/// before it begins.
+const ANYWHERE: (i64, i64) = (-1, i64::MAX);
+
+/// What is stored of the positions on one topic. One of the first two lists is empty.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct StoredPositions {
     pub exact: Vec<RememberedPosition>,
     pub bounds: Vec<PositionBounds>,
+    pub times: Vec<GroupTimes>,
+    pub partitions: Option<i32>,
 }
 
 impl StoredPositions {
@@ -59,135 +81,244 @@ impl StoredPositions {
 }
 
 impl LastPositions {
-    /// Adds what was stored, where nothing newer is known.
-    pub fn recall(&mut self, stored: &Remembered) {
-        for position in &stored.positions {
-            let group: Arc<str> = Arc::from(position.group.as_str());
-            // Release 0.4.0 cut its list off there, and trimmed nothing.
-            if stored.positions.len() >= MOST_STORED_POSITIONS && position.standing == CommitState::Committed
-            {
-                self.partly_stored.insert(Arc::clone(&group));
-            }
-            let most = position
-                .offset
-                .saturating_add(position.spread.unwrap_or(0).max(0));
-            self.commits.entry((group, position.partition)).or_insert(Commit {
-                end: position.end,
-                ..Commit::between(position.offset, most, position.standing)
-            });
-        }
-        let groups = stored.position_bounds.iter().flat_map(|bounds| &bounds.groups);
-        let unreadable = groups.filter(|group| runs(&group.partitions).any(|run| run.is_none()));
-        self.partly_stored
-            .extend(unreadable.map(|group| Arc::from(group.name.as_str())));
-        let bounded = stored.position_bounds.iter().flat_map(|bounds| {
-            bounds.groups.iter().flat_map(move |group| {
-                let name: Arc<str> = Arc::from(group.name.as_str());
-                runs(&group.partitions)
-                    .flatten()
-                    .flatten()
-                    .map(move |number| ((Arc::clone(&name), number), bounded(bounds, number)))
-            })
-        });
-        for (key, commit) in bounded.take(MOST_RECALLED) {
-            self.commits.entry(key).or_insert(commit);
-        }
-    }
-
-    /// What is worth storing, sorted by group and partition.
-    pub fn to_store(&self, policy: &ReadersPolicy, trims: bool) -> StoredPositions {
-        let worth = self
-            .commits
-            .iter()
-            .filter(|(_, commit)| trims || commit.state != CommitState::Committed);
-        let (mut needed, mut others): (Vec<Entry<'_>>, Vec<_>) =
-            worth.partition(|((group, _), commit)| commit.is_needed(group, policy));
-        let mut room = (MOST_STORED_POSITIONS - 1, MOST_BYTES);
-        let mut fits = |((group, _), commit): &Entry<'_>| {
-            let spread_bytes = commit.to_store().stored_spread().map_or(0, |_| SPREAD_BYTES);
-            let bytes = POSITION_BYTES + group.len() + spread_bytes;
-            let left = room.0.checked_sub(1).zip(room.1.checked_sub(bytes));
-            left.map(|left| room = left).is_some()
+    /// Adds the stored groups of which nothing newer is known.
+    pub fn recall(&mut self, stored: &Remembered, policy: &ReadersPolicy) {
+        let times = BTreeMap::from_iter(
+            stored
+                .group_times
+                .iter()
+                .map(|times| (times.name.as_str(), times)),
+        );
+        let recalled = |name: &str| GroupMemory {
+            positions: BTreeMap::new(),
+            source: Source::Store,
+            activity: Activity::Stopped,
+            last_seen_ms: times.get(name).and_then(|times| times.last_seen_ms),
+            committed_after_ms: times.get(name).and_then(|times| times.committed_after_ms),
         };
-        if !needed.iter().all(&mut fits) {
-            let states = [
-                CommitState::BeyondEnd,
-                CommitState::Vanished,
-                CommitState::Committed,
-            ];
-            let states = states
-                .into_iter()
-                .filter(|_| !Defence::PositionBounds.is_removed());
-            return StoredPositions {
-                exact: Vec::new(),
-                bounds: states.filter_map(|state| bounds(&needed, state)).collect(),
-            };
+        let (mut groups, mut last_partition) = (BTreeMap::new(), None);
+        for row in stored_rows(stored).take(MOST_RECALLED) {
+            let group = groups.entry(row.group).or_insert_with(|| recalled(row.group));
+            let position = row.position(reading(row.group, policy), group.last_seen_ms);
+            // Release 0.4.0 cut its list off there, and trimmed nothing.
+            if stored.positions.len() >= MOST_STORED_POSITIONS && row.state == CommitState::Committed {
+                group.source = Source::PartialStore;
+            }
+            last_partition = last_partition.max(Some(row.partition));
+            group.positions.entry(row.partition).or_insert(position);
+            if row.end < i64::MAX {
+                let end = self.ends.entry(row.partition).or_insert(row.end);
+                *end = row.end.max(*end);
+            }
         }
-        others.sort_by_cached_key(|((group, _), commit)| commit.importance(group, policy));
-        needed.extend(others.into_iter().filter(fits));
-        needed.sort_by_key(|(key, _)| *key);
-        let exact = needed
-            .into_iter()
-            .map(|((group, partition), commit)| RememberedPosition {
-                group: group.to_string(),
-                partition: *partition,
-                offset: commit.to_store().offset,
-                spread: commit.to_store().stored_spread(),
-                end: commit.end,
-                standing: commit.state,
-            });
+        let listed = stored.position_bounds.iter().flat_map(|bounds| &bounds.groups);
+        for group in listed.filter(|group| runs(&group.partitions).any(|run| run.is_none())) {
+            groups
+                .entry(&group.name)
+                .or_insert_with(|| recalled(&group.name))
+                .source = Source::PartialStore;
+        }
+        // Releases up to 0.5.0 store no number of partitions. A whole list with the groups that are still there shows it.
+        let is_whole = groups.values().all(|group| group.source == Source::Store)
+            && groups
+                .values()
+                .flat_map(|group| group.positions.values())
+                .any(KnownPosition::is_present);
+        let followed = last_partition
+            .filter(|_| is_whole)
+            .map(|last| last.saturating_add(1));
+        self.partitions = self.partitions.or(stored.partitions).or(followed);
+        for (name, group) in groups {
+            self.groups.entry(Arc::from(name)).or_insert(group);
+        }
+    }
+
+    /// What is worth storing, sorted by group and partition. A group that reads on is stored only if it `is_wanted`.
+    pub fn to_store(&self, policy: &ReadersPolicy, is_wanted: impl Fn(&str) -> bool) -> StoredPositions {
+        let (mut needed, mut released, mut times) = (Vec::new(), Vec::new(), Vec::new());
+        for (name, group) in self.groups.iter().filter(|(name, _)| counts(name, policy)) {
+            let has_stopped = group.activity == Activity::Stopped;
+            let is_stored =
+                (has_stopped || is_wanted(name)) && outlasts_its_offsets(ReaderKind::Group, name, policy);
+            let (reading, count) = (reading(name, policy), needed.len());
+            for (partition, position) in &group.positions {
+                let row = self.row(name, *partition, position, reading);
+                match row.state {
+                    CommitState::Released => released.push(row),
+                    CommitState::Committed if !is_stored => {}
+                    _ => needed.push(row),
+                }
+            }
+            times.extend((needed.len() > count).then(|| group.times(name)).flatten());
+        }
+        let (exact, bounds) = fit(needed, released);
+        // A status can only say when a group was last seen if that is stored.
+        times.sort_by_key(|times| times.last_seen_ms.is_none());
+        let mut bytes = 0;
+        times.retain(|times| {
+            bytes += TIMES_BYTES + times.name.len();
+            bytes <= MAX_TIMES_BYTES
+        });
         StoredPositions {
-            exact: exact.collect(),
-            bounds: Vec::new(),
+            partitions: self
+                .partitions
+                .filter(|_| !exact.is_empty() || !bounds.is_empty()),
+            exact,
+            bounds,
+            times,
+        }
+    }
+
+    fn row<'a>(&self, group: &'a str, partition: i32, position: &KnownPosition, reading: Reading) -> Row<'a> {
+        let commits = |least: i64, most: i64| (reading.commit_for(least), reading.commit_for(most));
+        let start = self.start(partition);
+        let (state, (least, most)) = match position {
+            KnownPosition::Committed { offset } => (CommitState::Committed, (*offset, *offset)),
+            KnownPosition::Bounded { offsets } => (CommitState::Committed, offsets.clone().into_inner()),
+            KnownPosition::NotBegun => (CommitState::Committed, commits(start, start)),
+            KnownPosition::Truncated { offset } => {
+                (CommitState::BeyondEnd, offset.map_or(ANYWHERE, |at| (at, at)))
+            }
+            KnownPosition::Gone { next, .. } => (CommitState::Vanished, commits(*next.start(), *next.end())),
+            KnownPosition::Released { unread, .. } => {
+                (CommitState::Released, commits(unread.start, unread.start))
+            }
+        };
+        Row {
+            group,
+            partition,
+            state,
+            least,
+            most,
+            end: self.end(partition, position).unwrap_or(i64::MAX),
         }
     }
 }
 
-impl Commit {
-    /// The doubt about an epoch is stored as a position anywhere up to the commit. The next process finds the doubt
-    /// again if the commit is still there.
-    fn to_store(self) -> Self {
-        match self.is_beyond_epoch && self.state == CommitState::Committed {
-            true => Self {
-                offset: BEFORE_ALL,
-                spread: self.most().saturating_sub(BEFORE_ALL),
-                ..self
+impl GroupMemory {
+    /// A group that reads on has no time of its last sighting, which would cause a write every hour.
+    fn times(&self, name: &str) -> Option<GroupTimes> {
+        let gone = self.positions.values().filter_map(KnownPosition::as_gone);
+        let last_seen_ms = match gone.map(|position| position.updated_ms).max() {
+            Some(ms) => (ms >= 0).then_some(ms),
+            None => self.last_seen_ms.filter(|_| self.activity == Activity::Stopped),
+        };
+        last_seen_ms.or(self.committed_after_ms).map(|_| GroupTimes {
+            name: name.to_owned(),
+            last_seen_ms,
+            committed_after_ms: self.committed_after_ms,
+        })
+    }
+}
+
+impl Row<'_> {
+    fn position(self, reading: Reading, last_seen_ms: Option<i64>) -> KnownPosition {
+        let bounded = KnownPosition::Bounded {
+            offsets: self.least..=self.most,
+        };
+        let (next, is_certain) = (bounded.next(reading), false);
+        match self.state {
+            CommitState::Committed => bounded,
+            CommitState::BeyondEnd => KnownPosition::Truncated {
+                offset: (self.least == self.most).then_some(self.least),
             },
-            false => self,
+            CommitState::Vanished => KnownPosition::Gone {
+                next,
+                last_seen_ms,
+                is_certain,
+            },
+            CommitState::Released => KnownPosition::Released {
+                unread: *next.start()..self.end,
+                is_certain,
+            },
         }
     }
 
-    fn stored_spread(self) -> Option<i64> {
-        (self.spread > 0).then_some(self.spread)
+    fn spread(self) -> i64 {
+        self.most.saturating_sub(self.least)
     }
 }
 
-/// The bounds of those `commits`, sorted by group and partition, that are in this state.
-fn bounds(commits: &[Entry<'_>], state: CommitState) -> Option<PositionBounds> {
-    let commits = Vec::from_iter(commits.iter().filter(|(_, commit)| commit.state == state));
-    let mut widest: BTreeMap<i32, Commit> = BTreeMap::new();
-    for ((_, partition), commit) in &commits {
-        let commit = commit.to_store();
-        widest
-            .entry(*partition)
-            .and_modify(|all| all.widen(commit))
-            .or_insert(commit);
+fn stored_rows(stored: &Remembered) -> impl Iterator<Item = Row<'_>> {
+    let exact = stored.positions.iter().map(|position| Row {
+        group: &position.group,
+        partition: position.partition,
+        state: position.standing,
+        least: position.offset,
+        most: position
+            .offset
+            .saturating_add(position.spread.unwrap_or(0).max(0)),
+        end: position.end,
+    });
+    let bounded = stored.position_bounds.iter().flat_map(|bounds| {
+        bounds.groups.iter().flat_map(move |group| {
+            let partitions = runs(&group.partitions).flatten().flatten();
+            partitions.map(move |partition| bounded(bounds, &group.name, partition))
+        })
+    });
+    exact.chain(bounded)
+}
+
+/// The `needed` rows with as many `released` ones as fit, or else their bounds.
+fn fit<'a>(
+    mut needed: Vec<Row<'a>>,
+    mut released: Vec<Row<'a>>,
+) -> (Vec<RememberedPosition>, Vec<PositionBounds>) {
+    let mut room = (MOST_STORED_POSITIONS - 1, MOST_BYTES);
+    let mut fits = |row: &Row<'_>| {
+        let bytes = POSITION_BYTES + row.group.len() + if row.spread() > 0 { SPREAD_BYTES } else { 0 };
+        let left = room.0.checked_sub(1).zip(room.1.checked_sub(bytes));
+        left.map(|left| room = left).is_some()
+    };
+    if !needed.iter().all(&mut fits) {
+        let states = [
+            CommitState::BeyondEnd,
+            CommitState::Vanished,
+            CommitState::Committed,
+        ];
+        let states = states
+            .into_iter()
+            .filter(|_| !Defence::PositionBounds.is_removed());
+        return (
+            Vec::new(),
+            states.filter_map(|state| bounds(&needed, state)).collect(),
+        );
+    }
+    released.sort_by_key(|row| row.least.saturating_sub(row.end));
+    needed.extend(released.into_iter().filter(fits));
+    needed.sort_by_key(|row| (row.group, row.partition));
+    let exact = needed.into_iter().map(|row| RememberedPosition {
+        group: row.group.to_owned(),
+        partition: row.partition,
+        offset: row.least,
+        spread: (row.spread() > 0).then_some(row.spread()),
+        end: row.end,
+        standing: row.state,
+    });
+    (exact.collect(), Vec::new())
+}
+
+/// The bounds of those `rows`, sorted by group and partition, that are in this state.
+fn bounds(rows: &[Row<'_>], state: CommitState) -> Option<PositionBounds> {
+    let rows = Vec::from_iter(rows.iter().filter(|row| row.state == state));
+    let mut widest: BTreeMap<i32, Row<'_>> = BTreeMap::new();
+    for row in &rows {
+        let all = widest.entry(row.partition).or_insert(**row);
+        (all.least, all.most) = (all.least.min(row.least), all.most.max(row.most));
     }
     let last = *widest.keys().next_back()?;
     let (mut groups, mut room, mut has_others) = (Vec::new(), MOST_GROUP_BYTES, false);
-    for of_group in commits.chunk_by(|((one, _), _), ((other, _), _)| one == other) {
-        let ((name, _), _) = of_group.first()?;
-        let partitions = ranges(&Vec::from_iter(
-            of_group.iter().map(|((_, partition), _)| *partition),
-        ));
+    for of_group in rows.chunk_by(|one, other| one.group == other.group) {
+        let name = of_group.first()?.group;
+        let partitions = ranges(&Vec::from_iter(of_group.iter().map(|row| row.partition)));
         match room
             .checked_sub(GROUP_BYTES + name.len() + partitions.len())
-            .filter(|_| **name != *OTHER_GROUPS)
+            .filter(|_| name != OTHER_GROUPS)
         {
             Some(left) => {
                 room = left;
                 groups.push(GroupPartitions {
-                    name: name.to_string(),
+                    name: name.to_owned(),
                     partitions,
                 });
             }
@@ -204,7 +335,7 @@ fn bounds(commits: &[Entry<'_>], state: CommitState) -> Option<PositionBounds> {
     } else {
         MOST_BOUNDED
     };
-    let by_partition = |figure: fn(&Commit) -> i64| {
+    let by_partition = |figure: fn(&Row<'_>) -> i64| {
         let partitions = (0..=last).take(count);
         partitions
             .map(|partition| widest.get(&partition).map_or(0, figure))
@@ -213,20 +344,24 @@ fn bounds(commits: &[Entry<'_>], state: CommitState) -> Option<PositionBounds> {
     Some(PositionBounds {
         standing: state,
         groups,
-        least: by_partition(|all| all.offset),
-        spreads: by_partition(|all| all.spread),
-        lags: by_partition(|all| all.end.saturating_sub(all.offset)),
+        least: by_partition(|all| all.least),
+        spreads: by_partition(|all| all.spread()),
+        lags: by_partition(|all| all.end.saturating_sub(all.least)),
     })
 }
 
 /// What `bounds` say of a commit on one partition.
-fn bounded(bounds: &PositionBounds, partition: i32) -> Commit {
+fn bounded<'a>(bounds: &PositionBounds, group: &'a str, partition: i32) -> Row<'a> {
     let at = |figures: &[i64]| figures.get(usize::try_from(partition).ok()?).copied();
-    let least = at(&bounds.least).unwrap_or(BEFORE_ALL);
+    let least = at(&bounds.least).unwrap_or(ANYWHERE.0);
     let above = |figures: &[i64]| at(figures).map_or(i64::MAX, |more| least.saturating_add(more.max(0)));
-    Commit {
+    Row {
+        group,
+        partition,
+        state: bounds.standing,
+        least,
+        most: above(&bounds.spreads),
         end: above(&bounds.lags),
-        ..Commit::between(least, above(&bounds.spreads), bounds.standing)
     }
 }
 

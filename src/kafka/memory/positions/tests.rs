@@ -1,5 +1,6 @@
 use tidemark_core::contract::IgnoredReader;
-use tidemark_core::remembered::{Remembered, RememberedPosition};
+use tidemark_core::remembered::{CommitState, Remembered, RememberedPosition};
+use tidemark_core::retention::PositionState;
 
 use super::stored::StoredPositions;
 use super::*;
@@ -14,6 +15,8 @@ fn poll(known: &mut LastPositions, day: i64, position: Option<i64>, log: Range<i
         high_watermark: log.end,
     };
     known.observe(PolledPositions {
+        groups: &ClusterGroups::default(),
+        topic: "orders",
         readers: billing.as_slice(),
         logs: &[(0, log)],
         policy: &ReadersPolicy::default(),
@@ -23,8 +26,20 @@ fn poll(known: &mut LastPositions, day: i64, position: Option<i64>, log: Range<i
     })
 }
 
+/// The positions that count otherwise than a poll shows them.
+fn corrections(known: &LastPositions) -> BTreeMap<(&str, i32), PositionState> {
+    let corrected = known.positions().filter_map(|(name, partition, position)| {
+        let state = match position {
+            KnownPosition::Truncated { offset } => PositionState::BeyondEnd((*offset)?),
+            other => other.as_gone()?.state,
+        };
+        Some(((&**name, partition), state))
+    });
+    corrected.collect()
+}
+
 fn correction(known: &LastPositions) -> Option<PositionState> {
-    known.corrections().into_values().next()
+    corrections(known).into_values().next()
 }
 
 #[test]
@@ -32,24 +47,21 @@ fn a_vanished_group_holds_trim_until_its_next_record_goes_and_each_loss_counts_o
     let mut before = LastPositions::default();
     poll(&mut before, 0, Some(2), 0..10);
     let mut known = LastPositions::default();
-    known.recall(&stored(&before));
+    known.recall(&stored(&before), &ReadersPolicy::default());
     let news = poll(&mut known, 8, None, 0..10);
     let causes: Vec<_> = news.vanished.keys().map(|(_, cause)| *cause).collect();
     assert_eq!(causes, [VanishCause::Unknown]);
     assert_eq!(poll(&mut known, 9, None, 2..12), PositionNews::default());
-    assert_eq!(correction(&known), Some(PositionState::Expired(Some(2))));
+    assert_eq!(correction(&known), Some(PositionState::Gone(2)));
     for (log, lost) in [
         (5..12, Some(2..5)),
         (5..12, None),
-        (11..12, Some(5..10)),
-        (12..12, None),
+        (11..12, Some(5..11)),
+        (12..12, Some(11..12)),
     ] {
         let news = poll(&mut known, 30, None, log);
-        assert_eq!(news.lost, []);
-        assert_eq!(
-            news.possibly_lost.into_iter().next().map(|(_, offsets)| offsets),
-            lost
-        );
+        assert!(news.lost.iter().all(|(_, lost)| !lost.is_certain));
+        assert_eq!(news.lost.into_iter().next().map(|(_, lost)| lost.offsets), lost);
         assert_eq!(correction(&known), None);
     }
     assert_eq!(stored(&known), Remembered::default());
@@ -86,17 +98,24 @@ fn a_commit_beyond_the_end_stays_unknown_until_the_next() {
 }
 
 fn stored(known: &LastPositions) -> Remembered {
-    let StoredPositions { exact, bounds } = known.to_store(&ReadersPolicy::default(), true);
+    let StoredPositions {
+        exact,
+        bounds,
+        times,
+        partitions,
+    } = known.to_store(&ReadersPolicy::default(), |_| true);
     Remembered {
         positions: exact,
         position_bounds: bounds,
+        group_times: times,
+        partitions,
         ..Remembered::default()
     }
 }
 
 fn restarted(known: &LastPositions) -> LastPositions {
     let mut recalled = LastPositions::default();
-    recalled.recall(&stored(known));
+    recalled.recall(&stored(known), &ReadersPolicy::default());
     recalled
 }
 
@@ -112,6 +131,8 @@ fn poll_wide(
         high_watermark: log.end,
     };
     known.observe(PolledPositions {
+        groups: &ClusterGroups::default(),
+        topic: "orders",
         readers,
         logs: &Vec::from_iter((0..partitions).map(|partition| (partition, log))),
         policy: &ReadersPolicy::default(),
@@ -127,9 +148,9 @@ fn group_at(name: &str, offset: i64, partitions: usize) -> Reader {
 
 /// The least offset at which a vanished group holds trim on partition 0.
 fn held_at(known: &LastPositions) -> Option<i64> {
-    let corrections = known.corrections().into_iter();
+    let corrections = corrections(known).into_iter();
     let offsets = corrections.filter_map(|((_, partition), state)| match state {
-        PositionState::Expired(offset) if partition == 0 => offset,
+        PositionState::Gone(next) if partition == 0 => Some(next),
         _ => None,
     });
     offsets.min()
@@ -166,7 +187,11 @@ fn a_hundred_groups_on_a_thousand_partitions_take_little_space_and_none_is_forgo
         known = restarted(&known);
         let news = poll_wide(&mut known, &groups[..99], 1_000, log_start..end);
         assert_eq!(
-            (held_at(&known), news.vanished.len(), news.lost.len()),
+            (
+                held_at(&known),
+                news.vanished.len(),
+                news.lost.iter().filter(|(_, lost)| lost.is_certain).count()
+            ),
             (held, 0, 0),
             "{log_start}"
         );
@@ -195,7 +220,7 @@ fn a_group_whose_stored_partitions_are_unreadable_holds_trim() {
     let mut damaged = stored(&known);
     damaged.position_bounds[0].groups[0].partitions = "all".to_owned();
     let mut known = LastPositions::default();
-    known.recall(&damaged);
+    known.recall(&damaged, &ReadersPolicy::default());
     poll_wide(&mut known, &[], 1_200, 0..10);
     assert!(held_at(&known).is_some_and(|offset| offset <= 4));
 }
@@ -205,7 +230,7 @@ fn groups_that_are_too_many_to_name_hold_trim_after_a_restart() {
     let groups = Vec::from_iter((0..5_000).map(|number| group_at(&format!("group-{number}"), 4, 1)));
     let mut known = LastPositions::default();
     poll_wide(&mut known, &groups, 1, 0..10);
-    assert!(serde_json::to_string(&stored(&known)).unwrap().len() < 24 << 10);
+    assert!(serde_json::to_string(&stored(&known)).unwrap().len() < 36 << 10);
     let mut known = restarted(&known);
     poll_wide(&mut known, &groups, 1, 0..10);
     assert_eq!(
@@ -240,7 +265,7 @@ fn a_list_that_release_0_4_0_has_cut_off_still_counts() {
     let groups = Vec::from_iter((0..6).map(|number| group_at(&format!("group-{number}"), 6, 200)));
     for (present, held) in [(6, None), (5, Some(0))] {
         let mut known = LastPositions::default();
-        known.recall(&stored);
+        known.recall(&stored, &ReadersPolicy::default());
         poll_wide(&mut known, &groups[..present], 200, 0..10);
         assert_eq!(held_at(&known), held);
     }
@@ -345,6 +370,8 @@ fn a_commit_is_not_young_because_its_group_was_ignored_until_now() {
         high_watermark: 10,
     };
     known.observe(PolledPositions {
+        groups: &ClusterGroups::default(),
+        topic: "orders",
         readers: &[group_at("billing", 4, 1)],
         logs: &[(0, log)],
         policy: &ReadersPolicy {
@@ -373,11 +400,11 @@ fn a_required_group_is_among_the_bounds_because_it_may_cease_to_be_required() {
         ..ReadersPolicy::default()
     };
     let stored = Remembered {
-        position_bounds: known.to_store(&policy, true).bounds,
+        position_bounds: known.to_store(&policy, |_| true).bounds,
         ..Remembered::default()
     };
     let mut known = LastPositions::default();
-    known.recall(&stored);
+    known.recall(&stored, &ReadersPolicy::default());
     poll_wide(&mut known, &groups[1..], 1_200, 0..10);
     assert_eq!(held_at(&known), Some(4));
 }
@@ -409,6 +436,8 @@ fn a_vanished_group_that_commits_what_it_has_read_keeps_the_first_record_of_all(
     };
     let poll = |known: &mut LastPositions, readers: &[Reader]| {
         known.observe(PolledPositions {
+            groups: &ClusterGroups::default(),
+            topic: "orders",
             readers,
             logs: &[(0, log), (1, log)],
             policy: &policy,
@@ -423,9 +452,18 @@ fn a_vanished_group_that_commits_what_it_has_read_keeps_the_first_record_of_all(
             &mut known,
             &[Reader::group("billing", [state, PositionState::At(9)])],
         );
-        for mut known in [restarted(&known), known] {
-            assert_eq!(poll(&mut known, &[]).possibly_lost, []);
-            assert_eq!(correction(&known), Some(PositionState::Assigned));
+        let mut recalled = LastPositions::default();
+        let positions = known.to_store(&policy, |_| true).exact;
+        recalled.recall(
+            &Remembered {
+                positions,
+                ..Remembered::default()
+            },
+            &policy,
+        );
+        for mut known in [recalled, known] {
+            assert_eq!(poll(&mut known, &[]).lost, []);
+            assert_eq!(correction(&known), Some(PositionState::Gone(0)));
         }
     }
 }
@@ -449,8 +487,8 @@ fn a_group_that_trim_waits_for_also_keeps_what_comes_later_on_other_partitions()
     for mut known in [restarted(&known), known] {
         for (log_start, held) in [(0, &[10, 4, 0][..]), (5, &[10]), (11, &[])] {
             poll_wide(&mut known, &audit, 3, log_start..20);
-            let held = held.iter().map(|offset| PositionState::Expired(Some(*offset)));
-            assert!(known.corrections().into_values().eq(held), "{log_start}");
+            let held = held.iter().map(|offset| PositionState::Gone(*offset));
+            assert!(corrections(&known).into_values().eq(held), "{log_start}");
         }
     }
 }
@@ -466,4 +504,17 @@ fn a_partition_that_was_read_to_its_end_is_forgotten_with_its_group() {
     poll_wide(&mut known, &[], 2, 0..10);
     poll_wide(&mut known, &[], 2, 10..10);
     assert_eq!(stored(&known), Remembered::default());
+}
+
+#[test]
+fn a_stored_commit_time_shows_a_deletion_only_of_a_group_that_this_process_has_seen() {
+    for (is_seen, held) in [(true, None), (false, Some(3))] {
+        let mut known = LastPositions::default();
+        poll(&mut known, 0, Some(2), 0..10);
+        poll(&mut known, 1, Some(3), 0..10);
+        let mut known = restarted(&known);
+        poll(&mut known, 1, is_seen.then_some(3), 0..10);
+        poll(&mut known, 2, None, 0..10);
+        assert_eq!(held_at(&known), held);
+    }
 }

@@ -368,6 +368,7 @@ impl HoldReleaser {
         let uid = object.uid().unwrap_or_default();
         let verdict = checked.unwrap_or_else(|why| check::unchecked(&why));
         if review::is_blocked(&verdict) {
+            live.remember_blockers(read, &verdict).await;
             self.renew(object, &verdict).await;
             if let Some(reported) = self.reported.lock().get_mut(&uid)
                 && !verdict.readers_at_risk.is_empty()

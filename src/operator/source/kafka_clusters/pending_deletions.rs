@@ -7,7 +7,7 @@ use kube::Resource as _;
 use serde_json::json;
 use tidemark_core::contract::Owner;
 use tidemark_core::keys::effects::{KeyEffect, effect};
-use tidemark_core::remembered::{CommitState, Remembered};
+use tidemark_core::remembered::Remembered;
 use tidemark_kafka::apply::managed::{ManagedTopic, NotDurable};
 
 use crate::events::TopicEvent;
@@ -22,8 +22,6 @@ pub(super) fn stored(managed: &ManagedTopic) -> Option<PendingDeletion> {
     let due = Timestamp::from_millisecond(managed.deletion_due_ms?).ok()?;
     let owner = managed.retained_for.as_ref()?;
     let mut remembered = managed.remembered.clone();
-    // Only trim needs those that the cluster has too.
-    remembered.retain_positions(|state| state != CommitState::Committed);
     // All records share one status, and `readers` has the `minAge`.
     remembered.min_age_ms = None;
     remembered

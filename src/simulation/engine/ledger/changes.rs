@@ -10,6 +10,7 @@ use super::objections::Certainty::{Certain, Possible};
 use super::objections::Change;
 use super::topic::{Promise, margin_ms, pending_config};
 use super::{Actor, Ledger, ensure};
+use crate::engine::clients::JOB;
 use crate::engine::limits::{Config, TopicLimits};
 use crate::engine::operator::Resource;
 use crate::ledger::{Breach, Checked, Violation};
@@ -235,6 +236,12 @@ impl Ledger {
             verdict.reason,
             Reason::SlowReader | Reason::ReaderUnknown | Reason::Clamped
         );
+        let is_of_job = is_of_reader && certain.losses.keys().any(|(reader, _)| reader == JOB);
+        ensure(
+            !is_of_job || !self.readers.remembered.is_empty(),
+            Breach::Forgotten,
+            format_args!("{JOB} blocks the change and is not remembered"),
+        )?;
         let is_founded = match verdict.reason {
             Reason::RaiseKept => topic.has_drifted,
             Reason::DeletionUnconfirmed => wanted.is_none(),

@@ -106,6 +106,20 @@ impl Ledger {
             .commit(group, offsets, self.topic().logs.len(), self.now_ms)
     }
 
+    /// The engine remembers the consumer without a group. It may begin to only while that has records to read.
+    pub fn remember_consumer(&mut self) -> Checked {
+        if !self.readers.remembered.is_empty() {
+            return Ok(());
+        }
+        self.readers.remembered = self.readers.fetches(self.now_ms).collect();
+        let mut fetches = self.readers.remembered.iter();
+        ensure(
+            fetches.any(|(partition, fetch)| fetch.offset < self.topic().logs[*partition].end()),
+            Breach::NeedlessBlock,
+            format_args!("a consumer is remembered that cannot have blocked a change"),
+        )
+    }
+
     pub fn restart(&mut self) {
         self.readers.restart(self.now_ms);
         if let Some(topic) = &mut self.topic {
@@ -175,6 +189,10 @@ impl Ledger {
                 .fetches(now_ms)
                 .map(|(partition, _)| (now_ms, partition)),
         );
+        let remembered = self.readers.remembered.iter();
+        self.volatile
+            .fetches
+            .extend(remembered.map(|(partition, fetch)| (fetch.at_ms, *partition)));
         let wanted = pending_config(&topic.observed).map_or(topic.in_force, |config| config.limits());
         self.volatile.has_append_rate |= topic.logs.iter().enumerate().any(|(partition, log)| {
             let limit = wanted[partition]

@@ -36,7 +36,7 @@ impl Ledger {
                 now_ms,
             )?;
         }
-        for reader in readers {
+        for reader in readers.into_iter().filter(|reader| !reader.has_expired) {
             self.reports
                 .lose(reader.name, topic.logs[reader.partition].start - reader.next);
         }
@@ -55,7 +55,7 @@ impl Ledger {
         let topic = self.topic.as_mut().unwrap();
         let readers = self
             .readers
-            .counted_by_trim(&topic.logs, &topic.observed.readers_policy, self.now_ms);
+            .counted(&topic.logs, &topic.observed.readers_policy, self.now_ms);
         let positions = (0..topic.logs.len()).map(|partition| {
             let is_lasting = |reader: &Counted| reader.partition == partition && reader.is_lasting;
             slowest(&readers, partition)

@@ -42,7 +42,7 @@ pub struct Counted {
     /// Whether the Topic requires or declares it.
     pub is_named: bool,
     pub is_lasting: bool,
-    /// Whether its offsets have expired, so that only trim waits for it.
+    /// Whether it is a group whose offsets have expired, so that its losses are reported as those of a vanished one.
     pub has_expired: bool,
 }
 
@@ -54,11 +54,19 @@ pub struct Vanished {
     pub unread: Range<i64>,
 }
 
+#[derive(Debug, Clone, Copy)]
+pub struct Fetch {
+    pub offset: i64,
+    pub at_ms: i64,
+}
+
 #[derive(Debug, Default)]
 pub struct Readers {
     groups: BTreeMap<&'static str, Group>,
-    /// By partition, the offset and time of the last fetch of the consumer without a group.
-    fetches: BTreeMap<usize, (i64, i64)>,
+    /// By partition, the last fetch of the consumer without a group, and when its ten minutes began.
+    fetches: BTreeMap<usize, (Fetch, i64)>,
+    /// Its last fetches, once it has blocked a change.
+    pub remembered: BTreeMap<usize, Fetch>,
     pub vanished: Vec<Vanished>,
 }
 
@@ -146,27 +154,35 @@ impl Readers {
     }
 
     pub fn fetch(&mut self, partition: usize, offset: i64, now_ms: i64) {
-        self.fetches.insert(partition, (offset, now_ms));
+        let fetch = Fetch {
+            offset,
+            at_ms: now_ms,
+        };
+        self.fetches.insert(partition, (fetch, now_ms));
+        if !self.remembered.is_empty() {
+            self.remembered.insert(partition, fetch);
+        }
     }
 
-    /// The partitions and offsets at which the consumer without a group counts.
-    pub fn fetches(&self, now_ms: i64) -> impl Iterator<Item = (usize, i64)> {
+    /// The partitions on which the consumer without a group is in view.
+    pub fn fetches(&self, now_ms: i64) -> impl Iterator<Item = (usize, Fetch)> {
         let recent = self
             .fetches
             .iter()
             .filter(move |(_, (_, at_ms))| now_ms - at_ms < FETCH_RETENTION_MS);
-        recent.map(|(partition, (offset, _))| (*partition, *offset))
+        recent.map(|(partition, (fetch, _))| (*partition, *fetch))
     }
 
     pub fn restart(&mut self, now_ms: i64) {
         self.fetches = self
             .fetches(now_ms)
-            .map(|(partition, offset)| (partition, (offset, now_ms)))
+            .map(|(partition, fetch)| (partition, (fetch, now_ms)))
             .collect();
     }
 
     pub fn end_topic(&mut self, now_ms: i64) {
         self.fetches.clear();
+        self.remembered.clear();
         self.vanished.clear();
         for position in self.groups.values_mut().flat_map(|group| &mut group.positions) {
             *position = match *position {
@@ -179,6 +195,7 @@ impl Readers {
 
     pub fn expire(&mut self, logs: &[Log], policy: &ReadersPolicy, now_ms: i64) {
         let is_old = |at_ms: i64| now_ms - at_ms >= OFFSETS_RETENTION_MS;
+        self.remembered.retain(|_, fetch| !is_old(fetch.at_ms));
         for (name, group) in &mut self.groups {
             let is_recent =
                 |position: &Position| matches!(position, Position::EarlierTopic(at_ms) if !is_old(*at_ms));
@@ -207,18 +224,15 @@ impl Readers {
         }
     }
 
-    /// The readers that a change has to wait for.
+    /// The readers that a change and trim have to wait for.
     pub fn counted(&self, logs: &[Log], policy: &ReadersPolicy, now_ms: i64) -> Vec<Counted> {
-        let mut counted = self.counted_by_trim(logs, policy, now_ms);
-        counted.retain(|reader| !reader.has_expired);
-        counted
-    }
-
-    pub fn counted_by_trim(&self, logs: &[Log], policy: &ReadersPolicy, now_ms: i64) -> Vec<Counted> {
-        let fetches = self.fetches(now_ms).map(|(partition, offset)| Counted {
+        let mut fetches = self.remembered.clone();
+        fetches.retain(|partition, fetch| !is_ignored(policy, JOB) && fetch.offset >= logs[*partition].start);
+        fetches.extend(self.fetches(now_ms));
+        let fetches = fetches.into_iter().map(|(partition, fetch)| Counted {
             name: JOB.to_owned(),
             partition,
-            next: within(&logs[partition], offset),
+            next: within(&logs[partition], fetch.offset),
             is_named: false,
             is_lasting: false,
             has_expired: false,
@@ -252,16 +266,15 @@ impl Readers {
         policy: &ReadersPolicy,
     ) -> Option<Counted> {
         let (is_required, lag) = (is_listed(&policy.required, name), commit_lag(policy, name));
-        let group = self.groups.get(name);
+        let (group, is_throw_away) = (self.groups.get(name), name.starts_with("console-consumer-"));
         let (next, has_expired) = match group.map_or(Position::Absent, |group| group.positions[partition]) {
             _ if is_ignored(policy, name) => return None,
             Position::Committed(offset) => (within(log, offset + lag), false),
             Position::EarlierTopic(_) => (log.start, false),
             _ if is_required || group?.has_not_begun(partition) => (log.start, false),
+            _ if is_throw_away => return None,
             Position::Expired(Some(offset)) if offset == log.start => (offset, true),
-            Position::Expired(Some(offset)) if within(log, offset + lag) == offset + lag => {
-                (offset + lag, true)
-            }
+            Position::Expired(Some(offset)) if offset + lag >= log.start => (within(log, offset + lag), true),
             Position::Expired(_) | Position::Absent => return None,
         };
         Some(Counted {
@@ -269,7 +282,7 @@ impl Readers {
             partition,
             next,
             is_named: is_required,
-            is_lasting: is_required || !name.starts_with("console-consumer-"),
+            is_lasting: is_required || !is_throw_away,
             has_expired,
         })
     }

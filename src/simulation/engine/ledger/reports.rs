@@ -48,7 +48,7 @@ impl Ledger {
         for gone in &mut self.readers.vanished {
             let is_back = counted
                 .iter()
-                .any(|one| one.name == gone.group && one.partition == gone.partition);
+                .any(|one| one.name == gone.group && one.partition == gone.partition && !one.has_expired);
             if is_back || is_ignored(&topic.observed.readers_policy, gone.group) {
                 gone.unread.end = 0;
             }

@@ -1,0 +1,101 @@
+//! Puts readers that are gone among those that the storage shows.
+use std::collections::HashMap;
+use std::ops::{Range, RangeInclusive};
+use std::sync::Arc;
+
+use super::{KnownPosition, Sighting, step};
+use crate::contract::{ReaderKind, ReadersPolicy};
+use crate::retention::{Position, PositionState, Reader, Reading, Role, is_lasting_reader};
+
+/// Whether a reader goes on counting when it drops out of view. A throw-away group does not.
+pub fn outlasts_its_offsets(kind: ReaderKind, name: &str, policy: &ReadersPolicy) -> bool {
+    !kind.is_group() || is_lasting_reader(kind, name, Role::named(kind, name, policy) == Role::Required)
+}
+
+/// Where a reader counts that went at one of the `next` offsets. A log that is unknown may have its next record.
+pub(super) fn counted_at(
+    next: RangeInclusive<i64>,
+    last_seen_ms: i64,
+    log: Option<Range<i64>>,
+) -> Option<Position> {
+    let last_seen_ms = Some(last_seen_ms);
+    let gone = KnownPosition::Gone {
+        next,
+        last_seen_ms,
+        is_certain: false,
+    };
+    let log = log.unwrap_or(0..i64::MAX).into();
+    let stepped = step(
+        Some(gone),
+        Sighting::Missing { last_seen_ms },
+        log,
+        Reading::NextOffset,
+    );
+    stepped.position?.as_gone()
+}
+
+/// Counts readers at the expired positions that the storage itself has kept. `log` gives the offsets of a partition from
+/// its start to its end.
+///
+/// A required group stays unknown, which keeps more.
+pub fn recall_expired(
+    readers: &mut [Reader],
+    policy: &ReadersPolicy,
+    log: impl Fn(i32) -> Option<Range<i64>>,
+) {
+    for reader in readers {
+        let is_expired = |position: &Position| matches!(position.state, PositionState::Expired(_));
+        if !reader.positions.iter().any(is_expired)
+            || Role::of(reader, policy) == Role::Required
+            || !outlasts_its_offsets(reader.kind, &reader.name, policy)
+        {
+            continue;
+        }
+        let reading = Reading::named(reader.kind, &reader.name, policy);
+        for (partition, position) in (0..).zip(&mut reader.positions) {
+            if let PositionState::Expired(Some(last)) = position.state {
+                let (next, log) = (reading.next_offset(last), log(partition));
+                // Where a group had not begun, the log start stands for its commit, and is no record that it has read.
+                let is_at_start = log.as_ref().is_some_and(|log| log.start == last);
+                let least = if is_at_start { last } else { next };
+                *position = counted_at(least..=next, position.updated_ms, log).unwrap_or(*position);
+            }
+        }
+        if reader.kind == ReaderKind::Mirror {
+            recall_unsynced(reader, &log);
+        }
+    }
+}
+
+/// A mirror counts from the log start on a partition without a sync, while that log is whole or it counts elsewhere.
+fn recall_unsynced(mirror: &mut Reader, log: impl Fn(i32) -> Option<Range<i64>>) {
+    let counts = mirror.positions.iter().any(|position| position.is_gone());
+    let most = if counts { i64::MAX } else { 0 };
+    for (partition, position) in (0..).zip(&mut mirror.positions) {
+        if position.state == PositionState::Expired(None) {
+            *position = counted_at(0..=most, position.updated_ms, log(partition)).unwrap_or(*position);
+        }
+    }
+}
+
+/// Adds the positions of the readers that are `gone`, wherever the storage shows none that counts.
+pub fn add_gone(readers: &mut Vec<Reader>, gone: &[Reader]) {
+    if gone.is_empty() {
+        return;
+    }
+    let key = |reader: &Reader| (reader.kind, Arc::clone(&reader.name));
+    let mut places: HashMap<_, usize> = readers.iter().map(key).zip(0..).collect();
+    for remembered in gone {
+        let place = *places.entry(key(remembered)).or_insert_with(|| {
+            readers.push(remembered.clone());
+            readers.len() - 1
+        });
+        for (shown, last) in readers[place].positions.iter_mut().zip(&remembered.positions) {
+            match (shown.state, last.state) {
+                (PositionState::Absent | PositionState::Expired(_), PositionState::Gone(_)) => *shown = *last,
+                (PositionState::Gone(next), PositionState::Gone(earlier)) if earlier < next => *shown = *last,
+                _ => {}
+            }
+        }
+    }
+}

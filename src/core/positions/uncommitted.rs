@@ -1,0 +1,175 @@
+//! Readers that have no commit, and so leave no trace when they stop: consumers without a group, groups that have
+//! only been assigned, and mirrors whose syncs become unreadable.
+//!
+//! Most of them only have a look. So one is remembered only once it has blocked a change, and then for as long as the
+//! offsets of a stopped group would last.
+use std::ops::Range;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::gone::{counted_at, outlasts_its_offsets};
+use crate::contract::{ReaderKind, ReadersPolicy};
+use crate::retention::{Position, PositionState, Reader, Role};
+
+/// The most readers that are remembered of one topic.
+const MAX_READERS: usize = 100;
+
+/// The readers of one topic that have blocked a change without a commit.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UncommittedReaders(pub Vec<UncommittedReader>);
+
+/// A reader without a commit that has blocked a change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct UncommittedReader {
+    /// The kind of the reader, such as Group or Mirror.
+    #[schemars(with = "String")]
+    pub kind: ReaderKind,
+    /// The name of the reader.
+    pub name: String,
+    /// Its last positions, sorted by partition.
+    pub positions: Vec<UncommittedPosition>,
+}
+
+/// Where a reader without a commit was last seen on one partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct UncommittedPosition {
+    /// The number of the partition.
+    pub partition: i32,
+    /// The first offset that it had not read. Without one, it reads from the log start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<i64>,
+    /// When it was last seen there, in ms since 1970.
+    pub last_seen_ms: i64,
+}
+
+impl UncommittedReaders {
+    pub fn contains(&self, kind: ReaderKind, name: &str) -> bool {
+        self.0.iter().any(|known| known.is(kind, name))
+    }
+
+    /// Remembers a reader that blocks a change, unless it has a commit or is a throw-away group.
+    pub fn remember(&mut self, reader: &Reader, policy: &ReadersPolicy, now_ms: i64) {
+        if self.contains(reader.kind, &reader.name)
+            || has_commit(reader)
+            || !outlasts_its_offsets(reader.kind, &reader.name, policy)
+        {
+            return;
+        }
+        let mut new = UncommittedReader {
+            kind: reader.kind,
+            name: reader.name.to_string(),
+            positions: Vec::new(),
+        };
+        new.follow(reader, now_ms);
+        if !new.positions.is_empty() && self.0.len() < MAX_READERS {
+            self.0.push(new);
+        }
+    }
+
+    /// Moves on those that are among the `shown` readers, and forgets those that have committed.
+    pub fn follow(&mut self, shown: &[Reader], now_ms: i64) {
+        self.0.retain_mut(|known| {
+            let reader = shown.iter().find(|reader| known.is(reader.kind, &reader.name));
+            reader.inspect(|reader| known.follow(reader, now_ms));
+            !reader.is_some_and(has_commit)
+        });
+    }
+
+    /// Forgets the positions that have not been seen for `offsets_retention_ms`.
+    pub fn expire(&mut self, now_ms: i64, offsets_retention_ms: i64) {
+        self.0.retain_mut(|known| {
+            known
+                .positions
+                .retain(|last| now_ms.saturating_sub(last.last_seen_ms) < offsets_retention_ms);
+            !known.positions.is_empty()
+        });
+    }
+
+    /// Each that `policy` does not ignore, as it counts if it is gone. `log` gives the offsets of a partition from its
+    /// start to its end.
+    pub fn as_gone(
+        &self,
+        partitions: usize,
+        policy: &ReadersPolicy,
+        log: impl Fn(i32) -> Option<Range<i64>>,
+    ) -> Vec<Reader> {
+        // `ignored` names no consumer without a group while that fetches. Once it is gone, there is no other way out.
+        let counted = self.0.iter().filter(|known| {
+            !matches!(
+                Role::named(ReaderKind::Group, &known.name, policy),
+                Role::Ignored(_)
+            )
+        });
+        let readers = counted.map(|known| Reader {
+            kind: known.kind,
+            name: known.name.as_str().into(),
+            positions: (0..)
+                .take(partitions)
+                .map(|partition| known.as_gone(partition, log(partition)).unwrap_or_default())
+                .collect(),
+        });
+        readers
+            .filter(|reader| reader.positions.iter().any(|one| one.is_gone()))
+            .collect()
+    }
+
+    /// Whether the same readers have only advanced since `stored`, which therefore keeps no fewer records.
+    pub fn have_only_advanced(&self, stored: &[UncommittedReader]) -> bool {
+        let is_ahead = |(now, then): (&UncommittedReader, &UncommittedReader)| {
+            now.is(then.kind, &then.name)
+                && now.positions.len() == then.positions.len()
+                && (now.positions.iter().zip(&then.positions))
+                    .all(|(now, then)| now.partition == then.partition && then.next <= now.next)
+        };
+        self.0.len() == stored.len() && self.0.iter().zip(stored).all(is_ahead)
+    }
+}
+
+impl UncommittedReader {
+    pub fn is(&self, kind: ReaderKind, name: &str) -> bool {
+        self.kind == kind && self.name == name
+    }
+
+    fn place_of(&self, partition: i32) -> Result<usize, usize> {
+        self.positions
+            .binary_search_by_key(&partition, |last| last.partition)
+    }
+
+    fn follow(&mut self, reader: &Reader, now_ms: i64) {
+        for (partition, position) in (0..).zip(&reader.positions) {
+            let seen = UncommittedPosition {
+                partition,
+                next: match position.state {
+                    PositionState::Absent | PositionState::Expired(_) | PositionState::Gone(_) => continue,
+                    PositionState::At(next) => Some(next),
+                    _ => None,
+                },
+                last_seen_ms: if position.updated_ms < 0 {
+                    now_ms
+                } else {
+                    position.updated_ms
+                },
+            };
+            match self.place_of(partition) {
+                Ok(place) => self.positions[place] = seen,
+                Err(place) => self.positions.insert(place, seen),
+            }
+        }
+    }
+
+    fn as_gone(&self, partition: i32, log: Option<Range<i64>>) -> Option<Position> {
+        let last = self.positions[self.place_of(partition).ok()?];
+        let next = last.next.map_or(0..=i64::MAX, |next| next..=next);
+        counted_at(next, last.last_seen_ms, log)
+    }
+}
+
+/// Whether the storage keeps the position of this reader when it stops.
+fn has_commit(reader: &Reader) -> bool {
+    let is_commit =
+        |position: &Position| !matches!(position.state, PositionState::Absent | PositionState::Assigned);
+    reader.kind.is_group() && reader.positions.iter().any(is_commit)
+}

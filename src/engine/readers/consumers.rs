@@ -1,0 +1,170 @@
+//! The consumers without a group that have blocked a change. The broker knows such a consumer for ten minutes after a
+//! fetch; here it is kept for as long as the offsets of a stopped group last, also over a restart.
+use std::collections::HashMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidemark_broker::groups::fetchers;
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::positions::{UncommittedReader, UncommittedReaders};
+use tidemark_core::retention::{Losses, Reader};
+use tidemark_core::units::MINUTE_MS;
+use tidemark_log::store::{Batch, Store, StoreError, Table};
+use uuid::Uuid;
+
+use super::TopicReaders;
+use crate::topics::catalog::{Catalog, TopicState};
+use crate::topics::record::TopicRecord;
+
+/// Begins the keys in the store; the id of a topic follows.
+pub(crate) const KEY_PREFIX: &str = "blocking-consumers/";
+/// How often positions that have only advanced are stored, ms. An old one keeps more.
+const STORE_INTERVAL_MS: i64 = MINUTE_MS;
+
+/// The remembered consumers by the id of their topic.
+#[derive(Debug)]
+pub(crate) struct RememberedConsumers {
+    store: Store,
+    known: Mutex<HashMap<Uuid, UncommittedReaders>>,
+    /// What the store has, each with when it was written. It is locked first, and during a write.
+    stored: Mutex<HashMap<Uuid, (UncommittedReaders, i64)>>,
+}
+
+impl RememberedConsumers {
+    /// # Errors
+    /// The store cannot be read.
+    pub fn load(store: Store) -> Result<Self, StoreError> {
+        let entries = store.scan(Table::Engine)?.into_iter().filter_map(|(key, value)| {
+            let id = Uuid::try_parse_ascii(key.strip_prefix(KEY_PREFIX.as_bytes())?).ok()?;
+            // The state check has put the topic of an unreadable one in doubt.
+            Some((id, serde_json::from_slice(&value).ok()?))
+        });
+        let known: HashMap<Uuid, UncommittedReaders> = entries.collect();
+        let stored = known
+            .iter()
+            .map(|(id, readers)| (*id, (readers.clone(), i64::MIN)));
+        Ok(Self {
+            stored: Mutex::new(stored.collect()),
+            known: Mutex::new(known),
+            store,
+        })
+    }
+
+    /// See [`UncommittedReaders::as_gone`].
+    pub fn as_gone(
+        &self,
+        topic: &TopicRecord,
+        policy: &ReadersPolicy,
+        log: impl Fn(i32) -> Option<Range<i64>>,
+    ) -> Vec<Reader> {
+        let partitions = usize::try_from(topic.partitions).unwrap_or(0);
+        self.of(topic.id).as_gone(partitions, policy, log)
+    }
+
+    pub fn of(&self, topic_id: Uuid) -> UncommittedReaders {
+        self.known.lock().get(&topic_id).cloned().unwrap_or_default()
+    }
+
+    fn topics(&self) -> Vec<Uuid> {
+        self.stored.lock().keys().copied().collect()
+    }
+
+    /// Changes those of one topic, and stores them if that is due. What fails is tried again with the next call. Blocks.
+    fn update(&self, topic_id: Uuid, now_ms: i64, update: impl FnOnce(&mut UncommittedReaders)) {
+        let mut all_stored = self.stored.lock();
+        let mut known = self.of(topic_id);
+        update(&mut known);
+        self.known.lock().insert(topic_id, known.clone());
+        let (stored, stored_ms) = all_stored.entry(topic_id).or_default();
+        let is_recent = now_ms.abs_diff(*stored_ms) < STORE_INTERVAL_MS.unsigned_abs();
+        if known != *stored && !(is_recent && known.have_only_advanced(&stored.0)) {
+            let (mut batch, key) = (Batch::new(), format!("{KEY_PREFIX}{topic_id}"));
+            match known.0.is_empty() {
+                true => batch.remove(Table::Engine, key),
+                false => batch.put_json(Table::Engine, key, &known),
+            };
+            if let Err(error) = self.store.write_blocking(batch) {
+                return tracing::warn!(%error, "cannot store the consumers without a group that have blocked a change");
+            }
+            (*stored, *stored_ms) = (known, now_ms);
+        }
+        if stored.0.is_empty() {
+            all_stored.remove(&topic_id);
+            self.known.lock().remove(&topic_id);
+        }
+    }
+}
+
+impl TopicReaders {
+    /// Remembers the consumers without a group that block a change with these `losses`. Blocks.
+    pub fn remember_blockers(&self, topic: &TopicState, losses: &Losses) {
+        let (known, mut new) = (self.consumers.of(topic.record.id), losses.totals());
+        new.retain(|total| total.kind == ReaderKind::Fetcher && !known.contains(total.kind, &total.name));
+        if new.is_empty() {
+            return;
+        }
+        let (observed, now_ms) = (self.observed(topic), self.clock.wall_ms());
+        let is_new = |reader: &&Reader| {
+            new.iter()
+                .any(|total| (total.kind, &*total.name) == (reader.kind, &*reader.name))
+        };
+        self.consumers.update(topic.record.id, now_ms, |known| {
+            for reader in observed.iter().filter(is_new) {
+                known.remember(reader, &topic.record.readers, now_ms);
+            }
+        });
+    }
+
+    /// Moves the remembered consumers on to their last fetches, and forgets those of deleted topics. Returns the topics
+    /// on which one has turned out to have a group. Blocks.
+    pub fn follow_consumers(&self, catalog: &Catalog) -> Vec<String> {
+        let (mut changed, now_ms) = (Vec::new(), self.clock.wall_ms());
+        for id in self.consumers.topics() {
+            self.consumers.update(id, now_ms, |known| {
+                let Some(topic) = catalog.by_id(id) else {
+                    return known.0.clear();
+                };
+                let (name, observed, count) = (&topic.record.name, self.observed(&topic), known.0.len());
+                known.follow(&observed, now_ms);
+                let committing = self.groups.committing_clients(name, id);
+                known
+                    .0
+                    .retain(|consumer| !has_group(consumer, &observed, &committing, now_ms));
+                changed.extend((known.0.len() < count).then(|| name.clone()));
+            });
+        }
+        changed
+    }
+
+    /// Forgets the consumers that have been gone for as long as offsets last. The wall clock has to be trusted. Blocks.
+    pub fn expire_consumers(&self) {
+        let now_ms = self.clock.wall_ms();
+        for id in self
+            .consumers
+            .topics()
+            .into_iter()
+            .filter(|_| self.groups.may_expire())
+        {
+            self.consumers.update(id, now_ms, |known| {
+                known.expire(now_ms, self.offsets_retention_ms)
+            });
+        }
+    }
+}
+
+/// A consumer that assigns itself partitions seems to have no group until its first commit. That takes it out of view
+/// before its ten minutes are over, and its group counts in its place.
+fn has_group(
+    consumer: &UncommittedReader,
+    observed: &[Reader],
+    committing: &[Arc<str>],
+    now_ms: i64,
+) -> bool {
+    let mut positions = consumer.positions.iter();
+    committing.iter().any(|client| **client == *consumer.name)
+        && !observed
+            .iter()
+            .any(|reader| consumer.is(reader.kind, &reader.name))
+        && positions.any(|last| now_ms.saturating_sub(last.last_seen_ms) < fetchers::RETENTION_MS)
+}

@@ -1,0 +1,270 @@
+//! One group on one topic from poll to poll.
+//!
+//! Offsets that have expired and offsets that were deleted look alike. So a group counts as deleted only if it
+//! committed too recently for them to have expired.
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tidemark_core::contract::ReaderKind;
+use tidemark_core::positions::{KnownPosition, LogBounds, Sighting, outlasts_its_offsets, step};
+use tidemark_core::retention::{LastPosition, PositionState, Reader, Reading, VanishCause};
+
+use super::{PolledPositions, PositionNews};
+use crate::memory::stopped_after_ms;
+
+/// Where the positions of a group are known from.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Source {
+    #[default]
+    Poll,
+    /// The next poll may have begun before that check, so a group that it lacks has not vanished.
+    Check,
+    Store,
+    /// The stored list is cut off or unreadable, so the group may have had further commits.
+    PartialStore,
+}
+
+/// Whether a group reads on.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Activity {
+    #[default]
+    Reading,
+    StandingSince(i64),
+    Stopped,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct GroupMemory {
+    pub positions: BTreeMap<i32, KnownPosition>,
+    pub source: Source,
+    pub activity: Activity,
+    /// When a poll last showed a commit of it, ms.
+    pub last_seen_ms: Option<i64>,
+    /// A time before its newest commit, ms.
+    pub committed_after_ms: Option<i64>,
+}
+
+/// What a poll shows of one group.
+#[derive(Debug)]
+pub(super) struct GroupPoll<'a> {
+    pub name: &'a Arc<str>,
+    pub shown: Option<&'a Reader>,
+    pub reading: Reading,
+    pub logs: &'a BTreeMap<i32, LogBounds>,
+    /// How many partitions the topic had before this poll.
+    pub former_partitions: Option<i32>,
+    /// When the last poll began that would have shown any commit of the group, ms.
+    pub former_poll_ms: Option<i64>,
+    pub topic: PolledPositions<'a>,
+}
+
+impl GroupPoll<'_> {
+    fn has_commit(&self) -> bool {
+        let mut positions = self.shown.iter().flat_map(|group| &group.positions);
+        positions.any(|position| Sighting::of_commit(position.state).is_some())
+    }
+}
+
+impl GroupMemory {
+    pub fn observe(&mut self, poll: &GroupPoll<'_>, news: &mut PositionNews) {
+        let has_commit = poll.has_commit();
+        let is_lasting = outlasts_its_offsets(ReaderKind::Group, poll.name, poll.topic.policy);
+        let source = std::mem::take(&mut self.source);
+        let is_recalled = matches!(source, Source::Store | Source::PartialStore);
+        let is_bounded = is_recalled && self.has_bounds();
+        if !has_commit && is_bounded && !is_lasting {
+            // The bounds are those of other groups too, so they show no loss of this one.
+            return self.positions.clear();
+        }
+        if !has_commit && source == Source::PartialStore {
+            for partition in poll.logs.keys() {
+                let offsets = poll.reading.commit_for(0)..=i64::MAX;
+                self.positions
+                    .entry(*partition)
+                    .or_insert(KnownPosition::Bounded { offsets });
+            }
+        }
+        // While no process ran, the brokers may have kept offsets for a shorter time.
+        let is_deleted = !has_commit && !is_recalled && self.cannot_have_expired(poll.topic);
+        let missing = match is_deleted || !is_lasting {
+            true => Sighting::Ended,
+            false => Sighting::Missing {
+                last_seen_ms: self.last_seen_ms.or(self.committed_after_ms),
+            },
+        };
+        let has_moved = self.has_moved(poll);
+        let vanished = self.step_all(poll, missing, news);
+        if has_commit && !vanished.is_empty() {
+            // The newest commit may be among those that went.
+            self.committed_after_ms = None;
+        }
+        if has_moved {
+            self.committed_after_ms = poll.former_poll_ms.or(self.committed_after_ms);
+        }
+        if has_commit {
+            self.last_seen_ms = Some(poll.topic.now_ms);
+            self.activity = self.activity_after(poll, has_moved);
+        } else if !self.positions.values().any(KnownPosition::is_present) {
+            self.committed_after_ms = None;
+        }
+        self.settle_gone(poll);
+        if vanished.iter().any(|last| last.unread > 0) {
+            let cause = if is_deleted {
+                VanishCause::Deleted
+            } else {
+                VanishCause::Unknown
+            };
+            news.vanished.insert((Arc::clone(poll.name), cause), vanished);
+            news.bounded.extend(is_bounded.then(|| Arc::clone(poll.name)));
+        }
+    }
+
+    /// Returns the positions whose commit has gone. A partition whose log is unknown waits for a later poll.
+    fn step_all(
+        &mut self,
+        poll: &GroupPoll<'_>,
+        missing: Sighting,
+        news: &mut PositionNews,
+    ) -> Vec<LastPosition> {
+        let (mut vanished, has_commit) = (Vec::new(), poll.has_commit());
+        for (&partition, &log) in poll.logs {
+            let seen = match poll.shown.map(|group| group.position(partition).state) {
+                Some(PositionState::Assigned) if has_commit => Sighting::NotBegun,
+                state => state
+                    .and_then(Sighting::of_commit)
+                    .map_or(missing, |(seen, _)| seen),
+            };
+            let stepped = step(self.positions.remove(&partition), seen, log, poll.reading);
+            self.positions
+                .extend(stepped.position.map(|position| (partition, position)));
+            news.lost.extend(
+                stepped
+                    .lost
+                    .map(|lost| ((Arc::clone(poll.name), partition), lost)),
+            );
+            vanished.extend(stepped.vanished_at.map(|next| LastPosition {
+                partition,
+                offset: poll.reading.commit_for(next),
+                unread: log.end - next,
+            }));
+        }
+        vanished
+    }
+
+    fn has_bounds(&self) -> bool {
+        let mut positions = self.positions.values();
+        positions
+            .any(|one| matches!(one, KnownPosition::Bounded { offsets } if offsets.start() < offsets.end()))
+    }
+
+    /// Half of `offsets.retention.minutes` leaves room for clocks that differ.
+    fn cannot_have_expired(&self, poll: PolledPositions<'_>) -> bool {
+        let times = self.committed_after_ms.zip(poll.offsets_retention_ms);
+        times.is_some_and(|(after_ms, kept_ms)| {
+            (0..kept_ms / 2).contains(&poll.now_ms.saturating_sub(after_ms))
+        })
+    }
+
+    /// Whether the poll shows a commit that is not known yet.
+    fn has_moved(&self, poll: &GroupPoll<'_>) -> bool {
+        poll.logs.keys().any(|partition| {
+            let commit = poll
+                .shown
+                .and_then(|group| Sighting::of_commit(group.position(*partition).state));
+            let known = self.positions.get(partition);
+            commit.is_some_and(|(_, offset)| !known.is_some_and(|known| known.may_be_commit(offset)))
+        })
+    }
+
+    /// Whether a log has records that it has not read, at a position that `is_meant`. A log that is unknown may have.
+    fn has_unread(&self, poll: &GroupPoll<'_>, is_meant: impl Fn(&KnownPosition) -> bool) -> bool {
+        self.positions.iter().any(|(partition, position)| {
+            let next = *position.next(poll.reading).start();
+            let log = poll.logs.get(partition);
+            log.is_none_or(|log| is_meant(position) && next.max(log.start) < log.end)
+        })
+    }
+
+    /// A group has stopped if its members have left and it has records to read. One of the two is enough once its commits
+    /// have stood still for a while.
+    fn activity_after(&self, poll: &GroupPoll<'_>, has_moved: bool) -> Activity {
+        let PolledPositions {
+            groups,
+            topic,
+            now_ms,
+            ..
+        } = poll.topic;
+        let has_unread = self.has_unread(poll, KnownPosition::is_present);
+        let is_left = !groups.is_subscribed(poll.name, topic) && !groups.only_commits(poll.name);
+        let wait_ms = stopped_after_ms(poll.topic.offsets_retention_ms);
+        match self.activity {
+            _ if has_unread && is_left => Activity::Stopped,
+            _ if !has_unread && !is_left => Activity::Reading,
+            _ if has_moved => Activity::StandingSince(now_ms),
+            Activity::Reading => Activity::StandingSince(now_ms),
+            Activity::StandingSince(since_ms) if (0..wait_ms).contains(&(now_ms - since_ms)) => self.activity,
+            Activity::StandingSince(_) | Activity::Stopped => Activity::Stopped,
+        }
+    }
+
+    /// A group that is gone with nothing left to read has finished. Otherwise it will want the records that come later
+    /// too, also on partitions that are added.
+    fn settle_gone(&mut self, poll: &GroupPoll<'_>) {
+        let Some(gone) = self.positions.values().find_map(KnownPosition::as_gone) else {
+            return;
+        };
+        let is_gone = |position: &KnownPosition| position.as_gone().is_some();
+        if !self.has_unread(poll, is_gone) {
+            return self.positions.retain(|_, position| !is_gone(position));
+        }
+        for (partition, log) in poll.logs.range(poll.former_partitions.unwrap_or(i32::MAX)..) {
+            self.positions.entry(*partition).or_insert(KnownPosition::Gone {
+                next: log.start..=log.start,
+                last_seen_ms: Some(gone.updated_ms),
+                is_certain: false,
+            });
+        }
+    }
+
+    /// Whether a poll has a position wherever one is remembered.
+    pub fn is_shown_by(&self, shown: Option<&Reader>) -> bool {
+        let mut partitions = self.positions.keys();
+        shown.is_some_and(|group| {
+            partitions.all(|partition| group.position(*partition).state != PositionState::Absent)
+        })
+    }
+
+    /// The group as the guard counts it where it is gone; `None` if it is nowhere.
+    pub fn as_gone(&self, name: &Arc<str>, partitions: usize) -> Option<Reader> {
+        self.positions.values().find_map(KnownPosition::as_gone)?;
+        let gone = |partition| self.positions.get(&partition)?.as_gone();
+        Some(Reader {
+            kind: ReaderKind::Group,
+            name: Arc::clone(name),
+            positions: (0..)
+                .take(partitions)
+                .map(|partition| gone(partition).unwrap_or_default())
+                .collect(),
+        })
+    }
+
+    /// Makes it count wherever `other` does as a group that is gone.
+    pub fn stand_for(&mut self, other: &Self) {
+        for (partition, position) in &other.positions {
+            let KnownPosition::Gone { next, .. } = position else {
+                continue;
+            };
+            let own = self
+                .positions
+                .get(partition)
+                .unwrap_or(position)
+                .next(Reading::NextOffset);
+            let widened = KnownPosition::Gone {
+                next: *own.start().min(next.start())..=*own.end().max(next.end()),
+                last_seen_ms: None,
+                is_certain: false,
+            };
+            self.positions.insert(*partition, widened);
+        }
+    }
+}

@@ -1,0 +1,270 @@
+//! A blocked change stays blocked while its reader is away, and goes in for each positive reason.
+use tidemark_core::contract::{EventKind, OnLoss};
+use tidemark_simulation::cluster::{ORDERS, TAIL};
+use tidemark_simulation::hidden::{Copied, MIRROR};
+use tidemark_simulation::history::crowd;
+use tidemark_simulation::log::DAY_MS;
+use tidemark_simulation::{Simulation, Spec};
+
+use crate::ten_days::{MONTH, TRIMMED_MONTH, assert_ready, commit, declare, play, settle, skip};
+
+const LOWERED: Spec = Spec::days(3);
+
+const fn ignoring(reader: &'static str) -> Spec {
+    Spec {
+        ignored: Some(reader),
+        ..LOWERED
+    }
+}
+
+fn expire(simulation: &Simulation, group: &str) {
+    simulation.world().remove_groups(&[group.into()], true);
+}
+
+#[track_caller]
+fn assert_blocked_by_gone(simulation: &Simulation, reader: &str) {
+    let (_, message) = simulation.condition("RetentionApplied").unwrap();
+    let way_out = format!(
+        "{reader} is gone and still counts: if it will not return, list it under spec.readers.ignored"
+    );
+    assert!(
+        message.contains("gone, last seen 2027-") && message.contains(&way_out),
+        "{message}"
+    );
+    assert_eq!(simulation.retention_days(), Some(30));
+}
+
+#[test]
+fn an_expired_group_blocks_over_weeks_and_restarts_until_there_is_a_reason() {
+    for way_out in ["read", "ignored", "accepted", "deleted", "overtaken"] {
+        play(10, async |simulation| {
+            commit(simulation, "slow", 2);
+            declare(simulation, LOWERED).await;
+            expire(simulation, "slow");
+            skip(simulation, 14 * DAY_MS).await;
+            simulation.restart();
+            settle(simulation).await;
+            assert_blocked_by_gone(simulation, "group slow");
+            match way_out {
+                "read" => commit(simulation, "slow", 10),
+                "ignored" => simulation.declare(ignoring("slow")),
+                "accepted" => simulation.declare(Spec {
+                    on_loss: Some(OnLoss::Allow),
+                    ..LOWERED
+                }),
+                "deleted" => {
+                    commit(simulation, "slow", 2);
+                    simulation.wait(11).await;
+                    simulation.world().remove_groups(&["slow".into()], false);
+                }
+                _ => simulation.world().purge(0, 3),
+            }
+            settle(simulation).await;
+            assert_eq!(simulation.retention_days(), Some(3), "{way_out}");
+        });
+    }
+}
+
+#[test]
+fn a_group_that_expires_while_tidemark_is_down_blocks_a_later_edit() {
+    play(10, async |simulation| {
+        commit(simulation, "slow", 2);
+        settle(simulation).await;
+        simulation.kill();
+        expire(simulation, "slow");
+        simulation.start();
+        declare(simulation, LOWERED).await;
+        assert_blocked_by_gone(simulation, "group slow");
+    });
+}
+
+#[test]
+fn a_reader_is_stored_with_the_block_although_no_poll_has_seen_it() {
+    play(10, async |simulation| {
+        commit(simulation, "slow", 2);
+        simulation.declare(LOWERED);
+        simulation.wait(1).await;
+        assert_ready(simulation, "SlowReader");
+        simulation.kill();
+        settle(simulation).await;
+        expire(simulation, "slow");
+        simulation.start();
+        settle(simulation).await;
+        assert_blocked_by_gone(simulation, "group slow");
+    });
+}
+
+#[test]
+fn a_check_counts_a_group_that_has_expired_since_the_last_poll() {
+    play(2, async |simulation| {
+        expire(simulation, "billing");
+        simulation.declare(LOWERED);
+        simulation.wait(1).await;
+        assert_blocked_by_gone(simulation, "group billing");
+    });
+}
+
+#[test]
+fn a_deletion_waits_for_an_expired_group() {
+    for deletion_delay_s in [None, Some(30)] {
+        play(10, async |simulation| {
+            commit(simulation, "slow", 2);
+            declare(
+                simulation,
+                Spec {
+                    deletion_delay_s,
+                    ..MONTH
+                },
+            )
+            .await;
+            simulation.delete(ORDERS);
+            settle(simulation).await;
+            expire(simulation, "slow");
+            simulation.restart();
+            simulation.wait(300).await;
+            assert_eq!(simulation.retention_days(), Some(30));
+            simulation.world().purge(0, 3);
+            simulation.wait(300).await;
+            assert_eq!(simulation.retention_days(), None);
+            assert_eq!(simulation.events(EventKind::Released).len(), 1);
+        });
+    }
+}
+
+#[test]
+fn a_clamp_follows_an_expired_group() {
+    play(10, async |simulation| {
+        commit(simulation, "slow", 2);
+        let on_loss = Some(OnLoss::Clamp);
+        declare(simulation, Spec { on_loss, ..LOWERED }).await;
+        let clamped = simulation.retention_days().unwrap();
+        expire(simulation, "slow");
+        skip(simulation, 2 * DAY_MS).await;
+        assert_ready(simulation, "Clamped");
+        assert_eq!(simulation.retention_days(), Some(clamped + 2));
+    });
+}
+
+#[test]
+fn a_throw_away_group_ends_with_its_offsets() {
+    play(10, async |simulation| {
+        commit(simulation, "console-consumer-7", 2);
+        declare(simulation, LOWERED).await;
+        assert_ready(simulation, "SlowReader");
+        simulation
+            .world()
+            .remove_groups(&["console-consumer-7".into()], false);
+        settle(simulation).await;
+        assert_eq!(
+            simulation.events(EventKind::Released),
+            [
+                "orders: pending change released because group console-consumer-7 went away without catching up"
+            ]
+        );
+    });
+}
+
+#[test]
+fn a_throw_away_group_that_goes_during_a_restart_takes_no_bounds_from_others() {
+    play(2, async |simulation| {
+        for partition in 0..2 {
+            simulation
+                .world()
+                .commit(&crowd()[..499], partition, 10 - 10 * partition as i64, false);
+        }
+        commit(simulation, "console-consumer-7", 10);
+        let ignored = Some("tidemark-unremembered-groups");
+        declare(
+            simulation,
+            Spec {
+                ignored,
+                ..TRIMMED_MONTH
+            },
+        )
+        .await;
+        assert_ne!(
+            simulation.world().stored[ORDERS]
+                .as_ref()
+                .unwrap()
+                .remembered
+                .position_bounds,
+            []
+        );
+        simulation.kill();
+        simulation
+            .world()
+            .remove_groups(&["console-consumer-7".into()], false);
+        commit(simulation, "billing", 10);
+        simulation.start();
+        settle(simulation).await;
+        assert_eq!(simulation.log_start(0), 6);
+    });
+}
+
+#[test]
+fn a_group_without_commits_that_has_blocked_counts_for_as_long_as_offsets_last() {
+    for is_ignored in [false, true] {
+        play(10, async |simulation| {
+            simulation.world().cluster.tailed_by = Some("cache");
+            declare(simulation, LOWERED).await;
+            simulation.world().cluster.tailed_by = None;
+            simulation.restart();
+            simulation.wait(15).await;
+            assert_blocked_by_gone(simulation, "group cache");
+            if is_ignored {
+                simulation.declare(ignoring("cache"));
+            }
+            simulation.wait(if is_ignored { 11 } else { 70 }).await;
+            assert_eq!(simulation.retention_days(), Some(3));
+        });
+    }
+}
+
+#[test]
+fn a_group_without_commits_is_not_remembered_if_it_has_blocked_nothing_or_is_thrown_away() {
+    for (group, spec) in [("cache", MONTH), (TAIL, LOWERED)] {
+        play(10, async |simulation| {
+            simulation.world().cluster.tailed_by = Some(group);
+            declare(simulation, spec).await;
+            simulation.world().cluster.tailed_by = None;
+            simulation.declare(LOWERED);
+            simulation.wait(11).await;
+            assert_eq!(simulation.retention_days(), Some(3), "{group}");
+        });
+    }
+}
+
+#[test]
+fn a_mirror_whose_syncs_become_hidden_goes_on_blocking() {
+    play(10, async |simulation| {
+        simulation.world().mirror(|_| Copied::Done);
+        simulation.world().produce(0, 2, 9);
+        commit(simulation, "billing", 12);
+        declare(simulation, Spec::days(1)).await;
+        simulation.world().hide_syncs();
+        simulation.wait(25).await;
+        assert_blocked_by_gone(simulation, "mirror dr");
+        simulation.declare(ignoring(MIRROR));
+        simulation.wait(11).await;
+        assert_eq!(simulation.retention_days(), Some(3));
+    });
+}
+
+#[test]
+fn a_group_is_stored_only_while_it_has_stopped() {
+    play(10, async |simulation| {
+        let stored = || simulation.world().stored[ORDERS].clone().unwrap().remembered;
+        let healthy = stored();
+        for offset in 10..30 {
+            simulation.world().produce(0, 1, 0);
+            commit(simulation, "billing", offset);
+            simulation.wait(7).await;
+            assert_eq!(stored(), healthy);
+        }
+        settle(simulation).await;
+        assert!(stored().has_positions());
+        commit(simulation, "billing", 30);
+        simulation.wait(11).await;
+        assert_eq!(stored(), healthy);
+    });
+}
