@@ -298,12 +298,12 @@ async fn commits_expire_seven_days_after_the_group_became_empty_and_are_remember
     let listed = scene.kafka.call(5, &ListGroupsRequest::default()).await.unwrap();
     assert!(listed.groups.is_empty(), "{:?}", listed.groups);
 
-    // D7: nothing is guaranteed to an undeclared group that expired.
+    // A group that has expired goes on counting at its last position.
     let lower = Desired::new().partitions(4).set("retention.ms", DAY);
     let plan = scene.control.plan("t", &lower.0).await.unwrap();
     assert_eq!(
         (plan.verdict, plan.reason.as_str(), plan.readers_checked),
-        (Outcome::Applied, "NoReadersKnown", 0),
+        (Outcome::Refused, "SlowReader", 1),
         "{}",
         plan.message
     );

@@ -4,7 +4,8 @@ use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::{EventKind, EventList, IgnoredReader, OnLoss, Outcome};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::Storage as _;
-use tidemark_core::survey::SurveyPage;
+use tidemark_core::survey::SurveyQuery;
+use tidemark_operator::backend::engine_survey::survey;
 
 use super::reports::metric;
 use super::{after_pass, at_once, requiring, trimmed};
@@ -194,7 +195,7 @@ async fn under_a_clamp_the_former_limit_counts_for_raises_and_advice() {
     scene
         .apply_expecting("t", &clamping(1), Outcome::Clamped, "Clamped")
         .await;
-    let page: SurveyPage = scene.control.get("/v1/survey").await.unwrap();
+    let page = survey(&scene.control, &SurveyQuery::default()).await.unwrap();
     assert_eq!(page.survey.topics[0].limits.unwrap().age_ms, Some(30 * DAY));
     for (days, is_raised) in [(20, false), (40, true)] {
         assert_eq!(
