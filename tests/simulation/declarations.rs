@@ -1,6 +1,8 @@
 //! An action goes by the declaration and the rules as they are now.
+use std::time::Duration;
+
 use tidemark_simulation::cluster::ORDERS;
-use tidemark_simulation::{Rule, Simulation, Spec};
+use tidemark_simulation::{Moment, Rule, Simulation, Spec};
 
 use crate::common::{TRIMMED, UNTRIMMED, commit, play};
 
@@ -96,5 +98,28 @@ fn a_former_table_gets_no_limit_in_the_edit_that_removes_delete() {
         simulation.declare(table);
         simulation.wait(20).await;
         assert_eq!(simulation.condition("Ready").unwrap().0, "CompactedData");
+    });
+}
+
+#[test]
+fn a_former_table_stays_one_when_the_brokers_briefly_list_no_topic() {
+    let table = Spec {
+        cleanup_policy: Some("compact"),
+        ..Spec::days(10)
+    };
+    play(table, async |simulation| {
+        for requests in 1..=80 {
+            simulation.declare(Spec {
+                headroom_s: Some(requests),
+                ..Spec::days(-1)
+            });
+            simulation
+                .until(Moment::Requests(requests as u64), Duration::from_secs(1))
+                .await;
+            simulation.world().cluster.start_empty(300);
+            simulation.wait(20).await;
+            let stored = simulation.world().stored[ORDERS].clone().unwrap();
+            assert!(stored.remembered.was_compacted, "after {requests} requests");
+        }
     });
 }

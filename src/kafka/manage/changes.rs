@@ -270,6 +270,10 @@ impl<C: ClusterClient> Changes<'_, C> {
         }
         // Records may have come since the last poll.
         let state = self.cluster.observer.fresh_state_with(topic).await?;
+        // A topic that the brokers fail to show just now is not known to be empty.
+        if let Some(Err(error)) = state.topics.get(topic) {
+            return Err(PlanError::Topic(topic.to_string(), error.clone()).into());
+        }
         Ok(edit.effect(self.cluster.client(), &state).await?)
     }
 
