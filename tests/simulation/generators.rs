@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_simulation::Setup;
 use tidemark_simulation::engine::{self, Manifest, Step};
-use tidemark_simulation::history::play;
+use tidemark_simulation::history::{self, play, play_with};
 
 const CRD: &str = include_str!("../../crds/topics.tidemark.dev.yaml");
 
@@ -70,7 +70,12 @@ fn undrawn(schema: &Value, path: &str, values: &[&Value]) -> Vec<String> {
 fn histories_on_kafka_draw_every_field() {
     const ENGINE_ONLY: &str = "a Kafka cluster rejects it";
     const ROLLS: &str = "it only closes segments sooner, as segment.ms and segment.bytes do";
-    let specs = (1..=150).flat_map(|seed| Vec::from_iter(play(Setup::traced(seed)).declared_specs()));
+    let ordinary = (1..=150).map(|seed| play(Setup::traced(seed)));
+    // The limits of the cleaner are drawn too rarely for so few histories.
+    let compacting = (1..=5).map(|seed| play_with(Setup::traced(seed), 1, &[history::Step::EditCompaction]));
+    let specs = ordinary
+        .chain(compacting)
+        .flat_map(|outcome| Vec::from_iter(outcome.declared_specs()));
     let reasons = [
         ("access", ENGINE_ONLY),
         ("partitionConfig", ENGINE_ONLY),

@@ -53,6 +53,7 @@ fn an_expired_group_blocks_over_weeks_and_restarts_until_there_is_a_reason() {
                     ..LOWERED
                 }),
                 "deleted" => {
+                    simulation.wait(5).await;
                     commit(simulation, "slow", 2);
                     simulation.wait(11).await;
                     simulation.world().remove_groups(&["slow".into()], false);

@@ -108,6 +108,8 @@ pub(super) fn compare(
 pub(super) struct Volatile {
     /// The starts since `trim` was edited, if the safety margin of a pass has reached back to the last of them.
     pub starts_within_trim_margin: u32,
+    /// Whether trim has left records for the next pass, because their reader had moved just after an earlier look.
+    pub has_overlooked_position: bool,
     /// Each time and partition at which the consumer without a group has counted.
     pub fetches: BTreeSet<(i64, usize)>,
     /// Whether a log has been growing while a size limit was in force or pending.
@@ -122,7 +124,8 @@ impl Volatile {
             (self.fetches != other.fetches, IntendedDifference::FetchGrace),
             (self.has_append_rate, IntendedDifference::AppendRate),
             (
-                self.starts_within_trim_margin != other.starts_within_trim_margin,
+                self.starts_within_trim_margin != other.starts_within_trim_margin
+                    || self.has_overlooked_position != other.has_overlooked_position,
                 IntendedDifference::TrimMargin,
             ),
             (self.idle_rolls != other.idle_rolls, IntendedDifference::IdleRoll),

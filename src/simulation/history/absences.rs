@@ -117,7 +117,7 @@ impl Team<'_> {
                     let start = world.cluster.log(partition).start;
                     world.commit(&group, partition, start, false);
                 }
-                self.simulation.wait(10).await;
+                self.simulation.wait(11).await;
                 self.simulation.world().remove_groups(&group, false);
             }
             Some(WayOut::DeleteNextRecord) => {

@@ -227,7 +227,10 @@ impl Ledger {
         {
             return Err(Breach::BelowMinAge.because(format_args!("{lowering:?}")));
         }
-        terms.spares_reader_from_start(Breach::LoweredBehindReader)?;
+        // Compaction leaves such a reader the latest value of every key, so it is judged by the records that are there.
+        if lowering.by_age || lowering.by_size {
+            terms.spares_reader_from_start(Breach::LoweredBehindReader)?;
+        }
         if !terms.accepts_loss() {
             self.keeps_table(sent, logs, before, after)?;
         }

@@ -125,6 +125,7 @@ pub(crate) struct Ledger {
     checked_edits: Vec<CheckedEdit>,
     /// By partition, the log starts in the same way.
     starts: [Vec<(i64, Author, i64)>; PARTITIONS],
+    exists: bool,
     /// When the topic was last deleted, and when each log was last cut.
     ended_ms: i64,
     cut_ms: [i64; PARTITIONS],
@@ -238,6 +239,7 @@ impl Ledger {
     }
 
     pub fn create_topic(&mut self, overrides: Overrides, now_ms: i64) {
+        self.exists = true;
         self.set_overrides(overrides, None, now_ms);
         self.starts = std::array::from_fn(|_| vec![(now_ms, None, 0)]);
     }
@@ -246,7 +248,7 @@ impl Ledger {
     pub fn end_topic(&mut self, logs: &TopicLogs, is_ours: bool, now_ms: i64) {
         let positions = std::mem::take(&mut self.positions);
         self.reports.end_topic(&positions, logs, is_ours, now_ms);
-        (self.ended_ms, self.owner, self.was_table) = (now_ms, None, false);
+        (self.ended_ms, self.owner, self.was_table, self.exists) = (now_ms, None, false, false);
         self.forget_arrivals(now_ms);
     }
 
@@ -254,11 +256,7 @@ impl Ledger {
     pub fn own(&mut self, name: &str, terms: Option<Terms>) -> Checked {
         match self.owner.replace(name.to_owned()) {
             Some(former)
-                if former != name
-                    && !terms.is_some_and(|terms| terms.spec.adopts)
-                    && self.starts[0]
-                        .first()
-                        .is_some_and(|(created_ms, ..)| *created_ms >= self.ended_ms) =>
+                if former != name && !terms.is_some_and(|terms| terms.spec.adopts) && self.exists =>
             {
                 Err(Breach::AdoptedUnasked.because(format_args!("{name} has taken it from {former}")))
             }

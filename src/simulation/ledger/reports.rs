@@ -320,6 +320,8 @@ impl Ledger {
         now_ms: i64,
     ) -> Result<usize, super::Violation> {
         let reports = &mut self.reports;
+        // A Topic can be deleted before any manager has read its last edit.
+        reports.may_accept |= self.deletions.iter().any(|(terms, _)| terms.accepts_loss());
         if !reports.is_true(kind, facts, young_from_ms) {
             return Err(Breach::FalseReport.because(format_args!("{kind:?} of {facts:?}")));
         }

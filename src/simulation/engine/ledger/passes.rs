@@ -98,6 +98,9 @@ impl Ledger {
             read.and_then(|(at_ms, _)| topic.read_since(partition, at_ms - margin_ms / LOOKS_PER_MARGIN));
         let long_read = long_read.filter(|(at_ms, _)| *at_ms > topic.margin_since_ms);
         let [read_to, long_read_to] = [read, long_read].map(|look| Some(look?.1));
+        // A start is a further look, and so changes which of the later ones come too soon to count.
+        self.volatile.has_overlooked_position |=
+            read_to != long_read_to && found < old_to.min(log.boundary_below(read_to.unwrap_or(0)));
         if read.is_none_or(|(at_ms, _)| at_ms - topic.trim_looks[0].0 <= margin_ms / LOOKS_PER_MARGIN) {
             self.volatile.starts_within_trim_margin = topic.starts_since_trim_edit;
         }
