@@ -362,7 +362,13 @@ pub fn arrive(
             let after = edited(&present.overrides, &edits);
             if is_calm && !facts.is_command {
                 let read_ms = in_flight.sent_ms - LAST_READ_MS;
-                world.ledgers[topic].follow_table(logs, defaults, &after, read_ms);
+                // Compaction that is rolled back has made no table.
+                let note = world.stored[topic]
+                    .as_ref()
+                    .and_then(|stored| stored.note.as_ref());
+                if note.is_none_or(|note| note.before != after) {
+                    world.ledgers[topic].follow_table(logs, defaults, &after, read_ms);
+                }
                 for terms in facts.topics[topic].terms_since(read_ms) {
                     world.ledgers[topic].declare(terms);
                 }

@@ -1,5 +1,6 @@
 //! The end of a history: the faults end, every reader catches up, and what is declared has to come about.
 use tidemark_core::contract::OnLoss;
+use tidemark_core::storage::DRIFT_REQUEST;
 use tokio::time::sleep_until;
 
 use super::{GROUPS, Step, THROW_AWAY_GROUP, Team, crowd};
@@ -123,6 +124,16 @@ impl Team<'_> {
             && ready.is_some_and(|(reason, _)| reason == "NoReadersKnown")
     }
 
+    fn is_drift_kept_under_allow(&self, topic: usize) -> bool {
+        self.simulation.world().stored[topic]
+            .as_ref()
+            .is_some_and(|stored| {
+                let mut pending = stored.pending.iter();
+                stored.readers.on_loss == OnLoss::Allow
+                    && pending.any(|one| one.request_id.starts_with(DRIFT_REQUEST))
+            })
+    }
+
     /// Has the readers catch up and the Topic declared. Returns what has not come about yet.
     fn missing(&mut self, topic: usize, old_before_ms: i64) -> Option<&'static str> {
         // Only a commit of another offset shows that an outdated epoch is no sign of a cut.
@@ -161,8 +172,13 @@ impl Team<'_> {
         if may_be_table && reason("Ready").as_deref() == Some("CompactedData") {
             self.specs[topic].on_loss = Some(OnLoss::Allow);
         }
-        // A raise of a table stays until its manifest is edited.
-        if may_be_table && reason("Ready").as_deref() == Some("RaiseKept") {
+        // Another client's change is not set back on a table or at a loss, until the manifest is edited.
+        let stays = match reason("Ready").as_deref() {
+            Some("RaiseKept") => may_be_table,
+            Some("SlowReader" | "CompactedData") => self.is_drift_kept_under_allow(topic),
+            _ => false,
+        };
+        if stays {
             self.specs[topic].retention_days = if self.specs[topic].retention_days == 70 {
                 71
             } else {

@@ -201,12 +201,17 @@ impl Readers {
                 |position: &Position| matches!(position, Position::EarlierTopic(at_ms) if !is_old(*at_ms));
             if is_old(group.committed_ms) && !group.positions.iter().any(is_recent) {
                 let has_commits = group.commits().next().is_some();
+                self.vanished.extend(group.unread(name, logs, policy));
                 for (partition, log) in logs.iter().enumerate() {
                     if has_commits && group.has_not_begun(partition) {
                         group.positions[partition] = Position::Committed(log.start);
+                        self.vanished.push(Vanished {
+                            group: name,
+                            partition,
+                            unread: log.offsets(),
+                        });
                     }
                 }
-                self.vanished.extend(group.unread(name, logs, policy));
                 for (partition, offset) in group.commits() {
                     let log = &logs[partition];
                     group.positions[partition] =
