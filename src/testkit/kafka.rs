@@ -515,7 +515,16 @@ pub const DUMP_LOG: &str = "org.apache.kafka.tools.DumpLogSegments";
 #[track_caller]
 pub fn tool(class: &str) -> Start {
     let name = class.rsplit('.').next().unwrap_or(class);
-    java_of(Release::Newest, name, "tools.jsa", None, class)
+    java_of(Release::Newest, name, "tools.jsa", None, class).args(patience(class).iter().copied())
+}
+
+/// The arguments that make a tool wait for a busy machine. The tools for groups give up after 5 s by default.
+pub fn patience(class: &str) -> &'static [&'static str] {
+    if class.ends_with("GroupCommand") {
+        &["--timeout", "200000"]
+    } else {
+        &[]
+    }
 }
 
 /// The same with `--bootstrap-server`, for any broker, ours as well.

@@ -8,16 +8,7 @@ use crate::support::kcat::produce;
 use crate::support::temp::TempDir;
 
 fn run<'a>(broker: &Broker, class: &str, args: impl IntoIterator<Item = &'a str>) -> String {
-    // By itself this one waits for 5 s.
-    let timeout: &[&str] = if class == CONSUMER_GROUPS {
-        &["--timeout", "240000"]
-    } else {
-        &[]
-    };
-    tool_on(broker.bootstrap(), class)
-        .args(args)
-        .args(timeout.iter().copied())
-        .run()
+    tool_on(broker.bootstrap(), class).args(args).run()
 }
 
 /// What a tool printed when it was refused.

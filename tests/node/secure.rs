@@ -8,6 +8,7 @@ use crate::client::Client;
 use crate::slow_reader::HeldEdit;
 use crate::support::authority::Authority;
 use crate::support::documentation::{blocks, overlay, script};
+use crate::support::kafka::patience;
 use crate::support::node::{NODE_TIMEOUT, Node};
 use crate::support::peers;
 use crate::support::process::Start;
@@ -258,6 +259,7 @@ impl<'a> Checkout<'a> {
             .arg(format!("org.apache.kafka.tools.{class}"))
             .args(["--bootstrap-server", ADDRESS, "--command-config"])
             .arg(self.home.join("client.properties"))
+            .args(patience(class).iter().copied())
             .args(arguments.split(' '))
     }
 }
