@@ -41,3 +41,12 @@ fn a_backfill_into_an_idle_topic_is_unread_although_a_new_record_follows() {
         assert_eq!(simulation.retention_days(), Some(10));
     });
 }
+
+#[test]
+fn a_raised_delay_makes_an_earlier_backfill_unread() {
+    play(behind(30_000, UNTRIMMED), async |simulation| {
+        simulation.world().produce(0, 5, 20);
+        simulation.wait(90).await;
+        assert_blocked(simulation, DAY_MS, "SlowReader").await;
+    });
+}

@@ -13,7 +13,7 @@ const MOST_OFFSETS: usize = 4_000;
 pub struct Arrivals(pub Vec<LogEnds>);
 
 impl Arrivals {
-    /// Notes the ends of a poll, and forgets what no reader that is at most `longest_ms` behind needs.
+    /// Notes the ends of a poll, and thins out those from more than `longest_ms` ago.
     pub fn observe(&mut self, now: LogEnds, longest_ms: i64) {
         // A log that has shrunk has other records at those offsets, and a clock may have been set back.
         self.0.retain(|earlier| earlier.at_ms <= now.at_ms);
@@ -22,15 +22,27 @@ impl Arrivals {
                 *then = (*then).min(*now);
             }
         }
-        let needless = self
-            .count_until(now.at_ms.saturating_sub(longest_ms))
-            .saturating_sub(1);
-        self.0.drain(..needless);
         let steps = (MOST_OFFSETS / now.offsets.len().max(1)).clamp(1, STEPS);
+        self.thin_out(now.at_ms, longest_ms, steps / 2);
         let step_ms = longest_ms / i64::try_from(steps).unwrap_or(1);
         let is_due = |last: &LogEnds| last.offsets != now.offsets && now.at_ms - last.at_ms >= step_ms;
         if self.0.last().is_none_or(is_due) {
             self.0.push(now);
+        }
+    }
+
+    /// Before the last moment that a reader needs now, keeps the first poll and up to `spare` moments whose ages grow
+    /// geometrically. They place a reader whose `behindAtMost` is raised.
+    fn thin_out(&mut self, now_ms: i64, longest_ms: i64, spare: usize) {
+        let needed = self.count_until(now_ms.saturating_sub(longest_ms));
+        let mut kept = 0;
+        for index in (1..needed.saturating_sub(1)).rev() {
+            let age_ms = |index: usize| now_ms.saturating_sub(self.0[index].at_ms);
+            if kept == spare || age_ms(index - 1) / 2 <= age_ms(index + 1) {
+                self.0.remove(index);
+            } else {
+                kept += 1;
+            }
         }
     }
 
@@ -83,12 +95,23 @@ mod tests {
     #[test]
     fn a_backfill_is_unread_whatever_timestamps_follow_it() {
         let arrivals = steady(100);
-        assert!(arrivals.0.len() <= STEPS + 2);
         assert_eq!(arrivals.position(0, 52 * HOUR, 600), 600);
         assert_eq!(arrivals.position(0, 52 * HOUR, 620), 610);
         assert_eq!(arrivals.position(0, 52 * HOUR, 1_100), 610);
         assert_eq!(arrivals.arrived_by(0, 52 * HOUR), 610);
         assert_eq!(arrivals.arrived_by(1, 52 * HOUR), 0);
+    }
+
+    #[test]
+    fn a_raised_delay_reaches_back_far_enough_and_at_most_twice_as_far() {
+        let arrivals = steady(1_000);
+        assert!(arrivals.0.len() <= STEPS + STEPS / 2 + 3);
+        let end_before = |hours: i64| 100 + 10 * (1_000 - hours);
+        for hours in 48..=1_000 {
+            let position = arrivals.position(0, (1_000 - hours) * HOUR, i64::MAX);
+            let expected = end_before(2 * hours)..=end_before(hours);
+            assert!(expected.contains(&position), "{hours}h: {position}");
+        }
     }
 
     #[test]
