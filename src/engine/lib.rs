@@ -56,7 +56,7 @@ use state::state_check::StateCheck;
 use tidemark_broker::groups::Groups;
 use tidemark_broker::limits::Limits;
 use tidemark_broker::transactions::Transactions;
-use tidemark_core::contract::{EngineEvent, ObservedTopic, PassReport, ReaderKind};
+use tidemark_core::contract::{EngineEvent, ObservedTopic, PassReport};
 use tidemark_core::telemetry::metrics::Metrics;
 use topics::registry::TopicRegistry;
 use upkeep::cleaner::Cleaner;
@@ -194,7 +194,7 @@ impl Engine {
             self.topics.catalog.by_name(topic),
             &self.guard.checker.readers.consumers,
         );
-        topic.is_some_and(|topic| consumers.of(topic.record.id).contains(ReaderKind::Fetcher, name))
+        topic.is_some_and(|topic| consumers.contains(topic.record.id, name))
     }
 
     /// Checks all pending changes, as happens at least once a minute.

@@ -236,6 +236,27 @@ fn a_group_without_commits_is_not_remembered_if_it_has_blocked_nothing_or_is_thr
 }
 
 #[test]
+fn a_group_without_commits_that_has_held_trim_counts_for_as_long_as_offsets_last() {
+    play(10, async |simulation| {
+        simulation.world().cluster.tailed_by = Some("cache");
+        let headroom_s = Some(10);
+        declare(
+            simulation,
+            Spec {
+                headroom_s,
+                ..TRIMMED_MONTH
+            },
+        )
+        .await;
+        simulation.world().cluster.tailed_by = None;
+        simulation.wait(45).await;
+        assert_eq!(simulation.log_start(0), 0);
+        settle(simulation).await;
+        assert_eq!(simulation.log_start(0), 6);
+    });
+}
+
+#[test]
 fn a_mirror_whose_syncs_become_hidden_goes_on_blocking() {
     play(10, async |simulation| {
         simulation.world().mirror(|_| Copied::Done);

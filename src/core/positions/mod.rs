@@ -233,7 +233,7 @@ impl KnownPosition {
 
 impl Sighting {
     /// The commit that a position shows, if any.
-    pub fn of_commit(state: PositionState) -> Option<(Self, i64)> {
+    pub fn from_commit(state: PositionState) -> Option<(Self, i64)> {
         match state {
             PositionState::At(offset) => Some((Self::Commit(offset), offset)),
             PositionState::BeyondEnd(offset) => Some((Self::BeyondEnd(offset), offset)),

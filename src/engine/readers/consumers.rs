@@ -1,5 +1,5 @@
-//! The consumers without a group that have blocked a change. The broker knows such a consumer for ten minutes after a
-//! fetch; here it is kept for as long as the offsets of a stopped group last, also over a restart.
+//! The consumers without a group that have blocked a change or trim. The broker knows such a consumer for ten minutes
+//! after a fetch; here it is kept for as long as the offsets of a stopped group last, also over a restart.
 use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -8,12 +8,13 @@ use parking_lot::Mutex;
 use tidemark_broker::groups::fetchers;
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{UncommittedReader, UncommittedReaders};
-use tidemark_core::retention::{Losses, Reader};
+use tidemark_core::retention::{CountedReader, Losses, Reader};
 use tidemark_core::units::MINUTE_MS;
 use tidemark_log::store::{Batch, Store, StoreError, Table};
 use uuid::Uuid;
 
 use super::TopicReaders;
+use crate::observe::trim::kept_bytes;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::topics::record::TopicRecord;
 
@@ -59,10 +60,17 @@ impl RememberedConsumers {
         log: impl Fn(i32) -> Option<Range<i64>>,
     ) -> Vec<Reader> {
         let partitions = usize::try_from(topic.partitions).unwrap_or(0);
-        self.of(topic.id).as_gone(partitions, policy, log)
+        self.on_topic(topic.id).as_gone(partitions, policy, log)
     }
 
-    pub fn of(&self, topic_id: Uuid) -> UncommittedReaders {
+    pub fn contains(&self, topic_id: Uuid, name: &str) -> bool {
+        let known = self.known.lock();
+        known
+            .get(&topic_id)
+            .is_some_and(|known| known.contains(ReaderKind::Fetcher, name))
+    }
+
+    fn on_topic(&self, topic_id: Uuid) -> UncommittedReaders {
         self.known.lock().get(&topic_id).cloned().unwrap_or_default()
     }
 
@@ -73,7 +81,7 @@ impl RememberedConsumers {
     /// Changes those of one topic, and stores them if that is due. What fails is tried again with the next call. Blocks.
     fn update(&self, topic_id: Uuid, now_ms: i64, update: impl FnOnce(&mut UncommittedReaders)) {
         let mut all_stored = self.stored.lock();
-        let mut known = self.of(topic_id);
+        let mut known = self.on_topic(topic_id);
         update(&mut known);
         self.known.lock().insert(topic_id, known.clone());
         let (stored, stored_ms) = all_stored.entry(topic_id).or_default();
@@ -99,16 +107,29 @@ impl RememberedConsumers {
 impl TopicReaders {
     /// Remembers the consumers without a group that block a change with these `losses`. Blocks.
     pub fn remember_blockers(&self, topic: &TopicState, losses: &Losses) {
-        let (known, mut new) = (self.consumers.of(topic.record.id), losses.totals());
-        new.retain(|total| total.kind == ReaderKind::Fetcher && !known.contains(total.kind, &total.name));
+        let totals = losses.totals();
+        let consumers = totals.iter().filter(|total| total.kind == ReaderKind::Fetcher);
+        self.remember(topic, consumers.map(|total| total.name.as_str()));
+    }
+
+    /// Remembers the consumers without a group for which trim keeps old records. Blocks.
+    pub fn remember_trim_blockers(&self, topic: &TopicState, readers: &[CountedReader], now_ms: i64) {
+        let consumers = readers.iter().filter(|counted| {
+            counted.reader.kind == ReaderKind::Fetcher
+                && topic
+                    .logs()
+                    .any(|(partition, _)| kept_bytes(self, topic, partition, counted, now_ms) > Some(0))
+        });
+        self.remember(topic, consumers.map(|counted| &*counted.reader.name));
+    }
+
+    fn remember<'a>(&self, topic: &TopicState, consumers: impl Iterator<Item = &'a str>) {
+        let new = Vec::from_iter(consumers.filter(|name| !self.consumers.contains(topic.record.id, name)));
         if new.is_empty() {
             return;
         }
         let (observed, now_ms) = (self.observed(topic), self.clock.wall_ms());
-        let is_new = |reader: &&Reader| {
-            new.iter()
-                .any(|total| (total.kind, &*total.name) == (reader.kind, &*reader.name))
-        };
+        let is_new = |reader: &&Reader| reader.kind == ReaderKind::Fetcher && new.contains(&&*reader.name);
         self.consumers.update(topic.record.id, now_ms, |known| {
             for reader in observed.iter().filter(is_new) {
                 known.remember(reader, &topic.record.readers, now_ms);

@@ -121,7 +121,9 @@ impl TopicReaders {
     ) -> Option<Headroom> {
         let under_settings = headroom_under_settings(topic, partition, reader, now_ms)?;
         let enough_ms = under_settings.ms.unwrap_or(i64::MAX);
-        let by_trim = topic.record.trim.and_then(|_| {
+        let is_remembered =
+            || reader.kind == ReaderKind::Fetcher && self.consumers.contains(topic.record.id, &reader.name);
+        let by_trim = topic.record.trim.filter(|_| !is_remembered()).and_then(|_| {
             let role = Role::of(reader, &topic.record.readers);
             headroom_under_trim(topic, partition, reader, role, now_ms, enough_ms)
         });
@@ -152,12 +154,10 @@ fn headroom_under_trim(
     let position = reader.position(partition);
     let expiry_ms = match role {
         Role::Ignored(_) => None,
-        Role::Counted if reader.kind == ReaderKind::Fetcher && !position.is_gone() => {
-            (position.updated_ms >= 0).then(|| {
-                let expires_ms = position.updated_ms.saturating_add(fetchers::RETENTION_MS);
-                expires_ms.saturating_sub(now_ms)
-            })
-        }
+        Role::Counted if reader.kind == ReaderKind::Fetcher => (position.updated_ms >= 0).then(|| {
+            let expires_ms = position.updated_ms.saturating_add(fetchers::RETENTION_MS);
+            expires_ms.saturating_sub(now_ms)
+        }),
         Role::Counted | Role::Required => return None,
     };
     if expiry_ms >= Some(enough_ms) {

@@ -51,7 +51,7 @@ struct UnreadOffsets {
 
 impl UnreadOffsets {
     /// `end` is that of the log when the commit went.
-    fn of(position: Option<KnownPosition>, end: i64) -> Self {
+    fn from_position(position: Option<KnownPosition>, end: i64) -> Self {
         let (next, end, counts) = match position {
             Some(KnownPosition::Gone { next, .. }) => (*next.start(), end, true),
             Some(KnownPosition::Released { unread, .. }) => (unread.start, unread.end, false),
@@ -80,7 +80,7 @@ impl UnreadOffsets {
             log.into(),
             Reading::NextOffset,
         );
-        *self = Self::of(stepped.position, self.end);
+        *self = Self::from_position(stepped.position, self.end);
         stepped
             .lost
             .map_or(0, |lost| lost.offsets.end - lost.offsets.start)
@@ -298,7 +298,7 @@ impl VanishedReaders {
                 offset: reading.commit_for(next),
                 unread: end - next,
             }));
-            partitions.insert(key.partition, UnreadOffsets::of(stepped.position, end));
+            partitions.insert(key.partition, UnreadOffsets::from_position(stepped.position, end));
         }
         let vanished = VanishedGroup {
             topic: &record.name,

@@ -28,7 +28,7 @@ type ReaderOnPartition = (String, Arc<str>, i32);
 #[derive(Debug, Default)]
 pub(crate) struct LowHeadroom {
     readers: BTreeSet<ReaderOnPartition>,
-    /// Those of them that only trim endangers.
+    /// The readers with low headroom that only trim endangers.
     by_trim: BTreeSet<ReaderOnPartition>,
     /// Topics and their groups whose offsets will expire.
     expiring: BTreeSet<(String, Arc<str>)>,

@@ -3,13 +3,14 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemark_core::contract::{EventKind, Outcome, ReadersPolicy, Verdict};
+use tidemark_core::contract::{EventKind, ObservedTrim, Outcome, ReadersPolicy, Verdict};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::survey::ReaderLoss;
 
 use super::cluster::Cluster;
 use super::declarations::PolledTopics;
 use super::lifetimes::{Lifetimes, PollStart};
+use crate::ClusterState;
 use crate::ages::LifetimeSettings;
 use crate::client::ClusterClient;
 use crate::memory::managed::ManagedTopic;
@@ -213,6 +214,36 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
             .retain(|topic| all.contains_key(topic) || declared.managed.contains(topic));
     }
 
+    /// Remembers the readers for which trim keeps old records, at their positions in `state`.
+    pub fn remember_trim_blockers(
+        &self,
+        topic: &Arc<str>,
+        managed: &ManagedTopic,
+        trim: &ObservedTrim,
+        state: &ClusterState,
+    ) {
+        let (positions, policy, now_ms) = (&self.memory.positions, &managed.readers, self.cluster.now_ms());
+        let blockers = trim.readers.iter().filter(|kept| kept.bytes > 0);
+        positions.update(topic, &managed.remembered, |known| {
+            if known.note_blockers(
+                blockers.map(|kept| (kept.kind, kept.name.as_str())),
+                policy,
+                now_ms,
+            ) {
+                known.add_blockers(PolledTopic {
+                    topic,
+                    state,
+                    policy,
+                    stored: None,
+                    offsets_retention_ms: None,
+                    began_ms: now_ms,
+                    ended_ms: now_ms,
+                });
+                self.cluster.noted.set(topic, known.noted(policy));
+            }
+        });
+    }
+
     /// Remembers the readers that block a change, and puts them into `managed`. So they are stored before any status
     /// reports the block.
     pub async fn remember_blockers(&self, topic: &Arc<str>, managed: &mut ManagedTopic, verdict: &Verdict) {
@@ -222,7 +253,11 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
         let (cluster, positions, began_ms) = (self.cluster, &self.memory.positions, self.cluster.now_ms());
         let (policy, stored) = (&managed.readers, &managed.remembered);
         let needs_poll = positions.update(topic, stored, |known| {
-            known.note_blockers(&verdict.readers, policy, began_ms)
+            let readers = verdict
+                .readers
+                .iter()
+                .map(|reader| (reader.kind, reader.name.as_str()));
+            known.note_blockers(readers, policy, began_ms)
         });
         // If this poll fails, the next regular one has their positions.
         let state = match needs_poll {

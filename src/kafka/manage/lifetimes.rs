@@ -440,7 +440,11 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
             .filter(|(topic, managed)| self.cluster.declared().is_guarded(topic, managed))
         {
             let topic = Arc::from(name.as_str());
-            let report = self.report_of(&topic, managed, state).brief();
+            let report = self.report_of(&topic, managed, state);
+            if let Some(trim) = report.trim.as_ref().filter(|_| !self.cluster.is_read_only()) {
+                self.remember_trim_blockers(&topic, managed, trim, state);
+            }
+            let report = report.brief();
             figures.push(LifetimeFigures {
                 max_age_ms: report.max_age.as_ref().map(|age| age.max_age_ms),
                 is_overdue: report.max_age.as_ref().map(|age| age.reason == Reason::Overdue),

@@ -8,7 +8,7 @@ pub(crate) mod sent;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidemark_core::contract::{EventKind, ReaderKind, ReaderTotal, ReadersPolicy};
+use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{LostOffsets, UncommittedReaders, outlasts_its_offsets};
 use tidemark_core::remembered::{LogEnds, Remembered};
 use tidemark_core::retention::{Reader, VanishedGroup};
@@ -253,16 +253,21 @@ impl TopicMemory {
         self.uncommitted.expire(now_ms, kept_ms);
     }
 
-    /// These readers block a change. Returns whether [`Self::add_blockers`] needs a poll for any of them.
-    pub fn note_blockers(&mut self, readers: &[ReaderTotal], policy: &ReadersPolicy, now_ms: i64) -> bool {
+    /// These readers block a change or trim. Returns whether [`Self::add_blockers`] needs a poll for any of them.
+    pub fn note_blockers<'a>(
+        &mut self,
+        readers: impl Iterator<Item = (ReaderKind, &'a str)>,
+        policy: &ReadersPolicy,
+        now_ms: i64,
+    ) -> bool {
         let mut needs_poll = false;
-        for ReaderTotal { kind, name, .. } in readers {
-            let is_new = self.blockers.insert(name.clone(), now_ms).is_none();
-            let is_known = self.positions.contains(name) || self.uncommitted.contains(*kind, name);
+        for (kind, name) in readers {
+            let is_new = self.blockers.insert(name.to_owned(), now_ms).is_none();
+            let is_known = self.positions.contains(name) || self.uncommitted.contains(kind, name);
             needs_poll |= is_new
                 && !is_known
                 && !matches!(kind, ReaderKind::Declared | ReaderKind::Required)
-                && outlasts_its_offsets(*kind, name, policy);
+                && outlasts_its_offsets(kind, name, policy);
         }
         needs_poll
     }

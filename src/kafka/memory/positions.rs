@@ -93,7 +93,10 @@ impl LastPositions {
             if group.source == Source::Check && !shown.contains_key(name) {
                 group.source = Source::Poll;
             } else {
-                group.observe(&self.of_group(name, shown.get(name).copied(), poll, &logs), news);
+                group.observe(
+                    &self.group_poll(name, shown.get(name).copied(), poll, &logs),
+                    news,
+                );
             }
         }
         groups.retain(|_, group| !group.positions.is_empty());
@@ -117,7 +120,7 @@ impl LastPositions {
     pub fn add(&mut self, reader: &Reader, poll: PolledPositions<'_>) {
         let (mut group, logs) = (GroupMemory::default(), self.bounds_of(poll));
         group.observe(
-            &self.of_group(&reader.name, Some(reader), poll, &logs),
+            &self.group_poll(&reader.name, Some(reader), poll, &logs),
             &mut PositionNews::default(),
         );
         if !group.positions.is_empty() {
@@ -142,7 +145,7 @@ impl LastPositions {
             let mut group = Some(group).filter(|group| !group.is_shown_by(reader))?.clone();
             if !poll.groups.may_hide_groups() {
                 group.observe(
-                    &self.of_group(name, reader, poll, &logs),
+                    &self.group_poll(name, reader, poll, &logs),
                     &mut PositionNews::default(),
                 );
             }
@@ -163,7 +166,7 @@ impl LastPositions {
         poll.logs.iter().map(bounds).collect()
     }
 
-    fn of_group<'a>(
+    fn group_poll<'a>(
         &self,
         name: &'a Arc<str>,
         shown: Option<&'a Reader>,

@@ -163,7 +163,8 @@ impl KafkaTopicWebhook {
             (Some(cluster), None) => {
                 let propagation =
                     Propagation::from_delete_options(request.options.as_ref().map(|options| &options.0));
-                self.deletion(objects, propagation, cluster).await
+                self.deletion(objects, propagation, cluster, request.dry_run)
+                    .await
             }
         };
         if request.object.is_none() {
@@ -248,6 +249,7 @@ impl KafkaTopicWebhook {
         objects: &[DynamicObject],
         propagation: Propagation,
         cluster: &KafkaCluster,
+        is_dry_run: bool,
     ) -> Reviewed {
         let others = self.clusters.kafka_topics(&key(cluster));
         let mut all: Vec<StrimziTopic> = Vec::new();
@@ -284,6 +286,11 @@ impl KafkaTopicWebhook {
                 if review::is_blocked(&last.insert((verdict?, topics.next())).0) {
                     break;
                 }
+            }
+            // The checks that are left may hold connections.
+            drop(verdicts);
+            if let Some((verdict, Some(read))) = last.as_ref().filter(|_| !is_dry_run) {
+                live.remember_blockers(read, verdict).await;
             }
             Ok(last)
         });
@@ -338,7 +345,9 @@ impl KafkaTopicWebhook {
                     return Reviewed::ALLOWED;
                 }
                 // As the namespace controller deletes them, however the namespace itself is deleted.
-                let reviewed = self.deletion(&objects, Propagation::Background, cluster).await;
+                let reviewed = self
+                    .deletion(&objects, Propagation::Background, cluster, is_dry_run)
+                    .await;
                 self.record_denial(&reviewed, &objects, is_dry_run);
                 return reviewed;
             }

@@ -59,7 +59,7 @@ impl<'a> LiveTopics<'a> {
         })
     }
 
-    /// Has the readers remembered that hold a KafkaTopic.
+    /// Remembers the readers that hold a KafkaTopic or block its deletion.
     pub(crate) async fn remember_blockers(&self, read: &StrimziTopic, verdict: &Verdict) {
         Box::pin(self.storage.remember_blockers(read.topic.topic_name(), verdict)).await;
     }

@@ -8,7 +8,7 @@ use super::{after_pass, at_once, state, trimmed, with_trim};
 use crate::scene::{DAY, HOUR, MINUTE, Scene, T};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_consumer_without_a_group_only_holds_trim_back() {
+async fn a_consumer_without_a_group_only_holds_trim_back_for_as_long_as_offsets_last() {
     let mut scene = Scene::new().await;
     scene.apply("t", &at_once(trimmed())).await;
     scene.ten_days("t", 0).await;
@@ -24,6 +24,17 @@ async fn a_consumer_without_a_group_only_holds_trim_back() {
     );
     scene.kafka.commit("billing", "t", 0, 100).await.unwrap();
     assert_eq!(after_pass(&scene).await, (30, Reason::KeptForReader));
+
+    drop(kcat);
+    scene.clock.advance_ms(HOUR);
+    assert_eq!(after_pass(&scene).await, (30, Reason::KeptForReader));
+    scene.restart(|_| {}).await;
+    scene.clock.advance_ms(6 * DAY);
+    assert_eq!(after_pass(&scene).await, (30, Reason::KeptForReader));
+    scene.kafka.commit("billing", "t", 0, 100).await.unwrap();
+    scene.clock.advance_ms(DAY);
+    scene.engine.run_periodic_work().await;
+    assert_eq!(after_pass(&scene).await, (100, Reason::Trimming));
 }
 
 #[tokio::test(flavor = "multi_thread")]

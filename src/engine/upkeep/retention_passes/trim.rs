@@ -222,6 +222,9 @@ impl RetentionPasses {
         let progress = self.progress(topic);
         let is_clear = self.obstacle(topic).is_none();
         let now_ms = now_ms.filter(|_| is_clear);
+        if let Some(now_ms) = now_ms {
+            self.readers.remember_trim_blockers(topic, readers, now_ms);
+        }
         let observation = self.observe_positions(topic, readers, &mut progress.lock(), now_ms);
         let mut is_success = now_ms.is_some() && topic.partitions.iter().all(Result::is_ok);
         if let Some(now_ms) = now_ms.filter(|_| !observation.due.is_empty()) {

@@ -61,7 +61,7 @@ pub(super) struct GroupPoll<'a> {
 impl GroupPoll<'_> {
     fn has_commit(&self) -> bool {
         let mut positions = self.shown.iter().flat_map(|group| &group.positions);
-        positions.any(|position| Sighting::of_commit(position.state).is_some())
+        positions.any(|position| Sighting::from_commit(position.state).is_some())
     }
 }
 
@@ -131,7 +131,7 @@ impl GroupMemory {
             let seen = match poll.shown.map(|group| group.position(partition).state) {
                 Some(PositionState::Assigned) if has_commit => Sighting::NotBegun,
                 state => state
-                    .and_then(Sighting::of_commit)
+                    .and_then(Sighting::from_commit)
                     .map_or(missing, |(seen, _)| seen),
             };
             let stepped = step(self.positions.remove(&partition), seen, log, poll.reading);
@@ -170,7 +170,7 @@ impl GroupMemory {
         poll.logs.keys().any(|partition| {
             let commit = poll
                 .shown
-                .and_then(|group| Sighting::of_commit(group.position(*partition).state));
+                .and_then(|group| Sighting::from_commit(group.position(*partition).state));
             let known = self.positions.get(partition);
             commit.is_some_and(|(_, offset)| !known.is_some_and(|known| known.may_be_commit(offset)))
         })

@@ -118,7 +118,12 @@ where
     for api in settings.apis::<Bounded<K>>(client) {
         let listed = api.list(&settings.listed()).await;
         settings.metrics.request("list", listed.is_ok());
-        all.extend(listed.into_iter().flatten().map(|resource| resource.0));
+        match listed {
+            Ok(listed) => all.extend(listed.into_iter().map(|resource| resource.0)),
+            Err(error) => {
+                tracing::warn!(kind = %K::kind(&()), %error, "cannot list resources to raise their limits")
+            }
+        }
     }
     all
 }
