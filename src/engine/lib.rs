@@ -56,7 +56,7 @@ use state::state_check::StateCheck;
 use tidemark_broker::groups::Groups;
 use tidemark_broker::limits::Limits;
 use tidemark_broker::transactions::Transactions;
-use tidemark_core::contract::{EngineEvent, ObservedTopic, PassReport};
+use tidemark_core::contract::{EngineEvent, ObservedTopic, PassReport, PolicyRules};
 use tidemark_core::telemetry::metrics::Metrics;
 use topics::registry::TopicRegistry;
 use upkeep::cleaner::Cleaner;
@@ -186,6 +186,11 @@ impl Engine {
     pub fn check_woken_changes(&self) -> Result<(), Refusal> {
         let woken = self.guard.pending.take_woken();
         woken.iter().try_for_each(|topic| self.runner.recheck(topic))
+    }
+
+    /// Replaces the rules that plans, surveys and single trims add to a topic without an owner.
+    pub fn set_rules(&self, rules: PolicyRules) {
+        *self.control_backend.rules.lock() = rules;
     }
 
     /// Whether a consumer without a group is remembered on a topic, because it has blocked a change.

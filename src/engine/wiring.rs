@@ -245,6 +245,7 @@ impl<'a> Wiring<'a> {
         observer: &Arc<Observer>,
     ) -> ControlBackend {
         ControlBackend {
+            rules: Default::default(),
             clock: Arc::clone(&self.config.clock),
             runner: Arc::clone(&passes.runner),
             observer: Arc::clone(observer),

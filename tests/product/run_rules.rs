@@ -220,6 +220,26 @@ fn an_overdue_deletion_has_a_row_with_its_reason() {
 }
 
 #[test]
+fn a_plan_for_a_topic_without_a_manifest_goes_by_the_rules() {
+    let scene = Scene::new("1s");
+    scene.run.http("PUT", "/v1/topics/loose", Some("{}")).json(200);
+    let plan = [
+        "plan",
+        "--topic",
+        "loose",
+        "--set",
+        "retention.ms=5d",
+        "--control",
+        scene.run.control(),
+    ];
+    tidemark(plan).run();
+    scene.write_rules("- {topics: [loose], minAge: 6d}");
+    until("the rule to block it", TIMEOUT, || {
+        String::from_utf8_lossy(&tidemark(plan).output().stdout).contains("BelowMinAge")
+    });
+}
+
+#[test]
 fn a_typo_in_the_rules_is_refused_with_its_cause() {
     let home = TempDir::new("typos");
     for (text, cause) in [

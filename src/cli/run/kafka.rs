@@ -33,7 +33,6 @@ use crate::ExitStatus;
 use crate::console::BoundConsole;
 use crate::flags::kafka::with_progress;
 use crate::flags::rules::{note_unmatched, topics_in, topics_of};
-use crate::flags::shared::stop_signal;
 use crate::output::{Tip, show};
 
 /// How often new events are stored.
@@ -150,11 +149,12 @@ impl KafkaRun<'_> {
         let storing = tokio::spawn(store_events(Arc::clone(&storage), event_file, ended.clone()));
         let source = DirectorySource::new(settings, Arc::clone(&storage), clock, reporter());
         let polling = {
-            let stop = stop.clone();
+            let (storage, stop) = (Arc::clone(&storage), stop.clone());
             tokio::spawn(async move { storage.run(stop).await })
         };
+        let rules = source.rules();
         let reconciling = tokio::spawn(source.run(stop.clone()));
-        stop_signal().await?;
+        super::follow_rules_until_stopped(rules, |rules| storage.set_rules(rules)).await?;
         stop.cancel();
         reconciling.await.context("the operator stopped unexpectedly")?;
         polling

@@ -10,21 +10,22 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use tidemark_console::serve::ConsoleContent;
+use tidemark_core::contract::PolicyRules;
 use tidemark_core::telemetry::text::shell_word;
 use tidemark_engine::{Engine, EngineError, Platform, Starting};
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::metrics::OperatorMetrics;
-use tidemark_operator::source;
-use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::status_files::StatusFiles;
-use tidemark_operator::source::directory::{DirectorySettings, DirectorySource, Reporter};
+use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use self::kafka::{KafkaRun, ManagingFlags};
 use self::kafka_api::ApiListener;
+use self::reports::reporter;
 use super::ExitStatus;
 use super::console::ConsoleFlags;
-use super::output::{self, Tip, show};
+use super::output::{Tip, show};
 use crate::flags::engine_flags::EngineFlags;
 use crate::flags::given::GivenFlags;
 use crate::flags::kafka::KafkaConnection;
@@ -34,6 +35,7 @@ use crate::output::progress_line::ProgressLine;
 
 mod kafka;
 mod kafka_api;
+mod reports;
 mod screen;
 
 /// An engine that takes longer reads its logs again.
@@ -189,6 +191,7 @@ impl Run {
         });
         let browsing = console.map(|console| console.spawn(ConsoleContent::of(Arc::clone(&client)), &stop));
         let source = DirectorySource::new(settings, client, clock, reporter());
+        let rules = source.rules();
         let reconcile = source.run(stop.clone());
         let loading = load(starting);
         tokio::pin!(loading);
@@ -216,7 +219,7 @@ impl Run {
                 }
             }
         };
-        stop_signal().await?;
+        follow_rules_until_stopped(rules, |rules| engine.set_rules(rules)).await?;
         announce_stop();
         stop.cancel();
         if let Some(browsing) = browsing {
@@ -226,6 +229,21 @@ impl Run {
         engine.shutdown().await;
         reconciled.context("the operator stopped unexpectedly")?;
         Ok(ExitStatus::Done)
+    }
+}
+
+/// Hands the rules and each change of them to storage, until the process is told to stop.
+async fn follow_rules_until_stopped(
+    mut rules: watch::Receiver<PolicyRules>,
+    set: impl Fn(PolicyRules),
+) -> anyhow::Result<()> {
+    let mut stopped = std::pin::pin!(stop_signal());
+    loop {
+        set(rules.borrow_and_update().clone());
+        tokio::select! {
+            stopped = &mut stopped => return stopped,
+            Ok(()) = rules.changed() => {}
+        }
     }
 }
 
@@ -273,19 +291,6 @@ fn announce_stop() {
     if std::io::stdout().is_terminal() {
         let _ = show(&format!("\n{stopping}\n"));
     }
-}
-
-/// Prints or logs the reports of the operator.
-fn reporter() -> Reporter {
-    if !std::io::stdout().is_terminal() {
-        return Arc::new(|report: SourceReport| source::log(&report));
-    }
-    Arc::new(|report: SourceReport| {
-        if let Some(line) = screen::line(&report, output::columns()) {
-            // The engine goes on where the terminal has gone.
-            let _ = show(&format!("{line}\n"));
-        }
-    })
 }
 
 #[cfg(test)]

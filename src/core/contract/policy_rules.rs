@@ -53,6 +53,12 @@ impl PolicyRules {
         own.with_defaults(&self.over(topic, ReadersPolicy::default()))
     }
 
+    /// The policy of a request about a topic that nothing declares. The request cannot weaken the rules.
+    pub fn guarding(&self, topic: &str, requested: ReadersPolicy) -> ReadersPolicy {
+        let of_rules = self.over(topic, ReadersPolicy::default());
+        requested.with_defaults(&of_rules).with_protection_of(&of_rules)
+    }
+
     /// The patterns that match none of these topics.
     pub fn unmatched(&self, topics: &[String]) -> Vec<&str> {
         let patterns = self.0.iter().flat_map(|rule| &rule.topics).map(String::as_str);

@@ -30,6 +30,8 @@ pub(crate) struct ControlBackend {
     pub state_check: Arc<StateCheck>,
     pub health: Arc<StorageHealth>,
     pub events: Arc<Events>,
+    /// The rules of `tidemark run`, for plans, surveys and single trims of topics without an owner.
+    pub rules: parking_lot::Mutex<tidemark_core::contract::PolicyRules>,
 }
 
 impl ControlBackend {

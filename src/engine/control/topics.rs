@@ -48,8 +48,12 @@ pub(super) async fn survey(
     State(control): State<Control>,
     query: Result<Json<SurveyQuery>, JsonRejection>,
 ) -> JsonResult<SurveyPage> {
-    let Json(query) = query?;
-    ask(&control, move |backend| backend.observer.survey(&query)).await
+    let Json(mut query) = query?;
+    ask(&control, move |backend| {
+        query.rules.0.extend_from_slice(&backend.rules.lock().0);
+        backend.observer.survey(&query)
+    })
+    .await
 }
 
 pub(super) async fn show(State(control): State<Control>, topic: Name) -> JsonResult<ObservedTopic> {
@@ -72,8 +76,16 @@ pub(super) async fn plan(
     query: Asked<PlanQuery>,
     desired: Desired,
 ) -> JsonResult<Verdict> {
-    let (Path(topic), Query(query), Json(desired)) = (topic?, query?, desired?);
+    let (Path(topic), Query(query), Json(mut desired)) = (topic?, query?, desired?);
     ask(&control, move |backend| {
+        let is_declared = backend
+            .topics
+            .catalog
+            .by_name(&topic)
+            .is_some_and(|found| found.record.owner.is_some());
+        if desired.owner.is_none() && !is_declared {
+            desired.readers = backend.rules.lock().guarding(&topic, desired.readers);
+        }
         backend.guard.plan(&topic, &desired, query)
     })
     .await
@@ -84,8 +96,9 @@ pub(super) async fn trim(
     topic: Name,
     request: Result<Json<TrimOnce>, JsonRejection>,
 ) -> JsonResult<TrimmedOnce> {
-    let (Path(topic), Json(request)) = (topic?, request?);
+    let (Path(topic), Json(mut request)) = (topic?, request?);
     ask(&control, move |backend| {
+        request.readers = backend.rules.lock().guarding(&topic, request.readers);
         backend.passes.trim_once(&topic, &request)
     })
     .await

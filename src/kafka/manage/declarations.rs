@@ -97,7 +97,7 @@ pub(super) struct DeclaredTopics {
     pub watched: Mutex<WatchedTopics>,
     pub undeclared: Undeclared,
     /// What is added to the readers of an undeclared topic.
-    pub rules: PolicyRules,
+    pub rules: Mutex<PolicyRules>,
 }
 
 impl DeclaredTopics {
@@ -106,7 +106,7 @@ impl DeclaredTopics {
             managed,
             watched: Mutex::default(),
             undeclared: Undeclared::Hidden,
-            rules: PolicyRules::default(),
+            rules: Mutex::default(),
         }
     }
 
@@ -120,7 +120,7 @@ impl DeclaredTopics {
             && let Undeclared::Shown(readers) | Undeclared::Watched(readers) = &self.undeclared
             && managed == ManagedTopic::default()
         {
-            managed.readers = self.rules.over(topic, readers.clone());
+            managed.readers = self.rules.lock().over(topic, readers.clone());
         }
         managed
     }

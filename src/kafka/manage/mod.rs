@@ -171,9 +171,14 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// The same, with these rules for the topics that nothing declares.
     #[must_use]
-    pub fn with_rules(mut self, rules: PolicyRules) -> Self {
-        self.cluster.observer.scope.rules = rules;
+    pub fn with_rules(self, rules: PolicyRules) -> Self {
+        self.set_rules(rules);
         self
+    }
+
+    /// Replaces those rules.
+    pub fn set_rules(&self, rules: PolicyRules) {
+        *self.cluster.declared().rules.lock() = rules;
     }
 
     /// Replaces all that is declared beside the Topics.

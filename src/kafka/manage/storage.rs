@@ -108,7 +108,16 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
             state: &state,
             now_ms: self.cluster.now_ms(),
         };
-        Ok(Box::pin(planner.plan(topic, &self.cluster.topics().get(topic), desired)).await?)
+        let (managed, mut desired) = (self.cluster.topics().get(topic), desired.clone());
+        if managed.owner.is_none() && desired.owner.is_none() {
+            desired.readers = self
+                .cluster
+                .declared()
+                .rules
+                .lock()
+                .guarding(topic, desired.readers);
+        }
+        Ok(Box::pin(planner.plan(topic, &managed, &desired)).await?)
     }
 
     fn set_paused(&self, topic: &str, paused: bool) {

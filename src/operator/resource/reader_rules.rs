@@ -37,6 +37,26 @@ pub struct TopicRule {
     pub min_age: Option<ConfigValue>,
 }
 
+impl TopicRule {
+    /// A rule that is known to be valid, as the guard takes it.
+    pub(crate) fn policy(&self) -> PolicyRule {
+        let violations = &mut Violations::default();
+        let min_age_ms = desired::min_age_ms(self.min_age.as_ref(), Path::default(), violations);
+        self.parsed(min_age_ms, &Path::default(), violations)
+    }
+
+    fn parsed(&self, min_age_ms: Option<i64>, path: &Path, violations: &mut Violations) -> PolicyRule {
+        PolicyRule {
+            topics: self.topics.clone(),
+            readers: ReadersPolicy {
+                min_age_ms,
+                ..desired::readers(self.readers.as_ref(), &path.key(READERS), violations)
+            },
+            when_none: self.readers.as_ref().and_then(|readers| readers.when_none),
+        }
+    }
+}
+
 /// What rules give one topic.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct TopicDefaults {
@@ -244,19 +264,13 @@ impl ReaderRules {
             .cloned()
             .zip(accept_loss.flatten().map(str::to_owned));
         self.accepted.extend(accepted);
-        self.policies.0.push(PolicyRule {
-            topics: topics.clone(),
-            readers: ReadersPolicy {
-                min_age_ms,
-                ..desired::readers(Some(&readers), &path.key(READERS), violations)
-            },
-            when_none: readers.when_none,
-        });
-        self.written.push(TopicRule {
+        let rule = TopicRule {
             topics,
             readers: Some(readers),
             min_age,
-        });
+        };
+        self.policies.0.push(rule.parsed(min_age_ms, path, violations));
+        self.written.push(rule);
     }
 }
 

@@ -119,6 +119,11 @@ fn shown(key: &Key) -> String {
 }
 
 impl<S: Storage> DirectorySource<S> {
+    /// The rules in force, which follow their file. While that is invalid, they stay as they were.
+    pub fn rules(&self) -> tokio::sync::watch::Receiver<tidemark_core::contract::PolicyRules> {
+        self.rules.subscribe()
+    }
+
     /// A source over `storage`.
     pub fn new(
         settings: DirectorySettings,

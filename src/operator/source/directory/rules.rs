@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use thiserror::Error;
-use tidemark_core::contract::{NotApplied, ReadersPolicy, WhenNone};
+use tidemark_core::contract::{NotApplied, PolicyRules, ReadersPolicy, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 use super::scan;
@@ -63,6 +63,8 @@ pub struct RulesInForce {
     /// The least time for that.
     margin: Duration,
     doubt: Option<NotApplied>,
+    /// The `entries`, for the checks of topics without a manifest.
+    published: watch::Sender<PolicyRules>,
 }
 
 impl RulesInForce {
@@ -73,6 +75,7 @@ impl RulesInForce {
             leaving: Vec::new(),
             margin,
             doubt: None,
+            published: watch::Sender::new(rules.policies().clone()),
         }
     }
 
@@ -96,12 +99,18 @@ impl RulesInForce {
         self.leaving.retain(|(_, until)| now < *until);
         let leaving = self.leaving.iter().map(|(entry, _)| entry);
         self.entries = self.present.iter().chain(leaving).cloned().collect();
+        self.published
+            .send_replace(PolicyRules(self.entries.iter().map(TopicRule::policy).collect()));
         let is_news = doubt != self.doubt;
         if let Some(doubt) = doubt.as_ref().filter(|_| is_news) {
             tracing::warn!("{}", doubt.message);
         }
         self.doubt = doubt;
         is_news
+    }
+
+    pub fn subscribe(&self) -> watch::Receiver<PolicyRules> {
+        self.published.subscribe()
     }
 
     /// Every entry that counts.
