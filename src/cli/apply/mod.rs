@@ -217,6 +217,7 @@ impl ApplyCommand {
             planned: due.iter().map(|one| one.plan.planned.clone()).collect(),
             ..PlanOutput::default()
         };
+        asking.readers.note_unmatched_groups(&plan.planned);
         let mut status = plan.print(&self.output, self.strict, self.verbose)?;
         let hindered = due
             .iter()

@@ -2,7 +2,10 @@
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use tidemark_core::contract::{IgnoredReader, ReadersPolicy, WhenNone};
+use tidemark_core::telemetry::text;
 use tidemark_core::{retention, units};
+
+use crate::output::note;
 
 /// Consumer groups that do not count as readers.
 #[derive(Debug, Clone, Default, Args)]
@@ -30,6 +33,18 @@ impl IgnoredGroups {
         }
     }
 
+    /// Names each pattern that matches none of these readers, because it may be misspelt.
+    pub fn note_unmatched<'a>(&self, readers: impl Iterator<Item = &'a str> + Clone) {
+        for pattern in &self.ignore_group {
+            if !readers.clone().any(|name| retention::matches(pattern, name)) {
+                note(&format!(
+                    "--ignore-group {} leaves out no reader of these topics",
+                    text::shell_word(pattern)
+                ));
+            }
+        }
+    }
+
     /// Whether a group is left out.
     pub fn matches(&self, group: &str) -> bool {
         let mut patterns = self.ignore_group.iter();
@@ -49,7 +64,7 @@ enum WithoutReaders {
 #[derive(Debug, Clone, Default, Args)]
 pub struct ReaderFlags {
     #[command(flatten)]
-    ignored: IgnoredGroups,
+    pub ignored: IgnoredGroups,
     /// A consumer group that must have a position on every partition with data; repeatable
     #[arg(long, value_name = "GROUP", value_parser = NonEmptyStringValueParser::new())]
     require_group: Vec<String>,

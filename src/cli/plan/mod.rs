@@ -285,6 +285,7 @@ impl PlanCommand {
             report.planned.extend(plans.into_iter().map(|plan| plan.planned));
         }
         report.planned.extend(defaults.planned);
+        readers.note_unmatched_groups(&report.planned);
         report.remarks = defaults.remarks;
         report.pinning = defaults
             .pins
@@ -335,6 +336,7 @@ impl PlanView {
         let readers = self.given_readers()?;
         readers.note_unmatched(&subject, topics).await;
         let report = report(planner, &readers, asked, &subject).await?;
+        readers.note_unmatched_groups(&report.planned);
         report.print(&self.output, self.strict, self.verbose)
     }
 

@@ -161,6 +161,8 @@ impl ReadersView {
     ) -> anyhow::Result<ExitStatus> {
         loop {
             let PolledRows { rows, problems } = poll().await?;
+            self.ignored
+                .note_unmatched(rows.iter().map(|row| row.reader.as_str()));
             let rows = self.selected(rows);
             let read_on = show(&self.text(&rows)?)?;
             let unmatched = self

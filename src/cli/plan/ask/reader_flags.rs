@@ -14,6 +14,7 @@ use super::planner::Planner;
 use crate::flags::readers::ReaderFlags;
 use crate::flags::rules::{self, RulesFile};
 use crate::plan::declared::{Declared, Origin};
+use crate::plan::planned::Planned;
 use crate::plan::question::{Question, Subject};
 
 /// How the step begins that names the entry which accepts a loss.
@@ -70,6 +71,19 @@ impl<'a> GivenReaders<'a> {
     pub async fn note_unmatched_by(&self, topics: impl Future<Output = Option<Vec<String>>>) {
         if let Some(rules) = &self.rules {
             rules::note_unmatched(rules.policies(), topics).await;
+        }
+    }
+
+    /// Names each `--ignore-group` that has left no reader out of these verdicts, if they have checked any.
+    pub fn note_unmatched_groups(&self, planned: &[Planned]) {
+        if planned
+            .iter()
+            .any(|one| one.verdict.readers_checked > 0 && one.verdict.verdict != Outcome::Unchanged)
+        {
+            let ignored = planned.iter().flat_map(|one| &one.verdict.ignored);
+            self.flags
+                .ignored
+                .note_unmatched(ignored.map(|reader| reader.group.as_str()));
         }
     }
 

@@ -236,6 +236,17 @@ impl SettingsFlags {
                         text::shortened(key)
                     )
                 }
+                _ if key
+                    .replace(['.', '_', '-'], "")
+                    .to_ascii_lowercase()
+                    .ends_with("minage") =>
+                {
+                    anyhow::bail!(
+                        "--set {}: minAge is no setting of a topic; write it as spec.minAge of a Topic, or as minAge in the \
+                     file of --readers",
+                        text::shortened(key)
+                    )
+                }
                 (_, DEFAULT) => target.key(key).map(|()| DEFAULT.to_owned()),
                 _ => target.setting(key, value),
             };
