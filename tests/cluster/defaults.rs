@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 use crate::commands::until_printed;
 use crate::on_disk::site::{Site, commands};
 use crate::orders::HOUR;
-use crate::support::kafka::Kafka;
+use crate::support::kafka::{Kafka, Release};
 use crate::support::peers;
-use crate::support::random::{Random, rounds, seed};
+use crate::support::random::{Random, is_long, rounds, seed};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 use crate::support::wait::{TIMEOUT, until};
@@ -106,6 +106,8 @@ fn no_reader_that_was_called_safe_loses_a_record_by_a_default() {
     fill(&site, "done", "", 5);
     in_a_pull_request(&site);
     in_terraform(&site);
+    prints(&site, "--topic slow --set minAge=3d", 1, "spec.minAge");
+    under_run(&site);
     for (flag, code, text) in [
         (
             "log.retention.hours=720",
@@ -119,6 +121,11 @@ fn no_reader_that_was_called_safe_loses_a_record_by_a_default() {
             "log.retention.minutes=43200 --default log.retention.hours=1",
             0,
             "the new log.retention.minutes=43200 comes first",
+        ),
+        (
+            "log.retention.hours=1 --ignore-group biling",
+            2,
+            "--ignore-group biling leaves out no reader",
         ),
         ("retention.ms=1d", 1, "did you mean log.retention.ms?"),
         (
@@ -171,6 +178,62 @@ fn no_reader_that_was_called_safe_loses_a_record_by_a_default() {
 }
 
 #[test]
+fn a_default_that_an_old_broker_may_not_use_is_not_relied_on() {
+    let releases = [Release::V2_8]
+        .into_iter()
+        .chain(is_long().then_some(Release::V3_6));
+    for release in releases {
+        let kafka = Kafka::start_release(release, &[("log.retention.hours", "720")]);
+        let site = Site::of_kafka(&kafka);
+        fill(&site, "slow", "", 1);
+        fill(&site, "pinned", &format!("retention.ms={}", 30 * DAY), 1);
+        let unpin = "--topic pinned --set retention.ms=default";
+        prints(&site, unpin, 0, "");
+        prints(&site, "--default log.retention.hours=744", 0, "30d → 31d");
+        prints(&site, "--default log.segment.bytes=2000000000", 2, "KAFKA-17584");
+
+        set_dynamic(
+            &kafka,
+            "--entity-default",
+            "--add-config log.segment.bytes=2000000000",
+        );
+        prints(&site, unpin, 2, "set log.retention.ms on the brokers");
+        let report = site.json("topics slow");
+        assert_eq!(report["topics"][0]["retentionMs"], 7 * DAY);
+        assert!(report["problems"].to_string().contains("KAFKA-17584"));
+        until("the broker to keep only a week", TIMEOUT, || {
+            site.records("slow", 1) == 2
+        });
+
+        set_dynamic(
+            &kafka,
+            "--entity-default",
+            &format!("--add-config log.retention.ms={}", 30 * DAY),
+        );
+        assert!(!prints(&site, unpin, 0, "").contains("KAFKA-17584"));
+        fill(&site, "cured", "", 1);
+        prints(&site, "--default log.retention.ms=default", 2, "30d → 7d");
+    }
+}
+
+/// `run` holds a plan for a topic without a manifest to its file of rules, as that is now.
+fn under_run(site: &Site) {
+    let shell = &site.shell;
+    shell.run("mkdir none && echo '- {topics: [done], minAge: 1d}' > rules.yaml");
+    let _run = shell.serve(&format!(
+        "tidemark run {} --topics none --readers rules.yaml",
+        site.flags
+    ));
+    let plan = format!(
+        "tidemark plan --control {} --topic done --set retention.ms=5d",
+        shell.control
+    );
+    until_printed(&shell.start(&plan), 0, "30d → 5d");
+    shell.run("echo '- {topics: [done], minAge: 20d}' > rules.yaml");
+    until_printed(&shell.start(&plan), 2, "BelowMinAge");
+}
+
+#[test]
 fn a_default_of_the_engine_is_checked() {
     let home = TempDir::new("defaults");
     let engine = Tidemark::engine(home.path(), &["--default", "retention.ms=30d"]);
@@ -210,9 +273,15 @@ fn in_a_pull_request(site: &Site) {
     let other = kafka("test", "");
     let expiring = kafka("prod", "log.retention.hours: 744, offsets.retention.minutes: 1");
     for (before, after, flags, code, text) in [
-        ("", day.clone(), "", 2, "tidemark apply"),
+        ("", day.clone(), "", 2, "Strimzi removes any other override"),
         ("", kafka("prod", ""), "", 2, "30d → 7d"),
-        (&*plain, day.clone() + &plain, "", 2, "into the manifest of slow"),
+        (
+            &*plain,
+            day.clone() + &plain,
+            "",
+            2,
+            "retention.ms: 2592000000 into spec.config of the KafkaTopic of slow",
+        ),
         (&ignoring, day.clone() + &ignoring, "", 0, "ignored"),
         (&plain, day.clone() + &pinned, "", 1, "merge the override first"),
         (&plain, day.clone() + &edited, "", 2, "retention.ms 30d → 1d"),
@@ -224,7 +293,13 @@ fn in_a_pull_request(site: &Site) {
             2,
             "1 blocked",
         ),
-        ("", expiring, "", 1, "--default KEY=VALUE"),
+        (
+            "",
+            expiring,
+            "",
+            1,
+            "does with offsets.retention.minutes is not checked",
+        ),
     ] {
         std::fs::write(site.shell.join("old.yaml"), month.clone() + before).unwrap();
         std::fs::write(site.shell.join("new.yaml"), after).unwrap();

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::keys::{self, BrokerName, TOPIC_KEYS, TopicKey};
 use tidemark_core::suggestions;
+use tidemark_kafka::observe::settings::fallback::FALLBACK_RETENTION_MS;
 use tidemark_operator::resource::target::Target;
 use tidemark_protocol::admin::{ConfigSource, ConfigSynonym};
 
@@ -17,8 +18,8 @@ pub enum EditedIn {
     File,
     /// The dynamic value of the cluster if there is one, and else the file.
     Cluster,
-    /// The file, and the dynamic value of each broker, as Strimzi writes them.
-    EveryBroker,
+    /// The file and the dynamic values. Strimzi owns that of the cluster from 0.48 on, and that of each broker before.
+    Strimzi,
 }
 
 /// A new value of a setting of the brokers that is the default of a guarded setting.
@@ -49,6 +50,11 @@ pub enum InvalidDefault {
 fn guarded_names() -> impl Iterator<Item = (&'static TopicKey, &'static BrokerName)> {
     let guarded = TOPIC_KEYS.iter().filter(|key| is_deciding(key.name));
     guarded.flat_map(|key| key.broker_names.iter().map(move |name| (key, name)))
+}
+
+/// Whether `plan --default` takes this key.
+pub fn is_guarded_default(name: &str) -> bool {
+    guarded_names().any(|(_, broker)| broker.name == name)
 }
 
 impl DefaultEdit {
@@ -103,13 +109,18 @@ impl DefaultEdit {
         }
     }
 
+    fn can_be_dynamic(&self) -> bool {
+        self.key.broker_names[0].name == self.name
+    }
+
     fn apply(&self, values: &mut Vec<ConfigSynonym>, edited_in: EditedIn) {
         use ConfigSource::{DynamicBroker, DynamicDefaultBroker, StaticBroker};
         let is_in = |source| move |one: &ConfigSynonym| one.name == self.name && one.source == source;
-        let can_be_dynamic = self.key.broker_names[0].name == self.name;
         let sources: &[ConfigSource] = match edited_in {
             EditedIn::Cluster if values.iter().any(is_in(DynamicDefaultBroker)) => &[DynamicDefaultBroker],
-            EditedIn::EveryBroker if can_be_dynamic => &[DynamicBroker, StaticBroker],
+            EditedIn::Strimzi if self.can_be_dynamic() => {
+                &[DynamicBroker, DynamicDefaultBroker, StaticBroker]
+            }
             _ => &[StaticBroker],
         };
         for source in sources {
@@ -134,11 +145,11 @@ pub struct DefaultsChange {
 }
 
 impl DefaultsChange {
-    /// The edits that turn some settings of brokers into others, and whether these are all that differ.
+    /// The edits that turn some settings of brokers into others, and the other keys that differ.
     pub fn edits_between(
         before: &BTreeMap<String, String>,
         after: &BTreeMap<String, String>,
-    ) -> (Vec<DefaultEdit>, bool) {
+    ) -> (Vec<DefaultEdit>, Vec<String>) {
         let names = before
             .keys()
             .filter(|name| !after.contains_key(*name))
@@ -151,9 +162,13 @@ impl DefaultsChange {
             Some(value) if has_unit(value) => None,
             value => DefaultEdit::new(name, value, Target::Kafka).ok(),
         };
-        let edits: Vec<Option<DefaultEdit>> = changed.map(edit).collect();
-        let is_all = edits.iter().all(Option::is_some);
-        (edits.into_iter().flatten().collect(), is_all)
+        let others = changed.clone().filter(|name| edit(name).is_none());
+        (changed.filter_map(edit).collect(), others.cloned().collect())
+    }
+
+    /// Whether it may be made while the brokers run.
+    pub fn may_be_dynamic(&self) -> bool {
+        self.edited_in != EditedIn::File && self.edits.iter().any(DefaultEdit::can_be_dynamic)
     }
 
     /// The settings of topics that it concerns, each once.
@@ -207,6 +222,15 @@ pub fn inherited(key: &TopicKey, values: &[ConfigSynonym]) -> Option<String> {
     })
 }
 
+/// The same on a broker that has fallen back to seven days, because it knows only `log.retention.ms`.
+pub fn inherited_after_fallback(key: &TopicKey, values: &[ConfigSynonym]) -> Option<String> {
+    let is_in_ms = deciding(key, values).is_some_and(|first| first.name == key.broker_names[0].name);
+    match key.name == "retention.ms" && !is_in_ms {
+        true => Some(FALLBACK_RETENTION_MS.to_owned()),
+        false => inherited(key, values),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -230,23 +254,24 @@ mod tests {
 
     #[test]
     fn the_first_value_by_source_and_unit_is_inherited() {
-        use EditedIn::{Cluster, EveryBroker, File};
+        use EditedIn::{Cluster, File, Strimzi};
         for (before, (unit, value), edited_in, after) in [
             ("", ("hours", Some("2")), Cluster, "7200000"),
             ("file:minutes=1", ("hours", Some("2")), Cluster, "60000"),
             ("file:hours=2", ("minutes", Some("-7")), Cluster, "-1"),
-            ("cluster:ms=5", ("hours", Some("2")), EveryBroker, "5"),
+            ("cluster:ms=5", ("hours", Some("2")), Strimzi, "5"),
             ("cluster:ms=5", ("ms", Some("6")), File, "5"),
             ("cluster:ms=5", ("ms", Some("6")), Cluster, "6"),
             ("broker:ms=5 cluster:ms=7", ("ms", Some("6")), Cluster, "5"),
-            ("broker:ms=5 file:ms=5", ("ms", Some("6")), EveryBroker, "6"),
+            ("broker:ms=5 file:ms=5", ("ms", Some("6")), Strimzi, "6"),
             ("cluster:ms=5 file:ms=7", ("ms", None), Cluster, "7"),
             (
                 "broker:ms=5 file:ms=5 file:hours=2",
                 ("ms", None),
-                EveryBroker,
+                Strimzi,
                 "7200000",
             ),
+            ("cluster:ms=5 file:ms=5", ("ms", None), Strimzi, "604800000"),
             ("file:hours=720", ("hours", None), File, "604800000"),
         ] {
             let edit = DefaultEdit::new(&format!("log.retention.{unit}"), value, Target::Kafka).unwrap();

@@ -32,6 +32,7 @@ use super::settings::SettingsChange;
 use super::tightening::Tightening;
 use crate::client::ClusterError;
 use crate::observe::assumptions::{Assumption, hides_sizes};
+use crate::observe::settings::fallback::FALLBACK_WARNING;
 use crate::observe::state::ClusterState;
 
 /// A partition after its check.
@@ -472,7 +473,12 @@ impl ObservedChange<'_> {
             Unchecked::LeftOut(format!("what {key} deletes; Tidemark does not know this setting"))
         });
         let foreign = self.settings.foreign.clone();
+        let fallback = self
+            .settings
+            .inherits_fallback
+            .then(|| Unchecked::Assumed(FALLBACK_WARNING.to_owned()));
         keys.chain(foreign.map(|key| Unchecked::Assumed(Assumption::Foreign(key).to_string())))
+            .chain(fallback)
             .collect()
     }
 }

@@ -55,6 +55,8 @@ pub struct SettingsChange {
     resets: bool,
     /// A key that shows that the brokers are not Apache Kafka.
     pub foreign: Option<String>,
+    /// Whether a broker may not use the `retention.ms` that the topic inherits afterwards.
+    pub inherits_fallback: bool,
     /// The largest `min.insync.replicas`.
     pub min_in_sync: usize,
     /// The keys whose value changes.
@@ -129,7 +131,9 @@ impl SettingsChange {
 
     fn add_broker(&mut self, settings: &SettingsOnBroker, edits: &[ConfigEdit]) -> Result<(), InvalidValue> {
         let before = settings.values();
-        let mut after = settings.edited(edits).values();
+        let edited = settings.edited(edits);
+        let mut after = edited.values();
+        self.inherits_fallback |= edited.inherits_fallback();
         self.alters_overrides |= edits
             .iter()
             .any(|edit| settings.overrides.contains_key(&edit.name) != edit.value.is_some());

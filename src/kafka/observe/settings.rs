@@ -4,6 +4,7 @@
 //! topic keeps is known for each broker that holds a replica of it. A poll reads [`ClusterSettings`] once; the
 //! checks around a change read [`SettingsByBroker`] of their topic afresh.
 mod cluster;
+pub mod fallback;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -48,6 +49,9 @@ pub struct BrokerSettings {
     pub offsets_retention_ms: Option<i64>,
     /// Why the settings of the broker itself cannot be read.
     pub denied: Option<ClusterError>,
+    /// What it may use instead; see [`fallback`].
+    pub fallback: Option<Arc<Self>>,
+    pub is_fallback: bool,
 }
 
 impl BrokerSettings {
@@ -71,6 +75,7 @@ impl BrokerSettings {
             check_interval_ms: number(CHECK_INTERVAL),
             offsets_retention_ms: number(OFFSETS_RETENTION).map(|minutes| minutes.saturating_mul(60_000)),
             denied: of_broker.as_ref().err().cloned(),
+            ..Self::default()
         }
     }
 
@@ -171,11 +176,20 @@ impl SettingsByBroker {
                 Ok((mut of_topic, mut of_broker)) => {
                     let of_topic =
                         last(&mut of_topic).map_err(|error| PlanError::Topic(topic.to_owned(), error))?;
-                    found.brokers.push(SettingsOnBroker {
-                        id,
-                        overrides: Arc::new(overrides(&of_topic)),
-                        broker: Arc::new(BrokerSettings::new(&last(&mut of_broker), of_topic.iter())),
-                    });
+                    let mut broker = BrokerSettings::new(&last(&mut of_broker), of_topic.iter());
+                    if let Err(error) = broker.read_fallback(client, id, topic).await {
+                        found.silent = Some((id, error));
+                        continue;
+                    }
+                    let (overrides, broker) = (Arc::new(overrides(&of_topic)), Arc::new(broker));
+                    found.brokers.extend(
+                        SettingsOnBroker {
+                            id,
+                            overrides,
+                            broker,
+                        }
+                        .and_fallback(),
+                    );
                 }
                 Err(error) => found.silent = Some((id, error)),
             }
@@ -223,7 +237,8 @@ impl SettingsByBroker {
         before: &'a Self,
     ) -> impl Iterator<Item = (&'a SettingsOnBroker, &'a SettingsOnBroker)> {
         self.brokers.iter().filter_map(|now| {
-            let same = before.brokers.iter().find(|before| before.id == now.id);
+            let same = before.brokers.iter().filter(|before| before.id == now.id);
+            let same = same.min_by_key(|before| before.broker.is_fallback != now.broker.is_fallback);
             Some((same.or(before.brokers.first())?, now))
         })
     }

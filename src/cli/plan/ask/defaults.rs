@@ -11,6 +11,7 @@ use tidemark_core::keys::effects::{keeps_as_long, rank};
 use tidemark_core::keys::{self, TopicKey};
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::text;
+use tidemark_kafka::observe::settings::fallback::{FALLBACK_WARNING, FallbackRisk};
 use tidemark_operator::preview;
 use tidemark_operator::resource::target::Target;
 use tidemark_operator::resource::waiver::Waiver;
@@ -20,10 +21,14 @@ use super::planner::progress;
 use super::reader_flags::GivenReaders;
 use super::settings::{DEFAULT, SettingsPlanner, planned, setting};
 use crate::plan::declared::{Declared, EarlierVersion, Origin, Resets};
-use crate::plan::defaults::{DefaultEdit, DefaultsChange, EditedIn, deciding, inherited};
+use crate::plan::defaults::{
+    DefaultEdit, DefaultsChange, EditedIn, deciding, inherited, inherited_after_fallback,
+};
 use crate::plan::planned::Planned;
 use crate::plan::question::{PlanNote, Question, Subject};
 use crate::plan::show::shared;
+
+const RETENTION_MS: &str = "retention.ms";
 
 /// New defaults of the brokers.
 #[derive(Debug, Args)]
@@ -61,6 +66,8 @@ pub struct BrokerDefaults {
     pub values: BTreeMap<i32, Vec<ConfigSynonym>>,
     /// Why some do not.
     pub unread: Option<String>,
+    /// By node id, the brokers of a release that can fall back to seven days.
+    pub risks: BTreeMap<i32, FallbackRisk>,
 }
 
 /// The verdicts on the topics that inherit a change, and what else there is to say.
@@ -90,14 +97,16 @@ impl BrokerDefaults {
         key: &'static TopicKey,
         brokers: &BTreeSet<i32>,
     ) -> Option<NewDefault> {
-        let mut each: Vec<_> = brokers.iter().map(|id| self.values.get(id)).collect();
-        each.extend(brokers.is_empty().then_some(None));
-        let pairs = each.into_iter().filter_map(|values| {
+        let ids = brokers.iter().map(Some).chain(brokers.is_empty().then_some(None));
+        let is_edited = change.edits.iter().any(|edit| edit.key.name == key.name);
+        let mut pairs = Vec::new();
+        for id in ids {
+            let values = id.and_then(|id| self.values.get(id));
             let former = values.and_then(|values| inherited(key, values));
-            let value = inherited(key, &change.applied_to(values.map_or(&[], Vec::as_slice)))?;
-            Some((former, value))
-        });
-        let pairs: Vec<(Option<String>, String)> = pairs.collect();
+            let value = inherited(key, &change.applied_to(values.map_or(&[], Vec::as_slice)));
+            pairs.extend(value.filter(|_| is_edited).map(|value| (former, value)));
+            pairs.extend(id.and_then(|id| self.after_fallback(change, key, *id)));
+        }
         let changed = pairs
             .iter()
             .filter(|(former, value)| former.as_ref() != Some(value));
@@ -111,11 +120,50 @@ impl BrokerDefaults {
         })
     }
 
+    /// What a topic inherits before and after a change, if a broker falls back to seven days by then.
+    fn after_fallback(
+        &self,
+        change: &DefaultsChange,
+        key: &TopicKey,
+        broker: i32,
+    ) -> Option<(Option<String>, String)> {
+        let risk = self
+            .risks
+            .get(&broker)
+            .filter(|risk| risk.has_dynamic_default || change.may_be_dynamic())?;
+        let values = self.values.get(&broker);
+        if values.is_none() && risk.has_retention_ms {
+            return None;
+        }
+        let former = values.and_then(|values| match risk.has_dynamic_default {
+            true => inherited_after_fallback(key, values),
+            false => inherited(key, values),
+        });
+        let after = change.applied_to(values.map_or(&[], Vec::as_slice));
+        Some((former, inherited_after_fallback(key, &after)?))
+    }
+
+    /// Whether a broker may use another `retention.ms` after a change than it reports.
+    fn may_fall_back(&self, change: &DefaultsChange, retention: &TopicKey) -> bool {
+        self.risks.keys().any(|id| {
+            let reported = self
+                .values
+                .get(id)
+                .and_then(|values| inherited(retention, &change.applied_to(values)));
+            self.after_fallback(change, retention, *id)
+                .is_some_and(|(_, used)| Some(used) != reported)
+        })
+    }
+
     /// Where an edit has no effect, and why.
     fn remarks(&self, change: &DefaultsChange) -> Vec<String> {
         let mut remarks = Vec::from_iter(self.unread.iter().map(|why| {
             format!("The edit is taken to have effect, because it is not known which other values the brokers have: {why}")
         }));
+        if keys::topic_key(RETENTION_MS).is_some_and(|key| self.may_fall_back(change, key)) {
+            remarks.push(format!("Note that {FALLBACK_WARNING}"));
+            return remarks;
+        }
         for edit in &change.edits {
             let mut by_cause: BTreeMap<String, Vec<String>> = BTreeMap::new();
             for (id, values) in &self.values {
@@ -196,7 +244,11 @@ pub async fn plan<P: SettingsPlanner>(
     let Some(change) = subject.defaults.clone() else {
         return Ok(PlannedDefaults::default());
     };
-    let keys = change.keys();
+    let mut keys = change.keys();
+    // On some brokers, any edit can change this one.
+    if keys.iter().all(|key| key.name != RETENTION_MS) {
+        keys.extend(keys::topic_key(RETENTION_MS));
+    }
     let brokers = planner.broker_defaults(&keys).await;
     let mut questions: HashMap<String, usize> = HashMap::new();
     for (index, question) in subject.questions.iter().enumerate() {
@@ -297,7 +349,12 @@ fn gather(
         remarks,
         ..PlannedDefaults::default()
     };
-    let (mut joined, mut declared, mut racing) = (0, Vec::new(), Vec::new());
+    let (mut joined, mut racing) = (0, Vec::new());
+    let mut declared: BTreeMap<Overrides, Vec<String>> = BTreeMap::new();
+    let is_strimzi = subject
+        .defaults
+        .as_ref()
+        .is_some_and(|change| change.edited_in == EditedIn::Strimzi);
     for plan in plans {
         match plan {
             TopicPlan::Unchanged => {}
@@ -309,8 +366,10 @@ fn gather(
                 }
             }
             TopicPlan::Own(planned, pins) => {
-                if planned.is_refused() && subject.declared_readers.contains_key(&planned.topic) {
-                    declared.push(text::name(&planned.topic));
+                if planned.is_refused()
+                    && (is_strimzi || subject.declared_readers.contains_key(&planned.topic))
+                {
+                    declared.entry(pins).or_default().push(text::name(&planned.topic));
                 } else if planned.is_refused() {
                     all.pins.entry(pins).or_default().push(planned.topic.clone());
                 }
@@ -339,11 +398,23 @@ fn gather(
             .notes
             .push(PlanNote::new("the order of default and override", sentence));
     }
-    if !declared.is_empty() {
-        let topics = shared::topics(&declared);
+    for (pins, topics) in &declared {
+        let values = Vec::from_iter(pins.iter().map(|(key, value)| format!("{key}: {value}"))).join(", ");
+        let manifest = if is_strimzi {
+            "spec.config of the KafkaTopic"
+        } else {
+            "the manifest"
+        };
         all.remarks.push(format!(
-            "Write today's value into the manifest of {topics}, and merge that first"
+            "Write {values} into {manifest} of {}, and merge that first",
+            shared::topics(topics)
         ));
+    }
+    if is_strimzi && !declared.is_empty() {
+        all.remarks.push(
+            "Strimzi removes any other override; only a topic without a KafkaTopic can get one by command"
+                .to_owned(),
+        );
     }
     all
 }

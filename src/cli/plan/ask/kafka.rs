@@ -11,6 +11,7 @@ use tidemark_core::spec_rules;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_kafka::apply::managed::ManagedTopic;
 use tidemark_kafka::client::{ClusterClient, TopicMetadata};
+use tidemark_kafka::observe::settings::fallback::FallbackRisk;
 use tidemark_kafka::observe::settings::{describe_broker, describe_topic, overrides};
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner, is_missing, replicas};
 use tidemark_kafka::{ClusterState, PlanError};
@@ -152,7 +153,14 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
         let brokers = self.state.broker_ids();
         let described = join_all(brokers.iter().map(|id| describe_broker(self.client, *id, &names))).await;
         let mut defaults = BrokerDefaults::default();
+        let topic = self.state.topics.iter().find(|(_, metadata)| metadata.is_ok());
         for (id, settings) in brokers.into_iter().zip(described) {
+            if let Some((topic, _)) = topic {
+                match FallbackRisk::read(self.client, id, topic).await {
+                    Ok(risk) => defaults.risks.extend(risk.map(|risk| (id, risk))),
+                    Err(error) => defaults.unread = Some(error.to_string()),
+                }
+            }
             let values =
                 settings.map(|all| Vec::from_iter(all.into_iter().flat_map(|setting| setting.synonyms)));
             match values {

@@ -73,8 +73,25 @@ pub struct ClusterDefaults {
     /// What a selector tells its cluster by.
     pub labels: BTreeMap<String, String>,
     pub change: DefaultsChange,
-    /// Whether the resource changes nothing else that has a note.
-    pub is_whole: bool,
+    /// The changed keys that no plan can check.
+    pub unchecked: Vec<String>,
+}
+
+impl ClusterDefaults {
+    /// The note on its unchecked keys, if it has any.
+    fn note(&self) -> Option<PlanNote> {
+        let keys = Vec::from_iter(
+            self.unchecked
+                .iter()
+                .map(|key| tidemark_core::keys::shortened(key)),
+        )
+        .join(", ");
+        let sentence = format!(
+            "{}: what {} does with {keys} is not checked, so review that yourself",
+            self.change.file, self.name
+        );
+        (!keys.is_empty()).then(|| PlanNote::new(&self.name, sentence))
+    }
 }
 
 /// The changes of defaults in the Kafkas that the base has too; without a base, all defaults that they set.
@@ -90,17 +107,17 @@ pub fn of_manifests(now: &Read, base: Option<&Read>) -> Vec<ClusterDefaults> {
                 &namesakes.min_by_key(|(place, _)| place != deployment)?.1.config
             }
         };
-        let (edits, is_whole) = DefaultsChange::edits_between(before, &kafka.config);
-        (!edits.is_empty()).then(|| ClusterDefaults {
+        let (edits, unchecked) = DefaultsChange::edits_between(before, &kafka.config);
+        (!edits.is_empty() || !unchecked.is_empty()).then(|| ClusterDefaults {
             name: tidemark_core::keys::shortened(&format!("Kafka {}", kafka.name)),
             labels: [(CLUSTER_LABEL.to_owned(), kafka.name.clone())].into(),
             change: DefaultsChange {
                 edits,
-                edited_in: EditedIn::EveryBroker,
+                edited_in: EditedIn::Strimzi,
                 file: kafka.file.clone(),
                 line: kafka.line,
             },
-            is_whole,
+            unchecked,
         })
     };
     now.kafkas.iter().filter_map(changed).collect()
@@ -130,6 +147,17 @@ pub fn select(
             note.sentence.push_str(". The selector leaves it out");
         }
     }
+    let (without_edits, selected): (Vec<_>, Vec<_>) =
+        selected.into_iter().partition(|one| one.change.edits.is_empty());
+    for one in without_edits
+        .iter()
+        .filter(|one| selected.iter().all(|other| other.name != one.name))
+    {
+        subject.notes.retain(|note| !is_its_note(note, &one.name));
+    }
+    subject
+        .notes
+        .extend(without_edits.iter().filter_map(ClusterDefaults::note));
     let Some(first) = selected.first() else { return };
     let is_same =
         |other: &ClusterDefaults| other.name == first.name && other.change.edits == first.change.edits;
@@ -142,8 +170,9 @@ pub fn select(
         );
         return subject.notes.push(PlanNote::new("the defaults", sentence));
     }
-    if selected.iter().all(|one| one.is_whole) {
-        subject.notes.retain(|note| !is_its_note(note, &first.name));
-    }
+    subject.notes.retain(|note| !is_its_note(note, &first.name));
+    subject
+        .notes
+        .extend(selected.iter().filter_map(ClusterDefaults::note));
     subject.defaults = Some(first.change.clone());
 }

@@ -23,8 +23,7 @@ pub struct PlanOutput {
 }
 
 /// What leads those commands.
-pub const PINNING: &str =
-    "Give the blocked topics today's value as an override; the default can then go down:";
+pub const PINNING: &str = "Give the blocked topics today's value as an override, in their manifests if they have any; the default can then go down:";
 
 impl PlanOutput {
     /// What there is to say before anything is asked.

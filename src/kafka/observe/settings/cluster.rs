@@ -18,7 +18,8 @@ use crate::observe::observer::POLL_INTERVAL;
 use crate::observe::state::ClusterState;
 
 /// What is read beside the deciding keys: `maxAge`, the lowest safe value and the diagnosis depend on them.
-const OTHER_KEYS: [&str; 7] = [
+const OTHER_KEYS: [&str; 8] = [
+    super::fallback::UNTIL_4_0,
     FOREIGN_TIERING[0].0,
     FOREIGN_TIERING[1].0,
     "remote.log.copy.disable",
@@ -133,6 +134,13 @@ impl ClusterSettings {
             {
                 broker.defaults.extend(probed.broker.defaults);
             }
+            let readable = found.iter().find(|(_, overrides)| overrides.is_ok());
+            if let Some((topic, _)) = readable
+                && let Err(error) = broker.read_fallback(client, id, topic).await
+            {
+                settings.answered.insert(id, Err(error));
+                broker.fallback = previous.brokers.get(&id).and_then(|known| known.fallback.clone());
+            }
             settings.update(id, broker);
         }
         let of_topic = |(topic, overrides): (Arc<str>, Result<Overrides, ClusterError>)| {
@@ -190,7 +198,7 @@ impl ClusterSettings {
             broker: Arc::clone(broker),
         });
         SettingsByBroker {
-            brokers: brokers.collect(),
+            brokers: brokers.flat_map(SettingsOnBroker::and_fallback).collect(),
             silent,
         }
     }

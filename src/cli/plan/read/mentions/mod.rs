@@ -4,7 +4,9 @@
 //! not kept: it may be a secret.
 use tidemark_core::telemetry::text::shortened;
 use tidemark_operator::resource::document::{Node, Value, fingerprint};
-use tidemark_operator::resource::skipped::{CHECK_DEFAULTS, is_deleting_default};
+use tidemark_operator::resource::skipped::CHECK_DEFAULTS;
+
+use crate::plan::defaults::is_guarded_default;
 
 use self::keys::{KeyContext, words};
 
@@ -66,7 +68,7 @@ impl Mention {
         }
         let key = self.key.as_deref().unwrap_or(self.name);
         let reason = format!("it has {key}, which may decide what a Kafka topic keeps");
-        match is_deleting_default(&key.to_lowercase().replace('_', ".")) {
+        match is_guarded_default(&key.to_lowercase().replace('_', ".")) {
             true => format!("{reason}; {CHECK_DEFAULTS}"),
             false => reason,
         }

@@ -20,7 +20,7 @@ pub fn changed(file: &str, entry: &ResourceChange<'_>) -> Option<ClusterDefaults
         ("aws_msk_configuration", Update | Replace) => ("/server_properties", EditedIn::File),
         ("confluent_kafka_cluster_config", Create | Update) => ("/config", EditedIn::Cluster),
         ("aiven_kafka", Update) => ("/kafka_user_config/0/kafka/0", EditedIn::Cluster),
-        ("kubernetes_manifest", Update) => ("/manifest", EditedIn::EveryBroker),
+        ("kubernetes_manifest", Update) => ("/manifest", EditedIn::Strimzi),
         _ => return None,
     };
     let [before, after, unknown] = values(entry)?;
@@ -35,7 +35,7 @@ pub fn changed(file: &str, entry: &ResourceChange<'_>) -> Option<ClusterDefaults
     }
     let [was, is] = [&before, &after].map(|attributes| attributes.pointer(pointer).unwrap_or(&Value::Null));
     let mut labels = BTreeMap::from([(ADDRESS.to_owned(), entry.address.clone())]);
-    let [was, is] = if edited_in == EditedIn::EveryBroker {
+    let [was, is] = if edited_in == EditedIn::Strimzi {
         let [was, is] = [was, is].map(|manifest| StrimziKafka::read(file, &Node::from_json(manifest)));
         labels.insert(CLUSTER_LABEL.to_owned(), is.as_ref()?.name.clone());
         [was?.config, is?.config]
@@ -52,8 +52,8 @@ pub fn changed(file: &str, entry: &ResourceChange<'_>) -> Option<ClusterDefaults
             .iter()
             .filter_map(|(label, at)| Some(((*label).to_owned(), after.pointer(at)?.as_str()?.to_owned()))),
     );
-    let (edits, is_whole) = DefaultsChange::edits_between(&was, &is);
-    (!edits.is_empty()).then(|| ClusterDefaults {
+    let (edits, unchecked) = DefaultsChange::edits_between(&was, &is);
+    (!edits.is_empty() || !unchecked.is_empty()).then(|| ClusterDefaults {
         name: text::name(&entry.address),
         labels,
         change: DefaultsChange {
@@ -62,7 +62,7 @@ pub fn changed(file: &str, entry: &ResourceChange<'_>) -> Option<ClusterDefaults
             file: file.to_owned(),
             line: 0,
         },
-        is_whole,
+        unchecked,
     })
 }
 

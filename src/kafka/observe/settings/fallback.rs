@@ -1,0 +1,117 @@
+//! Kafka 2.7 to 3.8.0 can report a default that it does not use (KAFKA-17584). Once any default of logs is dynamic, such
+//! a broker ignores `log.retention.hours` and `log.retention.minutes`, and keeps seven days.
+//!
+//! A broker does not say its patch version. So one that may have the fault counts twice, once with each value, like two
+//! brokers whose defaults differ.
+use std::sync::Arc;
+
+use tidemark_core::keys::TOPIC_KEYS;
+use tidemark_protocol::admin::{ConfigResource, ConfigSource};
+
+use super::{BrokerSettings, SettingsOnBroker, last};
+use crate::check::prover::RETENTION_MS;
+use crate::client::{ClusterClient, ClusterError, Setting};
+
+/// The `retention.ms` to which such a broker falls back.
+pub const FALLBACK_RETENTION_MS: &str = "604800000";
+/// What is said wherever that value counts.
+pub const FALLBACK_WARNING: &str = "brokers before Kafka 3.9 may keep 7d instead of their log.retention.hours once any \
+     default of logs is dynamic (KAFKA-17584), so the worse of the two counts; set log.retention.ms on the brokers, or \
+     retention.ms on the topic";
+/// A setting of topics that Kafka 4.0 has removed.
+pub(super) const UNTIL_4_0: &str = "message.format.version";
+/// A setting of topics that Kafka 3.9 has added.
+const SINCE_3_9: &str = "remote.log.copy.disable";
+
+/// What decides whether a broker falls back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FallbackRisk {
+    pub has_dynamic_default: bool,
+    /// Whether it has `log.retention.ms`, which the fault spares.
+    pub has_retention_ms: bool,
+}
+
+fn is_affected_release(has_setting: impl Fn(&str) -> bool) -> bool {
+    has_setting(UNTIL_4_0) && !has_setting(SINCE_3_9)
+}
+
+impl FallbackRisk {
+    /// Asks a broker about itself and about any `topic`. It is `None` for a release without the fault.
+    ///
+    /// # Errors
+    /// When the broker does not answer, or does not return the topic.
+    pub async fn read(
+        client: &impl ClusterClient,
+        broker: i32,
+        topic: &str,
+    ) -> Result<Option<Self>, ClusterError> {
+        let resources = [ConfigResource::Topic(topic.to_owned()), ConfigResource::Broker];
+        let mut described = client.settings(broker, &resources, &[]).await?;
+        // Where these are denied, the topic shows the defaults that it does not override.
+        let of_broker = last(&mut described).unwrap_or_default();
+        let of_topic = last(&mut described)?;
+        let is_of_logs = |setting: &&Setting| {
+            TOPIC_KEYS
+                .iter()
+                .flat_map(|key| key.broker_names)
+                .any(|default| default.name == setting.name)
+        };
+        let mut defaults = of_broker.iter().filter(is_of_logs).chain(&of_topic);
+        let find = |name: &str| of_topic.iter().find(|setting| setting.name == name);
+        Ok(is_affected_release(|name| find(name).is_some()).then(|| Self {
+            has_dynamic_default: defaults.any(|setting| {
+                matches!(
+                    setting.source,
+                    Some(ConfigSource::DynamicBroker | ConfigSource::DynamicDefaultBroker)
+                )
+            }),
+            // Hours and minutes are no synonyms of the topic's key.
+            has_retention_ms: find(RETENTION_MS).is_some_and(|setting| setting.inherited.is_some()),
+        }))
+    }
+}
+
+impl BrokerSettings {
+    /// Adds the fallback, if the broker may use it. It is asked only if that would differ from what it reports.
+    pub(super) async fn read_fallback(
+        &mut self,
+        client: &impl ClusterClient,
+        broker: i32,
+        topic: &str,
+    ) -> Result<(), ClusterError> {
+        let differs = self
+            .defaults
+            .get(RETENTION_MS)
+            .is_some_and(|ms| ms != FALLBACK_RETENTION_MS);
+        if differs
+            && is_affected_release(|name| self.defaults.contains_key(name))
+            && let Some(risk) = Box::pin(FallbackRisk::read(client, broker, topic)).await?
+            && risk.has_dynamic_default
+            && !risk.has_retention_ms
+        {
+            let mut fallback = self.clone();
+            fallback.is_fallback = true;
+            fallback
+                .defaults
+                .insert(RETENTION_MS.to_owned(), FALLBACK_RETENTION_MS.to_owned());
+            self.fallback = Some(Arc::new(fallback));
+        }
+        Ok(())
+    }
+}
+
+impl SettingsOnBroker {
+    /// These settings, and the same under the broker's fallback if it has one.
+    pub(super) fn and_fallback(self) -> impl Iterator<Item = Self> {
+        let fallback = self.broker.fallback.clone().map(|broker| Self {
+            broker,
+            ..self.clone()
+        });
+        std::iter::once(self).chain(fallback)
+    }
+
+    /// Whether its `retention.ms` is the fallback.
+    pub fn inherits_fallback(&self) -> bool {
+        self.broker.is_fallback && !self.overrides.contains_key(RETENTION_MS)
+    }
+}
