@@ -1,8 +1,7 @@
 //! The topics in which other programs keep their state, and the settings that those programs require of them.
 //!
 //! Only names tell them apart. The patterns here are narrower than those by which a topic merely looks like state,
-//! because they lead to advice and lift a block.
-use crate::contract::SettingChange;
+//! because they lead to advice. A name never lifts a block.
 use crate::retention::matches;
 use crate::settings::Overrides;
 use crate::units::DAY_MS;
@@ -89,10 +88,14 @@ impl StateOwner {
         self.unmet(defaults.map(|(key, default)| (key, config.get(key).map_or(default, String::as_str))))
     }
 
-    /// Whether there are changes, and each sets what it requires.
-    pub fn asks_for<'a>(self, changes: impl Iterator<Item = &'a SettingChange>) -> bool {
-        let mut changes = changes.peekable();
-        changes.peek().is_some() && changes.all(|change| self.accepts(&change.key, &change.to) == Some(true))
+    /// Whether each of its records has a key.
+    pub fn needs_keys(self) -> bool {
+        self != Self::Debezium
+    }
+
+    /// Whether its topic of this name needs a single partition, because the order of all records matters.
+    pub fn needs_one_partition(self, name: &str) -> bool {
+        self != Self::Connect || name.to_ascii_lowercase().contains("config")
     }
 
     /// A clause on the `unmet` settings; `None` without any.

@@ -323,7 +323,7 @@ fn free_the_disk(scene: &Scene, volume: &Volume) {
     ];
     scene.confirm(&trim, || {}, 0, &said);
     until("the space to be free", TIMEOUT, || {
-        free() - free_before > promised * 9 / 10
+        free() - free_before >= promised
     });
     // The reader finds all that it has not read.
     assert_eq!(

@@ -191,7 +191,7 @@ fn every_topic_partition_and_group_of_a_cluster_is_shown_and_nothing_is_changed(
                 "90d",
                 "analytics",
                 "9d",
-                "frees ≈ 32",
+                "frees ≥ 58",
             ],
         ),
         (

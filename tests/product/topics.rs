@@ -77,10 +77,10 @@ async fn the_lowest_safe_value_is_accepted_and_frees_what_topics_says() {
     client.commit("billing", "days", 0, 11).await.unwrap();
     let report = ask(&engine, "topics days --ignore-group console-consumer-*");
     let topic = &report["topics"][0];
-    assert_eq!(topic["advisedRetentionMs"], 7 * DAY);
+    assert_eq!(topic["advisedRetentionMs"], 8 * DAY);
     let advised = ask(
         &engine,
-        "plan --topic days --set retention.ms=7d --ignore-group console-consumer-*",
+        "plan --topic days --set retention.ms=8d --ignore-group console-consumer-*",
     );
     assert_eq!(
         advised[0]["partitions"][0]["bytesFreed"],
@@ -159,7 +159,7 @@ async fn the_console_of_an_engine_shows_advice_a_blocked_deletion_and_few_green_
         client.commit(group, "days", 0, 11).await.unwrap();
     }
     for path in ["/", "/findings"] {
-        shows(path, &["d would free about", "<code>tidemark plan "]);
+        shows(path, &["d would free at least", "<code>tidemark plan "]);
     }
     shows(
         "/events",

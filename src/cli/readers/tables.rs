@@ -234,7 +234,7 @@ fn behind(row: &ReaderRow) -> String {
             format!("at most {}", about_duration_ms(ms))
         }
         (Some(ms), _) => about_duration_ms(ms),
-        (None, Some(0)) => "-".to_owned(),
+        (None, Some(0)) => "0s".to_owned(),
         (None, _) => UNKNOWN.to_owned(),
     }
 }

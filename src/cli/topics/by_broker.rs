@@ -105,11 +105,12 @@ fn entry(directory: &DirectorySurvey) -> serde_json::Value {
     })
 }
 
-fn estimate(bytes: Option<i64>) -> String {
+/// `mark` says whether it is an estimate or a bound.
+fn figure(mark: char, bytes: Option<i64>) -> String {
     match bytes {
         None => "?".to_owned(),
         Some(0) => "0".to_owned(),
-        Some(bytes) => format!("~{}", about_bytes(bytes)),
+        Some(bytes) => format!("{mark}{}", about_bytes(bytes)),
     }
 }
 
@@ -178,15 +179,12 @@ fn screen(directories: &[DirectorySurvey], typed: &str, columns: Option<usize>, 
     }
     for shared in &steps {
         let words = format!(
-            "Frees about {}; {}.",
+            "Frees at least {}; {}.",
             about_bytes(shared.freed_bytes),
             shared.cautions()
         );
         page.push_str(&format!("\n{}", line("  ", &text::escaped(&words))));
-        for (place, command) in shared.step.commands(typed, &shared.names()).iter().enumerate() {
-            if place > 0 {
-                page.push_str("  # Wait until each partition has had a write, and that has been read.\n");
-            }
+        for command in shared.step.commands(typed, &shared.names()) {
             page.push_str(&format!("  {command}\n"));
         }
     }
@@ -220,8 +218,8 @@ fn directory_table(directories: &[DirectorySurvey], room: usize) -> String {
                 .map_or_else(unknown, |percent| format!("{percent}%")),
             one.volume.map_or_else(unknown, |(_, free)| about_bytes(free)),
             known.map_or_else(unknown, |_| about_bytes(one.log_bytes)),
-            estimate(known.and_then(|(read, _)| read)),
-            estimate(known.map(|(_, freed)| freed)),
+            figure('~', known.and_then(|(read, _)| read)),
+            figure('≥', known.map(|(_, freed)| freed)),
         ]
     });
     let headers = ["BROKER", "DIRECTORY", "FULL", "FREE", "LOGS", "READ", "CAN FREE"];
@@ -244,10 +242,10 @@ fn topic_table(topics: &[&TopicOnDisk], room: usize) -> String {
                 .kept_by
                 .as_ref()
                 .map_or_else(|| "-".to_owned(), |(_, words)| text::escaped(words)),
-            estimate(topic.read_bytes),
+            figure('~', topic.read_bytes),
             match topic.freed_bytes {
                 0 => "-".to_owned(),
-                bytes => estimate(Some(bytes)),
+                bytes => figure('≥', Some(bytes)),
             },
         ]
     });

@@ -40,7 +40,7 @@ what it would free. Nothing is advised for a topic that seems to hold state, who
 after they are read. Piped output also has LOWEST SAFE, a retention.ms a few minutes above the least that
 passes now, with no time for an outage, and SAVING, what that would free. TRIM SAVES is what spec.trim
 would free now, with an olderThan of about a tenth of retention.ms; unread records still stay for the full
-retention.ms. ~ marks an estimate. Readers that commit no offsets are invisible on a Kafka cluster.
+retention.ms. ≥ marks a lower bound. Readers that commit no offsets are invisible on a Kafka cluster.
 
 It changes nothing. Exit code: 0 done, 1 error, or readers may be missing; nothing is recommended then.";
 
@@ -134,7 +134,7 @@ impl TopicsCommand {
         if self.by == TopicsBy::Broker {
             self.given
                 .note_ignored_fields(&["sort", "outage"], "with --by broker");
-            return ended(&runtime()?.block_on(self.by_broker(backend))?);
+            return self.ended(&runtime()?.block_on(self.by_broker(backend))?);
         }
         let (survey, source) = runtime()?.block_on(async {
             let policy = self.last_read.over(self.ignored.policy());
@@ -153,32 +153,29 @@ impl TopicsCommand {
         })?;
         let (topics, findings) = (self.sort.sorted(&survey), survey.findings(&self.typed.words));
         show(&match self.output {
-            TopicsFormat::Table => table::text(
-                &topics,
-                &findings,
-                (survey.at_ms, &self.typed.words),
-                self.sort,
-                self.all,
-            ),
+            TopicsFormat::Table => table::text(&topics, &findings, survey.at_ms, self.sort, self.all),
             TopicsFormat::Json => {
                 let report = TopicsReport::new(source, &survey, &topics, &findings);
                 text::escaped_json(&serde_json::to_string_pretty(&report)?) + "\n"
             }
         })?;
-        ended(&survey)
+        self.ended(&survey)
     }
-}
 
-/// Names what the survey could not read.
-fn ended(survey: &Survey) -> anyhow::Result<ExitStatus> {
-    survey.problems.iter().for_each(|problem| note(problem));
-    if survey.incomplete.is_empty() {
-        return Ok(ExitStatus::Done);
+    /// Names what the survey could not read.
+    fn ended(&self, survey: &Survey) -> anyhow::Result<ExitStatus> {
+        let readers = survey.topics.iter().flat_map(|topic| &topic.readers);
+        self.ignored
+            .note_unmatched(readers.map(|reader| reader.name.as_str()));
+        survey.problems.iter().for_each(|problem| note(problem));
+        if survey.incomplete.is_empty() {
+            return Ok(ExitStatus::Done);
+        }
+        Err(anyhow!(
+            "readers may be missing, so nothing is recommended: {}",
+            survey.incomplete.join("; ")
+        ))
     }
-    Err(anyhow!(
-        "readers may be missing, so nothing is recommended: {}",
-        survey.incomplete.join("; ")
-    ))
 }
 
 impl TopicsSort {

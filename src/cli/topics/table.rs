@@ -47,7 +47,7 @@ const SAVING_ROWS: usize = 5;
 pub(super) fn text(
     topics: &[&TopicSurvey],
     findings: &[TopicFinding],
-    (now_ms, flags): (i64, &str),
+    now_ms: i64,
     sort: TopicsSort,
     is_whole: bool,
 ) -> String {
@@ -64,13 +64,18 @@ pub(super) fn text(
     }
     if has_estimate {
         page.push_str("\n~ is an estimate.\n");
+    } else if page.contains('≥') {
+        page.push('\n');
+    }
+    if page.contains('≥') {
+        page.push_str("≥ is the least that comes free.\n");
     }
     if page.contains(INHERITED) && shown.iter().any(|topic| retention(topic).contains(INHERITED)) {
         page.push_str(&format!(
             "{INHERITED} marks a value that is inherited from the brokers.\n"
         ));
     }
-    let on_disk = on_disk(topics, findings, now_ms, flags);
+    let on_disk = on_disk(topics, findings, now_ms);
     if shown.iter().any(|topic| topic.looks_like_state().is_some()) {
         page.push_str(&paragraph(
             "state: ",
@@ -188,7 +193,7 @@ fn totals(topics: &[&TopicSurvey], shown: &[&TopicSurvey]) -> String {
     let freed = topics.iter().filter_map(|topic| topic.advice?.saving_bytes);
     if let bytes @ 1.. = freed.fold(0, i64::saturating_add) {
         text += &format!(
-            " The advised values of all topics free about {}.",
+            " The advised values of all topics free at least {}.",
             about_bytes(bytes)
         );
     }
@@ -209,7 +214,7 @@ fn saving(bytes: Option<i64>) -> String {
     match bytes {
         None => unknown(),
         Some(0) => none(),
-        Some(bytes) => format!("~{}", about_bytes(bytes)),
+        Some(bytes) => format!("≥{}", about_bytes(bytes)),
     }
 }
 
@@ -240,13 +245,13 @@ fn trims(topics: &[&TopicSurvey], is_fitted: bool) -> Vec<String> {
     let entries = saving.into_iter().enumerate().map(|(place, (bytes, advice, topic))| {
         if is_brief && place > 0 {
             let floor = show_duration_ms(advice.older_than_ms);
-            return format!("{}: about {} after {floor}", text::name(&topic.name), about_bytes(bytes));
+            return format!("{}: at least {} after {floor}", text::name(&topic.name), about_bytes(bytes));
         }
         // The list indents each line as far as the fields of `spec` are.
         let lines = topic.trim_manifest(advice);
         let lines: Vec<&str> = lines.iter().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
         format!(
-            "{}: frees about {} that every known reader has read, and keeps what is unread; {}. Instead of lowering retention.ms, add to the spec of its Topic:\n{}",
+            "{}: frees at least {} that every known reader has read, and keeps what is unread; {}. Instead of lowering retention.ms, merge this into the spec of its Topic:\n{}",
             text::name(&topic.name),
             about_bytes(bytes),
             topic.ground_of_advice(),
@@ -265,7 +270,7 @@ fn trim(topic: &TopicSurvey) -> String {
         None => unknown(),
         Some(0) => none(),
         Some(bytes) => format!(
-            "~{} after {}",
+            "≥{} after {}",
             about_bytes(bytes),
             show_duration_ms(advice.older_than_ms)
         ),
@@ -299,8 +304,8 @@ fn retention(topic: &TopicSurvey) -> String {
     topic.shown_limits(mark).unwrap_or_else(unknown)
 }
 
-/// What keeps the oldest bytes of the largest topics, each with its step. A finding may have said that already.
-fn on_disk(topics: &[&TopicSurvey], findings: &[TopicFinding], now_ms: i64, flags: &str) -> Vec<String> {
+/// What keeps the oldest bytes of the largest topics. The commands that free them are only under `--by broker`.
+fn on_disk(topics: &[&TopicSurvey], findings: &[TopicFinding], now_ms: i64) -> Vec<String> {
     let stalled = findings.iter().filter(|finding| finding.kind.is_stall());
     let stalled = BTreeSet::from_iter(stalled.map(|finding| &finding.topic));
     let large = topics.iter();
@@ -315,13 +320,17 @@ fn on_disk(topics: &[&TopicSurvey], findings: &[TopicFinding], now_ms: i64, flag
             text::name(&topic.name),
             Vec::from_iter(clauses).join("; ")
         );
-        // Under a limit that works, the advice of the table is the lasting one.
-        let is_limit = matches!(
-            topic.diagnosis.as_ref()?.kept_by,
-            KeptBy::RetentionMs | KeptBy::RetentionBytes | KeptBy::NoLimit
+        let diagnosis = topic.diagnosis.as_ref()?;
+        let has_cure = matches!(
+            diagnosis.kept_by,
+            KeptBy::Reader
+                | KeptBy::OpenTransaction
+                | KeptBy::NextPass
+                | KeptBy::Compaction
+                | KeptBy::ForeignTiering
         );
-        if !stalled.contains(&topic.name) && (!is_limit || topics.len() == 1) {
-            entry.push_str(&format!("\n  next: {}", topic.shown_step(flags)?));
+        if has_cure && !stalled.contains(&topic.name) {
+            entry.push_str(&format!("\n  next: {}", diagnosis.no_step.as_ref()?));
         }
         Some(entry)
     };

@@ -122,7 +122,7 @@ fn totals(cluster: &ClusterSurvey, folder: Option<&FolderReading>, address: &Pag
                 (figures::tile("Read by all", &html! { "unknown" }, &html! { "readers may be missing" }))
             }
             @match limited.min_by_key(|(_, reader)| reader.urgency()) {
-                Some((topic, reader)) => (figures::tile("Closest to a loss", &headroom(std::iter::once(reader)), &html! {
+                Some((topic, reader)) => (figures::tile("Closest to a loss", &headroom_of(&[reader], reader.headroom_ms(), reader.headroom_bytes()), &html! {
                     (figures::reader_link(&reader.name, address)) " on " (figures::name(&topic.name))
                 })),
                 None => (figures::tile("Closest to a loss", &html! { "–" }, &html! { "no known reader is behind a limit" })),
@@ -172,7 +172,7 @@ fn row(
             }
             td.name.wide[order != "lag"] { (slowest(topic, address)) }
             td.number {
-                (headroom(topic.counted()))
+                (headroom(topic))
                 (figures::gauge(topic.headroom_ms(), retention_ms))
             }
             td.number.wide[order != "saving"] {
@@ -246,12 +246,17 @@ fn slowest(topic: &TopicSurvey, address: &PageAddress) -> Markup {
     }
 }
 
-/// The least headroom of these readers; a loss or an unknown figure comes before it.
-fn headroom<'a>(readers: impl Iterator<Item = &'a ReaderSurvey>) -> Markup {
-    let readers: Vec<_> = readers.collect();
+/// The least headroom of the readers of a topic; a loss or an unknown figure comes before it.
+fn headroom(topic: &TopicSurvey) -> Markup {
+    headroom_of(
+        &Vec::from_iter(topic.counted()),
+        topic.headroom_ms(),
+        topic.headroom_bytes(),
+    )
+}
+
+fn headroom_of(readers: &[&ReaderSurvey], ms: Option<i64>, bytes: Option<i64>) -> Markup {
     let lost = readers.iter().map(|reader| reader.lost()).max().unwrap_or(0);
-    let ms = readers.iter().filter_map(|reader| reader.headroom_ms()).min();
-    let bytes = readers.iter().filter_map(|reader| reader.headroom_bytes()).min();
     html! {
         @if lost > 0 { (Tone::Bad.mark(&format!("lost {}", plural(lost, "record")))) }
         @else if ms == Some(0) { (Tone::Bad.mark("at risk")) }
@@ -302,7 +307,7 @@ fn advised_saving(topic: &TopicSurvey) -> Option<i64> {
 fn saving(bytes: Option<i64>) -> Markup {
     html! {
         @match bytes {
-            Some(bytes @ 1..) => { "≈ " (units::about_bytes(bytes)) },
+            Some(bytes @ 1..) => { "≥ " (units::about_bytes(bytes)) },
             _ => span.quiet { "–" },
         }
     }
@@ -315,14 +320,14 @@ pub fn tiles(topic: &TopicSurvey, address: &PageAddress) -> Markup {
             (figures::tile("Size", &html! { (figures::size(topic.size_bytes())) }, &html! {
                 "on " (plural(topic.replicas, "replica"))
             }))
-            (figures::tile("Least headroom", &headroom(topic.counted()), &html! {
+            (figures::tile("Least headroom", &headroom(topic), &html! {
                 @match topic.counted().min_by_key(|reader| reader.urgency()) {
                     Some(reader) => (figures::reader_link(&reader.name, address)),
                     None => "no reader is known",
                 }
             }))
             (figures::tile("Advised retention.ms", &advised(topic, address), &figures::sentence(&advice_note(topic))))
-            (figures::tile("It would free", &saving(advised_saving(topic)), &html! { "estimated, in whole segments" }))
+            (figures::tile("It would free", &saving(advised_saving(topic)), &html! { "in whole segments" }))
         }
     }
 }

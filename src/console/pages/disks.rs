@@ -43,7 +43,7 @@ pub fn page(
             section #steps .card {
                 h2 { "What frees space" }
                 p.note { "These steps delete nothing that a known reader has yet to read. What they delete cannot be read again." }
-                @for shared in &steps { (step(shared, flags, about)) }
+                @for shared in &steps { (step(shared, flags)) }
                 @if steps.iter().any(|one| one.step.trim_older_than_ms.is_some() && !one.topics[0].is_declared) {
                     p.note { (FreeingStep::short_margin()) }
                 }
@@ -86,7 +86,7 @@ fn brokers(directories: &[DirectorySurvey]) -> Markup {
                         td.number { @match one.used_percent() { Some(percent) => { (percent) " %" }, None => "unknown" } }
                         td.number.wide { (figures::size(one.volume.map(|(_, free)| free))) }
                         td.number.wide { (figures::size(known(one.log_bytes))) }
-                        td.number { (freed(known(one.freed_bytes).unwrap_or(0), "≈ ")) }
+                        td.number { (freed(known(one.freed_bytes).unwrap_or(0))) }
                     }
                 } }
             } }
@@ -112,16 +112,16 @@ fn row(topic: &TopicOnDisk, address: &PageAddress, about: &str) -> Markup {
                 @if let Some((_, words)) = &topic.kept_by { (figures::sentence(words)) }
                 @if let Some(why) = &topic.no_advice { small { (figures::with_code(why)) } }
             }
-            td.number.wide { (freed(topic.freed_bytes, about)) }
+            td.number.wide { (freed(topic.freed_bytes)) }
         }
     }
 }
 
-fn step(shared: &SharedStep<'_>, flags: &str, about: &str) -> Markup {
+fn step(shared: &SharedStep<'_>, flags: &str) -> Markup {
     let names = shared.names();
     html! {
         p {
-            strong { (about) (about_bytes(shared.freed_bytes)) } " of " (figures::sentence(&names.join(", "))) ": "
+            strong { "At least " (about_bytes(shared.freed_bytes)) } " of " (figures::sentence(&names.join(", "))) ": "
             (figures::sentence(&shared.cautions())) "."
             @if shared.topics[0].is_declared { " Set " code { (shared.step.settings.join(", then ")) } " in the Topic." }
         }
@@ -133,6 +133,6 @@ fn step(shared: &SharedStep<'_>, flags: &str, about: &str) -> Markup {
     }
 }
 
-fn freed(bytes: i64, about: &str) -> Markup {
-    html! { @if bytes > 0 { (about) (about_bytes(bytes)) } @else { span.quiet { "–" } } }
+fn freed(bytes: i64) -> Markup {
+    html! { @if bytes > 0 { "≥ " (about_bytes(bytes)) } @else { span.quiet { "–" } } }
 }

@@ -62,7 +62,12 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
             (sentences(verdict))
             p.note {
                 (at_risk) " of " (plural(verdict.readers_checked, "reader")) " at risk"
-                @if freed > 0 { " · frees " @if !view.is_exact { "about " } (units::about_bytes(freed)) }
+                @if freed > 0 {
+                    " · frees "
+                    @if verdict.lowering.as_ref().is_some_and(|effect| effect.bytes_at_least) { "at least " }
+                    @else if !view.is_exact { "about " }
+                    (units::about_bytes(freed))
+                }
                 @if let Some(projected) = view.projected() {
                     @let start = projected.would_be_start;
                     " · partition " (projected.partition) ": log start " (projected.log_start) " → " (projected.shown_start())

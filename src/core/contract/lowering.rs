@@ -18,6 +18,9 @@ pub struct LoweringEffect {
     pub bytes: i64,
     /// Otherwise the records are an upper bound, and the bytes an estimate.
     pub exact: bool,
+    /// Whether `bytes` is the least that leaves the disk, instead of an estimate.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub bytes_at_least: bool,
     /// The limit by age before the change, ms; absent without one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from_retention_ms: Option<i64>,
@@ -34,6 +37,8 @@ impl LoweringEffect {
         }
         let (bound, about) = if self.exact {
             ("", "")
+        } else if self.bytes_at_least {
+            ("up to ", "at least ")
         } else {
             ("up to ", "about ")
         };
@@ -61,7 +66,9 @@ impl Verdict {
             .as_ref()
             .filter(|_| self.verdict == Outcome::Applied)?;
         let exact = effect.exact && !has_gaps(self);
-        Some(LoweringEffect { exact, ..effect }.shown())
+        let mut trimmed = self.trim.iter().flat_map(|trim| &trim.partitions);
+        let only_trim_deletes = effect.records <= 0 && trimmed.any(|one| one.start_after > one.log_start);
+        (!only_trim_deletes).then(|| LoweringEffect { exact, ..effect }.shown())
     }
 }
 
@@ -77,6 +84,7 @@ mod tests {
             of_records: 900,
             bytes: 3 << 20,
             exact: true,
+            bytes_at_least: false,
             from_retention_ms,
             to_retention_ms: Some(to_ms),
         };

@@ -83,7 +83,7 @@ pub struct ObservedTrim {
     /// In the answer to a plan: the most the topic can hold, bytes; absent without a limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub worst_case_bytes: Option<i64>,
-    /// In the answer to a plan on a Kafka cluster: an estimate of the bytes of one replica that leave the disk, which
+    /// In the answer to a plan on a Kafka cluster: the bytes of one replica that leave the disk at least, which
     /// are those of whole segments.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub freed_bytes: Option<i64>,

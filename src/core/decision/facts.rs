@@ -79,7 +79,7 @@ pub struct LogFacts {
     /// The limit by age beside a trim, ms.
     pub retention_ms: Option<i64>,
     /// The bytes of one replica that it deletes or lets expire, and the part of them that lies in whole segments. It is
-    /// known where a plan has estimated the segments of a Kafka cluster.
+    /// known where a plan knows the segments of a Kafka cluster.
     pub deleted_and_freed: Option<(i64, i64)>,
 }
 

@@ -31,8 +31,7 @@ pub struct Decision {
 }
 
 /// Applies every rule to the facts, in the order of [`Rule::ALL`].
-pub fn decide(mut facts: Facts) -> Decision {
-    checks::state::stop_waiting_for_readers(&mut facts);
+pub fn decide(facts: Facts) -> Decision {
     let mut findings = Findings::default();
     for rule in Rule::ALL {
         if let Some(finding) = rule.check(&facts, &findings) {

@@ -86,6 +86,7 @@ impl Scene {
             ..Alteration::default()
         });
         facts.readers.losses.effect = Some(LoweringEffect {
+            bytes_at_least: false,
             records: 100,
             of_records: 200,
             bytes: 0,

@@ -20,6 +20,7 @@ pub(super) fn effect(projections: &[ProjectedPartition]) -> Option<LoweringEffec
             .fold(0, i64::saturating_add)
     };
     Some(LoweringEffect {
+        bytes_at_least: false,
         records: sum(|one| one.start_proposed.saturating_sub(one.log_start)),
         of_records: sum(|one| one.log_end.saturating_sub(one.log_start)),
         bytes: sum(|one| one.bytes_freed),

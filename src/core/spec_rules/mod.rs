@@ -171,8 +171,13 @@ impl SpecFacts<'_> {
             .current
             .and_then(|current| current.policies?.readers.min_age_ms);
         let brief_min_age = warnings::brief_min_age(min_age_ms, desired.readers.min_age_ms);
-        let owner = StateOwner::of_topic(self.name).filter(|_| self.current.is_none());
-        let state = owner.and_then(|owner| owner.complaint(&owner.unmet_by_new(&desired.config)));
+        let state = StateOwner::of_topic(self.name).and_then(|owner| {
+            let mut unmet = now.map_or_else(|| owner.unmet_by_new(&desired.config), |_| Vec::new());
+            if partitions > now.unwrap_or(1) && owner.needs_one_partition(self.name) {
+                unmet.push("a single partition".to_owned());
+            }
+            owner.complaint(&unmet)
+        });
         let ceiling = desired.trim.map(|trim| {
             let is_known = desired.partitions.or(now).is_some() || self.storage == StorageKind::Engine;
             let before = self.current.and_then(|current| current.policies?.trim);

@@ -133,6 +133,12 @@ pub fn trim_summary(trim: &ObservedTrim) -> Vec<String> {
         1 => format!("trim after {floor} deletes 1 record{size} that every counted reader has read"),
         _ => format!("trim after {floor} deletes {records} records{size} that every counted reader has read"),
     };
+    if let Some(freed @ 1..) = trim.freed_bytes {
+        first.push_str(&format!(
+            ", which frees at least {} of each replica",
+            about_bytes(freed)
+        ));
+    }
     if let Some(slowest) = trim.slowest() {
         let kept = trim.amount(slowest.bytes);
         first.push_str(&format!(", and keeps {kept} for {}", named(slowest)));

@@ -66,7 +66,7 @@ pub struct RetentionAdvice {
     pub retention_ms: i64,
     /// How long every counted reader may stop under it, at least, ms.
     pub outage_ms: i64,
-    /// An estimate of the bytes that it frees now on all replicas; `None` where sizes are unknown.
+    /// The bytes that it frees now at least on all replicas; `None` where sizes are unknown.
     pub saving_bytes: Option<i64>,
 }
 
@@ -115,7 +115,11 @@ impl TopicSurvey {
                 Some(false) if reader.is_lasting() => self.offsets_retention_ms.unwrap_or(ABANDONED_AFTER_MS),
                 _ => 0,
             };
-            oldest_ms.unwrap_or(0).saturating_add(outage_ms.max(away_ms))
+            // A reader at the end is behind again with the next write, which must not change the advice.
+            oldest_ms
+                .unwrap_or(0)
+                .max(1)
+                .saturating_add(outage_ms.max(away_ms))
         });
         let advised_ms = round_retention_ms(needed_ms.fold(lowest_ms, i64::max));
         let limit_ms = self.limits?.age_ms.unwrap_or(i64::MAX);

@@ -1,5 +1,5 @@
 //! The findings about bytes that stay too long, records that go too early, and state that is set up to be lost.
-use super::diagnosis::{FUTURE_CURE, SECONDS_CURE};
+use super::diagnosis::{FUTURE_CURE, SECONDS_CURE, SEGMENT_CURE};
 use super::{FindingKind, GoesEarly, KeptBy, TopicFinding, TopicSurvey};
 use crate::state_topics::StateOwner;
 use crate::telemetry::text;
@@ -7,7 +7,7 @@ use crate::units::{about_bytes, about_duration_ms, show_bytes};
 
 impl TopicSurvey {
     /// The finding about a cause that keeps more than the limits say.
-    pub(super) fn kept_too_long(&self, now_ms: i64, flags: &str) -> Option<TopicFinding> {
+    pub(super) fn kept_too_long(&self, now_ms: i64) -> Option<TopicFinding> {
         let diagnosis = self.diagnosis.as_ref()?;
         let partition = self.partition(diagnosis.partition)?;
         let (number, size) = (partition.partition, partition.size_bytes?);
@@ -43,27 +43,23 @@ impl TopicSurvey {
             _ => return None,
         };
         let bytes = self.size_bytes().unwrap_or(0);
-        Some(self.finding(kind, bytes, message, self.step_against_stall(flags)?))
+        Some(self.finding(kind, bytes, message, self.step_against_stall()?))
     }
 
-    /// What to do about bytes that stay beyond their limit.
-    pub(super) fn step_against_stall(&self, flags: &str) -> Option<String> {
+    /// What to do about bytes that stay beyond their limit. It deletes nothing that the limit means to keep.
+    pub(super) fn step_against_stall(&self) -> Option<String> {
         let diagnosis = self.diagnosis.as_ref()?;
-        match (diagnosis.kept_by, &diagnosis.step) {
-            (KeptBy::FutureTimestamp, Some(_)) => Some(format!("{FUTURE_CURE}; {}", self.shown_step(flags)?)),
-            (KeptBy::FutureTimestamp, None) => Some(format!(
-                "a timestamp in the future keeps its segment and all later ones: {FUTURE_CURE}"
-            )),
-            (KeptBy::NextPass, _) => {
-                Some("the next retention pass should delete it; if it stays, look for errors in the broker's log".to_owned())
+        Some(match diagnosis.kept_by {
+            KeptBy::FutureTimestamp => {
+                format!("a timestamp in the future keeps its segment and all later ones: {FUTURE_CURE}")
             }
-            (KeptBy::Uploads, _) | (KeptBy::ActiveSegment, Some(_)) => self.shown_step(flags),
-            _ => Some(
-                "a segment is deleted only when its newest record has expired, or the rest reaches the size limit: \
-                 lower segment.ms or segment.bytes"
-                    .to_owned(),
-            ),
-        }
+            KeptBy::NextPass => {
+                "the next retention pass should delete it; if it stays, look for errors in the broker's log"
+                    .to_owned()
+            }
+            KeptBy::Uploads => diagnosis.no_step.clone()?,
+            _ => SEGMENT_CURE.to_owned(),
+        })
     }
 
     pub(super) fn timestamps_in_seconds(&self, now_ms: i64) -> Option<TopicFinding> {
@@ -83,6 +79,10 @@ impl TopicSurvey {
             self.limits?,
             self.disk.as_ref()?,
         );
+        let mut details = self.partitions.iter().filter_map(|one| one.details.as_ref());
+        if owner.needs_keys() && details.any(|details| details.has_keyless_record) {
+            return None;
+        }
         let policy = match (self.compacted, disk.deletes) {
             (true, true) => "compact,delete",
             (true, false) => "compact",
@@ -113,10 +113,19 @@ impl TopicSurvey {
             .iter()
             .map(|(key, value)| format!("{key}={value}"));
         let settings = Vec::from_iter(settings);
+        let caution = match owner.needs_keys() {
+            true => {
+                "only if it is one, because compaction keeps one record for each key and rejects records without a key"
+            }
+            false => "only if it is one, because the topic then grows without a limit",
+        };
         let next_step = match disk.is_declared {
-            true => format!("if it is one, set {} in its Topic", settings.join(", ")),
+            true => format!(
+                "{caution}: set {} and readers.whenNone: Allow in its Topic",
+                settings.join(", ")
+            ),
             false => format!(
-                "if it is one: {} --topic {} --set {}",
+                "{caution}: {} --topic {} --set {} --when-none allow",
                 format!("tidemark apply {flags}").trim_end(),
                 text::shell_word(&self.name),
                 settings.join(" --set ")

@@ -49,7 +49,7 @@ pub struct TopicOnDisk {
     pub due_bytes: i64,
     /// The step of its diagnosis, if that frees something here.
     pub step: Option<FreeingStep>,
-    /// An estimate of the bytes that this step frees here.
+    /// The bytes that this step frees here at least.
     pub freed_bytes: i64,
     /// Its counted readers in words, those with most to read first.
     pub readers: String,
@@ -124,7 +124,8 @@ impl DirectorySurvey {
 }
 
 impl<'a> SharedStep<'a> {
-    /// The steps of these topics, in the order in which they first occur. A topic may occur once for each directory.
+    /// The steps of these topics, in the order in which they first occur, and last those that empty a topic.
+    /// A topic may occur once for each directory.
     pub fn of_topics(topics: impl Iterator<Item = &'a TopicOnDisk>) -> Vec<Self> {
         let mut steps: Vec<Self> = Vec::new();
         for topic in topics {
@@ -137,7 +138,7 @@ impl<'a> SharedStep<'a> {
                     &first.limits,
                     &first.readers,
                 ) == (&step.settings, &step.condition, &topic.limits, &topic.readers)
-                    && first.is_declared == topic.is_declared
+                    && (first.is_declared, shared.step.deletes_all) == (topic.is_declared, step.deletes_all)
             };
             let Some(shared) = steps.iter_mut().find(is_same) else {
                 steps.push(Self {
@@ -155,6 +156,7 @@ impl<'a> SharedStep<'a> {
                 shared.topics.push(topic);
             }
         }
+        steps.sort_by_key(|shared| shared.step.deletes_all);
         steps
     }
 
@@ -209,8 +211,11 @@ impl TopicOnDisk {
         let due_bytes = sum(&|partition| Some(shares(partition)?.0));
         let freed_bytes = sum(&|partition| Some(shares(partition)?.1));
         let read_bytes = sum(&|partition| {
-            let deleted = partition.bytes_before(partition.offsets.as_ref().ok()?.log_start)?;
-            Some(partition.bytes_before(topic.trimmable_to(partition)?)? - deleted)
+            let log_start = partition.offsets.as_ref().ok()?.log_start;
+            partition.share_of(
+                partition.size_bytes?,
+                topic.trimmable_to(partition)?.saturating_sub(log_start),
+            )
         });
         let is_local = topic.disk.as_ref().is_some_and(|disk| disk.remote.is_none());
         let mut readers = Vec::from_iter(topic.counted());

@@ -103,8 +103,8 @@ impl Survey {
             let state = topic.state_at_risk(self.at_ms, flags);
             findings.extend(state.or_else(|| topic.no_readers(self.at_ms)));
             findings.extend(topic.no_writes(self.at_ms));
-            let overdue = topic.past_retention(self.at_ms, flags);
-            findings.extend(overdue.or_else(|| topic.kept_too_long(self.at_ms, flags)));
+            let overdue = topic.past_retention(self.at_ms);
+            findings.extend(overdue.or_else(|| topic.kept_too_long(self.at_ms)));
             findings.extend(topic.below_min_age(self.at_ms));
         }
         findings.sort_by_cached_key(|finding| {
@@ -143,7 +143,7 @@ impl TopicSurvey {
         let advice = self.advice?;
         let (advised, bytes) = (show_duration_ms(advice.retention_ms), advice.saving_bytes?);
         let message = format!(
-            "retention.ms={advised} would free about {} that every known reader has read, and lets each stop for {}; {}",
+            "retention.ms={advised} would free at least {} that every known reader has read, and lets each stop for {}; {}",
             about_bytes(bytes),
             show_duration_ms(advice.outage_ms),
             self.ground_of_advice()
@@ -362,7 +362,7 @@ impl TopicSurvey {
         (age_ms >= IDLE_AFTER_MS).then(|| self.finding(FindingKind::NoWrites, bytes, message, next_step))
     }
 
-    fn past_retention(&self, now_ms: i64, flags: &str) -> Option<TopicFinding> {
+    fn past_retention(&self, now_ms: i64) -> Option<TopicFinding> {
         let limit_ms = self.limits?.age_ms?;
         let overdue_ms = now_ms.saturating_sub(limit_ms.saturating_add(limit_ms.max(OVERDUE_AFTER_MS)));
         let overdue = || {
@@ -390,9 +390,9 @@ impl TopicSurvey {
             about_duration_ms(now_ms.saturating_sub(oldest_ms)),
             show_duration_ms(limit_ms)
         );
-        let next_step = self.step_against_stall(flags).unwrap_or_else(|| {
-            "lower segment.ms or segment.bytes, and look for timestamps in the future".to_owned()
-        });
+        let next_step = self
+            .step_against_stall()
+            .unwrap_or_else(|| "lower segment.ms, and look for timestamps in the future".to_owned());
         let bytes = expired.fold(0, i64::saturating_add);
         Some(self.finding(FindingKind::PastRetention, bytes, message, next_step))
     }

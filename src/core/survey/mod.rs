@@ -27,7 +27,7 @@ pub use losses::{Deletions, LossTracker, ReaderLoss, after_a_loss};
 pub use query::{SurveyPage, SurveyQuery};
 pub use readers::{Backlog, PositionSurvey, ReaderSurvey, UnknownCause, Urgency};
 pub use safe_value::NoSafeValue;
-pub use segments::{LogDetails, SegmentEnd, Segments};
+pub use segments::{LogDetails, SegmentEnd, Segments, UnseenSegments};
 use serde::{Deserialize, Serialize};
 pub use trim_advice::TrimAdvice;
 
@@ -160,7 +160,7 @@ pub struct TopicSurvey {
     pub readers: Vec<ReaderSurvey>,
     /// The lowest `retention.ms` that the guard accepts now and for the next minutes, rounded up, ms.
     pub lowest_safe_ms: Result<i64, NoSafeValue>,
-    /// An estimate of the bytes that this value frees on all replicas.
+    /// The bytes that this value frees at least on all replicas.
     pub saving_bytes: Option<i64>,
     /// A lower `retention.ms` that leaves its readers time for an outage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -264,20 +264,28 @@ impl TopicSurvey {
 
     /// The least headroom of a counted reader, ms.
     pub fn headroom_ms(&self) -> Option<i64> {
-        least(self.counted().map(ReaderSurvey::headroom_ms))
+        let at_end = self.limits_at_end().age_ms;
+        least(self.counted().map(ReaderSurvey::headroom_ms).chain([at_end]))
     }
 
     /// The fewest bytes that may arrive on a partition before a counted reader loses a record.
     pub fn headroom_bytes(&self) -> Option<i64> {
-        least(self.counted().map(ReaderSurvey::headroom_bytes))
+        let at_end = self.limits_at_end().size_bytes;
+        least(self.counted().map(ReaderSurvey::headroom_bytes).chain([at_end]))
+    }
+
+    /// Its limits if it has readers and all are at the end. They are then 0 s behind, so the limits are their headroom.
+    fn limits_at_end(&self) -> RetentionLimits {
+        let is_read = self.counted().next().is_some() && self.counted().all(|reader| reader.lag() == Some(0));
+        self.limits.filter(|_| is_read).unwrap_or_default()
     }
 
     /// That of its counted reader that is closest to a loss.
     pub fn urgency(&self) -> Urgency {
+        let at_end = Urgency::new(0, self.limits_at_end().age_ms, false, 0);
         self.counted()
             .map(ReaderSurvey::urgency)
-            .min()
-            .unwrap_or_default()
+            .fold(at_end, Urgency::min)
     }
 
     /// The first figure that is unknown, with its partition and its cause.

@@ -217,7 +217,7 @@ fn details(segments: &[ObservedSegment], ages: &[i64], limit_ms: Option<i64>, no
     LogDetails {
         segments: Segments {
             ends: ends.collect(),
-            typical_bytes: None,
+            unseen: None,
         },
         first_younger: ages.iter().map(younger).collect(),
         first_future: segments.iter().find(is_future).map(|segment| segment.base_offset),

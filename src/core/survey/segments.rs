@@ -6,19 +6,25 @@ use super::{PartitionSurvey, scaled};
 /// The closed segments of a log, as far as they are known.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Segments {
-    /// The ends that were seen, in order.
     pub ends: Vec<SegmentEnd>,
-    /// The estimated size of a segment; `None` where `ends` has every end.
-    pub typical_bytes: Option<i64>,
+    /// What bounds the segments that `ends` lacks; `None` if it has them all.
+    pub unseen: Option<UnseenSegments>,
 }
 
-/// The end of a closed segment.
+/// Once the log start has reached `offset`, a pass frees at least `bytes_before`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SegmentEnd {
-    /// The base offset of the next segment.
     pub offset: i64,
-    /// The bytes of the log before that offset.
     pub bytes_before: i64,
+}
+
+/// What is known of a log that was not read to its end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct UnseenSegments {
+    /// The most bytes that a segment holds.
+    pub max_bytes: i64,
+    /// The size of the log if all records were as small as the smallest sample; `None` without a sample.
+    pub least_log_bytes: Option<i64>,
 }
 
 /// What a diagnosis needs to know of a log beside its offsets, sizes and timestamps.
@@ -31,59 +37,49 @@ pub struct LogDetails {
     pub open_transaction: Option<i64>,
     /// The offset of the first record whose timestamp lies far ahead of the clock.
     pub first_future: Option<i64>,
-    /// With remote storage, the first offset on the broker's own disk.
-    pub local_start: Option<i64>,
+    /// Whether a whole segment lies below the log start, as between a trim and the next pass.
+    pub has_deleted_segment: bool,
+    /// Whether a record without a key was seen.
+    pub has_keyless_record: bool,
     /// On the engine, the bytes that a pass would delete now.
     pub due_bytes: Option<i64>,
-    /// On the engine, when the oldest segment expires, ms.
+    /// When the oldest segment expires, ms; on a Kafka cluster, at the latest.
     pub expires_ms: Option<i64>,
 }
 
-impl Segments {
-    /// The part of the first `bytes` of the log that closed segments fill.
-    pub fn within(&self, bytes: i64) -> i64 {
-        let seen = self.ends.iter().rev().find(|end| end.bytes_before <= bytes);
-        self.estimated(bytes).max(seen.map_or(0, |end| end.bytes_before))
-    }
-
-    fn estimated(&self, bytes: i64) -> i64 {
-        self.typical_bytes
-            .map_or(0, |typical| bytes.max(0) / typical.max(1) * typical.max(1))
-    }
-}
-
 impl PartitionSurvey {
-    /// The size of a segment if records arrive evenly, and the first of the two limits closes it.
-    pub fn typical_segment_bytes(&self, segment_bytes: i64, segment_ms: i64) -> i64 {
-        let by_time = self.size_bytes.zip(self.span_ms());
-        let by_time = by_time.map(|(size, span_ms)| scaled(self.above_start(size), segment_ms, span_ms));
-        segment_bytes.min(by_time.unwrap_or(i64::MAX)).max(1)
+    /// The bytes of its records before an offset, if they are no smaller than the smallest sample.
+    pub fn least_bytes_before(&self, offset: i64) -> Option<i64> {
+        let offsets = self.offsets.as_ref().ok()?;
+        let bytes = self.details.as_ref()?.segments.unseen?.least_log_bytes?;
+        let records = offset.saturating_sub(offsets.log_start).clamp(0, offsets.count());
+        Some(scaled(bytes, records, offsets.count()))
     }
 
-    /// The time between its first record and its newest, ms.
-    pub(super) fn span_ms(&self) -> Option<i64> {
-        Some(self.newest_ms?.saturating_sub(self.oldest_ms?))
-    }
-
-    /// The bytes of its largest replica before an offset, if records have their average size.
-    pub fn bytes_before(&self, offset: i64) -> Option<i64> {
-        let (offsets, size) = (self.offsets.as_ref().ok()?, self.size_bytes?);
-        let records = self.share_of(size, offset.saturating_sub(offsets.log_start))?;
-        Some(records + (size - self.above_start(size)))
-    }
-
-    /// The bytes of the closed segments of its largest replica that end at an offset or before it. A pass frees them
-    /// once the log start is there.
+    /// The bytes that a pass frees at least once the log start is at an offset; `None` if nothing is known of its
+    /// segments.
     pub fn closed_before(&self, offset: i64) -> Option<i64> {
         let segments = &self.details.as_ref()?.segments;
-        // The active segment has the last record.
-        let bytes = self.bytes_before(offset)?.min(self.size_bytes? - 1);
-        let seen = segments.ends.iter().rev().find(|end| end.offset <= offset);
-        Some(
-            segments
-                .estimated(bytes)
-                .max(seen.map_or(0, |end| end.bytes_before)),
-        )
+        let passed = segments.ends.iter().filter(|end| end.offset <= offset);
+        let seen = passed.map(|end| end.bytes_before).max();
+        match segments.unseen {
+            Some(unseen) => seen.max(
+                self.least_bytes_before(offset)
+                    .map(|bytes| (bytes - unseen.max_bytes).max(0)),
+            ),
+            None => seen.or(Some(0)),
+        }
+    }
+
+    /// The bytes that a pass frees at least under this `retention.bytes`.
+    pub fn closed_beyond(&self, limit: i64) -> Option<i64> {
+        let segments = &self.details.as_ref()?.segments;
+        let excess = self.above_start(self.size_bytes?).saturating_sub(limit);
+        let ends = segments.ends.iter().map(|end| end.bytes_before);
+        Some(match segments.unseen {
+            Some(unseen) => excess.saturating_sub(unseen.max_bytes).max(0),
+            None => ends.filter(|bytes| *bytes <= excess).max().unwrap_or(0),
+        })
     }
 
     /// The bytes of its largest replica that go if the records before an offset expire. Where all of them do, the

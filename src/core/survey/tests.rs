@@ -95,19 +95,41 @@ fn no_value_is_recommended_on_an_unknown_figure() {
 #[test]
 fn only_whole_segments_count_as_saving() {
     let partition = topic(Vec::new()).partitions.remove(0);
-    let saving = |first_kept, segment_bytes, segment_ms| {
+    let saving = |first_kept, max_bytes, least_log_bytes| {
         let mut details = LogDetails::default();
-        details.segments.typical_bytes = Some(partition.typical_segment_bytes(segment_bytes, segment_ms));
+        details.segments.unseen = Some(UnseenSegments {
+            max_bytes,
+            least_log_bytes,
+        });
         let partition = PartitionSurvey {
             details: Some(Box::new(details)),
             ..partition.clone()
         };
         partition.on_all_replicas(partition.expiring_before(first_kept)?)
     };
-    assert_eq!(saving(90, 1 << 30, 7 * DAY), Some(210_000));
-    assert_eq!(saving(90, 20_000, 7 * DAY), Some(240_000));
-    assert_eq!(saving(90, 1 << 30, i64::MAX), Some(0));
-    assert_eq!(saving(100, 1 << 30, i64::MAX), Some(300_000));
+    assert_eq!(saving(90, 20_000, Some(100_000)), Some(210_000));
+    assert_eq!(saving(90, 20_000, Some(50_000)), Some(75_000));
+    assert_eq!(saving(90, 20_000, None), None);
+    assert_eq!(saving(90, 1 << 30, Some(100_000)), Some(0));
+    assert_eq!(saving(100, 1 << 30, None), Some(300_000));
+}
+
+#[test]
+fn the_last_record_that_is_read_changes_neither_advice_nor_rank() {
+    let [behind, at_end] = [group("a", 99, 1_000), group("a", 100, 0)].map(|reader| TopicSurvey {
+        lowest_safe_ms: Ok(HOUR),
+        ..topic(vec![ReaderSurvey {
+            live: Some(true),
+            ..reader
+        }])
+    });
+    assert_eq!(
+        [&behind, &at_end].map(|one| one.advised_retention_ms(DEFAULT_OUTAGE_MS)),
+        [Some(4 * DAY); 2]
+    );
+    let limit_ms = at_end.limits.unwrap().age_ms;
+    assert_eq!(at_end.headroom_ms(), limit_ms);
+    assert_eq!(at_end.urgency(), Urgency::new(0, limit_ms, false, 0));
 }
 
 #[test]
@@ -269,7 +291,7 @@ fn the_advised_value_allows_for_an_outage_and_lowers_the_limit() {
         topic.lowest_safe_ms = topic.safe_retention_ms(&ReadersPolicy::default(), 6 * MINUTE);
         topic.advised_retention_ms(outage_ms)
     };
-    assert_eq!(advised(vec![group("a", 100, 0)], 3 * DAY), Some(3 * DAY));
+    assert_eq!(advised(vec![group("a", 100, 0)], 3 * DAY), Some(4 * DAY));
     assert_eq!(advised(vec![group("a", 90, 25 * HOUR)], 3 * DAY), Some(5 * DAY));
     assert_eq!(advised(vec![group("a", 90, 90 * MINUTE)], HOUR), Some(3 * HOUR));
     assert_eq!(advised(vec![group("a", 90, DAY)], 0), Some(25 * HOUR));

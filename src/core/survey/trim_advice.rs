@@ -16,7 +16,7 @@ const FLOORS_MS: [i64; 6] = [600_000, HOUR_MS, 6 * HOUR_MS, DAY_MS, 3 * DAY_MS, 
 #[serde(rename_all = "camelCase")]
 pub struct TrimAdvice {
     pub older_than_ms: i64,
-    /// An estimate of the bytes that it frees now on all replicas; `None` where sizes are unknown.
+    /// The bytes that it frees now at least on all replicas; `None` where sizes are unknown.
     pub saving_bytes: Option<i64>,
 }
 
@@ -26,6 +26,19 @@ impl TopicSurvey {
     pub fn trim_manifest(&self, advice: TrimAdvice) -> Vec<String> {
         let floor = show_duration_ms(advice.older_than_ms);
         let mut lines = vec!["  trim:".to_owned(), format!("    olderThan: {floor}")];
+        let segment_ms = FLOORS_MS.into_iter().rfind(|ms| *ms <= advice.older_than_ms / 3);
+        let segment_ms = segment_ms.unwrap_or(FLOORS_MS[0]);
+        // Only a closed segment leaves the disk.
+        if self
+            .disk
+            .as_ref()
+            .is_some_and(|disk| disk.segment_ms > advice.older_than_ms.max(segment_ms))
+        {
+            lines.extend([
+                "  config:".to_owned(),
+                format!("    segment.ms: {}", show_duration_ms(segment_ms)),
+            ]);
+        }
         let quoted = |reader: &ReaderSurvey| {
             let is_printable = reader.name.chars().all(text::is_printable);
             is_printable.then(|| format!("'{}'", reader.name.replace('\'', "''")))

@@ -6,7 +6,7 @@ use tidemark_protocol::error_code::ErrorCode;
 use super::aborted::{MARKER_BYTES, are_aborted, is_abort_marker};
 use super::bounds::Unread;
 use super::survey::BatchRun;
-use crate::client::{ClusterClient, ClusterError, TopicPartition};
+use crate::client::{ClusterClient, ClusterError, FetchedBatches, TopicPartition};
 
 /// Bytes that a fetch asks for where only the next record matters; a larger batch comes whole.
 const PEEK_BYTES: i32 = 1 << 14;
@@ -59,6 +59,19 @@ impl<C: ClusterClient> RemoteLogReader<'_, C> {
     /// When the leader does not answer, or not with batches.
     pub async fn fetch(&self, offset: i64, max_bytes: i32) -> Result<FetchedRuns, ClusterError> {
         let response = self.client.fetch(self.partition, offset, max_bytes).await?;
+        self.runs(&response, offset, max_bytes)
+    }
+
+    /// The batches in the `response` to a fetch of `max_bytes` from `offset`.
+    ///
+    /// # Errors
+    /// When it has something else.
+    pub fn runs(
+        &self,
+        response: &FetchedBatches,
+        offset: i64,
+        max_bytes: i32,
+    ) -> Result<FetchedRuns, ClusterError> {
         let mut fetched = FetchedRuns {
             runs: Vec::new(),
             first_data: None,

@@ -1,7 +1,7 @@
 //! The bytes of a log that lie below its start. `DeleteRecords` leaves them until their whole segment goes, so the
 //! size of a log over its offsets is no size of a record. No broker reports them: they are estimated from samples.
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -20,7 +20,9 @@ const SAMPLE_BYTES: i32 = 17 << 10;
 const MAX_SAMPLED: usize = 1_000;
 const MAX_BATCHED: usize = 250;
 /// Partitions of those that are fetched from one by one, because their batches are larger.
-const MAX_SINGLE: usize = 16;
+pub const MAX_SINGLE: usize = 16;
+/// The places of the samples, in sixteenths of a log.
+pub const SAMPLED_AT: [i64; 3] = [0, 8, 15];
 /// How long an estimate is kept unused. A retention pass comes within this time.
 const KEPT_FOR: Duration = Duration::from_secs(600);
 
@@ -92,13 +94,13 @@ pub async fn deleted_bytes(
     unknown.truncate(MAX_SAMPLED);
     for part in unknown.chunks(limit.room(3 * SAMPLE_BYTES, MAX_BATCHED)) {
         let logs: Vec<&SizedLog> = part.iter().map(|(log, _)| log).collect();
-        let sizes = record_bytes(limit, &logs).await;
+        let sizes = record_bytes(limit, &logs, &[8]).await;
         let mut memory = memory.lock();
         memory.retain(|_, known| now.saturating_duration_since(known.used_at) < KEPT_FOR);
         for (log, passed_at) in part {
             let records = log.offsets.end.saturating_sub(log.offsets.start);
             let above_start = match sizes.get(&log.key) {
-                Some(size) => (size * records as f64).ceil() as i64,
+                Some(size) => (size.end() * records as f64).ceil() as i64,
                 None if records <= 0 => 0,
                 None => continue,
             };
@@ -117,11 +119,13 @@ pub async fn deleted_bytes(
     found
 }
 
-/// The bytes of an offset in each log: the most of samples at its start, in its middle and near its end.
-async fn record_bytes(
+/// The fewest and the most bytes of an offset in samples of each log. A log with large batches is sampled only at the
+/// places `singly_at`.
+pub async fn record_bytes(
     limit: &FetchLimit<'_, impl ClusterClient>,
     logs: &[&SizedLog],
-) -> BTreeMap<TopicPartition, f64> {
+    singly_at: &[i64],
+) -> BTreeMap<TopicPartition, RangeInclusive<f64>> {
     let filled: Vec<&SizedLog> = logs
         .iter()
         .copied()
@@ -131,11 +135,11 @@ async fn record_bytes(
         let records = log.offsets.end.saturating_sub(log.offsets.start);
         log.offsets.start + records.saturating_mul(sixteenths) / 16
     };
-    let mut sizes: BTreeMap<TopicPartition, f64> = BTreeMap::new();
+    let mut sizes: BTreeMap<TopicPartition, RangeInclusive<f64>> = BTreeMap::new();
     if filled.is_empty() {
         return sizes;
     }
-    for sixteenths in [0, 8, 15] {
+    for sixteenths in SAMPLED_AT {
         let offsets = filled
             .iter()
             .map(|log| (log.key.clone(), at(log, sixteenths)))
@@ -143,8 +147,7 @@ async fn record_bytes(
         for (key, fetched) in limit.fetch_each(&offsets, SAMPLE_BYTES).await.unwrap_or_default() {
             let sample = fetched.ok().zip(offsets.get(&key));
             if let Some(size) = sample.and_then(|(fetched, offset)| of_sample(&fetched.batches, *offset)) {
-                let most = sizes.entry(key).or_default();
-                *most = most.max(size);
+                add_sample(&mut sizes, key, size);
             }
         }
     }
@@ -154,14 +157,23 @@ async fn record_bytes(
         .filter(|log| !sizes.contains_key(&log.key))
         .take(limit.room(1 << 20, MAX_SINGLE))
     {
-        let (key, offset) = (log.key.clone(), at(log, 8));
-        fetches.push(async move {
-            let fetched = limit.fetch(&key, offset, SAMPLE_BYTES).await?.ok()?;
-            Some((key, of_sample(&fetched.batches, offset)?))
-        });
+        for sixteenths in singly_at {
+            let (key, offset) = (log.key.clone(), at(log, *sixteenths));
+            fetches.push(async move {
+                let fetched = limit.fetch(&key, offset, SAMPLE_BYTES).await?.ok()?;
+                Some((key, of_sample(&fetched.batches, offset)?))
+            });
+        }
     }
-    sizes.extend(join_all(fetches).await.into_iter().flatten());
+    for (key, size) in join_all(fetches).await.into_iter().flatten() {
+        add_sample(&mut sizes, key, size);
+    }
     sizes
+}
+
+fn add_sample(sizes: &mut BTreeMap<TopicPartition, RangeInclusive<f64>>, key: TopicPartition, size: f64) {
+    let known = sizes.entry(key).or_insert(size..=size);
+    *known = known.start().min(size)..=known.end().max(size);
 }
 
 /// The bytes of an offset in what a fetch from `offset` has brought; `None` without a whole batch of data.

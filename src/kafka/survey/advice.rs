@@ -98,12 +98,15 @@ pub async fn blocked(
 pub async fn add_timestamps(client: &impl ClusterClient, survey: &mut Survey) {
     let stamp = |listed: Option<Result<Option<ListedOffset>, _>>| listed?.ok()??.timestamp_ms;
     let mut oldest = listed(client, survey, |_| Some(OffsetAt::Time(0))).await;
-    each_partition(survey, |key, partition| {
-        partition.oldest_ms = stamp(oldest.remove(&key))
-    });
     let mut newest = listed(client, survey, |_| Some(OffsetAt::MaxTimestamp)).await;
-    each_partition(survey, |key, partition| {
-        partition.newest_ms = stamp(newest.remove(&key))
+    each_partition(survey, |key, log| {
+        let oldest = oldest.remove(&key);
+        // Kafka searches only the first segment, and finds nothing there if all of it lies below the log start.
+        let is_missed = matches!(oldest, Some(Ok(None)));
+        (log.oldest_ms, log.newest_ms) = (stamp(oldest), stamp(newest.remove(&key)));
+        if is_missed && log.deleted_bytes > Some(0) {
+            log.details.get_or_insert_default().has_deleted_segment = true;
+        }
     });
 }
 
@@ -195,8 +198,8 @@ pub async fn add_trim_savings(
     }
 }
 
-/// An estimate of the bytes on all replicas that are older than `cut_off_ms` and below `bound` of their partition.
-/// `first_kept` has the offsets of that time.
+/// The bytes on all replicas that come free at least without the records that are older than `cut_off_ms` and below
+/// `bound` of their partition. `first_kept` has the offsets of that time.
 fn saving(
     topic: &TopicSurvey,
     settings: &EffectiveRetention,

@@ -40,7 +40,7 @@ impl SurveyPace {
     pub(super) fn segment_search_bytes(self) -> i64 {
         match self {
             Self::Command => 256 << 20,
-            Self::Request => 16 << 20,
+            Self::Request => 32 << 20,
             Self::Poll => 0,
         }
     }

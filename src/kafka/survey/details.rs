@@ -2,11 +2,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidemark_core::survey::{FUTURE_FROM_MS, RemoteStorage, Survey, TopicSurvey};
+use tidemark_core::state_topics::StateOwner;
+use tidemark_core::survey::{FUTURE_FROM_MS, Survey, TopicSurvey};
+use tidemark_log::record::batch::batches;
+use tidemark_log::record::records::OpenBatch;
 
 use super::advice::{each_partition, first_kept, listed};
 use super::key;
 use crate::client::{ClusterClient, OffsetAt};
+use crate::observe::fetch_limit::FetchLimit;
+
+/// The size up to which a batch is decompressed for its keys.
+const MAX_OPENED_BYTES: usize = 4 << 20;
 
 /// Adds them after the timestamps and the segments. `trim_floor_ms` is the `olderThan` that the user has chosen.
 pub async fn add_details(client: &impl ClusterClient, survey: &mut Survey, trim_floor_ms: Option<i64>) {
@@ -29,14 +36,7 @@ pub async fn add_details(client: &impl ClusterClient, survey: &mut Survey, trim_
         });
     }
     add_future_records(client, survey).await;
-    let is_tiered = |topic: &TopicSurvey| {
-        let remote = topic.disk.as_ref().and_then(|disk| disk.remote.as_ref());
-        matches!(remote, Some(RemoteStorage::Tiered { .. })) && ages.contains_key(&topic.name)
-    };
-    let mut local = listed(client, survey, |topic| {
-        is_tiered(topic).then_some(OffsetAt::EarliestLocal)
-    })
-    .await;
+    add_keyless_records(client, survey).await;
     let read = survey.topics.iter();
     let read = read.filter(|topic| ages.contains_key(&topic.name) && topic.has_known_reader());
     let read = BTreeSet::from_iter(read.flat_map(|topic| {
@@ -51,7 +51,6 @@ pub async fn add_details(client: &impl ClusterClient, survey: &mut Survey, trim_
         let (Some(details), Ok(offsets)) = (&mut log.details, &log.offsets) else {
             return;
         };
-        details.local_start = local.remove(&key).and_then(|found| Some(found.ok()??.offset));
         let stable = stable.remove(&key).and_then(Result::ok);
         details.open_transaction = stable.filter(|first| *first < offsets.high_watermark);
     });
@@ -67,10 +66,36 @@ async fn add_future_records(client: &impl ClusterClient, survey: &mut Survey) {
     .await;
     each_partition(survey, |key, log| {
         let has_future = log.newest_ms.max(log.oldest_ms) > Some(future_ms);
-        if let (true, Some(details), Ok(offsets)) = (has_future, &mut log.details, &log.offsets) {
+        if let (true, Ok(offsets)) = (has_future, &log.offsets) {
             // Kafka finds none where it lies below the log start, in the first segment.
             let listed = found.get(&key).and_then(|listed| *listed.as_ref().ok()?);
-            details.first_future = Some(listed.map_or(offsets.log_start, |listed| listed.offset));
+            log.details.get_or_insert_default().first_future =
+                Some(listed.map_or(offsets.log_start, |listed| listed.offset));
         }
     });
+}
+
+/// Looks at the first batch of each topic that is named like a program's table, and is not compacted.
+async fn add_keyless_records(client: &impl ClusterClient, survey: &mut Survey) {
+    let limit = FetchLimit::patient(client);
+    for topic in &mut survey.topics {
+        if !topic.compacted
+            && StateOwner::of_topic(&topic.name).is_some_and(StateOwner::needs_keys)
+            && let Some(log) = topic.partitions.iter_mut().find(|log| !log.is_empty())
+            && let Ok(offsets) = log.offsets
+            && let Some(Ok(fetched)) = limit
+                .fetch(
+                    &key(&Arc::from(topic.name.as_str()), log.partition),
+                    offsets.log_start,
+                    1,
+                )
+                .await
+            && let Some(Ok(batch)) = batches(&fetched.batches).next()
+            && let Ok(opened) = OpenBatch::open(&batch, MAX_OPENED_BYTES)
+        {
+            let mut records = opened.records().map_while(Result::ok);
+            log.details.get_or_insert_default().has_keyless_record =
+                records.any(|record| record.key.is_none());
+        }
+    }
 }

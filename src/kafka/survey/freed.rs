@@ -1,4 +1,4 @@
-//! How much of what a plan deletes leaves the disk, by the same estimate of segments that a survey has.
+//! How much of what a plan deletes leaves the disk, at least. A survey has the same figure.
 use std::sync::Arc;
 
 use tidemark_core::contract::{ObservedTrim, ReadersPolicy};
@@ -6,50 +6,57 @@ use tidemark_core::decision::Facts;
 use tidemark_core::survey::{MIN_DIAGNOSED_BYTES, PartitionSurvey, Survey, TopicSurvey};
 
 use super::limits::TopicLimits;
-use super::{SurveyDepth, Surveyor, advice, deleted, positions, segments};
-use crate::client::ClusterClient;
+use super::{SurveyDepth, Surveyor, advice, deleted, key, positions, segments};
+use crate::client::{ClusterClient, OffsetAt};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::settings::ClusterSettings;
 use crate::planned::TopicPlanner;
 
-/// Bytes that are fetched to find the segments of one topic.
-const SEARCH_BYTES: i64 = 12 << 20;
-
 impl<C: ClusterClient> TopicPlanner<'_, C> {
     /// Cuts the bytes that a lowering frees down to whole segments.
     pub(crate) async fn count_whole_segments(&self, topic: &Arc<str>, facts: &mut Facts) -> Option<()> {
+        let mut changes = facts.alteration()?.changes.iter();
+        let size_limit = changes.find(|change| change.key == "retention.bytes");
+        let size_limit = size_limit
+            .and_then(|change| change.to.parse().ok())
+            .filter(|bytes: &i64| *bytes >= 0);
         let losses = &mut facts.readers.losses;
         let effect = losses
             .effect
             .as_mut()
             .filter(|effect| effect.bytes >= MIN_DIAGNOSED_BYTES)?;
-        let (logs, headroom_ms) = Box::pin(self.logs_with_segments(topic)).await?;
+        let survey = Box::pin(self.logs_with_segments(topic)).await?;
         let limit_ms = effect.to_retention_ms.or(effect.from_retention_ms);
-        let expired_ms = limit_ms.map(|ms| self.now_ms.saturating_add(headroom_ms).saturating_sub(ms));
-        let deleted = effect.bytes;
+        let cut_off_ms = limit_ms.map(|ms| self.now_ms.saturating_sub(ms).max(0));
+        let listed = advice::listed(self.client, &survey, |_| cut_off_ms.map(OffsetAt::Time)).await;
+        let by_age = |log: &PartitionSurvey| {
+            log.expiring_before(advice::first_kept(
+                log,
+                cut_off_ms?,
+                listed.get(&key(topic, log.partition)),
+            )??)
+        };
+        let (logs, deleted) = (survey.topics.first()?, effect.bytes);
+        let freed = |log: &PartitionSurvey| {
+            let by_size = size_limit.and_then(|limit| log.closed_beyond(limit));
+            by_size.max(by_age(log)).filter(|_| !log.is_empty()).unwrap_or(0)
+        };
         for planned in &mut losses.partitions {
-            let certain_to = planned
-                .would_be_start_at_least
-                .filter(|start| *start > planned.log_start);
-            let freed = |log: &PartitionSurvey| {
-                if planned.bytes_freed >= log.size_bytes? || Some(log.newest_ms?) < expired_ms {
-                    return None;
-                }
-                let certain = certain_to.and_then(|start| log.bytes_before(start)).unwrap_or(0);
-                let estimate = log.details.as_ref()?.segments.within(planned.bytes_freed);
-                Some(estimate.max(certain).min(planned.bytes_freed))
-            };
-            if let Some(freed) = logs.partition(planned.partition).and_then(freed) {
-                effect.bytes -= planned.bytes_freed - freed;
-                planned.bytes_freed = freed;
-            }
+            planned.bytes_freed = logs.partition(planned.partition).map_or(0, freed);
         }
-        facts.logs.deleted_and_freed = Some((deleted, effect.bytes));
+        effect.bytes = logs.partitions.iter().map(freed).fold(0, i64::saturating_add);
+        effect.bytes_at_least = true;
+        facts.logs.deleted_and_freed = has_all_segments(logs).then_some((deleted, effect.bytes));
         Some(())
     }
 
-    /// The bytes that a trim deletes, and those that it frees.
-    pub(crate) async fn freed_by_trim(&self, topic: &Arc<str>, trim: &ObservedTrim) -> Option<(i64, i64)> {
+    /// The bytes that a trim frees at least. They are added to its `facts` if it frees no more.
+    pub(crate) async fn freed_by_trim(
+        &self,
+        topic: &Arc<str>,
+        trim: &ObservedTrim,
+        facts: &mut Facts,
+    ) -> Option<i64> {
         let deleted = trim
             .partitions
             .iter()
@@ -58,24 +65,23 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         if deleted < MIN_DIAGNOSED_BYTES || trim.sizes_unknown {
             return None;
         }
-        let (logs, _) = Box::pin(self.logs_with_segments(topic)).await?;
-        let cut = trim
-            .partitions
-            .iter()
-            .filter(|one| one.start_after > one.log_start);
-        let freed = cut.map(|one| logs.partition(one.partition)?.closed_before(one.start_after));
-        Some((deleted, freed.sum::<Option<i64>>()?))
+        let logs = Box::pin(self.logs_with_segments(topic)).await?.topics.pop()?;
+        let cuts = trim.partitions.iter();
+        let freed = cuts.filter_map(|one| logs.partition(one.partition)?.closed_before(one.start_after));
+        let freed = freed.fold(0, i64::saturating_add);
+        facts.logs.deleted_and_freed = has_all_segments(&logs).then_some((deleted, freed));
+        Some(freed)
     }
 
-    /// The logs of a topic that has all its records on the brokers' disks, and its default safety margin in ms.
-    async fn logs_with_segments(&self, topic: &Arc<str>) -> Option<(TopicSurvey, i64)> {
+    /// A survey of the logs of a topic that is not compacted, and has all its records on the brokers' disks.
+    async fn logs_with_segments(&self, topic: &Arc<str>) -> Option<Survey> {
         let (client, state) = (self.client, self.state);
         let settings = ClusterSettings::read_one(client, state, topic).await.ok()?;
         let limits = TopicLimits::of_one(topic, &settings);
         limits
             .get(topic)
             .ok()
-            .filter(|found| found.disk.remote.is_none())?;
+            .filter(|found| !found.compacted && found.disk.remote.is_none())?;
         let mut survey = Survey {
             at_ms: self.now_ms,
             topics: vec![positions::topic(state, topic, &ReadersPolicy::default())],
@@ -87,7 +93,22 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             .await;
         deleted::add_deleted_bytes(&limit, state, &limits, depth, &mut survey).await;
         advice::add_timestamps(client, &mut survey).await;
-        segments::add_segments(&FetchLimit::brief(client), &limits, &mut survey, SEARCH_BYTES).await;
-        Some((survey.topics.pop()?, settings.headroom_ms()))
+        segments::add_segments(
+            &FetchLimit::brief(client),
+            &limits,
+            &mut survey,
+            segments::TOPIC_BYTES,
+        )
+        .await;
+        Some(survey)
     }
+}
+
+fn has_all_segments(topic: &TopicSurvey) -> bool {
+    let mut logs = topic.partitions.iter();
+    logs.all(|log| {
+        log.details
+            .as_ref()
+            .is_some_and(|details| details.segments.unseen.is_none())
+    })
 }

@@ -2,6 +2,7 @@
 use std::sync::Arc;
 
 use tidemark_core::survey::{DiskSettings, RemoteStorage, RetentionLimits};
+use tidemark_core::units::DAY_MS;
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::client::{Answers, ClusterError};
@@ -20,8 +21,8 @@ pub struct EffectiveRetention {
     /// `local.retention.ms` of a tiered topic: a broker rejects a `retention.ms` below it.
     pub local_age_ms: i64,
     pub disk: DiskSettings,
-    /// The largest `segment.bytes` that the topic or its brokers have.
-    pub default_segment_bytes: i64,
+    /// The largest segments that the topic or its brokers allow. A lower override splits no segment that exists.
+    pub largest_segment: SegmentLimits,
     /// The guard's default headroom, ms.
     pub headroom_ms: i64,
 }
@@ -35,7 +36,10 @@ impl EffectiveRetention {
             tiered: false,
             local_age_ms: 0,
             disk: disk_settings(settings),
-            default_segment_bytes: 1,
+            largest_segment: SegmentLimits {
+                bytes: largest(settings, "segment.bytes", 1 << 30),
+                ms: largest(settings, "segment.ms", 7 * DAY_MS),
+            },
             headroom_ms: settings.headroom_ms(),
         };
         for broker in &settings.brokers {
@@ -58,15 +62,25 @@ impl EffectiveRetention {
                     .local_age_ms
                     .max(broker.number("local.retention.ms").unwrap_or(0));
             }
-            let default = broker.broker.defaults.get("segment.bytes");
-            let default = default.and_then(|bytes| bytes.parse().ok()).unwrap_or(1 << 30);
-            found.default_segment_bytes = found
-                .default_segment_bytes
-                .max(default)
-                .max(found.disk.segment_bytes);
         }
         Ok(found)
     }
+}
+
+/// `segment.bytes` and `segment.ms`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SegmentLimits {
+    pub bytes: i64,
+    pub ms: i64,
+}
+
+/// The largest override or default of a setting; `usual` stands in for a default that is not reported.
+fn largest(settings: &SettingsByBroker, key: &str, usual: i64) -> i64 {
+    let values = settings.brokers.iter().map(|one| {
+        let default = one.broker.defaults.get(key).and_then(|value| value.parse().ok());
+        one.number(key).unwrap_or(0).max(default.unwrap_or(usual))
+    });
+    values.max().unwrap_or(usual)
 }
 
 fn is_on(broker: &SettingsOnBroker, key: &str) -> bool {

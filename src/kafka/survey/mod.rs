@@ -14,6 +14,7 @@ pub(crate) mod in_the_way;
 mod limits;
 pub(crate) mod next_records;
 pub(crate) mod positions;
+mod scan;
 mod segments;
 
 use std::collections::BTreeSet;
@@ -38,7 +39,8 @@ use crate::ages::LifetimeSettings;
 use crate::client::{ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use crate::observe::assumptions::{Assumption, assumptions};
 use crate::observe::growth;
-use crate::observe::settings::ClusterSettings;
+use crate::observe::settings::fallback::FALLBACK_WARNING;
+use crate::observe::settings::{ClusterSettings, SettingsOnBroker};
 use crate::observe::sizes::{PartitionSizes, Replicas, UnknownSize};
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
@@ -256,6 +258,13 @@ impl Surveyor {
         self.add_headroom(client, state, &limits, &mut survey, &mut sizes)
             .await;
         survey.problems = problems(&survey, &limits, unfetched, &sizes);
+        let settings = names.iter().filter_map(|name| now.settings.for_topic(name).ok());
+        if settings
+            .flat_map(|settings| &settings.brokers)
+            .any(SettingsOnBroker::inherits_fallback)
+        {
+            survey.problems.push(FALLBACK_WARNING.to_owned());
+        }
         for mirror in policies.iter().flat_map(|policy| state.mirrors.unread(policy)) {
             let problem = format!("mirrors were not checked: {mirror}");
             if !survey.problems.contains(&problem) {

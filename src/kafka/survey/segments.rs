@@ -1,150 +1,307 @@
-//! Where the segments of a cluster's logs end. No broker says that, so it is estimated from the topic's settings.
+//! Where the segments of a cluster's logs end. No broker says that.
 //!
-//! A lower `segment.ms` or `segment.bytes` does not split the segments that exist. So where a topic sets either, the
-//! start of its largest log is fetched to test the estimate. A fetch never crosses the end of a segment.
+//! A small topic is read whole. Of a larger one it is known only that no segment exceeds `segment.bytes` or spans more
+//! than `segment.ms`. An override of either counts once the start of a log shows that it has closed a segment.
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemark_core::survey::{
-    FUTURE_FROM_MS, MIN_DIAGNOSED_BYTES, PartitionSurvey, SegmentEnd, Survey, TopicSurvey, scaled,
+    MIN_DIAGNOSED_BYTES, PartitionSurvey, SegmentEnd, Survey, TopicSurvey, UnseenSegments, scaled,
 };
 
+use super::advice::{each_partition, listed};
 use super::key;
-use super::limits::{EffectiveRetention, TopicLimits};
-use crate::check::unread::RemoteLogReader;
-use crate::client::ClusterClient;
+use super::limits::{SegmentLimits, TopicLimits};
+use super::scan::{LogScan, ScannedSegment, read_all};
+use crate::client::{ClusterClient, OffsetAt, TopicPartition};
+use crate::observe::deleted_bytes::{MAX_SINGLE, SAMPLED_AT, SizedLog, record_bytes};
 use crate::observe::fetch_limit::FetchLimit;
 
-/// Bytes of one fetch. The end of a segment shows only in a response that is shorter.
-const FETCH_BYTES: i32 = 2 << 20;
-/// Bytes at the start of a log that are searched for the end of its first segment, at most.
-const MAX_HEAD_BYTES: i64 = 32 << 20;
+/// The most bytes of a topic that is read whole, and the most that are read at either end of a larger one.
+pub const TOPIC_BYTES: i64 = 16 << 20;
 /// Bytes at the end of a log that are searched for a segment that was closed lately.
 const TAIL_BYTES: i64 = 4 << 20;
+/// The times at which `segment.ms` bounds the segments, in 32nds of a topic's span before its newest record.
+const BOUNDED_AT: [i64; 4] = [1, 4, 8, 16];
 
-/// Adds the segments of each log, after its sizes and timestamps. It fetches about `budget_bytes` at most.
+/// The logs of one topic that may have a closed segment.
+struct SegmentedTopic {
+    /// The largest comes first.
+    logs: Vec<SizedLog>,
+    in_force: SegmentLimits,
+    /// What no segment exceeds.
+    largest: SegmentLimits,
+    is_read_whole: bool,
+}
+
+type SegmentedTopics = BTreeMap<String, SegmentedTopic>;
+
+/// Adds the segments of each log, after its sizes and timestamps. It reads about `budget_bytes`, beside samples.
 pub async fn add_segments(
     limit: &FetchLimit<'_, impl ClusterClient>,
     limits: &TopicLimits,
     survey: &mut Survey,
-    budget_bytes: i64,
+    mut budget_bytes: i64,
 ) {
-    let now_ms = survey.at_ms;
-    let mut topics = Vec::from_iter(&mut survey.topics);
-    topics.sort_by_cached_key(|topic| Reverse(topic.size_bytes()));
-    let mut search = SegmentSearch { limit, budget_bytes };
-    for topic in topics {
-        let Ok(settings) = limits.get(&topic.name) else {
-            continue;
-        };
-        for partition in &mut topic.partitions {
-            let typical = match partition.newest_ms > Some(now_ms.saturating_add(FUTURE_FROM_MS)) {
-                true => settings.disk.segment_bytes,
-                false => {
-                    partition.typical_segment_bytes(settings.disk.segment_bytes, settings.disk.segment_ms)
-                }
-            };
-            partition.details.get_or_insert_default().segments.typical_bytes = Some(typical);
-        }
-        let is_inherited = settings.disk.inherits("segment.ms") && settings.disk.inherits("segment.bytes");
-        if !is_inherited && !settings.compacted && settings.disk.remote.is_none() {
-            search.test_estimate(topic, settings).await;
+    let (mut topics, mut heads, mut tails) = (SegmentedTopics::new(), BTreeMap::new(), BTreeMap::new());
+    let mut by_size = Vec::from_iter(&mut survey.topics);
+    by_size.sort_by_cached_key(|topic| Reverse(topic.size_bytes()));
+    for topic in by_size {
+        if let Some(mut segmented) = SegmentedTopic::new(topic, limits, survey.at_ms) {
+            budget_bytes -= segmented.choose_scans(budget_bytes, &mut heads, &mut tails);
+            topics.insert(topic.name.clone(), segmented);
         }
     }
+    read_all(limit, &mut heads).await;
+    for topic in topics.values_mut() {
+        topic.learn_from(&heads);
+    }
+    let samples = smallest_samples(limit, &topics).await;
+    let tail_starts = BTreeMap::from_iter(tails.iter().map(|(key, scan)| (key.clone(), scan.offsets.start)));
+    read_all(limit, &mut tails).await;
+    each_partition(survey, |key, log| {
+        let Some(topic) = topics.get(&*key.topic) else {
+            return;
+        };
+        topic.add_bounds(log, samples.get(&key.topic).copied());
+        if let Some(head) = heads.get(&key) {
+            add_head(log, head);
+        }
+        let before = tail_starts
+            .get(&key)
+            .and_then(|start| log.least_bytes_before(*start));
+        if let Some((tail, before)) = tails.get(&key).zip(before) {
+            add_ends(log, tail, before);
+        }
+        let age_ms = limits
+            .get(&key.topic)
+            .ok()
+            .and_then(|settings| settings.limits.age_ms);
+        let first = heads
+            .get(&key)
+            .and_then(|head| head.segments.first())
+            .filter(|first| first.is_closed);
+        let latest_ms = log.oldest_ms.map(|ms| ms.saturating_add(topic.largest.ms));
+        let newest_ms = first.and_then(|first| first.newest_ms).or(latest_ms);
+        log.details.get_or_insert_default().expires_ms = newest_ms
+            .zip(age_ms)
+            .map(|(ms, age_ms)| ms.saturating_add(age_ms));
+    });
+    add_ends_by_time(limit.client, &topics, survey).await;
 }
 
-struct SegmentSearch<'a, C> {
-    limit: &'a FetchLimit<'a, C>,
-    budget_bytes: i64,
-}
-
-/// What was fetched from an offset on.
-#[derive(Debug, Default)]
-struct Stretch {
-    bytes: i64,
-    /// The ends of segments, each with the bytes of the stretch before it.
-    ends: Vec<SegmentEnd>,
-}
-
-impl<C: ClusterClient> SegmentSearch<'_, C> {
-    async fn test_estimate(&mut self, topic: &mut TopicSurvey, settings: &EffectiveRetention) -> Option<()> {
-        let name: Arc<str> = Arc::from(topic.name.as_str());
-        let is_large = |one: &&mut PartitionSurvey| one.size_bytes >= Some(MIN_DIAGNOSED_BYTES);
-        let mut large = Vec::from_iter(topic.partitions.iter_mut().filter(is_large));
-        large.sort_by_key(|one| Reverse(one.size_bytes));
-        let largest = large.first()?;
-        let (offsets, size) = (*largest.offsets.as_ref().ok()?, largest.size_bytes?);
-        let typical = largest.details.as_ref()?.segments.typical_bytes?;
-        let enough = typical.saturating_mul(2).saturating_add(FETCH_BYTES.into());
-        if size <= typical || enough.min(size) > MAX_HEAD_BYTES.min(self.budget_bytes) {
+impl SegmentedTopic {
+    /// Marks the logs that may have a closed segment. It is `None` where the settings do not bound the segments.
+    fn new(topic: &mut TopicSurvey, limits: &TopicLimits, now_ms: i64) -> Option<Self> {
+        let settings = limits.get(&topic.name).ok()?;
+        if settings.compacted || settings.disk.remote.is_some() {
             return None;
         }
-        let has_ended = |stretch: &Stretch| !stretch.ends.is_empty() || stretch.bytes > enough;
-        let head = self.fetch(&name, largest, offsets.log_start, has_ended).await?;
-        if !head.ends.is_empty() {
-            return Some(());
-        }
-        // Its first segment is older than its settings.
-        for partition in large {
-            partition.details.as_mut()?.segments.typical_bytes = Some(settings.default_segment_bytes);
-            if let Some(ends) = self.last_ends(&name, partition).await {
-                partition.details.as_mut()?.segments.ends = ends;
-            }
-        }
-        Some(())
-    }
-
-    /// The ends of segments in the last bytes of a log.
-    async fn last_ends(&mut self, topic: &Arc<str>, log: &PartitionSurvey) -> Option<Vec<SegmentEnd>> {
-        let (offsets, size) = (*log.offsets.as_ref().ok()?, log.size_bytes?);
-        let records = scaled(offsets.count(), TAIL_BYTES, log.above_start(size)).max(2);
-        let from = offsets
-            .high_watermark
-            .saturating_sub(records)
-            .max(offsets.log_start);
-        let tail = self.fetch(topic, log, from, |_| false).await?;
-        let before = (size - tail.bytes).max(0);
-        let ends = tail.ends.into_iter().map(|end| SegmentEnd {
-            bytes_before: before + end.bytes_before,
-            ..end
-        });
-        Some(ends.collect())
-    }
-
-    /// Fetches up to the high watermark, or until that `is_enough`. It is `None` where a fetch fails or may not be sent.
-    async fn fetch(
-        &mut self,
-        topic: &Arc<str>,
-        log: &PartitionSurvey,
-        mut offset: i64,
-        is_enough: impl Fn(&Stretch) -> bool,
-    ) -> Option<Stretch> {
-        let reader = RemoteLogReader {
-            client: self.limit.client,
-            partition: &key(topic, log.partition),
-            high_watermark: log.offsets.as_ref().ok()?.high_watermark,
-            compacted: false,
+        let in_force = SegmentLimits {
+            bytes: settings.disk.segment_bytes,
+            ms: settings.disk.segment_ms,
         };
-        let mut stretch = Stretch::default();
-        while offset < reader.high_watermark && !is_enough(&stretch) {
-            if self.budget_bytes <= 0 {
-                return None;
+        let (name, largest, mut logs) = (
+            Arc::from(topic.name.as_str()),
+            settings.largest_segment,
+            Vec::new(),
+        );
+        for log in topic.partitions.iter_mut().filter(|log| !log.is_empty()) {
+            let (Ok(offsets), Some(bytes)) = (&log.offsets, log.size_bytes) else {
+                continue;
+            };
+            let span_ms = log
+                .newest_ms
+                .unwrap_or(now_ms)
+                .saturating_sub(log.oldest_ms.unwrap_or(0));
+            if bytes > in_force.bytes || span_ms > in_force.ms || log.deleted_bytes > Some(bytes / 10) {
+                logs.push(SizedLog {
+                    key: key(&name, log.partition),
+                    topic_id: uuid::Uuid::nil(),
+                    offsets: offsets.log_start..offsets.high_watermark,
+                    bytes,
+                    segment_bytes: None,
+                });
+                log.details.get_or_insert_default().segments.unseen = Some(UnseenSegments {
+                    max_bytes: largest.bytes,
+                    least_log_bytes: None,
+                });
             }
-            let runs = self
-                .limit
-                .allow(reader.fetch(offset, FETCH_BYTES))
-                .await?
-                .ok()?
-                .runs;
-            let (last, bytes) = (runs.last()?, runs.iter().map(|run| run.bytes).sum::<i64>());
-            self.budget_bytes -= bytes;
-            stretch.bytes += bytes;
-            offset = last.offsets.end;
-            stretch.ends.extend(last.ends_segment.then_some(SegmentEnd {
-                offset,
-                bytes_before: stretch.bytes,
-            }));
         }
-        Some(stretch)
+        logs.sort_by_key(|log| Reverse(log.bytes));
+        Some(Self {
+            logs,
+            in_force,
+            largest,
+            is_read_whole: false,
+        })
+    }
+
+    fn bytes(&self) -> i64 {
+        self.logs.iter().map(|log| log.bytes).fold(0, i64::saturating_add)
+    }
+
+    /// Adds what is to be read from the starts of its logs and at their ends. Returns the bytes of that.
+    fn choose_scans(
+        &mut self,
+        budget_bytes: i64,
+        heads: &mut BTreeMap<TopicPartition, LogScan>,
+        tails: &mut BTreeMap<TopicPartition, LogScan>,
+    ) -> i64 {
+        let scan = |log: &SizedLog, from: i64, bytes: i64| {
+            (
+                log.key.clone(),
+                LogScan::new(from..log.offsets.end, log.bytes, bytes),
+            )
+        };
+        self.is_read_whole = self.bytes() <= TOPIC_BYTES.min(budget_bytes);
+        if self.is_read_whole {
+            heads.extend(self.logs.iter().map(|log| scan(log, log.offsets.start, i64::MAX)));
+            return self.bytes();
+        }
+        if self.in_force == self.largest || budget_bytes < TOPIC_BYTES {
+            return 0;
+        }
+        let head_bytes = self.in_force.bytes.saturating_mul(3).min(TOPIC_BYTES);
+        heads.extend(
+            self.logs
+                .first()
+                .map(|log| scan(log, log.offsets.start, head_bytes)),
+        );
+        if self.in_force.ms == self.largest.ms {
+            return head_bytes;
+        }
+        let count = i64::try_from(self.logs.len()).unwrap_or(i64::MAX);
+        let tail_bytes = TAIL_BYTES.min(TOPIC_BYTES / count.max(1));
+        tails.extend(self.logs.iter().map(|log| {
+            let records = scaled(
+                log.offsets.end.saturating_sub(log.offsets.start),
+                tail_bytes,
+                log.bytes,
+            )
+            .max(2);
+            scan(
+                log,
+                log.offsets.end.saturating_sub(records).max(log.offsets.start),
+                2 * tail_bytes,
+            )
+        }));
+        head_bytes + tail_bytes * count
+    }
+
+    /// Takes a setting in force as the limit of all segments, if it has closed one of the oldest.
+    fn learn_from(&mut self, heads: &BTreeMap<TopicPartition, LogScan>) {
+        let is_read = |log: &SizedLog| heads.get(&log.key).is_some_and(|head| head.offsets.is_empty());
+        self.is_read_whole &= self.logs.iter().all(is_read);
+        let head = self.logs.first().and_then(|log| heads.get(&log.key));
+        let SegmentLimits { bytes, ms } = self.in_force;
+        let closes_by_size = |one: &ScannedSegment, next: &ScannedSegment| {
+            one.bytes <= bytes && bytes < one.bytes + next.first_batch_bytes
+        };
+        let closes_by_time = |one: &ScannedSegment, next: &ScannedSegment| {
+            let due_ms = one.first_ms.map(|first_ms| first_ms.saturating_add(ms));
+            let anyway_ms = one
+                .first_ms
+                .map(|first_ms| first_ms.saturating_add(self.largest.ms));
+            one.newest_ms <= due_ms && due_ms < next.first_ms && next.first_ms <= anyway_ms
+        };
+        // The first segment may have begun below the log start, so the second one has to show it.
+        if let Some([first, second, third, ..]) = head.map(|head| head.segments.as_slice()) {
+            let is_brief = first.newest_ms <= first.first_ms.map(|first_ms| first_ms.saturating_add(ms));
+            if is_brief && closes_by_time(second, third) {
+                self.largest.ms = ms;
+            }
+            if first.bytes <= bytes && closes_by_size(second, third) {
+                self.largest.bytes = bytes;
+            }
+        } else if let Some([first, second]) = head.map(|head| head.segments.as_slice())
+            && closes_by_size(first, second)
+        {
+            self.largest.bytes = bytes;
+        }
+    }
+
+    fn add_bounds(&self, log: &mut PartitionSurvey, record_bytes: Option<f64>) {
+        let (records, bytes) = (
+            log.offsets.as_ref().map_or(0, |offsets| offsets.count()),
+            log.above_start(log.size_bytes.unwrap_or(0)),
+        );
+        if let Some(unseen) = &mut log.details.get_or_insert_default().segments.unseen {
+            unseen.max_bytes = self.largest.bytes;
+            unseen.least_log_bytes = record_bytes.map(|each| bytes.min((each * records as f64) as i64));
+        }
+    }
+}
+
+/// By topic that was not read whole, the fewest bytes of a record in samples of its largest log.
+async fn smallest_samples(
+    limit: &FetchLimit<'_, impl ClusterClient>,
+    topics: &SegmentedTopics,
+) -> BTreeMap<Arc<str>, f64> {
+    let large = topics
+        .values()
+        .filter(|topic| !topic.is_read_whole && topic.bytes() >= MIN_DIAGNOSED_BYTES);
+    let mut logs = Vec::from_iter(large.filter_map(|topic| topic.logs.first()));
+    logs.sort_by_key(|log| Reverse(log.bytes));
+    let mut smallest = BTreeMap::new();
+    for logs in logs.chunks(MAX_SINGLE) {
+        let sizes = record_bytes(limit, logs, &SAMPLED_AT).await.into_iter();
+        smallest.extend(sizes.map(|(key, sizes)| (key.topic, *sizes.start())));
+    }
+    smallest
+}
+
+/// Adds what was read from the log start on.
+fn add_head(log: &mut PartitionSurvey, head: &LogScan) {
+    add_ends(log, head, 0);
+    if head.offsets.is_empty() {
+        let read: i64 = head.segments.iter().map(|segment| segment.bytes).sum();
+        log.deleted_bytes = log
+            .deleted_bytes
+            .and(log.size_bytes)
+            .map(|size| (size - read).max(0));
+        log.details.get_or_insert_default().segments.unseen = None;
+    }
+}
+
+fn add_ends(log: &mut PartitionSurvey, scan: &LogScan, mut bytes_before: i64) {
+    let ends = &mut log.details.get_or_insert_default().segments.ends;
+    for segment in scan.segments.iter().filter(|segment| segment.is_closed) {
+        bytes_before += segment.bytes;
+        ends.push(SegmentEnd {
+            offset: segment.end,
+            bytes_before,
+        });
+    }
+}
+
+/// The segment of a record began at most `segment.ms` before it, so whatever is older lies in earlier segments.
+async fn add_ends_by_time(client: &impl ClusterClient, topics: &SegmentedTopics, survey: &mut Survey) {
+    let now_ms = survey.at_ms;
+    for place in BOUNDED_AT {
+        let times = |topic: &TopicSurvey| {
+            let segmented = topics.get(&topic.name).filter(|one| !one.is_read_whole)?;
+            let oldest_ms = topic.partitions.iter().filter_map(|log| log.oldest_ms).min()?;
+            let newest_ms = topic.partitions.iter().filter_map(|log| log.newest_ms).max();
+            let newest_ms = newest_ms.unwrap_or(now_ms).min(now_ms);
+            let later_ms = newest_ms.saturating_sub(scaled(newest_ms.saturating_sub(oldest_ms), place, 32));
+            let earlier_ms = later_ms.saturating_sub(segmented.largest.ms);
+            (earlier_ms > oldest_ms).then_some((OffsetAt::Time(earlier_ms), OffsetAt::Time(later_ms)))
+        };
+        let mut earlier = listed(client, survey, |topic| Some(times(topic)?.0)).await;
+        let mut later = listed(client, survey, |topic| Some(times(topic)?.1)).await;
+        each_partition(survey, |key, log| {
+            if let (Some(Ok(Some(earlier))), Some(Ok(Some(later)))) =
+                (earlier.remove(&key), later.remove(&key))
+                && let Some(bytes_before) = log.least_bytes_before(earlier.offset)
+            {
+                let end = SegmentEnd {
+                    offset: later.offset,
+                    bytes_before,
+                };
+                log.details.get_or_insert_default().segments.ends.push(end);
+            }
+        });
     }
 }

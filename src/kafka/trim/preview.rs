@@ -106,8 +106,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             let below = trim.partitions.iter().map(|one| (one.partition, one.start_after));
             let mut facts = declared.facts(self.state, topic, &below.collect());
             facts.logs.retention_ms = retention_ms;
-            facts.logs.deleted_and_freed = self.freed_by_trim(topic, &trim).await;
-            freed_bytes = facts.logs.deleted_and_freed.map(|(_, freed)| freed);
+            freed_bytes = Box::pin(self.freed_by_trim(topic, &trim, &mut facts)).await;
             // The plan's own trim says what is in doubt.
             facts.doubts.clear();
             decide(facts).add_warnings_to(verdict);

@@ -1,14 +1,17 @@
 //! Random topics with one cause each that keeps their bytes. The diagnosis has to name it, and its step has to free what it
 //! promises.
+mod following;
 pub mod site;
 mod state;
 
 use serde_json::json;
 
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_core::units::about_bytes;
 use tidemark_protocol::client::ClientRecord;
 
-use self::site::{MIB, Site, commands};
+use self::site::{MIB, Proposal, Site, commands};
+use crate::commands::until_printed;
 use crate::orders::HOUR;
 use crate::support::kafka::{Kafka, Release};
 use crate::support::random::{Random, rounds, seed};
@@ -28,6 +31,8 @@ enum Cause {
     Unread,
     KeptForMonths,
     ActiveSegment,
+    Idle,
+    Overdue,
     OverSizeLimit,
     Future,
     Compaction,
@@ -42,17 +47,16 @@ struct Filled<'a> {
     name: String,
     cause: Cause,
     partitions: i32,
-    record_bytes: i64,
-    /// The records of each partition.
-    records: i64,
 }
 
 impl Cause {
-    const EVERYWHERE: [Self; 8] = [
+    const EVERYWHERE: [Self; 10] = [
         Self::Read,
         Self::Unread,
         Self::KeptForMonths,
         Self::ActiveSegment,
+        Self::Idle,
+        Self::Overdue,
         Self::OverSizeLimit,
         Self::Future,
         Self::Compaction,
@@ -62,15 +66,15 @@ impl Cause {
     /// What the diagnosis has to name, and whether it has a step.
     fn expected(self, is_engine: bool) -> (&'static str, bool) {
         match self {
-            Self::Read | Self::Unread => ("RetentionMs", true),
-            Self::KeptForMonths => ("RetentionMs", false),
+            Self::Read | Self::Unread | Self::Idle => ("RetentionMs", true),
+            Self::KeptForMonths | Self::OpenTransaction => ("RetentionMs", false),
             // The engine's trim takes the active segment too.
-            Self::ActiveSegment if is_engine => ("RetentionMs", true),
-            Self::ActiveSegment | Self::OverSizeLimit => ("ActiveSegment", true),
+            Self::ActiveSegment => ("RetentionMs", is_engine),
+            Self::OverSizeLimit => ("ActiveSegment", is_engine),
+            Self::Overdue => ("ActiveSegment", true),
             Self::Future => ("FutureTimestamp", true),
             Self::Compaction => ("Compaction", false),
-            Self::OpenTransaction => ("OpenTransaction", false),
-            Self::Tiered => ("LocalRetention", true),
+            Self::Tiered => ("LocalRetention", false),
             Self::NoUploads => ("Uploads", false),
         }
     }
@@ -79,7 +83,8 @@ impl Cause {
         let own = match self {
             Self::Read | Self::Unread | Self::OpenTransaction => SMALL_SEGMENTS.to_owned(),
             Self::KeptForMonths => format!("{SMALL_SEGMENTS} retention.ms={}", 180 * DAY),
-            Self::ActiveSegment => String::new(),
+            Self::ActiveSegment | Self::Idle => String::new(),
+            Self::Overdue => "retention.ms=-1".to_owned(),
             Self::OverSizeLimit => format!("retention.bytes={}", 2 * MIB),
             Self::Future => format!(
                 "{SMALL_SEGMENTS} retention.ms={HOUR} message.timestamp.after.max.ms={}",
@@ -110,6 +115,10 @@ impl<'a> Filled<'a> {
             let mut ages =
                 Vec::from_iter((0..records).map(|offset| span_ms - span_ms * offset / (records - 1)));
             match cause {
+                Cause::Idle => ages.fill(4 * DAY),
+                Cause::Overdue => ages
+                    .iter_mut()
+                    .for_each(|age| *age = *age * 12 * 24 / span_ms * HOUR),
                 Cause::Future => ages[0] = -3_650 * DAY,
                 Cause::OpenTransaction => {
                     let record = [ClientRecord::new(SystemClock::new().wall_ms() - span_ms, vec![0])];
@@ -128,35 +137,30 @@ impl<'a> Filled<'a> {
                 _ => site.commit(&name, partition, records),
             }
         }
+        // A pass during the first writes would have found only expired records.
+        if cause == Cause::Overdue {
+            site.shell.run(&format!(
+                "tidemark apply {} --topic {name} --set retention.ms=7d --yes",
+                site.flags
+            ));
+        }
         Self {
             site,
             name,
             cause,
             partitions,
-            record_bytes,
-            records,
         }
     }
 
-    /// Writes as a producer would that goes on, and has the reader read it.
-    fn write(&mut self, records: i64) {
-        self.records += records;
-        for partition in 0..self.partitions {
-            let ages = (0..records).map(|_| 0);
-            self.site.produce(&self.name, partition, self.record_bytes, ages);
-            self.site.commit(&self.name, partition, self.records);
-        }
-    }
-
-    fn follow_the_advice(mut self) {
+    fn follow_the_advice(self) {
         let (site, name) = (self.site, self.name.clone());
         let report = site.json(&format!("topics {name}"));
-        let (diagnosis, advice) = (&report["topics"][0]["diagnosis"], site.advice(&name));
-        println!("{advice}");
-        let found = (
-            diagnosis["keptBy"].as_str().unwrap(),
-            !commands(&advice).is_empty(),
-        );
+        let overview = site.shell.run(&format!("tidemark topics {name} {}", site.flags));
+        println!("{overview}");
+        assert_eq!(commands(&overview), [""; 0]);
+        assert!(self.cause != Cause::Overdue || overview.contains("another 1d 2"));
+        let (diagnosis, proposal) = (&report["topics"][0]["diagnosis"], site.proposal(&name));
+        let found = (diagnosis["keptBy"].as_str().unwrap(), proposal.is_some());
         assert_eq!(found, self.cause.expected(site.is_engine), "{name}: {report:#}");
         let finding = match self.cause {
             Cause::OverSizeLimit => Some("OverSizeLimit"),
@@ -169,32 +173,33 @@ impl<'a> Filled<'a> {
             finding.is_none_or(|kind| kinds.any(|one| one["kind"] == kind)),
             "{report:#}"
         );
-        let Some(promised) = diagnosis["step"]["freesBytes"].as_i64() else {
-            return;
-        };
+        assert!(
+            self.cause != Cause::OpenTransaction || diagnosis["noStep"].to_string().contains("transaction")
+        );
         if !site.is_engine && matches!(self.cause, Cause::ActiveSegment | Cause::Read) {
             self.plans_say_that_segments_keep_it();
         }
+        let Some(Proposal { command, step }) = proposal else {
+            return;
+        };
         let before = site.bytes_on_disk(&name, self.partitions);
-        assert!(promised > before / 4, "{name}: {report:#}");
-        for command in commands(&advice) {
-            ends_with(&site.shell.start(&format!("{command} --yes")), 0, "").unwrap();
-            if command.contains("--set segment.ms") {
-                // Until the segment is closed, a second look must not promise anything.
-                assert_eq!(commands(&site.advice(&name)), [""; 0]);
-                self.write(1);
-            } else if command.contains("--set segment.bytes") {
-                self.write(2 * MIB / self.record_bytes + 1);
-            }
+        assert!(step.frees_bytes > before / 4, "{name}: {report:#}");
+        if !site.is_engine {
+            let figure = format!("at least {}", about_bytes(step.frees_bytes));
+            let page = site
+                .shell
+                .run(&format!("tidemark topics {name} --by broker {}", site.flags));
+            assert!(page.contains(&command) && page.contains(&figure), "{page}");
+            assert_eq!(page.contains("all records"), self.cause == Cause::Idle, "{page}");
+            // A plan fetches only for a few seconds.
+            until_printed(
+                &site.shell.start(&command.replace(" apply ", " plan ")),
+                0,
+                &figure,
+            );
         }
-        let tolerance = (promised / 10).max(i64::from(self.partitions) * MIB);
-        eventually(&format!("{name} to free {promised} bytes"), TIMEOUT, || {
-            let freed = before - site.bytes_on_disk(&name, self.partitions);
-            // Once the segment of the future has gone, `retention.ms` takes what has expired behind it.
-            let may_be_more = self.cause == Cause::Future && freed > promised;
-            let is_as_promised = may_be_more || (freed - promised).abs() <= tolerance;
-            is_as_promised.then_some(()).ok_or(freed)
-        });
+        ends_with(&site.shell.start(&format!("{command} --yes")), 0, "").unwrap();
+        site.until_shrunk_to(&name, self.partitions, before - step.frees_bytes);
     }
 
     fn plans_say_that_segments_keep_it(&self) {
@@ -260,7 +265,8 @@ fn on_a_broker_each_cause_is_named_and_its_step_frees_what_it_promises() {
         printed.contains("confluent.tier.local.hotset.ms") && commands(&printed).is_empty(),
         "{printed}"
     );
-    state::is_repaired_without_a_known_reader(&site);
+    state::is_repaired_on_request(&site);
+    following::frees_at_least_what_is_promised(&site);
 }
 
 #[test]
@@ -269,7 +275,7 @@ fn on_the_engine_each_cause_is_named_and_its_step_frees_what_it_promises() {
     let engine = Tidemark::engine(home.path(), &["--check-interval", "1s"]);
     let site = Site::of_engine(&engine);
     each_cause_is_named_and_freed(&site, &Cause::EVERYWHERE);
-    state::is_repaired_without_a_known_reader(&site);
+    state::is_repaired_on_request(&site);
 
     let desired = json!({
         "owner": {"uid": "1", "namespace": "shop", "name": "trimmed"},
@@ -302,11 +308,11 @@ fn before_the_next_pass_nothing_more_is_asked_for() {
             Cause::Read
         };
         let filled = Filled::new(&site, "clicks".to_owned(), cause, &mut Random::seeded(seed(62)));
-        let advice = site.advice(&filled.name);
-        site.shell.run(&format!("{} --yes", commands(&advice)[0]));
-        let again = site.advice(&filled.name);
+        site.shell
+            .run(&format!("{} --yes", site.proposal(&filled.name).unwrap().command));
+        let again = site.shell.run(&format!("tidemark topics clicks {}", site.flags));
         assert!(
-            again.contains("is deleted or expired") && commands(&again).is_empty(),
+            again.contains("is deleted or expired") && site.proposal("clicks").is_none(),
             "{again}"
         );
         assert_eq!(

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::Value;
+use tidemark_core::survey::FreeingStep;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -123,12 +124,53 @@ impl Site {
         serde_json::from_str(&printed).unwrap()
     }
 
-    /// What a user with a full disk is shown about a topic.
-    pub fn advice(&self, topic: &str) -> String {
-        let by = if self.is_engine { "" } else { "--by broker" };
-        self.shell
-            .run(&format!("tidemark topics {topic} {by} {}", self.flags))
+    /// The command that a user with a full disk is shown for a topic, if any.
+    pub fn proposal(&self, topic: &str) -> Option<Proposal> {
+        // The engine's commands are on the console's page, which has the same steps.
+        let step = match self.is_engine {
+            true => self.json(&format!("topics {topic}"))["topics"][0]["diagnosis"]["step"].take(),
+            false => self.json(&format!("topics {topic} --by broker"))["directories"][0]["topics"][0]["step"]
+                .take(),
+        };
+        let step: FreeingStep = serde_json::from_value::<Option<_>>(step).unwrap()?;
+        let [command] = step.commands(&self.flags, &[topic]).try_into().unwrap();
+        Some(Proposal { command, step })
     }
+
+    /// The records of a topic that can still be read.
+    pub fn records(&self, topic: &str, partitions: i32) -> i64 {
+        let sum = |at| {
+            let keys = (0..partitions).map(|partition| {
+                (
+                    TopicPartition {
+                        topic: topic.into(),
+                        partition,
+                    },
+                    at,
+                )
+            });
+            let listed = self.runtime.block_on(self.client.list_offsets(&keys.collect()));
+            listed
+                .into_values()
+                .map(|one| one.unwrap().unwrap().offset)
+                .sum::<i64>()
+        };
+        sum(OffsetAt::Latest) - sum(OffsetAt::Earliest)
+    }
+
+    /// Waits until a topic takes no more than `bytes`.
+    pub fn until_shrunk_to(&self, topic: &str, partitions: i32, bytes: i64) {
+        eventually(&format!("{topic} to shrink to {bytes} bytes"), TIMEOUT, || {
+            let found = self.bytes_on_disk(topic, partitions);
+            (found <= bytes).then_some(()).ok_or(found)
+        });
+    }
+}
+
+#[derive(Debug)]
+pub struct Proposal {
+    pub command: String,
+    pub step: FreeingStep,
 }
 
 /// The commands in a text, as they would be copied.

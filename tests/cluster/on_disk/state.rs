@@ -1,9 +1,10 @@
 //! The topics of a schema registry, Kafka Connect and Debezium under the brokers' defaults.
 use super::DAY;
 use super::site::{Site, commands};
+use crate::support::plan_table;
 use crate::support::shell::ends_with;
 
-pub fn is_repaired_without_a_known_reader(site: &Site) {
+pub fn is_repaired_on_request(site: &Site) {
     let run = |command: &str, code: i32, text: &str| {
         let printed = ends_with(&site.shell.start(command), code, text);
         printed.unwrap_or_else(|why| panic!("{command}: {why}"));
@@ -28,7 +29,32 @@ pub fn is_repaired_without_a_known_reader(site: &Site) {
         2,
         "NoReadersKnown",
     );
-    run(&plan("_schemas", "cleanup.policy=compact"), 0, "");
+    run(&plan("_schemas", "cleanup.policy=compact"), 2, "NoReadersKnown");
+    run(
+        &plan("_schemas", "retention.ms=5d").replace("refuse", "allow"),
+        0,
+        "needs cleanup.policy=compact",
+    );
+    let grown = "{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {name: a}, spec: {topicName: _schemas, partitions: 2}}";
+    run(
+        &format!("echo '{grown}' | tidemark plan {} -f -", site.flags),
+        0,
+        "needs a single partition",
+    );
+    if !site.is_engine {
+        site.create("car-connect-status", 1, "retention.ms=-1");
+        plan_table::fill(
+            &site.runtime,
+            site.flags.trim_start_matches("--kafka "),
+            "car-connect-status",
+            "billing",
+        );
+        let findings = site.json("topics car-connect-status")["findings"].to_string();
+        assert!(
+            !findings.contains("StateAtRisk"),
+            "its records have no key: {findings}"
+        );
+    }
     run(
         &plan("_schemas", "cleanup.policy=compact,delete"),
         2,

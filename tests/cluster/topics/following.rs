@@ -41,15 +41,13 @@ impl Site {
         self.json(&format!("topics {topic}"))["topics"][0].clone()
     }
 
-    /// Waits until a topic is smaller than `before` by `promised` bytes, within a fifth.
+    /// Waits until a topic is smaller than `before` by at least the `promised` bytes.
     fn assert_frees(&self, before: &Value, promised: &Value) {
         let (name, promised) = (before["name"].as_str().unwrap(), promised.as_i64().unwrap());
         eventually(&format!("{name} to free {promised} bytes"), TIMEOUT, || {
             let freed =
                 before["sizeBytes"].as_i64().unwrap() - self.report(name)["sizeBytes"].as_i64().unwrap();
-            ((freed - promised).abs() <= promised / 5)
-                .then_some(())
-                .ok_or(freed)
+            (promised > 0 && freed >= promised).then_some(()).ok_or(freed)
         });
     }
 

@@ -39,6 +39,7 @@ struct Deleted {
     bytes: i64,
     is_bound: bool,
     is_estimate: bool,
+    frees_at_least: bool,
 }
 
 /// The table, and the sentences on each set of topics.
@@ -181,7 +182,8 @@ impl Deleted {
             of_records: effect.of_records,
             bytes: effect.bytes,
             is_bound: !effect.exact || has_gaps(verdict),
-            is_estimate: !effect.exact,
+            is_estimate: !effect.exact && !effect.bytes_at_least,
+            frees_at_least: effect.bytes_at_least,
         });
         let trimmed = verdict.trim.iter().map(|trim| {
             let each = trim.partitions.iter().map(|one| Self {
@@ -193,6 +195,8 @@ impl Deleted {
             let all = each.fold(Self::default(), Self::and);
             Self {
                 bytes: trim.freed_bytes.unwrap_or(all.bytes),
+                is_estimate: all.is_estimate && trim.freed_bytes.is_none(),
+                frees_at_least: trim.freed_bytes.is_some(),
                 ..all
             }
         });
@@ -209,6 +213,7 @@ impl Deleted {
             bytes: self.bytes.saturating_add(other.bytes),
             is_bound: self.is_bound || other.is_bound,
             is_estimate: self.is_estimate || other.is_estimate,
+            frees_at_least: self.frees_at_least || other.frees_at_least,
         }
     }
 
@@ -235,11 +240,9 @@ impl Deleted {
     fn shown_bytes(self) -> String {
         match self.bytes {
             ..=0 => "-".to_owned(),
-            bytes => format!(
-                "{}{}",
-                if self.is_estimate { "~" } else { "" },
-                about_bytes(bytes)
-            ),
+            bytes if self.is_estimate => format!("~{}", about_bytes(bytes)),
+            bytes if self.frees_at_least => format!("≥{}", about_bytes(bytes)),
+            bytes => about_bytes(bytes),
         }
     }
 }

@@ -33,8 +33,8 @@ fn kept_in_segments(facts: &Facts) -> Option<String> {
     };
     (freed < deleted / 2).then(|| {
         format!(
-            "it probably {verb} {frees} of these {} now, because brokers remove only whole segments; a lower segment.ms or \
-             segment.bytes closes the active one at the next write",
+            "it probably {verb} {frees} of these {} now, because brokers remove only whole segments; a lower segment.ms \
+             closes the active one at the next write",
             about_bytes(deleted)
         )
     })

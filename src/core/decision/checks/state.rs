@@ -1,10 +1,9 @@
 //! Some topics are read again from the start, so the positions of their readers do not show what is needed.
 use crate::contract::LoweringEffect;
-use crate::decision::facts::deciding;
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::{Action, Facts};
 use crate::reason::Reason;
-use crate::retention::{Decision, is_for_ever};
+use crate::retention::is_for_ever;
 use crate::state_topics::StateOwner;
 use crate::survey::{TABLE_WARNING, looks_like_state};
 
@@ -30,20 +29,13 @@ pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
 /// The warning about a change away from what the program of the topic requires.
 fn unmet_requirement(facts: &Facts) -> Option<String> {
     let (owner, alteration) = StateOwner::of_topic(&facts.topic).zip(facts.alteration())?;
-    let values = alteration.changes.iter();
-    owner.complaint(&owner.unmet(values.map(|change| (change.key.as_str(), change.to.as_str()))))
-}
-
-/// A schema registry, Connect and Debezium read without commits, so a change to the settings that they require would
-/// wait for a known reader for ever. Readers that count still block it.
-pub(in crate::decision) fn stop_waiting_for_readers(facts: &mut Facts) {
-    let both = StateOwner::of_topic(&facts.topic).zip(facts.alteration());
-    let is_repair = both.is_some_and(|(owner, alteration)| owner.asks_for(deciding(&alteration.changes)));
-    let losses = &mut facts.readers.losses;
-    if is_repair && losses.reason == Reason::NoReadersKnown && losses.losses.is_empty() {
-        losses.decision = Decision::Apply;
-        losses.blocked.clear();
-    }
+    let values = alteration
+        .changes
+        .iter()
+        .map(|change| (change.key.as_str(), change.to.as_str()));
+    // A lower limit harms a topic that should be compacted, although its program requires no limit.
+    let deletes_sooner = alteration.lowers && facts.logs.cleanup.is_some_and(|policy| policy.delete);
+    owner.complaint(&owner.unmet(values.chain(deletes_sooner.then_some(("cleanup.policy", "delete")))))
 }
 
 pub(in crate::decision) fn of_lowering(

@@ -3,10 +3,6 @@ use super::{DiskSettings, FUTURE_FROM_MS, KeptBy, RemoteStorage};
 use crate::survey::{
     OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits, TopicSurvey,
 };
-use crate::units::MINUTE_MS;
-
-/// How long after `local.retention.ms` a segment should have been uploaded and removed, ms.
-pub(super) const UPLOADED_WITHIN_MS: i64 = 10 * MINUTE_MS;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct LogCause {
@@ -58,10 +54,16 @@ pub(super) fn of_log(
 impl Log<'_> {
     fn kept_by(&self, due_bytes: i64) -> (KeptBy, Option<i64>) {
         let partition = self.partition;
-        if let Some(remote) = &self.settings.remote {
-            return (self.kept_locally(remote), None);
+        match self.settings.remote {
+            Some(RemoteStorage::Foreign { .. }) => return (KeptBy::ForeignTiering, None),
+            Some(RemoteStorage::Tiered {
+                is_copy_disabled: true,
+                ..
+            }) => return (KeptBy::Uploads, None),
+            Some(RemoteStorage::Tiered { .. }) => return (KeptBy::LocalRetention, None),
+            None => {}
         }
-        if due_bytes > 0 && due_bytes >= self.size / 10 {
+        if partition.has_deleted_segment() || due_bytes > self.size / 10 {
             let within_ms = self.settings.pass_within_ms;
             return (
                 KeptBy::NextPass,
@@ -76,12 +78,12 @@ impl Log<'_> {
                 KeptBy::FutureTimestamp,
                 self.expiry_ms(partition.oldest_ms.filter(|_| is_first)),
             )
-        } else if self.is_held_by_transaction() {
-            (KeptBy::OpenTransaction, None)
-        } else if self.is_held_by_segment() {
-            (KeptBy::ActiveSegment, self.expiry_ms(partition.newest_ms))
+        } else if due_bytes == 0 && self.is_held_by_segment() {
+            let is_dated = |ms: &i64| self.is_overdue() && *ms > self.now_ms;
+            (KeptBy::ActiveSegment, partition.expires_ms().filter(is_dated))
         } else if let Some(floor_ms) = self.topic.trim_older_than_ms {
             match self.topic.reader_behind(partition, floor_ms) {
+                _ if self.topic.waits_for_transaction(partition) => (KeptBy::OpenTransaction, None),
                 Some(_) => (KeptBy::Reader, self.expiry_ms(partition.oldest_ms)),
                 None => (KeptBy::OlderThan, None),
             }
@@ -95,14 +97,14 @@ impl Log<'_> {
         }
     }
 
-    /// When the oldest segment expires. Where that is not known, it is when a record of this time does.
+    /// When the oldest segment goes, or on a Kafka cluster when a record of this time expires. A size limit can take
+    /// it at any time.
     fn expiry_ms(&self, timestamp_ms: Option<i64>) -> Option<i64> {
-        let exact = self
-            .partition
-            .details
-            .as_ref()
-            .and_then(|details| details.expires_ms);
-        exact.or_else(|| Some(timestamp_ms?.saturating_add(self.limits.age_ms?).max(self.now_ms)))
+        match self.limits.size_bytes {
+            Some(_) => None,
+            None if self.settings.is_exact => self.partition.expires_ms(),
+            None => Some(timestamp_ms?.saturating_add(self.limits.age_ms?).max(self.now_ms)),
+        }
     }
 
     fn cut_off_ms(&self) -> Option<i64> {
@@ -114,30 +116,22 @@ impl Log<'_> {
         let (partition, Some(details)) = (self.partition, &self.partition.details) else {
             return 0;
         };
-        let by_start = partition.closed_before(self.offsets.log_start);
+        let by_start = partition.deleted_bytes.filter(|_| details.has_deleted_segment);
         let by_size = self
             .limits
             .size_bytes
-            .map(|limit| details.segments.within(self.size - limit));
-        let estimate = by_start.max(by_size).max(self.expired_bytes());
-        details.due_bytes.or(estimate).unwrap_or(0)
-    }
-
-    /// An estimate counts only where a segment must have been closed among the expired records.
-    fn expired_bytes(&self) -> Option<i64> {
-        let (partition, cut_off_ms) = (self.partition, self.cut_off_ms()?);
-        if partition
+            .and_then(|limit| partition.closed_beyond(limit));
+        let by_time = || match partition
             .newest_ms
-            .is_some_and(|ms| (0..cut_off_ms).contains(&ms))
+            .is_some_and(|ms| (0..self.cut_off_ms().unwrap_or(0)).contains(&ms))
         {
-            return Some(self.size);
-        }
-        let first_kept = partition.first_younger(self.limits.age_ms?)?;
-        let spans_segment = partition.oldest_ms? < cut_off_ms.saturating_sub(self.settings.segment_ms);
-        let fills_segment = partition.bytes_before(first_kept)? > self.settings.segment_bytes;
-        partition
-            .closed_before(first_kept)
-            .filter(|_| spans_segment || fills_segment)
+            true => Some(self.size),
+            false => partition.closed_before(partition.first_younger(self.limits.age_ms?)?),
+        };
+        details
+            .due_bytes
+            .or(by_start.max(by_size).max(by_time()))
+            .unwrap_or(0)
     }
 
     fn is_overdue(&self) -> bool {
@@ -162,46 +156,11 @@ impl Log<'_> {
         is_first || is_oldest_segment || (is_in_front && self.is_overdue())
     }
 
-    fn is_held_by_transaction(&self) -> bool {
-        let details = self.partition.details.as_ref();
-        details
-            .and_then(|details| details.open_transaction)
-            .is_some_and(|first| {
-                self.topic.read_to(self.partition) >= Some(first)
-                    && self.partition.bytes_before(first) <= Some(self.size / 2)
-            })
-    }
-
-    /// Whether one segment keeps bytes that a limit or a trim would take otherwise.
+    /// Whether one segment keeps bytes that are deleted or past a limit.
     fn is_held_by_segment(&self) -> bool {
-        let partition = self.partition;
-        if self.limits.size_bytes.is_some_and(|limit| self.size / 2 >= limit) {
-            return true;
-        }
-        if partition.closed_before(self.offsets.high_watermark) != Some(0) {
-            return false;
-        }
-        let is_deleted = partition.above_start(self.size) <= self.size / 2;
-        // The engine's trim takes the active segment too.
-        let is_read = !self.settings.is_exact && self.topic.is_nearly_read(partition);
-        self.is_overdue() || is_deleted || is_read
-    }
-
-    fn kept_locally(&self, remote: &RemoteStorage) -> KeptBy {
-        match *remote {
-            RemoteStorage::Foreign { .. } => KeptBy::ForeignTiering,
-            RemoteStorage::Tiered {
-                local_age_ms,
-                is_copy_disabled,
-            } => {
-                let overdue_ms = local_age_ms.map(|ms| ms.saturating_add(UPLOADED_WITHIN_MS));
-                let overdue = overdue_ms.and_then(|ms| self.partition.local_bytes_older_than(ms));
-                match is_copy_disabled || overdue > Some(self.size / 10) {
-                    true => KeptBy::Uploads,
-                    false => KeptBy::LocalRetention,
-                }
-            }
-        }
+        self.is_overdue()
+            || self.limits.size_bytes.is_some_and(|limit| self.size / 2 >= limit)
+            || self.partition.above_start(self.size) <= self.size / 2
     }
 }
 
@@ -210,17 +169,14 @@ impl PartitionSurvey {
         self.details.as_ref()?.first_younger.get(&age_ms).copied()
     }
 
-    /// The bytes of a tiered log on the broker's own disk whose segments are older than this.
-    pub(super) fn local_bytes_older_than(&self, age_ms: i64) -> Option<i64> {
-        let offsets = OffsetSpan {
-            log_start: self.details.as_ref()?.local_start?,
-            ..*self.offsets.as_ref().ok()?
-        };
-        let local = Self {
-            offsets: Ok(offsets),
-            ..self.clone()
-        };
-        local.expiring_before(self.first_younger(age_ms)?)
+    pub(super) fn has_deleted_segment(&self) -> bool {
+        self.details
+            .as_ref()
+            .is_some_and(|details| details.has_deleted_segment)
+    }
+
+    fn expires_ms(&self) -> Option<i64> {
+        self.details.as_ref()?.expires_ms
     }
 }
 
@@ -258,18 +214,17 @@ impl TopicSurvey {
         Some(read_to.min(open.unwrap_or(i64::MAX)))
     }
 
-    /// Whether its readers are at the end of a partition, or run and have less than a tenth of it left.
-    pub(super) fn is_nearly_read(&self, partition: &PartitionSurvey) -> bool {
-        let most_unread = partition
-            .offsets
+    /// Whether its readers have reached an open transaction that keeps most of a partition from trim.
+    pub(super) fn waits_for_transaction(&self, partition: &PartitionSurvey) -> bool {
+        let first = partition
+            .details
             .as_ref()
-            .map_or(0, |offsets| offsets.count() / 10);
-        let is_near = |reader: &ReaderSurvey| {
-            let unread = reader
-                .position_on(partition)
-                .map_or(0, |position| position.unread);
-            unread == 0 || (reader.live == Some(true) && unread <= most_unread)
-        };
-        self.trimmable_to(partition).is_some() && self.counted().all(is_near)
+            .and_then(|details| details.open_transaction);
+        first
+            .zip(partition.offsets.as_ref().ok())
+            .is_some_and(|(first, offsets)| {
+                self.read_to(partition) >= Some(first)
+                    && first <= offsets.log_start.midpoint(offsets.high_watermark)
+            })
     }
 }

@@ -1,7 +1,7 @@
 //! Why the oldest bytes of a topic are still on disk, when they will go, and the one step that makes it sooner.
 //!
 //! `cause` answers for one log, `step` finds what frees most, and `words` has the sentences. On the engine the segments
-//! are known and the answer is exact. On a Kafka cluster it rests on estimates, and times are bounds.
+//! are known and the answer is exact. On a Kafka cluster bytes and times are bounds.
 mod cause;
 mod step;
 mod words;
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 pub use step::{FreeingStep, MIN_DIAGNOSED_BYTES};
-pub(super) use words::{COMPACTION_CURE, FUTURE_CURE, SECONDS_CURE};
+pub(super) use words::{COMPACTION_CURE, FUTURE_CURE, SECONDS_CURE, SEGMENT_CURE};
 
 use self::cause::LogCause;
 use super::{PartitionSurvey, TopicSurvey};
@@ -89,7 +89,7 @@ pub enum KeptBy {
     OlderThan,
     /// Trim is on, and a reader has not read them.
     Reader,
-    /// They lie in a segment that is still written to, or was until lately.
+    /// They are past a limit or deleted, and share a segment with records that are not.
     ActiveSegment,
     /// Their segment has a record with a timestamp in the future.
     FutureTimestamp,
@@ -97,11 +97,11 @@ pub enum KeptBy {
     Compaction,
     /// They are deleted or expired, and the next retention pass removes them.
     NextPass,
-    /// They lie behind a transaction that is open, which readers and trim do not pass.
+    /// Trim is on, and they lie behind a transaction that is open.
     OpenTransaction,
-    /// The topic has tiered storage, and they are younger than `local.retention.ms`.
+    /// The topic has tiered storage, and keeps a local copy.
     LocalRetention,
-    /// They are past `local.retention.ms`, and stay until they are uploaded.
+    /// The topic has tiered storage, and its uploads are switched off.
     Uploads,
     /// The topic has the tiered storage of another vendor.
     ForeignTiering,
@@ -125,7 +125,7 @@ pub struct Diagnosis {
     /// The partition with most bytes of those that have this cause.
     pub partition: i32,
     /// When the oldest bytes of that partition go, ms; absent where no time decides it. On a Kafka cluster it is the
-    /// earliest time, and for `NextPass` the latest.
+    /// earliest time, and for `NextPass` and `ActiveSegment` the latest.
     pub until_ms: Option<i64>,
     /// The cause in a few words.
     pub summary: String,
@@ -172,7 +172,7 @@ impl TopicSurvey {
             logs: logs.collect(),
         };
         let &(partition, cause) = examined.deciding()?;
-        let (step, no_step, freed) = match examined.step(partition, cause.kept_by) {
+        let (step, no_step, freed) = match examined.step(cause.kept_by) {
             Ok((step, freed)) => (Some(step), None, freed),
             Err(why) => (None, Some(why.sentence(&examined, partition)), BTreeMap::new()),
         };
@@ -233,15 +233,17 @@ impl TopicSurvey {
 }
 
 impl<'a> Examined<'a> {
-    /// The largest log among those whose cause keeps most bytes. A pass that removes a tenth of the topic comes
-    /// first, because nothing more should be deleted before it.
+    /// The largest log among those whose cause keeps most bytes. A pass that follows a trim or removes a tenth
+    /// of the topic comes first, because nothing more should be deleted before it.
     fn deciding(&self) -> Option<&(&'a PartitionSurvey, LogCause)> {
         let mut bytes: BTreeMap<KeptBy, i64> = BTreeMap::new();
         for (log, cause) in &self.logs {
             *bytes.entry(cause.kept_by).or_default() += log.size_bytes.unwrap_or(0);
         }
         let due: i64 = self.logs.iter().map(|(_, cause)| cause.due_bytes).sum();
-        let is_due = bytes.contains_key(&KeptBy::NextPass) && due >= bytes.values().sum::<i64>() / 10;
+        let is_trimmed = self.logs.iter().any(|(log, _)| log.has_deleted_segment());
+        let is_due =
+            bytes.contains_key(&KeptBy::NextPass) && (is_trimmed || due >= bytes.values().sum::<i64>() / 10);
         let (most, _) = bytes.into_iter().max_by_key(|(_, bytes)| *bytes)?;
         let kept_by = if is_due { KeptBy::NextPass } else { most };
         self.with_cause(kept_by).max_by_key(|(log, _)| log.size_bytes)

@@ -3,18 +3,15 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::cause::UPLOADED_WITHIN_MS;
-use super::{Examined, GoesEarly, KeptBy, RemoteStorage};
+use super::{Examined, GoesEarly, KeptBy};
 use crate::survey::{PartitionSurvey, TopicSurvey, scaled};
-use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, about_bytes, rounded_up, show_bytes, show_duration_ms};
+use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up, show_bytes, show_duration_ms};
 
 const MIB: i64 = 1 << 20;
-/// A smaller topic gets no step, and nothing is fetched to diagnose it.
+/// A smaller topic gets no step.
 pub const MIN_DIAGNOSED_BYTES: i64 = MIB;
 /// The ages from which on records may go, the longest first, ms.
 const FLOORS_MS: [i64; 5] = [3 * DAY_MS, DAY_MS, HOUR_MS, 10 * MINUTE_MS, 0];
-/// The values of `segment.ms` that close an active segment, the longest first.
-const ROLLS_MS: [i64; 4] = [HOUR_MS, 10 * MINUTE_MS, MINUTE_MS, 1_000];
 /// A longer floor is chosen if it frees this much of what the shortest does, percent.
 const ENOUGH_PERCENT: i64 = 75;
 const LIFT_LIMIT: &str = "once the space is free, restore the former value, or the limit stays";
@@ -24,14 +21,16 @@ const LIFT_LIMIT: &str = "once the space is free, restore the former value, or t
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct FreeingStep {
-    /// Values for `tidemark apply --set`, one for each command, in their order.
+    /// Values for `tidemark apply --set`, one for each command.
     pub settings: Vec<String>,
-    /// The bytes that it frees on all replicas; an estimate on a Kafka cluster.
+    /// The bytes that it frees at least on all replicas.
     pub frees_bytes: i64,
     /// The `olderThan` of its trim, ms.
     pub trim_older_than_ms: Option<i64>,
     /// How much of the topic's past it deletes, ms, where that is known.
     pub deletes_ms: Option<i64>,
+    /// Whether it leaves no record but the unread ones.
+    pub deletes_all: bool,
     /// Whether no reader of the topic is known, so that nothing shows that its records have been read.
     pub is_unread: bool,
     /// What has to be known or waited for.
@@ -52,8 +51,7 @@ pub(super) enum NoStep {
     /// A reader needs what would free space.
     Unread,
     NoWholeSegment,
-    /// The settings close the segment already, and only writes are missing.
-    AwaitsWrites,
+    AgesUnknown,
 }
 
 /// By partition, the bytes of its largest replica.
@@ -63,27 +61,15 @@ type Found = Result<(FreeingStep, Freed), NoStep>;
 impl TopicSurvey {
     /// The ages for which a diagnosis needs [`first_younger`](crate::survey::LogDetails::first_younger), ms.
     pub fn ages_to_diagnose(&self, trim_floor_ms: Option<i64>) -> Vec<i64> {
-        let (Some(settings), true) = (&self.disk, self.largest_replicas_bytes() >= MIN_DIAGNOSED_BYTES)
-        else {
+        let is_local = self.disk.as_ref().is_some_and(|disk| disk.remote.is_none());
+        if !is_local || self.largest_replicas_bytes() < MIN_DIAGNOSED_BYTES {
             return Vec::new();
-        };
-        match &settings.remote {
-            Some(RemoteStorage::Foreign { .. }) => Vec::new(),
-            Some(RemoteStorage::Tiered { local_age_ms, .. }) => {
-                let overdue_ms = local_age_ms.map(|ms| ms.saturating_add(UPLOADED_WITHIN_MS));
-                overdue_ms
-                    .into_iter()
-                    .chain(limits_below(*local_age_ms))
-                    .collect()
-            }
-            None => {
-                let mut ages = Vec::from_iter(self.limits.and_then(|limits| limits.age_ms));
-                if self.looks_like_state().is_none() && !self.is_kept_long() {
-                    ages.extend(self.floors_ms(trim_floor_ms));
-                }
-                ages
-            }
         }
+        let mut ages = Vec::from_iter(self.limits.and_then(|limits| limits.age_ms));
+        if self.looks_like_state().is_none() && !self.is_kept_long() {
+            ages.extend(self.floors_ms(trim_floor_ms));
+        }
+        ages
     }
 
     fn largest_replicas_bytes(&self) -> i64 {
@@ -102,43 +88,40 @@ impl TopicSurvey {
     }
 }
 
-/// The floors that can be a lasting limit by age instead of this one.
-fn limits_below(limit_ms: Option<i64>) -> impl Iterator<Item = i64> {
-    let floors = FLOORS_MS.into_iter();
-    floors.filter(move |ms| (HOUR_MS..limit_ms.unwrap_or(i64::MAX)).contains(ms))
-}
-
 impl Examined<'_> {
-    /// The step for the cause of the `largest` log that has it.
-    pub(super) fn step(&self, largest: &PartitionSurvey, kept_by: KeptBy) -> Found {
+    /// The step for a topic whose bytes have this cause.
+    pub(super) fn step(&self, kept_by: KeptBy) -> Found {
+        use KeptBy::{ActiveSegment, FutureTimestamp, NoLimit, RetentionBytes, RetentionMs};
         let topic = self.topic;
-        let is_limit = match kept_by {
-            KeptBy::RetentionMs | KeptBy::RetentionBytes | KeptBy::NoLimit => true,
-            KeptBy::ActiveSegment | KeptBy::FutureTimestamp => false,
-            KeptBy::LocalRetention => return self.shorter_local_retention(),
-            _ => return Err(NoStep::Cause(kept_by)),
-        };
-        if !self.terms.has_all_readers {
-            return Err(NoStep::ReadersMissing);
+        if !matches!(
+            kept_by,
+            RetentionMs | RetentionBytes | NoLimit | ActiveSegment | FutureTimestamp
+        ) {
+            return Err(NoStep::Cause(kept_by));
         }
-        if topic.goes_early(self.terms.now_ms) == Some(GoesEarly::TimestampsInSeconds) {
-            return Err(NoStep::Seconds);
-        }
-        let size_limit = topic.limits.and_then(|limits| limits.size_bytes);
-        let exceeded = size_limit.filter(|limit| largest.size_bytes.unwrap_or(0) / 2 >= *limit);
-        match (topic.looks_like_state(), exceeded) {
-            _ if topic.largest_replicas_bytes() < MIN_DIAGNOSED_BYTES => Err(NoStep::Small),
-            // That step only lets a limit act which the topic has.
-            (_, Some(limit)) if kept_by == KeptBy::ActiveSegment && !topic.compacted => {
-                self.smaller_segments(limit)
+        let lacks_age = |log: &PartitionSurvey| !log.is_empty() && log.oldest_ms.is_none();
+        match topic.looks_like_state() {
+            _ if !self.terms.has_all_readers => Err(NoStep::ReadersMissing),
+            _ if topic.goes_early(self.terms.now_ms) == Some(GoesEarly::TimestampsInSeconds) => {
+                Err(NoStep::Seconds)
             }
-            (Some(why), _) => Err(NoStep::State(why)),
+            _ if topic.largest_replicas_bytes() < MIN_DIAGNOSED_BYTES => Err(NoStep::Small),
+            Some(why) => Err(NoStep::State(why)),
             _ if topic.is_kept_long() => Err(NoStep::KeptLong),
-            _ if kept_by == KeptBy::FutureTimestamp => self.size_limit(Some(kept_by)),
-            _ if !is_limit => self.roll_and_trim(largest),
-            _ if self.is_unread() => self.shorter_retention(),
+            _ if self.logs.iter().any(|(log, _)| lacks_age(log)) => Err(NoStep::AgesUnknown),
+            _ if kept_by == FutureTimestamp => self.size_limit(Some(kept_by)),
+            // Trim deletes nothing without a reader.
+            _ if self.is_unread() => preferably(self.shorter_retention(), self.size_limit(None)),
+            // Unlike trim, expiry also frees the active segment of an idle log.
+            _ if topic.has_known_reader() && !self.is_behind() => {
+                preferably(self.trim(), self.shorter_retention())
+            }
             _ => self.trim(),
         }
+    }
+
+    fn is_behind(&self) -> bool {
+        self.topic.counted().any(|reader| reader.unread() > 0)
     }
 
     fn is_unread(&self) -> bool {
@@ -182,27 +165,22 @@ impl Examined<'_> {
         tried.into_iter().find(|(_, freed)| total(freed) >= enough)
     }
 
-    /// The time from the oldest record up to a floor.
-    fn past_before(&self, floor_ms: i64) -> Option<i64> {
-        let oldest_ms = self.logs.iter().filter_map(|(log, _)| log.oldest_ms).min()?;
-        Some(
-            self.terms
-                .now_ms
-                .saturating_sub(floor_ms)
-                .saturating_sub(oldest_ms),
-        )
-        .filter(|ms| *ms > 0)
-    }
-
-    fn trim_step(&self, floor_ms: i64) -> FreeingStep {
+    /// A step that sets `key` to a floor, with how much of the past that deletes.
+    fn step_by_age(&self, key: &str, floor_ms: i64) -> FreeingStep {
         let floor = match floor_ms {
             0 => "0s".to_owned(),
             ms => show_duration_ms(ms),
         };
+        let oldest_ms = self.logs.iter().filter_map(|(log, _)| log.oldest_ms).min();
+        let past_ms = oldest_ms.map(|ms| self.terms.now_ms.saturating_sub(floor_ms).saturating_sub(ms));
+        let has_younger = |log: &PartitionSurvey| {
+            !log.is_empty() && log.first_younger(floor_ms).is_some_and(|first| first < i64::MAX)
+        };
         FreeingStep {
-            settings: vec![format!("trim.olderThan={floor}")],
-            trim_older_than_ms: Some(floor_ms),
-            deletes_ms: self.past_before(floor_ms),
+            settings: vec![format!("{key}={floor}")],
+            deletes_ms: past_ms.filter(|ms| *ms > 0),
+            deletes_all: floor_ms == 0 || !self.logs.iter().any(|(log, _)| has_younger(log)),
+            is_unread: self.is_unread(),
             ..FreeingStep::default()
         }
     }
@@ -214,63 +192,29 @@ impl Examined<'_> {
             let below = topic.trimmable_to(log)?.min(log.first_younger(floor_ms)?);
             match self.settings.is_exact {
                 true => log.expiring_before(below),
-                false => log
-                    .closed_before(below)
-                    .filter(|_| below > log.offsets.as_ref().map_or(0, |at| at.log_start)),
+                false => log.closed_before(below),
             }
         });
         let Some((floor_ms, freed)) = chosen else {
             let read = self.freed(|log| log.closed_before(topic.trimmable_to(log)?));
-            let is_behind = topic.counted().any(|reader| reader.unread() > 0);
-            return Err(match read.is_empty() && is_behind {
-                true => NoStep::Unread,
-                false => NoStep::NoWholeSegment,
-            });
+            let closed = self.freed(|log| log.closed_before(i64::MAX));
+            return Err(
+                if self.logs.iter().any(|(log, _)| topic.waits_for_transaction(log)) {
+                    NoStep::Cause(KeptBy::OpenTransaction)
+                } else if read.is_empty() && !closed.is_empty() && self.is_behind() {
+                    NoStep::Unread
+                } else if closed.is_empty() {
+                    NoStep::Cause(KeptBy::ActiveSegment)
+                } else {
+                    NoStep::NoWholeSegment
+                },
+            );
         };
-        self.found(self.trim_step(floor_ms), freed)
-    }
-
-    /// A lower `segment.ms` closes the active segment at the next write, and trim can then free it.
-    fn roll_and_trim(&self, largest: &PartitionSurvey) -> Found {
-        let (topic, now_ms) = (self.topic, self.terms.now_ms);
-        let is_taken = |log: &PartitionSurvey| log.is_empty() || topic.is_nearly_read(log);
-        if self.settings.is_exact {
-            return self.trim().or(Err(NoStep::Cause(KeptBy::ActiveSegment)));
-        }
-        if !is_taken(largest) || (self.is_unread() && !largest.is_empty()) {
-            return Err(NoStep::Cause(KeptBy::ActiveSegment));
-        }
-        // The age of a segment whose records are all deleted is unknown, and this is as low as a first step sets it.
-        if largest.is_empty() && self.settings.segment_ms <= HOUR_MS {
-            return Err(NoStep::AwaitsWrites);
-        }
-        // Kafka compares the timestamp of a new batch with that of the segment's first.
-        let age_ms = largest
-            .oldest_ms
-            .map_or(MINUTE_MS + 1, |ms| now_ms.saturating_sub(ms));
-        let roll_ms = ROLLS_MS.into_iter().find(|ms| *ms < age_ms);
-        let roll_ms = roll_ms.filter(|ms| *ms < self.settings.segment_ms);
-        let roll_ms = roll_ms.ok_or(NoStep::AwaitsWrites)?;
-        let mut step = FreeingStep::default();
-        let mut condition = "the segment closes with the next write to each partition".to_owned();
-        if !largest.is_empty() {
-            let idle_ms = now_ms.saturating_sub(largest.newest_ms.unwrap_or(now_ms)).max(0);
-            let mut floors = topic.floors_ms(self.terms.trim_floor_ms).into_iter();
-            let too_young = topic.min_age_ms.map_or(NoStep::NoWholeSegment, NoStep::MinAge);
-            step = self.trim_step(floors.find(|ms| *ms <= idle_ms).ok_or(too_young)?);
-            condition.push_str(", so trim only after that write has been read");
-        }
-        if roll_ms < HOUR_MS {
-            condition.push_str("; then restore segment.ms");
-        }
-        step.settings
-            .insert(0, format!("segment.ms={}", show_duration_ms(roll_ms)));
-        step.condition = Some(condition);
-        let is_held = |log: &PartitionSurvey| {
-            let mut held = self.with_cause(KeptBy::ActiveSegment);
-            is_taken(log) && held.any(|(held, _)| held.partition == log.partition)
+        let step = FreeingStep {
+            trim_older_than_ms: Some(floor_ms),
+            ..self.step_by_age("trim.olderThan", floor_ms)
         };
-        self.found(step, self.freed(|log| log.size_bytes.filter(|_| is_held(log))))
+        self.found(step, freed)
     }
 
     /// The bytes of a partition that a counted reader has not read, at most.
@@ -283,41 +227,13 @@ impl Examined<'_> {
         unread.max().unwrap_or(0)
     }
 
-    /// The guard accepts a step by size only where no `minAge` needs the records, and a reader or nobody has a position.
-    fn check_size_step(&self) -> Result<(), NoStep> {
-        match self.topic.min_age_ms {
-            Some(ms) => Err(NoStep::MinAge(ms)),
-            None if self.is_unread() || self.topic.has_known_reader() => Ok(()),
-            None => Err(NoStep::Unread),
-        }
-    }
-
-    /// The size rule takes a segment once the rest of the log reaches the limit, so segments have to be smaller than it.
-    fn smaller_segments(&self, limit: i64) -> Found {
-        self.check_size_step()?;
-        let segment_bytes = (limit / 2 / MIB).max(1) * MIB;
-        if self.settings.segment_bytes <= segment_bytes {
-            return Err(NoStep::AwaitsWrites);
-        }
-        if self.most_unread_bytes() > limit / 2 {
-            return Err(NoStep::Unread);
-        }
-        let step = FreeingStep {
-            settings: vec![format!("segment.bytes={}", show_bytes(segment_bytes))],
-            is_unread: self.is_unread(),
-            condition: Some(format!(
-                "the space comes free once another {0} is written to a partition; from then on a reader that is {0} \
-                 behind loses records, so raise retention.bytes first if that is too little",
-                about_bytes(limit)
-            )),
-            ..FreeingStep::default()
-        };
-        self.found(step, self.freed(|log| Some(log.size_bytes? - limit)))
-    }
-
     /// A size limit for the logs that have this cause, or for all. The size rule takes no notice of timestamps.
     fn size_limit(&self, kept_by: Option<KeptBy>) -> Found {
-        self.check_size_step()?;
+        match self.topic.min_age_ms {
+            Some(ms) => return Err(NoStep::MinAge(ms)),
+            None if !self.is_unread() && !self.topic.has_known_reader() => return Err(NoStep::Unread),
+            None => {}
+        }
         let limit_ms = self.topic.limits.and_then(|limits| limits.age_ms);
         let mut positions = self.topic.counted().flat_map(|reader| &reader.positions);
         // Such a record stays only because of the segment that would go.
@@ -341,51 +257,30 @@ impl Examined<'_> {
             condition: Some(format!("this also deletes young records; {LIFT_LIMIT}")),
             ..FreeingStep::default()
         };
-        let gone =
-            |log: &PartitionSurvey| Some(log.details.as_ref()?.segments.within(log.size_bytes? - limit));
-        self.found(step, self.freed(gone))
+        self.found(step, self.freed(|log| log.closed_beyond(limit)))
     }
 
-    /// Trim deletes nothing without a reader, so such a topic gets a lower limit.
     fn shorter_retention(&self) -> Found {
         let floors = self.topic.floors_ms(self.terms.trim_floor_ms).into_iter();
-        let gone = |log: &PartitionSurvey, floor_ms: i64| log.expiring_before(log.first_younger(floor_ms)?);
-        let chosen = self.longest_floor(floors.filter(|ms| *ms >= HOUR_MS), gone);
-        let by_age = chosen
-            .ok_or(NoStep::NoWholeSegment)
-            .and_then(|(floor_ms, freed)| {
-                let step = FreeingStep {
-                    settings: vec![format!("retention.ms={}", show_duration_ms(floor_ms))],
-                    deletes_ms: self.past_before(floor_ms),
-                    is_unread: true,
-                    condition: Some(LIFT_LIMIT.to_owned()),
-                    ..FreeingStep::default()
-                };
-                self.found(step, freed)
-            });
-        match (by_age, self.size_limit(None)) {
-            (Ok(by_age), Ok(by_size)) if by_age.0.frees_bytes < by_size.0.frees_bytes / 2 => Ok(by_size),
-            (Ok(by_age), _) => Ok(by_age),
-            (Err(_), by_size) => by_size,
-        }
-    }
-
-    /// Remote storage still has what a lower `local.retention.ms` removes.
-    fn shorter_local_retention(&self) -> Found {
-        let Some(RemoteStorage::Tiered { local_age_ms, .. }) = self.settings.remote else {
-            return Err(NoStep::Cause(KeptBy::LocalRetention));
+        let gone = |log: &PartitionSurvey, floor_ms: i64| {
+            log.expiring_before(log.first_younger(floor_ms).filter(|_| !log.is_empty())?)
         };
-        let chosen = self.longest_floor(
-            limits_below(local_age_ms),
-            PartitionSurvey::local_bytes_older_than,
-        );
-        let (floor_ms, freed) = chosen.ok_or(NoStep::Cause(KeptBy::LocalRetention))?;
-        let condition = "this deletes no record, and only segments that are uploaded leave the disk";
+        let chosen = self.longest_floor(floors.filter(|ms| *ms >= HOUR_MS), gone);
+        let (floor_ms, freed) = chosen.ok_or(NoStep::NoWholeSegment)?;
         let step = FreeingStep {
-            settings: vec![format!("local.retention.ms={}", show_duration_ms(floor_ms))],
-            condition: Some(condition.to_owned()),
-            ..FreeingStep::default()
+            condition: Some(LIFT_LIMIT.to_owned()),
+            ..self.step_by_age("retention.ms", floor_ms)
         };
         self.found(step, freed)
+    }
+}
+
+/// The `first` step, unless the `other` frees more than twice as much.
+fn preferably(first: Found, other: Found) -> Found {
+    let frees = |found: &Found| found.as_ref().map_or(0, |(step, _)| step.frees_bytes);
+    if frees(&first) < frees(&other) / 2 {
+        other
+    } else {
+        first
     }
 }

@@ -1,8 +1,8 @@
 use super::*;
 use crate::contract::ReaderKind;
 use crate::survey::{
-    DirectorySurvey, LogDetails, OffsetSpan, PositionSurvey, ReaderSurvey, RetentionLimits, SharedStep,
-    Survey,
+    DirectorySurvey, LogDetails, OffsetSpan, PositionSurvey, ReaderSurvey, RetentionLimits, SegmentEnd,
+    SharedStep, Survey,
 };
 
 const MIB: i64 = 1 << 20;
@@ -42,11 +42,22 @@ fn topic(name: &str, records: i64, read: i64, retention_days: i64) -> TopicSurve
         ..TopicSurvey::new(name)
     };
     let mut details = LogDetails::default();
-    details.segments.typical_bytes = Some(MIB);
+    details
+        .segments
+        .ends
+        .extend((1..records).map(|offset| SegmentEnd {
+            offset,
+            bytes_before: offset * MIB,
+        }));
     for age_ms in topic.ages_to_diagnose(None) {
-        details
-            .first_younger
-            .insert(age_ms, (records - age_ms / HOUR_MS).max(0));
+        details.first_younger.insert(
+            age_ms,
+            if age_ms < HOUR_MS {
+                i64::MAX
+            } else {
+                (records - age_ms / HOUR_MS).max(0)
+            },
+        );
     }
     topic.partitions[0].details = Some(Box::new(details));
     topic
@@ -79,7 +90,10 @@ fn the_longest_floor_that_frees_most_of_it_is_advised() {
         min_age_ms: Some(DAY_MS),
         ..topic("a", 20, 20, 30)
     };
-    assert_eq!(step(kept).unwrap_err(), "no whole segment is read and old enough");
+    assert_eq!(
+        step(kept).unwrap_err(),
+        "no whole segment is known to be read and old enough"
+    );
     assert!(
         step(topic("a", 20, 0, 30))
             .unwrap_err()
@@ -119,4 +133,35 @@ fn the_largest_saving_comes_first_and_what_is_kept_for_months_last() {
         Vec::from_iter(steps.iter().map(SharedStep::names)),
         [["runaway"], ["a"]]
     );
+}
+
+#[test]
+fn a_step_that_empties_a_topic_says_so_and_comes_last() {
+    let mut idle = topic("idle", 100, 100, 7);
+    let details = idle.partitions[0].details.as_mut().unwrap();
+    details.segments.ends.clear();
+    details
+        .first_younger
+        .values_mut()
+        .take(5)
+        .for_each(|first| *first = i64::MAX);
+    let survey = diagnosed(vec![topic("busy", 20, 20, 7), idle]);
+    let replicas = [("busy", 0, 20 * MIB), ("idle", 0, 100 * MIB)];
+    let directory = DirectorySurvey::new(&survey, replicas.into_iter(), true);
+    let steps = SharedStep::of_topics(directory.topics.iter());
+    assert_eq!(steps[1].step.settings, ["retention.ms=3d"]);
+    assert_eq!(steps[1].freed_bytes, 100 * MIB);
+    assert!(steps[1].cautions().contains("all records") && !steps[0].cautions().contains("all records"));
+}
+
+#[test]
+fn no_time_is_promised_under_a_size_limit() {
+    let mut limited = topic("a", 20, 20, 7);
+    limited.limits.as_mut().unwrap().size_bytes = Some(21 * MIB);
+    let survey = diagnosed(vec![limited, topic("b", 20, 20, 7)]);
+    let has_time = survey
+        .topics
+        .iter()
+        .map(|one| one.shown_diagnosis(NOW).unwrap().contains("at least"));
+    assert_eq!(Vec::from_iter(has_time), [false, true]);
 }

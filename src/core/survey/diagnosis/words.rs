@@ -1,6 +1,6 @@
 //! A diagnosis in words, and its step as commands.
 use super::step::NoStep;
-use super::{Diagnosis, Examined, FreeingStep, KeptBy, RemoteStorage};
+use super::{Examined, FreeingStep, KeptBy, RemoteStorage};
 use crate::survey::{PartitionSurvey, ReaderSurvey, TopicSurvey};
 use crate::telemetry::text;
 use crate::trim::list_readers;
@@ -9,9 +9,10 @@ use crate::units::{about_bytes, about_duration_ms, rounded_up, show_bytes, show_
 /// How long the trim of a step watches the readers. It is short, because a disk is filling up.
 const WATCHED_FOR: &str = "10s";
 
-/// What prevents and what causes timestamps in the future.
-pub(in crate::survey) const FUTURE_CURE: &str = "correct the producer's clock, and set message.timestamp.after.max.ms \
-     (before Kafka 3.6: message.timestamp.difference.max.ms)";
+pub(in crate::survey) const FUTURE_CURE: &str =
+    "correct the producer's clock, or set message.timestamp.type=LogAppendTime";
+pub(in crate::survey) const SEGMENT_CURE: &str =
+    "only whole segments leave the disk; a lower segment.ms closes the active one at the next write";
 pub(in crate::survey) const SECONDS_CURE: &str =
     "have the producer send milliseconds, or set message.timestamp.type=LogAppendTime";
 
@@ -27,49 +28,51 @@ impl Examined<'_> {
                 let reader = topic.reader_behind(largest, topic.trim_older_than_ms.unwrap_or(0));
                 reader.map_or_else(|| "a reader".to_owned(), named)
             }
-            KeptBy::ActiveSegment => match self.with_cause(kept_by).count() {
-                1 => "the active segment".to_owned(),
-                count => format!("{count} active segments"),
-            },
+            KeptBy::ActiveSegment if largest.is_empty() => "the active segment".to_owned(),
+            KeptBy::ActiveSegment => "a segment with younger records".to_owned(),
             KeptBy::FutureTimestamp => "a future timestamp".to_owned(),
             KeptBy::Compaction => "compaction".to_owned(),
             KeptBy::NextPass => "the next pass".to_owned(),
             KeptBy::OpenTransaction => "an open transaction".to_owned(),
             KeptBy::LocalRetention => "local.retention.ms".to_owned(),
-            KeptBy::Uploads => "pending uploads".to_owned(),
+            KeptBy::Uploads => "disabled uploads".to_owned(),
             KeptBy::ForeignTiering => "remote storage".to_owned(),
         }
     }
 
     /// What to do or to wait for under a cause that no command removes.
     fn cure(&self, largest: &PartitionSurvey, kept_by: KeptBy) -> String {
-        let (topic, number) = (self.topic, largest.partition);
+        let topic = self.topic;
         match (kept_by, &self.settings.remote) {
             (KeptBy::NextPass, _) => "wait for the next retention pass before you delete more".to_owned(),
             (KeptBy::Compaction, _) => COMPACTION_CURE.to_owned(),
             (KeptBy::Reader, _) => "let that reader catch up, or ignore it if it is abandoned".to_owned(),
             (KeptBy::OlderThan, _) => "a lower trim.olderThan frees it sooner".to_owned(),
             (KeptBy::OpenTransaction, _) => {
-                let mut positions = topic.counted().filter_map(|reader| reader.position_on(largest));
+                let waiting = topic
+                    .partitions
+                    .iter()
+                    .find(|log| topic.waits_for_transaction(log));
+                let log = waiting.unwrap_or(largest);
+                let number = log.partition;
+                let mut positions = topic.counted().filter_map(|reader| reader.position_on(log));
                 let cure = match positions.find_map(|position| position.open_transaction) {
                     Some(open) => open.next_step(&topic.name, number),
                     None => "it ends with the producer's transaction.timeout.ms".to_owned(),
                 };
                 format!("trim does not pass the transaction on partition {number}; {cure}")
             }
-            (KeptBy::Uploads, Some(RemoteStorage::Tiered { is_copy_disabled: true, .. })) => {
+            (KeptBy::Uploads, _) => {
                 "remote.log.copy.disable is true, so new segments stay on disk; set it to false".to_owned()
             }
-            (KeptBy::Uploads, _) => "segments are past local.retention.ms, and a broker removes only those that it \
-                 has uploaded; if this lasts, uploads have stalled, so look at the metric RemoteCopyLagBytes and the \
-                 broker's log"
-                .to_owned(),
             (_, Some(RemoteStorage::Foreign { local_key })) => format!(
                 "lower {} with the vendor's tools; a trim or a lower retention.ms deletes from remote storage first",
                 text::name(local_key)
             ),
-            (KeptBy::LocalRetention, _) => "a lower local.retention.bytes frees what is uploaded".to_owned(),
-            _ => "a segment goes only as a whole, so lower segment.ms or segment.bytes".to_owned(),
+            (KeptBy::LocalRetention, _) => {
+                "a segment leaves the disk once it is closed, uploaded and past local.retention.ms".to_owned()
+            }
+            _ => SEGMENT_CURE.to_owned(),
         }
     }
 }
@@ -101,10 +104,8 @@ impl NoStep {
                 ),
                 None => "no reader is known".to_owned(),
             },
-            Self::NoWholeSegment => "no whole segment is read and old enough".to_owned(),
-            Self::AwaitsWrites => {
-                "its settings close the segment with the next writes; look again then".to_owned()
-            }
+            Self::NoWholeSegment => "no whole segment is known to be read and old enough".to_owned(),
+            Self::AgesUnknown => "nothing is advised: the age of its oldest record is unknown".to_owned(),
         }
     }
 }
@@ -131,9 +132,13 @@ impl FreeingStep {
         let unread = self.is_unread.then(|| {
             "no reader is known, so first make sure that none reads without commits, as Spark and Flink can".to_owned()
         });
-        let past = self
-            .deletes_ms
-            .map(|ms| format!("up to {} of records are deleted", about_duration_ms(ms)));
+        let past = match (self.deletes_all, self.is_unread) {
+            (true, true) => Some("all records are deleted".to_owned()),
+            (true, false) => Some("all records are deleted, except unread ones".to_owned()),
+            (false, _) => self
+                .deletes_ms
+                .map(|ms| format!("up to {} of records are deleted", about_duration_ms(ms))),
+        };
         [past, unread, self.condition.clone()]
             .into_iter()
             .flatten()
@@ -197,10 +202,13 @@ impl TopicSurvey {
             );
             let within = left.map_or_else(String::new, |left| format!(", within {left}"));
             return Some(format!(
-                "{about}{due} is deleted or expired, and the next retention pass removes it{within}"
+                "{about}{due} is deleted or expired, and the next retention pass removes the whole segments of it{within}"
             ));
         }
         let until = match left {
+            Some(left) if diagnosis.kept_by == KeptBy::ActiveSegment && !is_exact => {
+                format!(" for at most another {left}")
+            }
             Some(left) if is_exact => format!(" for another {left}"),
             Some(left) if diagnosis.until_ms > Some(now_ms) => format!(" for at least another {left}"),
             _ => String::new(),
@@ -209,27 +217,5 @@ impl TopicSurvey {
             "its oldest bytes are kept by {}{until}",
             diagnosis.summary
         ))
-    }
-
-    /// The step of its diagnosis as a next step, or why there is none.
-    pub fn shown_step(&self, flags: &str) -> Option<String> {
-        let Diagnosis { step, no_step, .. } = self.diagnosis.as_ref()?;
-        let Some(step) = step else { return no_step.clone() };
-        let disk = self.disk.as_ref()?;
-        let about = if disk.is_exact { "" } else { "about " };
-        let frees = format!("to free {about}{}", about_bytes(step.frees_bytes));
-        let cautions = match step.cautions() {
-            none if none.is_empty() => String::new(),
-            cautions => format!(" ({})", cautions.join("; ")),
-        };
-        let commands = step.commands(flags, &[&self.name]);
-        Some(match (disk.is_declared, commands.as_slice()) {
-            (true, _) => format!(
-                "{frees}{cautions}, set {} in its Topic",
-                step.settings.join(" and then ")
-            ),
-            (false, [only]) => format!("{frees}{cautions}: {only}"),
-            (false, several) => format!("{frees}{cautions}, run `{}`", several.join("`, then `")),
-        })
     }
 }

@@ -1,0 +1,108 @@
+//! Reads stretches of logs to see where their segments end. A fetch never crosses the end of a segment.
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use crate::check::survey::BatchRun;
+use crate::check::unread::RemoteLogReader;
+use crate::client::{ClusterClient, TopicPartition};
+use crate::observe::fetch_limit::FetchLimit;
+
+/// The most bytes of one fetch from one log. A batch of the default `max.message.bytes` fits.
+const FETCH_BYTES: i64 = 2 << 20;
+/// The bytes of all logs that are fetched at a time.
+const CHUNK_BYTES: i64 = 8 << 20;
+/// The fetches from one log, each of which ends with its segment.
+const MAX_ROUNDS: usize = 64;
+
+/// A stretch of a log, and the segments that it has shown so far.
+#[derive(Debug)]
+pub struct LogScan {
+    /// What is left to read, up to the high watermark.
+    pub offsets: Range<i64>,
+    /// The size of the whole log.
+    log_bytes: i64,
+    /// It stops after so many more bytes.
+    bytes_left: i64,
+    /// All but the last are closed. The first may have begun earlier.
+    pub segments: Vec<ScannedSegment>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct ScannedSegment {
+    /// The offset after its last batch that was read.
+    pub end: i64,
+    pub bytes: i64,
+    pub is_closed: bool,
+    pub first_batch_bytes: i64,
+    /// The timestamps of its first and its newest batch of data, ms.
+    pub first_ms: Option<i64>,
+    pub newest_ms: Option<i64>,
+}
+
+impl LogScan {
+    pub fn new(offsets: Range<i64>, log_bytes: i64, max_bytes: i64) -> Self {
+        Self {
+            offsets,
+            log_bytes,
+            bytes_left: max_bytes,
+            segments: Vec::new(),
+        }
+    }
+
+    fn add(&mut self, batch: &BatchRun) {
+        let open = self.segments.pop_if(|last| !last.is_closed);
+        let timestamp_ms = Some(batch.oldest_ms).filter(|ms| (0..i64::MAX).contains(ms));
+        self.segments.push(ScannedSegment {
+            end: batch.offsets.end,
+            bytes: open.map_or(0, |open| open.bytes) + batch.bytes,
+            is_closed: batch.ends_segment,
+            first_batch_bytes: open.map_or(batch.bytes, |open| open.first_batch_bytes),
+            first_ms: open.and_then(|open| open.first_ms).or(timestamp_ms),
+            newest_ms: open.and_then(|open| open.newest_ms).max(timestamp_ms),
+        });
+        self.offsets.start = batch.offsets.end;
+        self.bytes_left -= batch.bytes;
+    }
+}
+
+/// Reads the stretches side by side, as far as `limit` allows. One whose fetch fails or brings nothing stops there.
+pub async fn read_all(
+    limit: &FetchLimit<'_, impl ClusterClient>,
+    scans: &mut BTreeMap<TopicPartition, LogScan>,
+) {
+    for _ in 0..MAX_ROUNDS {
+        let mut due = Vec::from_iter(&mut *scans);
+        due.retain(|(_, scan)| !scan.offsets.is_empty() && scan.bytes_left > 0);
+        due.sort_by_key(|(_, scan)| scan.log_bytes);
+        // Small logs ask for little, so that many share a request.
+        while let Some((_, largest)) = due.last() {
+            let bytes = largest.log_bytes.clamp(1, FETCH_BYTES);
+            let count = usize::try_from(CHUNK_BYTES / bytes).unwrap_or(1);
+            let chunk = due.split_off(due.len().saturating_sub(count));
+            let bytes = i32::try_from(bytes).unwrap_or(i32::MAX);
+            let offsets = BTreeMap::from_iter(
+                chunk
+                    .iter()
+                    .map(|(key, scan)| ((*key).clone(), scan.offsets.start)),
+            );
+            let Some(mut responses) = limit.fetch_each(&offsets, bytes).await else {
+                return;
+            };
+            for (partition, scan) in chunk {
+                let reader = RemoteLogReader {
+                    client: limit.client,
+                    partition,
+                    high_watermark: scan.offsets.end,
+                    compacted: false,
+                };
+                let response = responses.remove(partition).and_then(Result::ok);
+                match response.and_then(|response| reader.runs(&response, scan.offsets.start, bytes).ok()) {
+                    Some(fetched) if !fetched.runs.is_empty() => {
+                        fetched.runs.iter().for_each(|batch| scan.add(batch))
+                    }
+                    _ => scan.bytes_left = 0,
+                }
+            }
+        }
+    }
+}
