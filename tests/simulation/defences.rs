@@ -5,9 +5,10 @@ use tidemark_simulation::{Breach, Defence, Setup, Simulation};
 
 use crate::common::TRIMMED;
 
-/// Searches histories with these troubles until one has this breach for want of a defence.
+/// Searches histories with these troubles until one has this breach for want of a defence. It begins with the
+/// seed that had it last, and prints the one to record here after a change of the model.
 #[track_caller]
-fn is_caught(defence: Defence, troubles: &[Step], breach: Breach) {
+fn is_caught(defence: Defence, troubles: &[Step], breach: Breach, first_seed: u64) {
     let has_it = |seed: &u64| {
         let setup = Setup {
             seed: *seed,
@@ -18,7 +19,7 @@ fn is_caught(defence: Defence, troubles: &[Step], breach: Breach) {
             .violation
             .is_some_and(|found| found.breach == breach)
     };
-    let seed = (1..=2_000)
+    let seed = (first_seed..first_seed + 2_000)
         .find(has_it)
         .expect("a history that needs the defence");
     eprintln!("{defence:?}, {breach:?}: seed {seed}");
@@ -28,7 +29,7 @@ fn is_caught(defence: Defence, troubles: &[Step], breach: Breach) {
 #[test]
 fn without_agreement_a_lagging_broker_hides_a_group() {
     let troubles = [Step::Lag, Step::ElectCoordinator, Step::Reconnect];
-    is_caught(Defence::Agreement, &troubles, Breach::FalseReport);
+    is_caught(Defence::Agreement, &troubles, Breach::FalseReport, 3);
 }
 
 #[test]
@@ -37,33 +38,39 @@ fn without_agreement_a_deposed_coordinator_is_believed() {
         Defence::Agreement,
         &[Step::CutOff, Step::Reconnect],
         Breach::TrimmedUnread,
+        41,
     );
 }
 
 #[test]
 fn without_the_barrier_trim_passes_a_reset() {
-    is_caught(Defence::Barrier, &[Step::ElectCoordinator], Breach::TrimmedUnread);
+    is_caught(
+        Defence::Barrier,
+        &[Step::ElectCoordinator],
+        Breach::TrimmedUnread,
+        3,
+    );
 }
 
 #[test]
 fn without_epochs_new_records_count_as_read() {
-    is_caught(Defence::Epochs, &[Step::ElectUnclean], Breach::TrimmedUnread);
+    is_caught(Defence::Epochs, &[Step::ElectUnclean], Breach::TrimmedUnread, 2);
 }
 
 #[test]
 fn without_the_deadline_trim_deletes_from_a_new_topic() {
     let troubles = [Step::Freeze, Step::SpoilWrite, Step::Replace];
-    is_caught(Defence::Deadline, &troubles, Breach::TrimmedYoung);
+    is_caught(Defence::Deadline, &troubles, Breach::TrimmedYoung, 128);
 }
 
 #[test]
 fn without_the_lease_two_leaders_write() {
-    is_caught(Defence::Lease, &[Step::TakeOver], Breach::WroteWithoutLease);
+    is_caught(Defence::Lease, &[Step::TakeOver], Breach::WroteWithoutLease, 1);
 }
 
 #[test]
 fn without_the_mode_observe_writes() {
-    is_caught(Defence::Mode, &[Step::ToggleObserve], Breach::WroteInObserve);
+    is_caught(Defence::Mode, &[Step::ToggleObserve], Breach::WroteInObserve, 21);
 }
 
 #[test]
@@ -72,29 +79,35 @@ fn without_the_margin_a_lowering_takes_a_record_a_minute_later() {
         Defence::Margin,
         &[Step::LowerNearLimit],
         Breach::LoweredBehindReader,
+        15,
     );
 }
 
 #[test]
 fn without_the_margin_trim_follows_a_reader_at_once() {
-    is_caught(Defence::Margin, &[], Breach::TrimmedWithinMargin);
+    is_caught(Defence::Margin, &[], Breach::TrimmedWithinMargin, 3);
 }
 
 #[test]
 fn without_the_rollback_a_reset_stays_overtaken() {
-    is_caught(Defence::Rollback, &[Step::LowerAndReset], Breach::NotRolledBack);
+    is_caught(
+        Defence::Rollback,
+        &[Step::LowerAndReset],
+        Breach::NotRolledBack,
+        1,
+    );
 }
 
 #[test]
 fn without_the_lock_trim_takes_the_record_that_a_lowering_rests_on() {
     let troubles = [Step::LowerBehindShield, Step::SpoilWrite];
-    is_caught(Defence::TrimLock, &troubles, Breach::LoweredBehindReader);
+    is_caught(Defence::TrimLock, &troubles, Breach::LoweredBehindReader, 198);
 }
 
 #[test]
 fn without_the_last_read_a_raise_overwrites_a_higher_value() {
     let troubles = [Step::RaiseAndAlter, Step::Freeze, Step::SpoilWrite];
-    is_caught(Defence::LastRead, &troubles, Breach::LoweredUnchecked);
+    is_caught(Defence::LastRead, &troubles, Breach::LoweredUnchecked, 86);
 }
 
 /// Too rare and too slow for a random search.
