@@ -56,7 +56,7 @@ use state::state_check::StateCheck;
 use tidemark_broker::groups::Groups;
 use tidemark_broker::limits::Limits;
 use tidemark_broker::transactions::Transactions;
-use tidemark_core::contract::{EngineEvent, ObservedTopic, PassReport, PolicyRules};
+use tidemark_core::contract::{EngineEvent, FollowedRules, ObservedTopic, PassReport};
 use tidemark_core::telemetry::metrics::Metrics;
 use topics::registry::TopicRegistry;
 use upkeep::cleaner::Cleaner;
@@ -189,7 +189,7 @@ impl Engine {
     }
 
     /// Replaces the rules that plans, surveys and single trims add to a topic without an owner.
-    pub fn set_rules(&self, rules: PolicyRules) {
+    pub fn set_rules(&self, rules: FollowedRules) {
         *self.control_backend.rules.lock() = rules;
     }
 

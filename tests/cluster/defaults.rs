@@ -231,6 +231,9 @@ fn under_run(site: &Site) {
     until_printed(&shell.start(&plan), 0, "30d → 5d");
     shell.run("echo '- {topics: [done], minAge: 20d}' > rules.yaml");
     until_printed(&shell.start(&plan), 2, "BelowMinAge");
+    shell.run("echo '- {topics: [done], minage: 20d}' > rules.yaml");
+    until_printed(&shell.start(&plan.replace("5d", "25d")), 2, "--readers is mended");
+    until_printed(&shell.start(&plan.replace("5d", "35d")), 0, "30d → 35d");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use tidemark_console::serve::ConsoleContent;
-use tidemark_core::contract::PolicyRules;
+use tidemark_core::contract::FollowedRules;
 use tidemark_core::telemetry::text::shell_word;
 use tidemark_engine::{Engine, EngineError, Platform, Starting};
 use tidemark_operator::backend::engine::ControlClient;
@@ -234,8 +234,8 @@ impl Run {
 
 /// Hands the rules and each change of them to storage, until the process is told to stop.
 async fn follow_rules_until_stopped(
-    mut rules: watch::Receiver<PolicyRules>,
-    set: impl Fn(PolicyRules),
+    mut rules: watch::Receiver<FollowedRules>,
+    set: impl Fn(FollowedRules),
 ) -> anyhow::Result<()> {
     let mut stopped = std::pin::pin!(stop_signal());
     loop {

@@ -35,7 +35,7 @@ pub use self::observed::{
 };
 pub use self::overview::{TopicFigures, TopicOrder, TopicOverview, TopicOverviews, TopicQuery, is_found_by};
 pub use self::pass::{PartitionPass, PassReport};
-pub use self::policy_rules::{PolicyRule, PolicyRules};
+pub use self::policy_rules::{FollowedRules, PolicyRule, PolicyRules};
 pub use self::problem::{Problem, ProblemCode};
 pub use self::queries::{EventQuery, PlanQuery, PositionQuery, ReaderQuery, SegmentQuery};
 pub use self::reader_total::{OpenTransaction, ReaderTotal};

@@ -1,7 +1,9 @@
 //! The guard's settings by patterns of topic names: the file of `--readers`, as every command applies it.
 use serde::{Deserialize, Serialize};
 
+use super::{NotApplied, Outcome, SettingChange, Verdict};
 use super::{ReadersPolicy, WhenNone};
+use crate::keys::effects::{is_deciding, keeps_as_long};
 use crate::retention::matches;
 
 /// The guard's settings for the topics that some patterns match.
@@ -53,17 +55,44 @@ impl PolicyRules {
         own.with_defaults(&self.over(topic, ReadersPolicy::default()))
     }
 
-    /// The policy of a request about a topic that nothing declares. The request cannot weaken the rules.
-    pub fn guarding(&self, topic: &str, requested: ReadersPolicy) -> ReadersPolicy {
-        let of_rules = self.over(topic, ReadersPolicy::default());
-        requested.with_defaults(&of_rules).with_protection_of(&of_rules)
-    }
-
     /// The patterns that match none of these topics.
     pub fn unmatched(&self, topics: &[String]) -> Vec<&str> {
         let patterns = self.0.iter().flat_map(|rule| &rule.topics).map(String::as_str);
         patterns
             .filter(|pattern| !topics.iter().any(|topic| matches(pattern, topic)))
             .collect()
+    }
+}
+
+/// The rules of a file that a running process follows, for requests about topics that nothing declares.
+#[derive(Debug, Clone, Default)]
+pub struct FollowedRules {
+    /// The last valid ones.
+    pub rules: PolicyRules,
+    /// Why the file gives none now.
+    pub doubt: Option<NotApplied>,
+}
+
+impl FollowedRules {
+    /// The policy of a request, which cannot weaken the rules.
+    pub fn policy(&self, topic: &str, requested: ReadersPolicy) -> ReadersPolicy {
+        let of_rules = self.rules.over(topic, ReadersPolicy::default());
+        requested.with_defaults(&of_rules).with_protection_of(&of_rules)
+    }
+
+    /// Blocks a plan that deletes records sooner while it is unknown what protects them.
+    pub fn block_in_doubt(&self, verdict: &mut Verdict) {
+        let shortens = |change: &SettingChange| {
+            is_deciding(&change.key) && !keeps_as_long(&change.key, Some(&change.from), Some(&change.to))
+        };
+        if let Some(doubt) = &self.doubt
+            && verdict.verdict != Outcome::Refused
+            && (verdict.trim.is_some() || verdict.changes.iter().any(shortens))
+        {
+            *verdict = Verdict {
+                changes: std::mem::take(&mut verdict.changes),
+                ..Verdict::of(Outcome::Refused, doubt.reason, doubt.message.clone())
+            };
+        }
     }
 }

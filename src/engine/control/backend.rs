@@ -31,7 +31,7 @@ pub(crate) struct ControlBackend {
     pub health: Arc<StorageHealth>,
     pub events: Arc<Events>,
     /// The rules of `tidemark run`, for plans, surveys and single trims of topics without an owner.
-    pub rules: parking_lot::Mutex<tidemark_core::contract::PolicyRules>,
+    pub rules: parking_lot::Mutex<tidemark_core::contract::FollowedRules>,
 }
 
 impl ControlBackend {

@@ -50,7 +50,7 @@ pub(super) async fn survey(
 ) -> JsonResult<SurveyPage> {
     let Json(mut query) = query?;
     ask(&control, move |backend| {
-        query.rules.0.extend_from_slice(&backend.rules.lock().0);
+        query.rules.0.extend_from_slice(&backend.rules.lock().rules.0);
         backend.observer.survey(&query)
     })
     .await
@@ -83,10 +83,14 @@ pub(super) async fn plan(
             .catalog
             .by_name(&topic)
             .is_some_and(|found| found.record.owner.is_some());
-        if desired.owner.is_none() && !is_declared {
-            desired.readers = backend.rules.lock().guarding(&topic, desired.readers);
+        if desired.owner.is_some() || is_declared {
+            return backend.guard.plan(&topic, &desired, query);
         }
-        backend.guard.plan(&topic, &desired, query)
+        let rules = backend.rules.lock().clone();
+        desired.readers = rules.policy(&topic, desired.readers);
+        let mut verdict = backend.guard.plan(&topic, &desired, query)?;
+        rules.block_in_doubt(&mut verdict);
+        Ok(verdict)
     })
     .await
 }
@@ -98,7 +102,7 @@ pub(super) async fn trim(
 ) -> JsonResult<TrimmedOnce> {
     let (Path(topic), Json(mut request)) = (topic?, request?);
     ask(&control, move |backend| {
-        request.readers = backend.rules.lock().guarding(&topic, request.readers);
+        request.readers = backend.rules.lock().policy(&topic, request.readers);
         backend.passes.trim_once(&topic, &request)
     })
     .await

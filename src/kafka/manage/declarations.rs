@@ -2,7 +2,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use parking_lot::Mutex;
-use tidemark_core::contract::{DeclaredReader, PolicyRules, ReadersPolicy, TrimPolicy};
+use tidemark_core::contract::{DeclaredReader, FollowedRules, ReadersPolicy, TrimPolicy};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
@@ -97,7 +97,7 @@ pub(super) struct DeclaredTopics {
     pub watched: Mutex<WatchedTopics>,
     pub undeclared: Undeclared,
     /// What is added to the readers of an undeclared topic.
-    pub rules: Mutex<PolicyRules>,
+    pub rules: Mutex<FollowedRules>,
 }
 
 impl DeclaredTopics {
@@ -120,7 +120,7 @@ impl DeclaredTopics {
             && let Undeclared::Shown(readers) | Undeclared::Watched(readers) = &self.undeclared
             && managed == ManagedTopic::default()
         {
-            managed.readers = self.rules.lock().over(topic, readers.clone());
+            managed.readers = self.rules.lock().rules.over(topic, readers.clone());
         }
         managed
     }

@@ -50,7 +50,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::{Owner, PolicyRules, ReadersPolicy, Verdict, WhenNone};
+use tidemark_core::contract::{FollowedRules, Owner, PolicyRules, ReadersPolicy, Verdict, WhenNone};
 use tidemark_core::event_history::EventHistory;
 use tidemark_core::keys;
 use tidemark_core::reason::Reason;
@@ -172,12 +172,12 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// The same, with these rules for the topics that nothing declares.
     #[must_use]
     pub fn with_rules(self, rules: PolicyRules) -> Self {
-        self.set_rules(rules);
+        self.set_rules(FollowedRules { rules, doubt: None });
         self
     }
 
     /// Replaces those rules.
-    pub fn set_rules(&self, rules: PolicyRules) {
+    pub fn set_rules(&self, rules: FollowedRules) {
         *self.cluster.declared().rules.lock() = rules;
     }
 

@@ -109,15 +109,16 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
             now_ms: self.cluster.now_ms(),
         };
         let (managed, mut desired) = (self.cluster.topics().get(topic), desired.clone());
-        if managed.owner.is_none() && desired.owner.is_none() {
-            desired.readers = self
-                .cluster
-                .declared()
-                .rules
-                .lock()
-                .guarding(topic, desired.readers);
+        let is_undeclared = managed.owner.is_none() && desired.owner.is_none();
+        let rules = is_undeclared.then(|| self.cluster.declared().rules.lock().clone());
+        if let Some(rules) = &rules {
+            desired.readers = rules.policy(topic, desired.readers);
         }
-        Ok(Box::pin(planner.plan(topic, &managed, &desired)).await?)
+        let mut verdict = Box::pin(planner.plan(topic, &managed, &desired)).await?;
+        if let Some(rules) = &rules {
+            rules.block_in_doubt(&mut verdict);
+        }
+        Ok(verdict)
     }
 
     fn set_paused(&self, topic: &str, paused: bool) {

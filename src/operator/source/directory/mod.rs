@@ -119,8 +119,8 @@ fn shown(key: &Key) -> String {
 }
 
 impl<S: Storage> DirectorySource<S> {
-    /// The rules in force, which follow their file. While that is invalid, they stay as they were.
-    pub fn rules(&self) -> tokio::sync::watch::Receiver<tidemark_core::contract::PolicyRules> {
+    /// The rules in force, which follow their file.
+    pub fn rules(&self) -> tokio::sync::watch::Receiver<tidemark_core::contract::FollowedRules> {
         self.rules.subscribe()
     }
 

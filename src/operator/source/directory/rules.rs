@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use thiserror::Error;
-use tidemark_core::contract::{NotApplied, PolicyRules, ReadersPolicy, WhenNone};
+use tidemark_core::contract::{FollowedRules, NotApplied, PolicyRules, ReadersPolicy, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tokio::sync::{mpsc, watch};
@@ -64,7 +64,7 @@ pub struct RulesInForce {
     margin: Duration,
     doubt: Option<NotApplied>,
     /// The `entries`, for the checks of topics without a manifest.
-    published: watch::Sender<PolicyRules>,
+    published: watch::Sender<FollowedRules>,
 }
 
 impl RulesInForce {
@@ -75,7 +75,10 @@ impl RulesInForce {
             leaving: Vec::new(),
             margin,
             doubt: None,
-            published: watch::Sender::new(rules.policies().clone()),
+            published: watch::Sender::new(FollowedRules {
+                rules: rules.policies().clone(),
+                doubt: None,
+            }),
         }
     }
 
@@ -99,8 +102,10 @@ impl RulesInForce {
         self.leaving.retain(|(_, until)| now < *until);
         let leaving = self.leaving.iter().map(|(entry, _)| entry);
         self.entries = self.present.iter().chain(leaving).cloned().collect();
-        self.published
-            .send_replace(PolicyRules(self.entries.iter().map(TopicRule::policy).collect()));
+        self.published.send_replace(FollowedRules {
+            rules: PolicyRules(self.entries.iter().map(TopicRule::policy).collect()),
+            doubt: doubt.clone(),
+        });
         let is_news = doubt != self.doubt;
         if let Some(doubt) = doubt.as_ref().filter(|_| is_news) {
             tracing::warn!("{}", doubt.message);
@@ -109,7 +114,7 @@ impl RulesInForce {
         is_news
     }
 
-    pub fn subscribe(&self) -> watch::Receiver<PolicyRules> {
+    pub fn subscribe(&self) -> watch::Receiver<FollowedRules> {
         self.published.subscribe()
     }
 
