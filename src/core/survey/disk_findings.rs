@@ -1,5 +1,5 @@
 //! The findings about bytes that stay too long, records that go too early, and state that is set up to be lost.
-use super::diagnosis::{FUTURE_CURE, SECONDS_CURE, SEGMENT_CURE};
+use super::diagnosis::{FUTURE_CURE, SECONDS_CURE};
 use super::{FindingKind, GoesEarly, KeptBy, TopicFinding, TopicSurvey};
 use crate::state_topics::StateOwner;
 use crate::telemetry::text;
@@ -58,7 +58,7 @@ impl TopicSurvey {
                     .to_owned()
             }
             KeptBy::Uploads => diagnosis.no_step.clone()?,
-            _ => SEGMENT_CURE.to_owned(),
+            _ => self.disk.as_ref()?.segment_cure(),
         })
     }
 

@@ -210,13 +210,7 @@ impl TopicOnDisk {
         let shares = |partition: &PartitionSurvey| diagnosis?.by_partition.get(&partition.partition).copied();
         let due_bytes = sum(&|partition| Some(shares(partition)?.0));
         let freed_bytes = sum(&|partition| Some(shares(partition)?.1));
-        let read_bytes = sum(&|partition| {
-            let log_start = partition.offsets.as_ref().ok()?.log_start;
-            partition.share_of(
-                partition.size_bytes?,
-                topic.trimmable_to(partition)?.saturating_sub(log_start),
-            )
-        });
+        let read_bytes = sum(&|partition| partition.bytes_before(topic.trimmable_to(partition)?));
         let is_local = topic.disk.as_ref().is_some_and(|disk| disk.remote.is_none());
         let mut readers = Vec::from_iter(topic.counted());
         readers.sort_by_key(|reader| Reverse(reader.unread()));

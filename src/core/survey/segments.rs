@@ -48,6 +48,14 @@ pub struct LogDetails {
 }
 
 impl PartitionSurvey {
+    /// The bytes of its records before an offset, if they have their average size.
+    pub(super) fn bytes_before(&self, offset: i64) -> Option<i64> {
+        self.share_of(
+            self.size_bytes?,
+            offset.saturating_sub(self.offsets.as_ref().ok()?.log_start),
+        )
+    }
+
     /// The bytes of its records before an offset, if they are no smaller than the smallest sample.
     pub fn least_bytes_before(&self, offset: i64) -> Option<i64> {
         let offsets = self.offsets.as_ref().ok()?;

@@ -46,7 +46,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         effect.bytes = logs.partitions.iter().map(freed).fold(0, i64::saturating_add);
         effect.bytes_at_least = true;
-        facts.logs.deleted_and_freed = has_all_segments(logs).then_some((deleted, effect.bytes));
+        facts.logs.deleted_and_freed = has_exact_figures(logs).then_some((deleted, effect.bytes));
         Some(())
     }
 
@@ -69,7 +69,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let cuts = trim.partitions.iter();
         let freed = cuts.filter_map(|one| logs.partition(one.partition)?.closed_before(one.start_after));
         let freed = freed.fold(0, i64::saturating_add);
-        facts.logs.deleted_and_freed = has_all_segments(&logs).then_some((deleted, freed));
+        facts.logs.deleted_and_freed = has_exact_figures(&logs).then_some((deleted, freed));
         Some(freed)
     }
 
@@ -104,11 +104,13 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
     }
 }
 
-fn has_all_segments(topic: &TopicSurvey) -> bool {
-    let mut logs = topic.partitions.iter();
-    logs.all(|log| {
-        log.details
-            .as_ref()
-            .is_some_and(|details| details.segments.unseen.is_none())
+/// Whether no more comes free than is promised: all segments are known, and hold little that is deleted already.
+fn has_exact_figures(topic: &TopicSurvey) -> bool {
+    topic.partitions.iter().all(|log| {
+        log.deleted_bytes <= log.size_bytes.map(|bytes| bytes / 10)
+            && log
+                .details
+                .as_ref()
+                .is_some_and(|details| details.segments.unseen.is_none())
     })
 }

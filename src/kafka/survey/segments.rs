@@ -22,6 +22,8 @@ use crate::observe::fetch_limit::FetchLimit;
 pub const TOPIC_BYTES: i64 = 16 << 20;
 /// Bytes at the end of a log that are searched for a segment that was closed lately.
 const TAIL_BYTES: i64 = 4 << 20;
+/// The first batch of a segment can have older records too. It has at most this size by default.
+const BATCH_BYTES: i64 = 1 << 20;
 /// The times at which `segment.ms` bounds the segments, in 32nds of a topic's span before its newest record.
 const BOUNDED_AT: [i64; 4] = [1, 4, 8, 16];
 
@@ -294,7 +296,9 @@ async fn add_ends_by_time(client: &impl ClusterClient, topics: &SegmentedTopics,
         each_partition(survey, |key, log| {
             if let (Some(Ok(Some(earlier))), Some(Ok(Some(later)))) =
                 (earlier.remove(&key), later.remove(&key))
-                && let Some(bytes_before) = log.least_bytes_before(earlier.offset)
+                && let Some(bytes_before @ 1..) = log
+                    .least_bytes_before(earlier.offset)
+                    .map(|bytes| bytes - BATCH_BYTES)
             {
                 let end = SegmentEnd {
                     offset: later.offset,

@@ -195,7 +195,9 @@ fn why_no_effect(edit: &DefaultEdit, change: &DefaultsChange, before: &[ConfigSy
     let is_same = inherited(edit.key, before).as_ref() == Some(&now);
     let first = deciding(edit.key, after).filter(|first| {
         let is_other = first.name != edit.name || first.value != edit.value;
-        is_other && first.source != ConfigSource::Default && (edit.value.is_some() || is_same)
+        is_other
+            && first.source != ConfigSource::Default
+            && (edit.value.is_some() || (is_same && before.contains(first)))
     });
     let Some(first) = first else {
         return is_same.then(|| {

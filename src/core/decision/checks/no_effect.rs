@@ -31,7 +31,10 @@ fn kept_in_segments(facts: &Facts) -> Option<String> {
         Action::Trim(..) => "frees",
         _ => "deletes",
     };
-    (freed < deleted / 2).then(|| {
+    let sets_segments = facts
+        .alteration()
+        .is_some_and(|alteration| alteration.edits.contains_key("segment.ms"));
+    (freed < deleted / 2 && !sets_segments).then(|| {
         format!(
             "it probably {verb} {frees} of these {} now, because brokers remove only whole segments; a lower segment.ms \
              closes the active one at the next write",

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 pub use step::{FreeingStep, MIN_DIAGNOSED_BYTES};
-pub(super) use words::{COMPACTION_CURE, FUTURE_CURE, SECONDS_CURE, SEGMENT_CURE};
+pub(super) use words::{COMPACTION_CURE, FUTURE_CURE, SECONDS_CURE};
 
 use self::cause::LogCause;
 use super::{PartitionSurvey, TopicSurvey};

@@ -11,7 +11,7 @@ const MIB: i64 = 1 << 20;
 /// A smaller topic gets no step.
 pub const MIN_DIAGNOSED_BYTES: i64 = MIB;
 /// The ages from which on records may go, the longest first, ms.
-const FLOORS_MS: [i64; 5] = [3 * DAY_MS, DAY_MS, HOUR_MS, 10 * MINUTE_MS, 0];
+const FLOORS_MS: [i64; 6] = [7 * DAY_MS, 3 * DAY_MS, DAY_MS, HOUR_MS, 10 * MINUTE_MS, 0];
 /// A longer floor is chosen if it frees this much of what the shortest does, percent.
 const ENOUGH_PERCENT: i64 = 75;
 const LIFT_LIMIT: &str = "once the space is free, restore the former value, or the limit stays";
@@ -159,7 +159,6 @@ impl Examined<'_> {
         gone: impl Fn(&PartitionSurvey, i64) -> Option<i64>,
     ) -> Option<(i64, Freed)> {
         let tried = Vec::from_iter(floors.map(|ms| (ms, self.freed(|log| gone(log, ms)))));
-        let total = |freed: &Freed| freed.values().copied().fold(0, i64::saturating_add);
         let most = tried.iter().map(|(_, freed)| total(freed)).max()?;
         let enough = scaled(most, ENOUGH_PERCENT, 100).max(1);
         tried.into_iter().find(|(_, freed)| total(freed) >= enough)
@@ -188,13 +187,22 @@ impl Examined<'_> {
     fn trim(&self) -> Found {
         let topic = self.topic;
         let floors = topic.floors_ms(self.terms.trim_floor_ms).into_iter();
-        let chosen = self.longest_floor(floors, |log, floor_ms| {
-            let below = topic.trimmable_to(log)?.min(log.first_younger(floor_ms)?);
-            match self.settings.is_exact {
-                true => log.expiring_before(below),
-                false => log.closed_before(below),
-            }
-        });
+        let below = |log: &PartitionSurvey, floor_ms: i64| {
+            Some(topic.trimmable_to(log)?.min(log.first_younger(floor_ms)?))
+        };
+        let gone = |log: &PartitionSurvey, floor_ms: i64| match self.settings.is_exact {
+            true => log.expiring_before(below(log, floor_ms)?),
+            false => log.closed_before(below(log, floor_ms)?),
+        };
+        // On Kafka, trim also deletes records of a segment that stays. Those must not be most of what it deletes.
+        let is_worth_it = |floor_ms: &i64| {
+            let deleted = self.freed(|log| log.bytes_before(below(log, *floor_ms)?));
+            let frees_half = total(&self.freed(|log| gone(log, *floor_ms))) >= total(&deleted) / 2;
+            self.settings.is_exact
+                || frees_half
+                || deleted.values().any(|bytes| *bytes > self.settings.segment_bytes)
+        };
+        let chosen = self.longest_floor(floors.filter(is_worth_it), gone);
         let Some((floor_ms, freed)) = chosen else {
             let read = self.freed(|log| log.closed_before(topic.trimmable_to(log)?));
             let closed = self.freed(|log| log.closed_before(i64::MAX));
@@ -283,4 +291,8 @@ fn preferably(first: Found, other: Found) -> Found {
     } else {
         first
     }
+}
+
+fn total(freed: &Freed) -> i64 {
+    freed.values().copied().fold(0, i64::saturating_add)
 }

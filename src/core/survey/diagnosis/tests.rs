@@ -165,3 +165,21 @@ fn no_time_is_promised_under_a_size_limit() {
         .map(|one| one.shown_diagnosis(NOW).unwrap().contains("at least"));
     assert_eq!(Vec::from_iter(has_time), [false, true]);
 }
+
+#[test]
+fn no_trim_deletes_much_of_the_active_segment_for_a_small_closed_one() {
+    let grown = |records| {
+        let mut grown = topic("grown", records, records, 30);
+        grown.disk.as_mut().unwrap().segment_bytes = 1 << 30;
+        grown.partitions[0]
+            .details
+            .as_mut()
+            .unwrap()
+            .segments
+            .ends
+            .truncate(2);
+        step(grown)
+    };
+    assert_eq!(grown(170).unwrap(), ["trim.olderThan=7d"]);
+    assert!(!format!("{:?}", grown(160)).contains("trim."));
+}

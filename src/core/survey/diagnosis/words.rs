@@ -1,20 +1,31 @@
 //! A diagnosis in words, and its step as commands.
 use super::step::NoStep;
-use super::{Examined, FreeingStep, KeptBy, RemoteStorage};
+use super::{DiskSettings, Examined, FreeingStep, KeptBy, RemoteStorage};
 use crate::survey::{PartitionSurvey, ReaderSurvey, TopicSurvey};
 use crate::telemetry::text;
 use crate::trim::list_readers;
-use crate::units::{about_bytes, about_duration_ms, rounded_up, show_bytes, show_duration_ms};
+use crate::units::{HOUR_MS, about_bytes, about_duration_ms, rounded_up, show_bytes, show_duration_ms};
 
 /// How long the trim of a step watches the readers. It is short, because a disk is filling up.
 const WATCHED_FOR: &str = "10s";
 
 pub(in crate::survey) const FUTURE_CURE: &str =
     "correct the producer's clock, or set message.timestamp.type=LogAppendTime";
-pub(in crate::survey) const SEGMENT_CURE: &str =
-    "only whole segments leave the disk; a lower segment.ms closes the active one at the next write";
 pub(in crate::survey) const SECONDS_CURE: &str =
     "have the producer send milliseconds, or set message.timestamp.type=LogAppendTime";
+
+impl DiskSettings {
+    /// What to do about a segment that keeps bytes.
+    pub(in crate::survey) fn segment_cure(&self) -> String {
+        let cure = match self.segment_ms > HOUR_MS {
+            true => {
+                "segment.ms=1h frees nothing by itself, but closes the active one at the next write and keeps later ones small"
+            }
+            false => "segment.ms is low enough, so wait for further writes",
+        };
+        format!("only whole segments leave the disk; {cure}")
+    }
+}
 
 impl Examined<'_> {
     pub(super) fn summary(&self, largest: &PartitionSurvey, kept_by: KeptBy) -> String {
@@ -72,7 +83,7 @@ impl Examined<'_> {
             (KeptBy::LocalRetention, _) => {
                 "a segment leaves the disk once it is closed, uploaded and past local.retention.ms".to_owned()
             }
-            _ => SEGMENT_CURE.to_owned(),
+            _ => self.settings.segment_cure(),
         }
     }
 }
