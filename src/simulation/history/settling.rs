@@ -136,8 +136,10 @@ impl Team<'_> {
 
     /// Has the readers catch up and the Topic declared. Returns what has not come about yet.
     fn missing(&mut self, topic: usize, old_before_ms: i64) -> Option<&'static str> {
-        // Only a commit of another offset shows that an outdated epoch is no sign of a cut.
-        if self.taken.contains(&Step::OutdateEpochs) {
+        // Only a commit of another offset shows that an outdated epoch is no sign of a cut. The same holds for a
+        // truncated commit that was stored among bounds, which leave its offset out.
+        let has = |step| self.taken.contains(&step);
+        if has(Step::OutdateEpochs) || (has(Step::Crowd) && has(Step::ElectUnclean)) {
             for partition in partitions(topic) {
                 self.simulation.world().produce(partition, 1, 0);
             }
