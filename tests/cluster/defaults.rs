@@ -198,6 +198,9 @@ fn a_default_that_an_old_broker_may_not_use_is_not_relied_on() {
             "--add-config log.segment.bytes=2000000000",
         );
         prints(&site, unpin, 2, "set log.retention.ms on the brokers");
+        fill(&site, "recent", "", 4);
+        site.shell
+            .run(&format!("tidemark readers recent --below 1d {}", site.flags));
         let report = site.json("topics slow");
         assert_eq!(report["topics"][0]["retentionMs"], 7 * DAY);
         assert!(report["problems"].to_string().contains("KAFKA-17584"));

@@ -11,6 +11,7 @@ use tidemark_core::retention;
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
 use tidemark_core::trim::list_readers;
+use tidemark_kafka::observe::settings::fallback::FALLBACK_WARNING;
 use tidemark_kafka::survey::SurveyDepth;
 
 use super::ExitStatus;
@@ -180,8 +181,9 @@ impl ReadersView {
                 return Ok(ExitStatus::WouldBeRefused);
             }
             if !self.watch || !read_on {
-                let is_known =
-                    problems.is_empty() && rows.iter().all(|row| row.ignored || !row.headroom_unknown);
+                // A default in doubt hides nothing, because headrooms go by its worse value.
+                let is_known = problems.iter().all(|problem| problem.ends_with(FALLBACK_WARNING))
+                    && rows.iter().all(|row| row.ignored || !row.headroom_unknown);
                 ensure!(
                     is_known || self.below.is_none(),
                     "--below cannot be checked for every reader"
