@@ -14,6 +14,7 @@ use tidemark_operator::backend::kafka::ClusterStorage;
 use tidemark_operator::backend::storage::Storage;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
+use tidemark_protocol::error_code::ErrorCode;
 
 use crate::interfering::Interfering;
 use crate::support::temp::TempDir;
@@ -45,7 +46,7 @@ impl Orders {
             config: vec![("retention.ms".to_owned(), Some((168 * HOUR).to_string()))],
             made_by: None,
         };
-        orders.client.create_topic(&topic, Some(replicas)).await.unwrap();
+        create_topic(&orders.client, &topic, replicas).await;
         let now = SystemClock::new().wall_ms();
         for offset in 0..2 * FIRST_NEW {
             let at = if offset < FIRST_NEW { now - 48 * HOUR } else { now };
@@ -206,4 +207,11 @@ fn options(bootstrap: &[String]) -> ConnectOptions {
     let mut options = ConnectOptions::new(bootstrap);
     options.deadline = Duration::from_secs(10);
     options
+}
+
+/// A busy broker with ZooKeeper answers with a timeout, and goes on creating the topic. The first write waits for that.
+pub async fn create_topic(client: &KafkaClient, topic: &NewTopic, replicas: i16) {
+    if let Err(error) = client.create_topic(topic, Some(replicas)).await {
+        assert_eq!(error.code(), Some(ErrorCode::RequestTimedOut), "{error}");
+    }
 }

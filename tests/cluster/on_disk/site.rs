@@ -12,6 +12,7 @@ use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
 
+use crate::orders::create_topic;
 use crate::support::kafka::Kafka;
 use crate::support::shell::Shell;
 use crate::support::tidemark::Tidemark;
@@ -77,9 +78,7 @@ impl Site {
                 .collect(),
             made_by: None,
         };
-        self.runtime
-            .block_on(self.client.create_topic(&topic, Some(1)))
-            .unwrap();
+        self.runtime.block_on(create_topic(&self.client, &topic, 1));
     }
 
     /// Appends a record of this size for each age, ms.
