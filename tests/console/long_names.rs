@@ -110,7 +110,7 @@ fn pages_are_whole(browser: &mut Browser) {
     ];
     shows("/", "topics", &rows);
     // Dangers come first, so this advice is on no page but that of all findings.
-    let advice: &[&str] = &["invoices", "retention.ms=7d would free", "tidemark plan --kafka"];
+    let advice: &[&str] = &["invoices", "retention.ms=8d would free", "tidemark plan --kafka"];
     shows(
         "/findings",
         "findings",
