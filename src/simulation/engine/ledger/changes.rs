@@ -90,6 +90,15 @@ impl Ledger {
         if asked.is_some() && limits(asked) != limits(pending_config(&before)) {
             topic.awaits_reader = None;
         }
+        // A clamp can add compaction only for partitions that do not exist yet. They have no records, so its end may
+        // bring their limits back.
+        let absent =
+            (topic.former.iter_mut().zip(topic.in_force).zip(in_force)).skip(before.partitions.len());
+        for ((former, clamped), now) in absent {
+            if clamped.compacts() && !former.compacts() && !now.compacts() {
+                *former = now;
+            }
+        }
         match pending_config(found).filter(|_| actor != Actor::Client) {
             _ if in_force == topic.former => {}
             Some(wanted) => self.clamp(&in_force, &wanted.limits())?,
