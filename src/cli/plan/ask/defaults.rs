@@ -11,6 +11,7 @@ use tidemark_core::keys::effects::{keeps_as_long, rank};
 use tidemark_core::keys::{self, TopicKey};
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::text;
+use tidemark_kafka::RETENTION_MS;
 use tidemark_kafka::observe::settings::fallback::{FALLBACK_WARNING, FallbackRisk};
 use tidemark_operator::preview;
 use tidemark_operator::resource::target::Target;
@@ -27,8 +28,6 @@ use crate::plan::defaults::{
 use crate::plan::planned::Planned;
 use crate::plan::question::{PlanNote, Question, Subject};
 use crate::plan::show::shared;
-
-const RETENTION_MS: &str = "retention.ms";
 
 /// New defaults of the brokers.
 #[derive(Debug, Args)]
@@ -251,7 +250,7 @@ pub async fn plan<P: SettingsPlanner>(
     if keys.iter().all(|key| key.name != RETENTION_MS) {
         keys.extend(keys::topic_key(RETENTION_MS));
     }
-    let brokers = planner.broker_defaults(&keys).await;
+    let brokers = planner.broker_defaults(&keys, topics).await?;
     let mut questions: HashMap<String, usize> = HashMap::new();
     for (index, question) in subject.questions.iter().enumerate() {
         let stays = matches!(question, Question::Settled(..))

@@ -144,7 +144,7 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
     /// Their requests are joined.
     const TOPICS_AT_A_TIME: usize = 128;
 
-    async fn broker_defaults(&self, keys: &[&TopicKey]) -> BrokerDefaults {
+    async fn broker_defaults(&self, keys: &[&TopicKey], topics: &[String]) -> anyhow::Result<BrokerDefaults> {
         let names: Vec<&str> = keys
             .iter()
             .flat_map(|key| key.broker_names)
@@ -153,13 +153,16 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
         let brokers = self.state.broker_ids();
         let described = join_all(brokers.iter().map(|id| describe_broker(self.client, *id, &names))).await;
         let mut defaults = BrokerDefaults::default();
-        let topic = self.state.topics.iter().find(|(_, metadata)| metadata.is_ok());
+        let topic = topics.iter().find(|topic| self.state.metadata(topic).is_some());
         for (id, settings) in brokers.into_iter().zip(described) {
-            if let Some((topic, _)) = topic {
-                match FallbackRisk::read(self.client, id, topic).await {
-                    Ok(risk) => defaults.risks.extend(risk.map(|risk| (id, risk))),
-                    Err(error) => defaults.unread = Some(error.to_string()),
-                }
+            if let Some(topic) = topic {
+                let risk = FallbackRisk::read(self.client, id, topic)
+                    .await
+                    .map_err(|error| {
+                        anyhow::Error::from(PlanError::Topic(topic.clone(), error))
+                            .context(format!("cannot tell which defaults broker {id} uses"))
+                    })?;
+                defaults.risks.extend(risk.map(|risk| (id, risk)));
             }
             let values =
                 settings.map(|all| Vec::from_iter(all.into_iter().flat_map(|setting| setting.synonyms)));
@@ -171,7 +174,7 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
                 Err(error) => defaults.unread = Some(error.to_string()),
             }
         }
-        defaults
+        Ok(defaults)
     }
 
     fn brokers_of(&self, topic: &str) -> BTreeSet<i32> {

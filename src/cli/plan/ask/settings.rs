@@ -54,8 +54,12 @@ pub trait SettingsPlanner {
     const TOPICS_AT_A_TIME: usize = MAX_CONCURRENT_PLANS;
 
     /// The values that the brokers have for the defaults of these settings. An engine has one for each.
-    async fn broker_defaults(&self, _keys: &[&TopicKey]) -> BrokerDefaults {
-        BrokerDefaults::default()
+    async fn broker_defaults(
+        &self,
+        _keys: &[&TopicKey],
+        _topics: &[String],
+    ) -> anyhow::Result<BrokerDefaults> {
+        Ok(BrokerDefaults::default())
     }
 
     /// The brokers that hold a replica of a topic.

@@ -5,6 +5,7 @@ use tidemark_core::note::Note;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::DRIFT_REQUEST;
 
+use crate::RETENTION_MS;
 use crate::apply::clamp_mark::{is_clamp, marked};
 use crate::edits::{edits, restore};
 use crate::memory::managed::{ClampedLimits, ManagedTopic};
@@ -13,7 +14,6 @@ use crate::memory::managed::{ClampedLimits, ManagedTopic};
 const STEP_INTERVAL_MS: i64 = 600_000;
 /// The upper bound of [`FormerLimits::reserve_ms`].
 const MAX_RESERVE_MS: i64 = 12 * 3_600_000;
-const RETENTION_MS: &str = "retention.ms";
 /// Among the limits from before a clamp, the `retention.ms` that the topic inherited: the brokers' name for it.
 const INHERITED_MS: &str = "log.retention.ms";
 

@@ -47,18 +47,31 @@ impl FallbackRisk {
     ) -> Result<Option<Self>, ClusterError> {
         let resources = [ConfigResource::Topic(topic.to_owned()), ConfigResource::Broker];
         let mut described = client.settings(broker, &resources, &[]).await?;
-        // Where these are denied, the topic shows the defaults that it does not override.
-        let of_broker = last(&mut described).unwrap_or_default();
-        let of_topic = last(&mut described)?;
+        let of_broker = last(&mut described);
+        Self::of(&last(&mut described)?, of_broker)
+    }
+
+    fn of(
+        of_topic: &[Setting],
+        of_broker: Result<Vec<Setting>, ClusterError>,
+    ) -> Result<Option<Self>, ClusterError> {
+        let find = |name: &str| of_topic.iter().find(|setting| setting.name == name);
+        if !is_affected_release(|name| find(name).is_some()) {
+            return Ok(None);
+        }
+        let of_broker = match of_broker {
+            // The topic shows the defaults that it does not override.
+            Err(error) if error.is_denied() => Vec::new(),
+            described => described?,
+        };
         let is_of_logs = |setting: &&Setting| {
             TOPIC_KEYS
                 .iter()
                 .flat_map(|key| key.broker_names)
                 .any(|default| default.name == setting.name)
         };
-        let mut defaults = of_broker.iter().filter(is_of_logs).chain(&of_topic);
-        let find = |name: &str| of_topic.iter().find(|setting| setting.name == name);
-        Ok(is_affected_release(|name| find(name).is_some()).then(|| Self {
+        let mut defaults = of_broker.iter().filter(is_of_logs).chain(of_topic);
+        Ok(Some(Self {
             has_dynamic_default: defaults.any(|setting| {
                 matches!(
                     setting.source,
@@ -113,5 +126,30 @@ impl SettingsOnBroker {
     /// Whether its `retention.ms` is the fallback.
     pub fn inherits_fallback(&self) -> bool {
         self.broker.is_fallback && !self.overrides.contains_key(RETENTION_MS)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tidemark_protocol::error_code::ErrorCode;
+
+    use super::*;
+
+    #[test]
+    fn an_old_broker_that_fails_to_describe_itself_is_not_taken_to_be_sound() {
+        let of_topic = [Setting {
+            name: UNTIL_4_0.to_owned(),
+            value: None,
+            source: Some(ConfigSource::Default),
+            inherited: None,
+            synonyms: Vec::new(),
+        }];
+        let failing = |of_topic, code: ErrorCode| FallbackRisk::of(of_topic, Err(code.into()));
+        assert!(failing(&of_topic, ErrorCode::UnknownServerError).is_err());
+        assert!(matches!(
+            failing(&of_topic, ErrorCode::ClusterAuthorizationFailed),
+            Ok(Some(_))
+        ));
+        assert_eq!(failing(&[], ErrorCode::UnknownServerError), Ok(None));
     }
 }
