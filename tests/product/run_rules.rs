@@ -240,6 +240,18 @@ fn a_plan_for_a_topic_without_a_manifest_goes_by_the_rules() {
 }
 
 #[test]
+fn a_topic_without_a_manifest_is_not_trimmed_while_the_rules_are_invalid() {
+    let scene = Scene::new("1s");
+    let created = scene.run.http("PUT", "/v1/topics/loose", Some("{}")).json(200);
+    let request = json!({"topicId": created["topicId"], "olderThanMs": 0, "readers": {}, "below": {"0": 1}})
+        .to_string();
+    let trim = || scene.run.http("POST", "/v1/topics/loose/trim", Some(&request));
+    trim().json(200);
+    scene.write_rules("- {topics: [loose], minAge:6d}");
+    until("the trim to be refused", TIMEOUT, || trim().status != 200);
+}
+
+#[test]
 fn a_typo_in_the_rules_is_refused_with_its_cause() {
     let home = TempDir::new("typos");
     for (text, cause) in [

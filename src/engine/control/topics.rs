@@ -102,7 +102,11 @@ pub(super) async fn trim(
 ) -> JsonResult<TrimmedOnce> {
     let (Path(topic), Json(mut request)) = (topic?, request?);
     ask(&control, move |backend| {
-        request.readers = backend.rules.lock().policy(&topic, request.readers);
+        let rules = backend.rules.lock().clone();
+        if let Some(doubt) = rules.doubt {
+            return Err(Refusal::Policy(doubt.message));
+        }
+        request.readers = rules.policy(&topic, request.readers);
         backend.passes.trim_once(&topic, &request)
     })
     .await
