@@ -90,6 +90,12 @@ async fn every_format_shows_the_first_trim_and_a_broken_max_age() {
         "{printed}"
     );
 
+    let (_, printed) = plan(home, running, "table", "orders", &TRIMMED.replace("30d", "20d"));
+    assert!(
+        printed.contains("deletes 200 records") && !printed.contains("deletes no record"),
+        "{printed}"
+    );
+
     plan(home, running, "table", "orders", TRIMMED);
     let flagged = tidemark(["plan", "-f", "topic.yaml", "--require-group", "ledger"]);
     let flagged = flagged.args(running).directory(home).run();

@@ -98,6 +98,40 @@ async fn the_lowest_safe_value_is_accepted_and_frees_what_topics_says() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn advice_goes_by_the_limits_of_a_partition() {
+    let home = TempDir::new("partition-limits");
+    let engine = Tidemark::engine(home.path(), &[]);
+    let limit = |days: i64| json!({"retention.ms": (days * DAY).to_string()});
+    let desired = json!({"partitions": 1, "config": limit(7), "partitionConfig": [{"partition": 0, "config": limit(30)}]});
+    engine
+        .http("PUT", "/v1/topics/audit", Some(&desired.to_string()))
+        .json(200);
+    let mut client = Client::connect(engine.bootstrap(), "test").await.unwrap();
+    let record = [ClientRecord::new(
+        SystemClock::new().wall_ms() - 10 * DAY,
+        vec![0; 600_000],
+    )];
+    for _ in 0..3 {
+        client.produce("audit", 0, &record).await.unwrap();
+    }
+    let diagnosis = &ask(&engine, "topics")["topics"][0]["diagnosis"];
+    assert_eq!(
+        json!([diagnosis["keptBy"], diagnosis["step"]]),
+        json!(["RetentionMs", null])
+    );
+
+    client.commit("billing", "audit", 0, 3).await.unwrap();
+    let topic = &ask(&engine, "topics")["topics"][0];
+    assert_eq!(topic["headroomMs"], 30 * DAY);
+    // Scripts append the JSON's lines to a spec that has `config`.
+    let trim = &topic["proposedTrim"];
+    assert!(!trim["manifest"].as_str().unwrap().contains("config"), "{trim}");
+    assert_eq!(trim["segmentMs"], 6 * HOUR);
+    let page = tidemark(["topics", "--control", engine.control()]).run();
+    assert!(page.contains("  config:\n    segment.ms: 6h\n"), "{page}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_pending_deletion_is_shown_by_topics_and_the_console() {
     let home = TempDir::new("deletion");
     let console = format!("127.0.0.1:{}", free_port());

@@ -75,6 +75,9 @@ struct TrimEntry {
     estimated_saving_bytes: Option<i64>,
     /// The YAML to add to its Topic.
     manifest: String,
+    /// The `segment.ms` to set with it. It is not in `manifest`, which scripts append to a spec that has `config`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    segment_ms: Option<i64>,
 }
 
 impl<'a> TopicsReport<'a> {
@@ -137,7 +140,8 @@ impl<'a> TopicEntry<'a> {
             proposed_trim: topic.trim_advice.map(|advice| TrimEntry {
                 older_than_ms: advice.older_than_ms,
                 estimated_saving_bytes: advice.saving_bytes,
-                manifest: format!("spec:\n{}\n", topic.trim_manifest(advice).join("\n")),
+                manifest: format!("spec:\n{}\n", topic.trim_manifest(advice, None).join("\n")),
+                segment_ms: topic.segment_ms_for(advice),
             }),
             unknown: topic.first_unknown(),
         }

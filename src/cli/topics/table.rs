@@ -248,7 +248,7 @@ fn trims(topics: &[&TopicSurvey], is_fitted: bool) -> Vec<String> {
             return format!("{}: at least {} after {floor}", text::name(&topic.name), about_bytes(bytes));
         }
         // The list indents each line as far as the fields of `spec` are.
-        let lines = topic.trim_manifest(advice);
+        let lines = topic.trim_manifest(advice, topic.segment_ms_for(advice));
         let lines: Vec<&str> = lines.iter().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
         format!(
             "{}: frees at least {} that every known reader has read, and keeps what is unread; {}. Instead of lowering retention.ms, merge this into the spec of its Topic:\n{}",

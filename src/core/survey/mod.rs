@@ -277,7 +277,21 @@ impl TopicSurvey {
     /// Its limits if it has readers and all are at the end. They are then 0 s behind, so the limits are their headroom.
     fn limits_at_end(&self) -> RetentionLimits {
         let is_read = self.counted().next().is_some() && self.counted().all(|reader| reader.lag() == Some(0));
-        self.limits.filter(|_| is_read).unwrap_or_default()
+        let limits = self
+            .partitions
+            .iter()
+            .filter_map(|one| one.limits.or(self.limits));
+        limits
+            .reduce(RetentionLimits::or_tighter)
+            .filter(|_| is_read)
+            .unwrap_or_default()
+    }
+
+    /// Its own limits, and those of the partitions that have others.
+    fn all_limits(&self) -> impl Iterator<Item = RetentionLimits> {
+        self.limits
+            .into_iter()
+            .chain(self.partitions.iter().filter_map(|one| one.limits))
     }
 
     /// That of its counted reader that is closest to a loss.
@@ -358,6 +372,9 @@ pub struct PartitionSurvey {
     pub oldest_ms: Option<i64>,
     /// Its largest timestamp, ms.
     pub newest_ms: Option<i64>,
+    /// Its limits, where `partitionConfig` sets any. A change of the topic's limits is then promised to free nothing here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<RetentionLimits>,
     /// What else was read of it for a diagnosis.
     #[serde(skip)]
     pub details: Option<Box<LogDetails>>,
@@ -375,6 +392,7 @@ impl PartitionSurvey {
             deleted_bytes: None,
             oldest_ms: None,
             newest_ms: None,
+            limits: None,
             details: None,
         }
     }

@@ -13,10 +13,19 @@ use crate::spec_rules::trim_conflict;
 impl TopicSurvey {
     /// A topic with these readers, of which `query` may ignore more than the topic does.
     pub fn of_engine(observed: &ObservedTopic, mut readers: Vec<ReaderSurvey>, query: &SurveyQuery) -> Self {
-        let number = |key: &str| setting(observed, key)?.parse::<i64>().ok();
         let cleanup = setting(observed, "cleanup.policy").unwrap_or("delete");
-        let limits = number("retention.ms").zip(number("retention.bytes"));
-        let partitions: Vec<PartitionSurvey> = observed.partitions.iter().map(partition).collect();
+        let mut partitions: Vec<PartitionSurvey> = observed.partitions.iter().map(partition).collect();
+        for own in &observed.in_force.partition_config {
+            if own
+                .config
+                .keys()
+                .any(|key| key.starts_with("retention.") || key == "cleanup.policy")
+                && let Ok(index) = partitions.binary_search_by_key(&own.partition, |one| one.partition)
+            {
+                partitions[index].limits =
+                    limits(|key| Some(&own.config.get(key).or(observed.in_force.config.get(key))?.value));
+            }
+        }
         let policy = query.policy(&observed.name, observed.readers_policy.clone());
         for reader in &mut readers {
             if matches!(Role::named(reader.kind, &reader.name, &policy), Role::Ignored(_)) {
@@ -27,7 +36,7 @@ impl TopicSurvey {
         Self {
             partitions,
             readers,
-            limits: limits.map(|(age_ms, bytes)| RetentionLimits::from_settings(cleanup, age_ms, bytes)),
+            limits: limits(|key| setting(observed, key)),
             compacted: cleanup.contains("compact"),
             min_age_ms: policy.min_age_ms,
             trim_older_than_ms: observed.trim.as_ref().map(|trim| trim.older_than_ms),
@@ -56,9 +65,12 @@ impl TopicSurvey {
     ) {
         self.disk = Some(disk_settings(observed));
         let ages = self.ages_to_diagnose(query.trim_older_than_ms);
-        let limit_ms = self.limits.and_then(|limits| limits.age_ms);
         for (number, log) in logs {
             if let Ok(index) = self.partitions.binary_search_by_key(number, |one| one.partition) {
+                let limit_ms = self.partitions[index]
+                    .limits
+                    .or(self.limits)
+                    .and_then(|limits| limits.age_ms);
                 let stamps = log.segments.iter().map(|segment| segment.largest_timestamp);
                 let first = log.segments.first().map(|first| first.first_timestamp);
                 self.partitions[index].newest_ms = stamps.max().filter(|ms| *ms >= 0);
@@ -130,6 +142,14 @@ impl TopicSurvey {
 
 fn setting<'a>(observed: &'a ObservedTopic, key: &str) -> Option<&'a str> {
     Some(&observed.in_force.config.get(key)?.value)
+}
+
+fn limits<'a>(value: impl Fn(&str) -> Option<&'a str>) -> Option<RetentionLimits> {
+    Some(RetentionLimits::from_settings(
+        value("cleanup.policy").unwrap_or("delete"),
+        value("retention.ms")?.parse().ok()?,
+        value("retention.bytes")?.parse().ok()?,
+    ))
 }
 
 fn partition(observed: &ObservedPartition) -> PartitionSurvey {

@@ -21,19 +21,19 @@ pub struct TrimAdvice {
 }
 
 impl TopicSurvey {
-    /// The lines that give its Topic this trim, as they stand below `spec:`. The groups that are there to stay are
-    /// required, so that trim waits for them whatever becomes of their offsets.
-    pub fn trim_manifest(&self, advice: TrimAdvice) -> Vec<String> {
-        let floor = show_duration_ms(advice.older_than_ms);
-        let mut lines = vec!["  trim:".to_owned(), format!("    olderThan: {floor}")];
+    /// The `segment.ms` that this trim needs, if the topic's is too long: only a closed segment leaves the disk.
+    pub fn segment_ms_for(&self, advice: TrimAdvice) -> Option<i64> {
         let segment_ms = FLOORS_MS.into_iter().rfind(|ms| *ms <= advice.older_than_ms / 3);
         let segment_ms = segment_ms.unwrap_or(FLOORS_MS[0]);
-        // Only a closed segment leaves the disk.
-        if self
-            .disk
-            .as_ref()
-            .is_some_and(|disk| disk.segment_ms > advice.older_than_ms.max(segment_ms))
-        {
+        (self.disk.as_ref()?.segment_ms > advice.older_than_ms.max(segment_ms)).then_some(segment_ms)
+    }
+
+    /// The lines that give its Topic this trim, as they stand below `spec:`. The groups that are there to stay are
+    /// required, so that trim waits for them whatever becomes of their offsets.
+    pub fn trim_manifest(&self, advice: TrimAdvice, segment_ms: Option<i64>) -> Vec<String> {
+        let floor = show_duration_ms(advice.older_than_ms);
+        let mut lines = vec!["  trim:".to_owned(), format!("    olderThan: {floor}")];
+        if let Some(segment_ms) = segment_ms {
             lines.extend([
                 "  config:".to_owned(),
                 format!("    segment.ms: {}", show_duration_ms(segment_ms)),

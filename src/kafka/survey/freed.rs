@@ -46,7 +46,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         effect.bytes = logs.partitions.iter().map(freed).fold(0, i64::saturating_add);
         effect.bytes_at_least = true;
-        facts.logs.deleted_and_freed = has_exact_figures(logs).then_some((deleted, effect.bytes));
+        let is_exact = has_exact_figures(logs) && listed.values().all(Result::is_ok);
+        facts.logs.deleted_and_freed = is_exact.then_some((deleted, effect.bytes));
         Some(())
     }
 
@@ -107,7 +108,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
 /// Whether no more comes free than is promised: all segments are known, and hold little that is deleted already.
 fn has_exact_figures(topic: &TopicSurvey) -> bool {
     topic.partitions.iter().all(|log| {
-        log.deleted_bytes <= log.size_bytes.map(|bytes| bytes / 10)
+        log.size_bytes.is_some()
+            && log.deleted_bytes <= log.size_bytes.map(|bytes| bytes / 10)
             && log
                 .details
                 .as_ref()

@@ -259,9 +259,10 @@ fn add_head(log: &mut PartitionSurvey, head: &LogScan) {
     add_ends(log, head, 0);
     if head.offsets.is_empty() {
         let read: i64 = head.segments.iter().map(|segment| segment.bytes).sum();
+        let is_trimmed = log.offsets.as_ref().is_ok_and(|offsets| offsets.log_start > 0);
         log.deleted_bytes = log
-            .deleted_bytes
-            .and(log.size_bytes)
+            .size_bytes
+            .filter(|_| is_trimmed)
             .map(|size| (size - read).max(0));
         log.details.get_or_insert_default().segments.unseen = None;
     }

@@ -86,7 +86,7 @@ impl<'a> Topic<'a> {
         self.site.records(&self.name, self.partitions)
     }
 
-    fn follow_the_overview(&self) {
+    fn follow_the_overview(&self, prefers_trim: bool) {
         let Self {
             site,
             name,
@@ -96,13 +96,21 @@ impl<'a> Topic<'a> {
         let printed = site.shell.run(&format!("tidemark topics {name} {}", site.flags));
         assert_eq!(commands(&printed), [""; 0]);
         let topic = &site.json(&format!("topics {name}"))["topics"][0];
-        if let Some(promised @ 1..) = topic["advisedSavingBytes"].as_i64() {
-            let (before, ms) = (
-                site.bytes_on_disk(name, *partitions),
-                &topic["advisedRetentionMs"],
-            );
+        let trim = &topic["proposedTrim"];
+        let (promised, setting) = match prefers_trim {
+            true => (
+                &trim["estimatedSavingBytes"],
+                format!("trim.olderThan={}ms --headroom 10s", trim["olderThanMs"]),
+            ),
+            false => (
+                &topic["advisedSavingBytes"],
+                format!("retention.ms={}", topic["advisedRetentionMs"]),
+            ),
+        };
+        if let Some(promised @ 1..) = promised.as_i64() {
+            let before = site.bytes_on_disk(name, *partitions);
             site.shell.run(&format!(
-                "tidemark apply {} --topic {name} --set retention.ms={ms} --yes",
+                "tidemark apply {} --topic {name} --set {setting} --yes",
                 site.flags
             ));
             site.until_shrunk_to(name, *partitions, before - promised);
@@ -142,8 +150,8 @@ impl<'a> Topic<'a> {
 pub fn frees_at_least_what_is_promised(site: &Site) {
     let follow = |number: u64| {
         let topic = Topic::random(site, number);
-        if number.is_multiple_of(2) {
-            topic.follow_the_overview();
+        if number % 4 != 3 {
+            topic.follow_the_overview(number % 4 == 1);
         }
         topic.follow_the_commands()
     };

@@ -198,17 +198,23 @@ impl TopicSurvey {
     pub fn goes_early(&self, now_ms: i64) -> Option<GoesEarly> {
         /// The year 2001, in seconds.
         const FIRST_SECOND: i64 = 1_000_000_000;
-        let limits = self.limits?;
-        let limit_ms = limits.age_ms?;
+        let limits_of = |one: &PartitionSurvey| one.limits.or(self.limits).unwrap_or_default();
         let seconds = FIRST_SECOND..now_ms.saturating_add(365 * DAY_MS) / 1_000;
         let has_seconds = |one: &PartitionSurvey| {
             let stamp = one.newest_ms.or(one.oldest_ms);
-            stamp.is_some_and(|ms| seconds.contains(&ms) && now_ms.saturating_sub(ms) > limit_ms)
+            stamp
+                .zip(limits_of(one).age_ms)
+                .is_some_and(|(ms, limit_ms)| seconds.contains(&ms) && now_ms.saturating_sub(ms) > limit_ms)
         };
         let is_cut_by_size = |one: &PartitionSurvey| {
+            let limits = limits_of(one);
             let is_full = limits.size_bytes.is_some() && one.size_bytes >= limits.size_bytes;
             let has_lost = one.offsets.as_ref().is_ok_and(|offsets| offsets.log_start > 0);
-            is_full && has_lost && one.oldest_ms > Some(now_ms.saturating_sub(limit_ms))
+            is_full
+                && has_lost
+                && limits
+                    .age_ms
+                    .is_some_and(|limit_ms| one.oldest_ms > Some(now_ms.saturating_sub(limit_ms)))
         };
         if self.partitions.iter().any(has_seconds) {
             return Some(GoesEarly::TimestampsInSeconds);
@@ -220,13 +226,18 @@ impl TopicSurvey {
     /// Whether it keeps records for months or for ever, so that no command is offered for it.
     pub fn is_kept_long(&self) -> bool {
         let is_long = |age_ms: Option<i64>| age_ms.is_none_or(|ms| ms >= MONTHS_MS);
-        !self.compacted && self.limits.is_some_and(|limits| is_long(limits.age_ms))
+        !self.compacted && self.all_limits().any(|limits| is_long(limits.age_ms))
     }
 
     /// The most bytes that its size limit lets it take: a segment more than the limit, on each replica of each partition.
     pub fn size_ceiling_bytes(&self) -> Option<i64> {
         let settings = self.disk.as_ref().filter(|settings| settings.remote.is_none())?;
-        let each = self.limits?.size_bytes?.saturating_add(settings.segment_bytes);
+        let is_uniform = self.partitions.iter().all(|one| one.limits.is_none());
+        let each = self
+            .limits
+            .filter(|_| is_uniform)?
+            .size_bytes?
+            .saturating_add(settings.segment_bytes);
         let logs = i64::try_from(self.partitions.len() * self.replicas).ok()?;
         Some(each.saturating_mul(logs))
     }

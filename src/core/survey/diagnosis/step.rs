@@ -79,7 +79,8 @@ impl TopicSurvey {
 
     /// The ages from which on its records may go, the longest first: none is below `minAge` or reaches `retention.ms`.
     fn floors_ms(&self, chosen_ms: Option<i64>) -> Vec<i64> {
-        let limit_ms = self.limits.and_then(|limits| limits.age_ms).unwrap_or(i64::MAX);
+        let limits_ms = self.all_limits().filter_map(|limits| limits.age_ms);
+        let limit_ms = limits_ms.min().unwrap_or(i64::MAX);
         let floors = chosen_ms.map_or(FLOORS_MS.to_vec(), |ms| vec![ms]).into_iter();
         let floors = floors.map(|ms| ms.max(self.min_age_ms.unwrap_or(0)));
         let mut floors = Vec::from_iter(floors.filter(|ms| *ms < limit_ms));
@@ -198,9 +199,14 @@ impl Examined<'_> {
         let is_worth_it = |floor_ms: &i64| {
             let deleted = self.freed(|log| log.bytes_before(below(log, *floor_ms)?));
             let frees_half = total(&self.freed(|log| gone(log, *floor_ms))) >= total(&deleted) / 2;
-            self.settings.is_exact
-                || frees_half
-                || deleted.values().any(|bytes| *bytes > self.settings.segment_bytes)
+            // Where segments are unseen, more goes than is promised.
+            let exceeds_segment = |(number, bytes): (&i32, &i64)| {
+                let unseen = topic
+                    .partition(*number)
+                    .and_then(|log| log.details.as_ref()?.segments.unseen);
+                unseen.is_some_and(|unseen| *bytes > unseen.max_bytes)
+            };
+            self.settings.is_exact || frees_half || deleted.iter().any(exceeds_segment)
         };
         let chosen = self.longest_floor(floors.filter(is_worth_it), gone);
         let Some((floor_ms, freed)) = chosen else {
@@ -265,13 +271,19 @@ impl Examined<'_> {
             condition: Some(format!("this also deletes young records; {LIFT_LIMIT}")),
             ..FreeingStep::default()
         };
-        self.found(step, self.freed(|log| log.closed_beyond(limit)))
+        self.found(
+            step,
+            self.freed(|log| log.closed_beyond(limit).filter(|_| log.limits.is_none())),
+        )
     }
 
     fn shorter_retention(&self) -> Found {
         let floors = self.topic.floors_ms(self.terms.trim_floor_ms).into_iter();
         let gone = |log: &PartitionSurvey, floor_ms: i64| {
-            log.expiring_before(log.first_younger(floor_ms).filter(|_| !log.is_empty())?)
+            log.expiring_before(
+                log.first_younger(floor_ms)
+                    .filter(|_| !log.is_empty() && log.limits.is_none())?,
+            )
         };
         let chosen = self.longest_floor(floors.filter(|ms| *ms >= HOUR_MS), gone);
         let (floor_ms, freed) = chosen.ok_or(NoStep::NoWholeSegment)?;

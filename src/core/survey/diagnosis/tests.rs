@@ -170,7 +170,6 @@ fn no_time_is_promised_under_a_size_limit() {
 fn no_trim_deletes_much_of_the_active_segment_for_a_small_closed_one() {
     let grown = |records| {
         let mut grown = topic("grown", records, records, 30);
-        grown.disk.as_mut().unwrap().segment_bytes = 1 << 30;
         grown.partitions[0]
             .details
             .as_mut()
