@@ -235,7 +235,7 @@ impl PlanCommand {
         if subject.has_only_errors() {
             return Ok(PlanOutput::for_subject(&subject));
         }
-        let client = BatchingClient::new(cluster.client()?);
+        let client = BatchingClient::new(std::sync::Arc::new(cluster.client()?));
         let named = self.topics(&subject, listed_topics(&client)).await?;
         let polling = ClusterPlanner::poll(&client, &subject, &named);
         let planner = with_progress(cluster.bootstrap, polling).await?;

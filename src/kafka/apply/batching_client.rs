@@ -43,9 +43,9 @@ struct BrokerBatchers {
 
 /// Joins concurrent calls of another client. Groups, fetches and writes are passed on as they are.
 #[derive(Debug)]
-pub struct BatchingClient<C> {
+pub struct BatchingClient {
     /// The client that sends.
-    pub inner: C,
+    inner: Arc<dyn crate::client::dynamic::DynClient>,
     cluster: Batcher<(), Result<ClusterDescription, ClusterError>>,
     metadata: Batcher<BTreeSet<Arc<str>>, TopicsOrError>,
     offsets: Batcher<OffsetsQuery, ListedOffsets>,
@@ -53,9 +53,9 @@ pub struct BatchingClient<C> {
     brokers: Mutex<HashMap<i32, Arc<BrokerBatchers>>>,
 }
 
-impl<C: ClusterClient> BatchingClient<C> {
+impl BatchingClient {
     /// Joins the calls of `inner`.
-    pub fn new(inner: C) -> Self {
+    pub fn new(inner: Arc<impl ClusterClient>) -> Self {
         Self {
             inner,
             cluster: Batcher::default(),
@@ -231,7 +231,46 @@ fn replicas_of(
         .collect()
 }
 
-impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
+/// Calls that are not joined.
+macro_rules! pass_on {
+    ($(fn $call:ident($($argument:ident: $type:ty),*) -> $response:ty;)*) => {
+        $(async fn $call(&self, $($argument: $type),*) -> $response {
+            self.inner.$call($($argument),*).await
+        })*
+    };
+}
+
+impl ClusterClient for BatchingClient {
+    pass_on! {
+        fn metadata_at(broker: i32, topics: &BTreeSet<Arc<str>>)
+            -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError>;
+        fn log_volumes(broker: i32) -> Result<Answers<String, LogDirectory>, ClusterError>;
+        fn list_groups(broker: i32) -> Result<Vec<GroupListing>, ClusterError>;
+        fn load_groups(coordinators: &Coordinators, listed: &[(i32, GroupListing)])
+            -> Result<bool, ClusterError>;
+        fn describe_groups(groups: &BTreeMap<Arc<str>, GroupType>) -> Answers<Arc<str>, GroupDescription>;
+        fn committed_offsets(groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions>;
+        fn commits(groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits>;
+        fn stable_commits(groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits>;
+        fn check_request(request: ChangeRequest) -> Result<(), ClusterError>;
+        fn epoch_ends(epochs: &BTreeMap<TopicPartition, i32>) -> Answers<TopicPartition, Option<i64>>;
+        fn share_group_offsets(groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions>;
+        fn share_group_progress(groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, ShareProgress>;
+        fn fetch(partition: &TopicPartition, offset: i64, max_bytes: i32)
+            -> Result<FetchedBatches, ClusterError>;
+        fn fetch_each(offsets: &BTreeMap<TopicPartition, i64>, max_bytes_each: i32)
+            -> Answers<TopicPartition, FetchedBatches>;
+        fn alter_topics(edits: &BTreeMap<Arc<str>, Vec<ConfigEdit>>, validate_only: bool)
+            -> Answers<Arc<str>, ()>;
+        fn create_topic(topic: &NewTopic, replicas: Option<i16>) -> Result<Uuid, ClusterError>;
+        fn validate_topic(topic: &NewTopic, replicas: Option<i16>) -> Result<(), ClusterError>;
+        fn create_partitions(topic: &str, count: i32) -> Result<(), ClusterError>;
+        fn delete_topic(id: Uuid) -> Result<(), ClusterError>;
+        fn last_stable_offsets(partitions: &BTreeSet<TopicPartition>) -> Answers<TopicPartition, i64>;
+        fn delete_records(below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()>;
+        fn delete_records_at(leader: i32, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()>;
+    }
+
     fn memory(&self) -> Option<&LogMemory> {
         self.inner.memory()
     }
@@ -251,14 +290,6 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
             .await
     }
 
-    async fn metadata_at(
-        &self,
-        broker: i32,
-        topics: &BTreeSet<Arc<str>>,
-    ) -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError> {
-        self.inner.metadata_at(broker, topics).await
-    }
-
     async fn list_offsets(&self, partitions: &OffsetsQuery) -> ListedOffsets {
         if partitions.is_empty() {
             return Answers::new();
@@ -266,10 +297,6 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
         self.offsets
             .call(partitions.clone(), |queries| self.send_offsets(queries))
             .await
-    }
-
-    async fn log_volumes(&self, broker: i32) -> Result<Answers<String, LogDirectory>, ClusterError> {
-        self.inner.log_volumes(broker).await
     }
 
     async fn log_directories(&self, broker: i32, topics: Option<&PartitionsByTopic>) -> DirectoriesOrError {
@@ -293,10 +320,6 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
             .await
     }
 
-    async fn list_groups(&self, broker: i32) -> Result<Vec<GroupListing>, ClusterError> {
-        self.inner.list_groups(broker).await
-    }
-
     fn has_loaded_groups(&self, coordinators: &Coordinators) -> bool {
         self.inner.has_loaded_groups(coordinators)
     }
@@ -305,71 +328,8 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
         self.inner.has_stable_reads()
     }
 
-    async fn load_groups(
-        &self,
-        coordinators: &Coordinators,
-        listed: &[(i32, GroupListing)],
-    ) -> Result<bool, ClusterError> {
-        self.inner.load_groups(coordinators, listed).await
-    }
-
-    async fn describe_groups(
-        &self,
-        groups: &BTreeMap<Arc<str>, GroupType>,
-    ) -> Answers<Arc<str>, GroupDescription> {
-        self.inner.describe_groups(groups).await
-    }
-
-    async fn committed_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
-        self.inner.committed_offsets(groups).await
-    }
-
-    async fn commits(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits> {
-        self.inner.commits(groups).await
-    }
-
-    async fn stable_commits(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits> {
-        self.inner.stable_commits(groups).await
-    }
-
     fn fetch_quota(&self) -> Option<ClusterError> {
         self.inner.fetch_quota()
-    }
-
-    async fn check_request(&self, request: ChangeRequest) -> Result<(), ClusterError> {
-        self.inner.check_request(request).await
-    }
-
-    async fn epoch_ends(
-        &self,
-        epochs: &BTreeMap<TopicPartition, i32>,
-    ) -> Answers<TopicPartition, Option<i64>> {
-        self.inner.epoch_ends(epochs).await
-    }
-
-    async fn share_group_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
-        self.inner.share_group_offsets(groups).await
-    }
-
-    async fn share_group_progress(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, ShareProgress> {
-        self.inner.share_group_progress(groups).await
-    }
-
-    async fn fetch(
-        &self,
-        partition: &TopicPartition,
-        offset: i64,
-        max_bytes: i32,
-    ) -> Result<FetchedBatches, ClusterError> {
-        self.inner.fetch(partition, offset, max_bytes).await
-    }
-
-    async fn fetch_each(
-        &self,
-        offsets: &BTreeMap<TopicPartition, i64>,
-        max_bytes_each: i32,
-    ) -> Answers<TopicPartition, FetchedBatches> {
-        self.inner.fetch_each(offsets, max_bytes_each).await
     }
 
     async fn alter_topic(
@@ -385,49 +345,6 @@ impl<C: ClusterClient> ClusterClient for BatchingClient<C> {
         self.validations
             .call((Arc::from(topic), edits.to_vec()), send)
             .await
-    }
-
-    async fn alter_topics(
-        &self,
-        edits: &BTreeMap<Arc<str>, Vec<ConfigEdit>>,
-        validate_only: bool,
-    ) -> Answers<Arc<str>, ()> {
-        self.inner.alter_topics(edits, validate_only).await
-    }
-
-    async fn create_topic(&self, topic: &NewTopic, replicas: Option<i16>) -> Result<Uuid, ClusterError> {
-        self.inner.create_topic(topic, replicas).await
-    }
-
-    async fn validate_topic(&self, topic: &NewTopic, replicas: Option<i16>) -> Result<(), ClusterError> {
-        self.inner.validate_topic(topic, replicas).await
-    }
-
-    async fn create_partitions(&self, topic: &str, count: i32) -> Result<(), ClusterError> {
-        self.inner.create_partitions(topic, count).await
-    }
-
-    async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
-        self.inner.delete_topic(id).await
-    }
-
-    async fn last_stable_offsets(
-        &self,
-        partitions: &BTreeSet<TopicPartition>,
-    ) -> Answers<TopicPartition, i64> {
-        self.inner.last_stable_offsets(partitions).await
-    }
-
-    async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
-        self.inner.delete_records(below).await
-    }
-
-    async fn delete_records_at(
-        &self,
-        leader: i32,
-        below: &BTreeMap<TopicPartition, i64>,
-    ) -> Answers<TopicPartition, ()> {
-        self.inner.delete_records_at(leader, below).await
     }
 }
 

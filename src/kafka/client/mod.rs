@@ -12,6 +12,7 @@ mod commits;
 mod connection;
 pub(crate) mod deadline;
 mod description;
+pub(crate) mod dynamic;
 mod error;
 mod fetch;
 mod groups;

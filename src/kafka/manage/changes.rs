@@ -54,13 +54,13 @@ pub(super) enum LoweringRun<'a> {
 }
 
 /// Changes the settings of topics.
-pub(super) struct Changes<'a, C> {
-    pub cluster: &'a Cluster<C>,
+pub(super) struct Changes<'a> {
+    pub cluster: &'a Cluster,
     pub queue: &'a LoweringQueue,
     pub lifetimes: &'a LifetimeMemory,
 }
 
-impl<C: ClusterClient> Cluster<C> {
+impl Cluster {
     /// Says so if a change or deletion goes on because a reader that had `blocked` it counts no more.
     pub(super) fn report_absent(
         &self,
@@ -77,7 +77,7 @@ impl<C: ClusterClient> Cluster<C> {
     }
 }
 
-impl<C: ClusterClient> Changes<'_, C> {
+impl Changes<'_> {
     /// Ends a change that was interrupted, then tries the pending one, and has the Topic reconciled.
     /// `retried_at` is the poll that asks for it; without one, it is the edit that an apply has queued.
     pub(super) async fn resume(&self, topic: &str, retried_at: Option<&ClusterState>) {

@@ -16,10 +16,9 @@ use super::describe;
 use crate::ClusterState;
 use crate::check::clamp::clamp_floor;
 use crate::check::plan::mark_clamped;
-use crate::client::ClusterClient;
 use crate::memory::managed::{ClampedLimits, ManagedTopic};
 
-impl<C: ClusterClient> Changes<'_, C> {
+impl Changes<'_> {
     /// Applies a blocked lowering as far as readers allow. Limits are lowered as readers advance, and raised
     /// for one that does not: what is unread is always kept for the headroom and for the reserve.
     pub(super) async fn clamp(

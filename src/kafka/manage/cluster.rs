@@ -13,7 +13,7 @@ use super::mode::ManagingMode;
 use super::other_writers::{OtherWriters, Rival};
 use crate::apply::batching_client::BatchingClient;
 use crate::apply::change::{Changing, SharedPolls, disagreement};
-use crate::client::{ClusterClient, ClusterError};
+use crate::client::ClusterError;
 use crate::event_facts::{EventFacts, EventListener, TopicEvent};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::memory::managed::{ManagedTopic, ManagedTopics};
@@ -24,9 +24,9 @@ use crate::write::permit::{Permit, WriteConditions};
 use crate::write::{Authority, Sender, WriteError, Writer};
 
 #[derive(Debug)]
-pub(super) struct Cluster<C> {
+pub(super) struct Cluster {
     /// Recent polls, for statuses and plans.
-    pub observer: Observer<C, DeclaredTopics>,
+    pub observer: Observer<DeclaredTopics>,
     /// New polls, for the checks around a change.
     pub checks: SharedPolls,
     /// What both kinds of poll are completed with.
@@ -44,8 +44,8 @@ pub(super) struct Cluster<C> {
     pub writer: Option<Writer>,
 }
 
-impl<C: ClusterClient> Cluster<C> {
-    pub fn new(client: C, topics: ManagedTopics, clock: Arc<dyn Clock>) -> Self {
+impl Cluster {
+    pub fn new(client: BatchingClient, topics: ManagedTopics, clock: Arc<dyn Clock>) -> Self {
         let noted = Arc::default();
         Self {
             observer: Observer::new(client, DeclaredTopics::new(topics), Arc::clone(&noted), clock),
@@ -63,7 +63,7 @@ impl<C: ClusterClient> Cluster<C> {
         }
     }
 
-    pub fn client(&self) -> &BatchingClient<C> {
+    pub fn client(&self) -> &BatchingClient {
         &self.observer.client
     }
 
@@ -83,7 +83,7 @@ impl<C: ClusterClient> Cluster<C> {
         self.clock().wall_ms()
     }
 
-    pub fn changing<'a>(&'a self, topic: &'a Arc<str>) -> Changing<'a, BatchingClient<C>> {
+    pub fn changing<'a>(&'a self, topic: &'a Arc<str>) -> Changing<'a, BatchingClient> {
         Changing {
             client: self.client(),
             topics: self.topics(),
@@ -104,7 +104,7 @@ impl<C: ClusterClient> Cluster<C> {
         self.writer.is_none()
     }
 
-    pub fn sender(&self) -> Result<Sender<'_, BatchingClient<C>>, WriteError> {
+    pub fn sender(&self) -> Result<Sender<'_, BatchingClient>, WriteError> {
         let refused = || WriteError::Refused(NotApplied::new(Reason::ObserveOnly, "this process only reads"));
         Ok(Sender {
             client: self.client(),
@@ -161,7 +161,7 @@ impl<C: ClusterClient> Cluster<C> {
     }
 }
 
-impl<C: ClusterClient> Authority for Cluster<C> {
+impl Authority for Cluster {
     fn write_conditions(&self, topic: &str) -> WriteConditions {
         let rival = self
             .rival(topic)

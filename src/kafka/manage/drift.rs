@@ -62,11 +62,11 @@ struct OutsideVerdict {
 }
 
 /// Checks what others have changed, reports it, and sets it back.
-pub(super) struct Drift<'a, C> {
-    pub cluster: &'a Cluster<C>,
+pub(super) struct Drift<'a> {
+    pub cluster: &'a Cluster,
 }
 
-impl<C: ClusterClient> Drift<'_, C> {
+impl Drift<'_> {
     /// Whether a poll shows a change by others that is to be checked. Otherwise later polls are compared with it.
     pub fn is_shown_by(&self, now: &Snapshot, topic: &Arc<str>, managed: &ManagedTopic) -> bool {
         let writers = &self.cluster.writers;

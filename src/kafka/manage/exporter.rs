@@ -40,7 +40,7 @@ impl<C: ClusterClient> Exporter<C> {
     /// Counts the readers of every topic by this policy: ignored groups have no series.
     #[must_use]
     pub fn with_policy(mut self, policy: ReadersPolicy) -> Self {
-        self.storage.cluster.observer.scope.undeclared = Undeclared::Watched(policy);
+        self.storage.manager.cluster.observer.scope.undeclared = Undeclared::Watched(policy);
         self
     }
 
@@ -66,7 +66,7 @@ impl<C: ClusterClient> Exporter<C> {
     /// Polls once; a failure is a metric.
     pub async fn poll(&mut self) {
         let problem = match Box::pin(self.storage.poll()).await {
-            Ok(_) => self.storage.cluster.metrics.problems().join("; "),
+            Ok(_) => self.storage.manager.cluster.metrics.problems().join("; "),
             Err(error) => format!("the cluster cannot be polled: {error}"),
         };
         self.log_events();

@@ -62,7 +62,7 @@ impl PositionMemory {
     }
 
     /// A topic was deleted here.
-    pub fn deleted<C: ClusterClient>(&self, cluster: &Cluster<C>, topic: &str, managed: &ManagedTopic) {
+    pub fn deleted(&self, cluster: &Cluster, topic: &str, managed: &ManagedTopic) {
         let known = self.topics.lock().remove(topic);
         if let Some(known) = known {
             self.report(cluster, topic, managed, known.deleted(topic, &managed.readers));
@@ -70,13 +70,7 @@ impl PositionMemory {
     }
 
     /// A topic is let go, because it is gone or has this other id now. No poll may have noticed that yet.
-    pub fn ended<C: ClusterClient>(
-        &self,
-        cluster: &Cluster<C>,
-        topic: &str,
-        managed: &ManagedTopic,
-        new_id: Option<&str>,
-    ) {
+    pub fn ended(&self, cluster: &Cluster, topic: &str, managed: &ManagedTopic, new_id: Option<&str>) {
         let known = self.topics.lock().remove(topic);
         if let Some(mut known) = known.filter(|known| known.topic_id() != new_id) {
             let mut news = TopicNews::default();
@@ -85,13 +79,7 @@ impl PositionMemory {
         }
     }
 
-    fn report<C: ClusterClient>(
-        &self,
-        cluster: &Cluster<C>,
-        topic: &str,
-        managed: &ManagedTopic,
-        news: TopicNews,
-    ) {
+    fn report(&self, cluster: &Cluster, topic: &str, managed: &ManagedTopic, news: TopicNews) {
         // The answer to our own deletion may have been lost.
         if news.is_deleted_outside
             && managed.guarded_for().is_some()
@@ -132,7 +120,7 @@ impl PositionMemory {
     }
 
     /// Has the next polls and checks of a topic completed with what is remembered of it.
-    pub fn publish<C>(&self, cluster: &Cluster<C>, topic: &str, managed: &ManagedTopic) {
+    pub fn publish(&self, cluster: &Cluster, topic: &str, managed: &ManagedTopic) {
         let policy = &managed.readers;
         self.read(topic, &managed.remembered, policy, |known| {
             cluster.noted.set(topic, known.noted(policy))
@@ -154,7 +142,7 @@ impl PositionMemory {
     }
 }
 
-impl<C: ClusterClient> Lifetimes<'_, C> {
+impl Lifetimes<'_> {
     /// Takes a poll into the memories, and emits the events of what has gone since the one before.
     pub async fn remember(&self, topics: &PolledTopics, now: &Snapshot, start: &PollStart) {
         let (cluster, positions) = (self.cluster, &self.memory.positions);

@@ -14,7 +14,7 @@ use tidemark_core::storage::{Storage as _, StorageError};
 use tidemark_core::survey::{ReaderSurvey, Survey, SurveyPage, SurveyQuery, TopicSurvey};
 use tokio::sync::Mutex;
 
-use super::ClusterStorage;
+use super::Manager;
 use super::declarations::PolledTopics;
 use super::objections::held_back;
 use crate::client::ClusterClient;
@@ -93,7 +93,7 @@ impl TopicFigures for InspectedTopic<'_> {
     }
 }
 
-impl<C: ClusterClient> ClusterStorage<C> {
+impl Manager {
     /// The last poll that has the topics that are shown.
     async fn shown(&self) -> Result<Snapshot, StorageError> {
         if self.cluster.declared().shows_all() {
@@ -128,7 +128,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
             }
         }
         for (topic, declaration) in &mut declared {
-            let report = self.lifetime_report(topic);
+            let report = self.lifetimes.last_report(topic);
             (declaration.trim, declaration.max_age) = (report.trim, report.max_age);
         }
         declared
@@ -292,7 +292,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     }
 }
 
-impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
+impl InspectStorage for Manager {
     fn is_exact(&self) -> bool {
         false
     }

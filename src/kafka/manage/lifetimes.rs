@@ -96,7 +96,7 @@ pub(super) struct LifetimeMemory {
 }
 
 impl LifetimeMemory {
-    pub fn on<'a, C>(&'a self, cluster: &'a Cluster<C>) -> Lifetimes<'a, C> {
+    pub fn on<'a>(&'a self, cluster: &'a Cluster) -> Lifetimes<'a> {
         Lifetimes {
             cluster,
             memory: self,
@@ -199,12 +199,12 @@ pub(super) struct PollStart {
 }
 
 /// Trims topics, and reports on trim and `maxAge`.
-pub(super) struct Lifetimes<'a, C> {
-    pub cluster: &'a Cluster<C>,
+pub(super) struct Lifetimes<'a> {
+    pub cluster: &'a Cluster,
     pub memory: &'a LifetimeMemory,
 }
 
-impl<C: ClusterClient> Lifetimes<'_, C> {
+impl Lifetimes<'_> {
     /// To be taken before a poll: a topic that is changed from then on has other settings than the poll has.
     pub fn poll_start(&self) -> PollStart {
         let topics = self.cluster.topics().all().into_iter();

@@ -8,7 +8,6 @@ use tidemark_core::telemetry::clock::Clock;
 use super::cluster::Cluster;
 use super::lifetimes::LifetimeMemory;
 use crate::check::prover::RETENTION_MS;
-use crate::client::ClusterClient;
 use crate::edits::edits;
 use crate::memory::managed::ManagedTopic;
 use crate::trim::TrustedPeriod;
@@ -16,8 +15,8 @@ use crate::write::Authority;
 use crate::write::permit::WriteConditions;
 
 /// What the check of one lowering goes by.
-pub(super) struct LoweringBasis<'a, C> {
-    cluster: &'a Cluster<C>,
+pub(super) struct LoweringBasis<'a> {
+    cluster: &'a Cluster,
     lifetimes: &'a LifetimeMemory,
     owner: Option<Owner>,
     readers: ReadersPolicy,
@@ -27,9 +26,9 @@ pub(super) struct LoweringBasis<'a, C> {
     began_in: Option<TrustedPeriod>,
 }
 
-impl<'a, C: ClusterClient> LoweringBasis<'a, C> {
+impl<'a> LoweringBasis<'a> {
     pub fn new(
-        cluster: &'a Cluster<C>,
+        cluster: &'a Cluster,
         lifetimes: &'a LifetimeMemory,
         managed: &ManagedTopic,
         change: &Note,
@@ -64,7 +63,7 @@ impl<'a, C: ClusterClient> LoweringBasis<'a, C> {
     }
 }
 
-impl<C: ClusterClient> Authority for LoweringBasis<'_, C> {
+impl Authority for LoweringBasis<'_> {
     fn write_conditions(&self, topic: &str) -> WriteConditions {
         WriteConditions {
             against_lowering: self.objection(),

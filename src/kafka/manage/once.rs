@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::changes::LoweringRun;
 use super::decide::DeclaredSettings;
 use super::queue::MAX_CONCURRENT_CHANGES;
-use super::{AnnotatedTopic, ClusterStorage, describe, known_topic};
+use super::{AnnotatedTopic, ClusterStorage, Manager, describe, known_topic};
 use crate::ages::LifetimeSettings;
 use crate::apply::change::confirm_cluster;
 pub use crate::apply::rollback::RetriedRollbacks;
@@ -146,10 +146,11 @@ impl<C: ClusterClient> OnceManager<C> {
     pub fn new(client: C, clock: Arc<dyn Clock>, assumes_apache_kafka: bool) -> Self {
         let mut storage = ClusterStorage::new(client, ManagedTopics::in_memory(None), clock);
         let retried = RetriedRollbacks::default();
-        if let Some(writer) = &mut storage.cluster.writer {
+        if let Some(writer) = &mut storage.manager.cluster.writer {
             writer.rollback = RollbackRetry::InPlace(retried.clone());
         }
         storage
+            .manager
             .cluster
             .mode
             .set_assumes_apache_kafka(assumes_apache_kafka);
@@ -175,72 +176,9 @@ impl<C: ClusterClient> OnceManager<C> {
 
     /// Checks the readers, alters the topic, verifies, and rolls back if a reader has moved back meanwhile.
     pub async fn change(&self, change: OneChange<'_>) -> ChangeEnd {
-        let topic = &Arc::from(change.topic);
-        let _lock = self.0.cluster.locks.lock(topic).await;
-        let end = match Box::pin(self.outdated(topic, change)).await {
-            Ok(None) => Box::pin(self.write(topic, change)).await,
-            Ok(Some(verdict)) => ChangeEnd::Decided(Box::new(verdict)),
-            Err(error) => ChangeEnd::Failed(error),
-        };
-        self.1.end(topic);
-        // Or a poll for trim would try a blocked change again.
-        self.0.topics().forget_unowned(topic);
-        match end {
-            ChangeEnd::Failed(error) => blocked_or_failed(topic, error),
-            end => end,
-        }
-    }
-
-    async fn outdated(
-        &self,
-        topic: &Arc<str>,
-        change: OneChange<'_>,
-    ) -> Result<Option<Verdict>, StorageError> {
-        let cluster = &self.0.cluster;
-        let state = cluster.observer.state_with(topic).await?;
-        let missing = || StorageError::refused_for(Reason::TopicMissing, "the topic has been deleted");
-        let id = format_id(known_topic(&state, topic)?.ok_or_else(missing)?.id);
-        cluster.mode.identify(cluster.client(), &state).await?;
-        match cluster.changing(topic).overrides().await {
-            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Err(missing()),
-            present => Ok(change.outdated_by(&id, &present?)),
-        }
-    }
-
-    async fn write(&self, topic: &Arc<str>, change: OneChange<'_>) -> ChangeEnd {
-        let edits = change.edits();
-        let mut managed = ManagedTopic {
-            readers: change.desired.readers.clone(),
-            trim: change.desired.trim,
-            // One of these that is not declared is removed.
-            owned_keys: edits.iter().map(|edit| edit.name.clone()).collect(),
-            ..ManagedTopic::default()
-        };
-        let declared = DeclaredSettings {
-            config: &change.applied_to(&Overrides::new()),
-            request_id: "",
-        };
-        let mut events = self.0.cluster.events.subscribe();
-        let changes = self.0.changes();
-        let ended = Box::pin(changes.change(topic, &mut managed, declared, LoweringRun::Now)).await;
-        let has = async |expected: &Overrides| {
-            let present = self.0.cluster.changing(topic).overrides().await;
-            let is_expected = |present: &Overrides, key: &str| present.get(key) == expected.get(key);
-            present.is_ok_and(|present| edits.iter().all(|edit| is_expected(&present, &edit.name)))
-        };
-        match ended {
-            Ok((verdict, _)) if verdict.verdict == Outcome::Refused => {
-                ChangeEnd::Decided(Box::new(given_up(verdict, topic, &drain(&mut events))))
-            }
-            // A manager leaves it to its next poll to read a raise back.
-            Ok((verdict, _)) if has(&change.desired.config).await => ChangeEnd::Decided(Box::new(verdict)),
-            Ok(_) => ChangeEnd::Unverified(StorageError::ClusterUnreachable(
-                "the brokers do not confirm the settings of the topic".to_owned(),
-            )),
-            Err(error @ StorageError::Refused(_)) if managed.note.is_none() => ChangeEnd::Failed(error),
-            Err(error) if managed.note.is_none() && has(change.former).await => ChangeEnd::Failed(error),
-            Err(error) => ChangeEnd::Unverified(error),
-        }
+        let end = self.0.change_once(&change).await;
+        self.1.end(change.topic);
+        end
     }
 
     /// Watches the readers of these topics for their safety margin, and then gives each one round of trim. `waits` is
@@ -254,7 +192,10 @@ impl<C: ClusterClient> OnceManager<C> {
         let mut attempts = self.watch(changes);
         let (mut ends, mut failed_polls) = (Vec::new(), 0);
         while !attempts.is_empty() && !stop.is_cancelled() {
-            let (began_ms, mut events) = (self.0.cluster.now_ms(), self.0.cluster.events.subscribe());
+            let (began_ms, mut events) = (
+                self.0.manager.cluster.now_ms(),
+                self.0.manager.cluster.events.subscribe(),
+            );
             let failure = Box::pin(self.0.poll()).await.err();
             failed_polls = failure.as_ref().map_or(0, |_| failed_polls + 1);
             let mut rounds = self.rounds(&mut events);
@@ -285,7 +226,7 @@ impl<C: ClusterClient> OnceManager<C> {
                 ends.push(self.end(topic, std::mem::take(deleted), obstacle));
                 false
             });
-            let left_ms = |until_ms: &i64| until_ms.saturating_sub(self.0.cluster.now_ms());
+            let left_ms = |until_ms: &i64| until_ms.saturating_sub(self.0.manager.cluster.now_ms());
             margins_end_ms
                 .iter()
                 .max()
@@ -308,7 +249,7 @@ impl<C: ClusterClient> OnceManager<C> {
     /// Declares the trims as a KafkaTopic does, which changes no setting. Returns for each topic its attempts, and a
     /// place for what it deletes.
     fn watch<'a>(&self, changes: &[OneChange<'a>]) -> BTreeMap<&'a str, (u32, Vec<String>)> {
-        let mut watched = self.0.cluster.declared().watched.lock();
+        let mut watched = self.0.manager.cluster.declared().watched.lock();
         let mut attempts = BTreeMap::new();
         for change in changes.iter().filter(|change| change.desired.trim.is_some()) {
             let annotated = AnnotatedTopic {
@@ -338,7 +279,14 @@ impl<C: ClusterClient> OnceManager<C> {
                     event.topic,
                 )
             });
-        let summed = self.0.lifetimes.sums.lock().take_due(i64::MAX).into_iter();
+        let summed = self
+            .0
+            .manager
+            .lifetimes
+            .sums
+            .lock()
+            .take_due(i64::MAX)
+            .into_iter();
         let mut rounds: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for (words, topic) in reported.chain(summed.map(|(topic, record)| (record.to_string(), topic))) {
             rounds.entry(topic).or_default().push(words);
@@ -348,11 +296,11 @@ impl<C: ClusterClient> OnceManager<C> {
 
     /// Takes a topic off the watch, so that it has no further round.
     fn end(&self, topic: &str, deleted: Vec<String>, obstacle: Option<(Reason, String)>) -> TrimEnd {
-        let mut watched = self.0.cluster.declared().watched.lock();
+        let mut watched = self.0.manager.cluster.declared().watched.lock();
         watched.annotated.remove(topic);
         watched.readers.remove(topic);
         drop(watched);
-        let settings = LifetimeSettings::polled(&self.0.cluster.observer.settings(), topic).ok();
+        let settings = LifetimeSettings::polled(&self.0.manager.cluster.observer.settings(), topic).ok();
         let freed_within_ms = settings
             .filter(|found| !found.assumes_interval)
             .and_then(|found| {
@@ -361,13 +309,83 @@ impl<C: ClusterClient> OnceManager<C> {
                     brokers.map(|one| one.check_interval_ms.saturating_add(one.file_delete_delay_ms));
                 delays.max()
             });
-        let counters = self.0.lifetimes.trimmer.counters(topic);
+        let counters = self.0.manager.lifetimes.trimmer.counters(topic);
         TrimEnd {
             topic: topic.to_owned(),
             records: counters.map_or(0, |counters| counters.records),
             deleted,
             obstacle,
             freed_within_ms,
+        }
+    }
+}
+
+impl Manager {
+    pub async fn change_once(&self, change: &OneChange<'_>) -> ChangeEnd {
+        let topic = &Arc::from(change.topic);
+        let _lock = self.cluster.locks.lock(topic).await;
+        let end = match Box::pin(self.outdated(topic, *change)).await {
+            Ok(None) => Box::pin(self.write(topic, *change)).await,
+            Ok(Some(verdict)) => ChangeEnd::Decided(Box::new(verdict)),
+            Err(error) => ChangeEnd::Failed(error),
+        };
+        // Or a poll for trim would try a blocked change again.
+        self.topics().forget_unowned(topic);
+        match end {
+            ChangeEnd::Failed(error) => blocked_or_failed(topic, error),
+            end => end,
+        }
+    }
+
+    async fn outdated(
+        &self,
+        topic: &Arc<str>,
+        change: OneChange<'_>,
+    ) -> Result<Option<Verdict>, StorageError> {
+        let cluster = &self.cluster;
+        let state = cluster.observer.state_with(topic).await?;
+        let missing = || StorageError::refused_for(Reason::TopicMissing, "the topic has been deleted");
+        let id = format_id(known_topic(&state, topic)?.ok_or_else(missing)?.id);
+        cluster.mode.identify(cluster.client(), &state).await?;
+        match cluster.changing(topic).overrides().await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Err(missing()),
+            present => Ok(change.outdated_by(&id, &present?)),
+        }
+    }
+
+    async fn write(&self, topic: &Arc<str>, change: OneChange<'_>) -> ChangeEnd {
+        let edits = change.edits();
+        let mut managed = ManagedTopic {
+            readers: change.desired.readers.clone(),
+            trim: change.desired.trim,
+            // One of these that is not declared is removed.
+            owned_keys: edits.iter().map(|edit| edit.name.clone()).collect(),
+            ..ManagedTopic::default()
+        };
+        let declared = DeclaredSettings {
+            config: &change.applied_to(&Overrides::new()),
+            request_id: "",
+        };
+        let mut events = self.cluster.events.subscribe();
+        let changes = self.changes();
+        let ended = Box::pin(changes.change(topic, &mut managed, declared, LoweringRun::Now)).await;
+        let has = async |expected: &Overrides| {
+            let present = self.cluster.changing(topic).overrides().await;
+            let is_expected = |present: &Overrides, key: &str| present.get(key) == expected.get(key);
+            present.is_ok_and(|present| edits.iter().all(|edit| is_expected(&present, &edit.name)))
+        };
+        match ended {
+            Ok((verdict, _)) if verdict.verdict == Outcome::Refused => {
+                ChangeEnd::Decided(Box::new(given_up(verdict, topic, &drain(&mut events))))
+            }
+            // A manager leaves it to its next poll to read a raise back.
+            Ok((verdict, _)) if has(&change.desired.config).await => ChangeEnd::Decided(Box::new(verdict)),
+            Ok(_) => ChangeEnd::Unverified(StorageError::ClusterUnreachable(
+                "the brokers do not confirm the settings of the topic".to_owned(),
+            )),
+            Err(error @ StorageError::Refused(_)) if managed.note.is_none() => ChangeEnd::Failed(error),
+            Err(error) if managed.note.is_none() && has(change.former).await => ChangeEnd::Failed(error),
+            Err(error) => ChangeEnd::Unverified(error),
         }
     }
 }

@@ -11,10 +11,8 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::Reader;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
-use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
-use super::ClusterStorage;
+use super::Manager;
 use super::declarations::PolledTopics;
 use super::drift::Drift;
 use super::other_writers::Rival;
@@ -22,7 +20,6 @@ use super::queue::MAX_CONCURRENT_CHANGES;
 use crate::client::{ClusterClient, TopicMetadata};
 use crate::memory::managed::ManagedTopic;
 use crate::observe::observed::surveyed_readers;
-use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
 use crate::observe::snapshot::Snapshot;
 use crate::{ClusterState, LogOffsets};
 
@@ -77,32 +74,7 @@ impl PollMemory {
     }
 }
 
-impl<C: ClusterClient> ClusterStorage<C> {
-    /// Polls the cluster and runs its lowerings until `stop`: a blocked change is applied as soon as no reader
-    /// would lose records by it.
-    pub async fn run(&self, stop: CancellationToken) {
-        let polling = async {
-            let mut began = Instant::now();
-            while stop
-                .run_until_cancelled(until_next_poll(began, POLL_INTERVAL))
-                .await
-                .is_some()
-            {
-                began = Instant::now();
-                if let Err(error) = self.poll().await {
-                    tracing::warn!(%error, "cannot poll the cluster; blocked changes stay pending");
-                }
-            }
-        };
-        tokio::join!(self.run_lowerings(stop.clone()), polling);
-    }
-
-    /// A first poll that changes nothing and resumes nothing, for a process that has not read its manifests
-    /// yet. Afterwards [`why_unchanged`](Self::why_unchanged) is known, and so are metrics and the settings
-    /// that later polls compare with.
-    ///
-    /// # Errors
-    /// As [`poll`](Self::poll).
+impl Manager {
     pub async fn first_poll(&self) -> Result<Arc<ClusterState>, StorageError> {
         let start = self.lifetimes().poll_start();
         let now = Box::pin(self.snapshot()).await?;
@@ -116,10 +88,6 @@ impl<C: ClusterClient> ClusterStorage<C> {
         Ok(now.state)
     }
 
-    /// Polls for the answers to questions, and acts on nothing.
-    ///
-    /// # Errors
-    /// As [`poll`](Self::poll).
     pub async fn refresh(&self) -> Result<(), StorageError> {
         let now = self.poll_with_memory().await?;
         let topics = self.cluster.declared().all();
@@ -135,12 +103,6 @@ impl<C: ClusterClient> ClusterStorage<C> {
         !self.polls.is_away.load(Ordering::Relaxed)
     }
 
-    /// Takes back what others lowered behind a reader, resumes pending changes, trims, and has those Topics reconciled
-    /// whose settings or readers differ from the last poll; all of them when the cluster stops or begins to
-    /// answer.
-    ///
-    /// # Errors
-    /// When the cluster does not answer, or is another one than before.
     pub async fn poll(&self) -> Result<Arc<ClusterState>, StorageError> {
         let _one_at_a_time = self.polls.turn.lock().await;
         let start = self.lifetimes().poll_start();
@@ -204,7 +166,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         self.cluster.observer.poll().await
     }
 
-    fn drift(&self) -> Drift<'_, C> {
+    fn drift(&self) -> Drift<'_> {
         Drift {
             cluster: &self.cluster,
         }

@@ -14,9 +14,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::changes::Changes;
+use super::Manager;
 use crate::ClusterState;
-use crate::client::ClusterClient;
 
 /// Changes under way at a time. They share requests, so more of them make the time from a check to its
 /// change longer, and that from a change to its rollback.
@@ -93,10 +92,10 @@ impl LoweringQueue {
     }
 }
 
-impl<C: ClusterClient> Changes<'_, C> {
+impl Manager {
     /// Takes the queued lowerings to their end until `stop`; those that have begun are finished.
-    pub(super) async fn run_queue(&self, stop: CancellationToken) {
-        let queue = self.queue;
+    pub(super) async fn run_queue(&self, stop: &CancellationToken) {
+        let queue = &self.queue;
         queue.workers.fetch_add(1, Ordering::SeqCst);
         let mut running = FuturesUnordered::new();
         let mut next_wave = Instant::now();
@@ -122,7 +121,7 @@ impl<C: ClusterClient> Changes<'_, C> {
     }
 
     async fn run_queued(&self, topic: String, retried_at: RetriedAt) {
-        self.resume(&topic, retried_at.as_deref()).await;
+        self.changes().resume(&topic, retried_at.as_deref()).await;
         self.queue.topics.lock().running.remove(&topic);
     }
 }

@@ -10,10 +10,9 @@ use super::changes::Changes;
 use super::drift::Drift;
 use super::known_topic;
 use super::other_writers::Rival;
-use crate::client::ClusterClient;
 use crate::edits::{CLEANUP_POLICY, edits, restore};
 
-impl<C: ClusterClient> Changes<'_, C> {
+impl Changes<'_> {
     /// Ends a clamp, which cannot follow its readers now, and applies the declared limits that keep records longer.
     /// Returns whether settings may have changed.
     pub(super) async fn raise_only(

@@ -88,12 +88,7 @@ impl Default for ReaderEvents {
 
 impl ReaderEvents {
     /// Updates the figures of the readers that count, and reports their losses, a low headroom, and those that are gone.
-    pub async fn measure<C: ClusterClient>(
-        &self,
-        lifetimes: &Lifetimes<'_, C>,
-        topics: &PolledTopics,
-        now: &Snapshot,
-    ) {
+    pub async fn measure(&self, lifetimes: &Lifetimes<'_>, topics: &PolledTopics, now: &Snapshot) {
         let cluster = lifetimes.cluster;
         let unsurveyed = lifetimes.memory.positions.take_unsurveyed();
         if !cluster.is_measured {
@@ -176,11 +171,7 @@ impl ReaderEvents {
     }
 
     /// Gives the topics with `minAge` the ages of their logs, and returns those whose limits have begun to cut into it.
-    fn new_cuts<C: ClusterClient>(
-        &self,
-        lifetimes: &Lifetimes<'_, C>,
-        survey: &mut Survey,
-    ) -> Vec<(String, MinAgeCut)> {
+    fn new_cuts(&self, lifetimes: &Lifetimes<'_>, survey: &mut Survey) -> Vec<(String, MinAgeCut)> {
         let mut cuts = Vec::new();
         for topic in survey
             .topics

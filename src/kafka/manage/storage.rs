@@ -1,227 +1,376 @@
-//! The calls of a reconciliation: observe, plan, apply, delete, watch.
+//! The public face of the manager. Only it knows the type of the client.
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
-use futures::stream::{self, BoxStream, StreamExt as _};
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
 use tidemark_core::contract::{
-    DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, Outcome, OwnedTopic, Owner, PendingChange, Verdict,
+    DeleteTopic, DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, OwnedTopic, PlanQuery,
+    ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews,
+    TopicQuery,
 };
-use tidemark_core::reason::Reason;
-use tidemark_core::settings::Overrides;
-use tidemark_core::storage::{DRIFT_REQUEST, Storage, StorageError};
-use tidemark_log::fs::checkpoints::format_id;
-use tokio::sync::broadcast;
+use tidemark_core::contract::{FollowedRules, Owner, PolicyRules, ReadersPolicy, Verdict, WhenNone};
+use tidemark_core::event_history::EventHistory;
+use tidemark_core::remembered::Remembered;
+use tidemark_core::storage::Storage;
+use tidemark_core::storage::StorageError;
+use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, TopicDeclaration};
+use tidemark_core::survey::{SurveyPage, SurveyQuery};
+use tidemark_core::telemetry::clock::Clock;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
-use super::changes::LoweringRun;
-use super::decide::DeclaredSettings;
-use super::other_writers::Rival;
-use super::{ClusterStorage, known_topic};
-use crate::client::ClusterClient;
-use crate::memory::managed::ManagedTopic;
-use crate::observe::observed::observed;
-use crate::planned::{TopicPlanner, review};
+use super::Manager;
+use super::declarations::Declarations;
+use super::declarations::Undeclared;
+use super::events::ClusterEvents;
+use super::lifetimes::LifetimeReport;
+use super::once::{ChangeEnd, OneChange};
+use crate::apply::batching_client::BatchingClient;
+use crate::client::{ClusterClient, ClusterError};
+use crate::exporter::metrics::ClusterMetrics;
+use crate::memory::managed::{ManagedTopics, NoRecords};
+use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
+use crate::{ClusterState, EventListener, Leadership};
+
+type Events = BoxStream<'static, Result<EngineEvent, StorageError>>;
+
+/// The managed topics of one cluster.
+#[derive(Debug)]
+pub struct ClusterStorage<C> {
+    client: Arc<C>,
+    pub(super) manager: Manager,
+}
+
+/// Calls of the manager. A future is compiled in the crate that polls it, unless a function without type parameters
+/// has boxed it.
+macro_rules! managed {
+    ($($(#[$doc:meta])* $vis:vis async fn $call:ident($($argument:ident: &$type:ty),*) -> $answer:ty;)*) => {
+        $($(#[$doc])* $vis async fn $call(&self, $($argument: &$type),*) -> $answer {
+            #[inline(never)]
+            fn boxed<'a>(manager: &'a Manager, $($argument: &'a $type),*) -> BoxFuture<'a, $answer> {
+                Box::pin(manager.$call($($argument),*))
+            }
+            boxed(&self.manager, $($argument),*).await
+        })*
+    };
+}
 
 impl<C: ClusterClient> ClusterStorage<C> {
-    /// Makes the resource of `desired` the owner of a topic, with its policies.
-    async fn take_over(
-        &self,
-        topic: &Arc<str>,
-        managed: &mut ManagedTopic,
-        desired: &DesiredTopic,
-        exists: bool,
-    ) -> Result<(), StorageError> {
-        if exists {
-            self.changes().end_noted(topic, managed).await?;
+    /// The topics of the cluster that `client` reaches, as far as `topics` knows them.
+    pub fn new(client: C, topics: ManagedTopics, clock: Arc<dyn Clock>) -> Self {
+        let client = Arc::new(client);
+        let manager = Manager::new(BatchingClient::new(Arc::clone(&client)), topics, clock);
+        Self { client, manager }
+    }
+
+    /// A storage for questions alone, of the cluster with this id if that is known. It sends no write,
+    /// whatever it is asked.
+    pub fn read_only(client: C, cluster_id: Option<String>, clock: Arc<dyn Clock>) -> Self {
+        let mut storage = Self::new(client, ManagedTopics::new(Box::new(NoRecords), cluster_id), clock);
+        storage.manager.cluster.writer = None;
+        storage
+    }
+
+    /// The same, with lag and headroom of its readers and what became of changes in `metrics`, and with
+    /// events about readers that lose records or are about to.
+    #[must_use]
+    pub fn with_metrics(mut self, metrics: Arc<ClusterMetrics>) -> Self {
+        self.manager.cluster.observer.verdicts = Arc::clone(metrics.verdicts());
+        self.manager.cluster.metrics = metrics;
+        self.manager.cluster.is_measured = true;
+        self
+    }
+
+    /// The same, which writes only while it holds the lease.
+    #[must_use]
+    pub fn with_leadership(mut self, leadership: Leadership) -> Self {
+        if let Some(writer) = &mut self.manager.cluster.writer {
+            writer.leadership = Some(leadership);
         }
-        if managed.retained_for.is_some() {
-            if exists {
-                self.changes().unclamp(topic, managed).await?;
+        self
+    }
+
+    /// The same, with an event about a reader that may stop for less than this; an hour by default.
+    #[must_use]
+    pub fn with_headroom_alert(mut self, headroom_alert: Duration) -> Self {
+        self.manager.readers.headroom_alert = headroom_alert;
+        self
+    }
+
+    /// The same, continuing the events of an earlier run.
+    #[must_use]
+    pub fn with_event_history(mut self, history: EventHistory) -> Self {
+        self.manager.cluster.events = ClusterEvents::new(history);
+        self
+    }
+
+    /// The same, which passes each event to `listener` too.
+    #[must_use]
+    pub fn with_event_listener(mut self, listener: Arc<dyn EventListener>) -> Self {
+        self.manager.cluster.listener = Some(listener);
+        self
+    }
+
+    /// The same, whose console has every topic of the cluster but the internal ones, declared or not.
+    #[must_use]
+    pub fn showing_all_topics(self) -> Self {
+        self.showing_all_topics_under(ReadersPolicy::default())
+    }
+
+    /// As [`Self::showing_all_topics`], with the readers of `policy` on the topics that nothing declares.
+    #[must_use]
+    pub fn showing_all_topics_under(mut self, policy: ReadersPolicy) -> Self {
+        // As in a plan: a cluster may have readers that it does not know.
+        let when_none = WhenNone::Refuse;
+        self.manager.cluster.observer.scope.undeclared =
+            Undeclared::Shown(ReadersPolicy { when_none, ..policy });
+        self
+    }
+
+    /// The same, with these rules for the topics that nothing declares.
+    #[must_use]
+    pub fn with_rules(self, rules: PolicyRules) -> Self {
+        self.set_rules(FollowedRules { rules, doubt: None });
+        self
+    }
+
+    /// Replaces those rules.
+    pub fn set_rules(&self, rules: FollowedRules) {
+        *self.manager.cluster.declared().rules.lock() = rules;
+    }
+
+    /// Replaces all that is declared beside the Topics.
+    pub fn declare(&self, declarations: Declarations) {
+        if let Some(live) = &declarations.live_owners {
+            self.manager.lifetimes.confirm_only(live);
+        }
+        *self.manager.cluster.declared().watched.lock() = declarations.watched;
+        self.set_kafka_topics(declarations.kafka_topics);
+        self.manager
+            .cluster
+            .mode
+            .set_assumes_apache_kafka(declarations.assumes_apache_kafka);
+        self.set_manages(!declarations.observes_only);
+    }
+
+    /// Replaces [`Declarations::kafka_topics`] alone.
+    pub fn set_kafka_topics(&self, by_topic: BTreeMap<String, String>) {
+        self.manager.cluster.writers.set_kafka_topics(by_topic);
+    }
+
+    /// Whether changes are made from now on, or only checked: a change back to `Observe` waits for nothing else.
+    /// Answers whether that is new.
+    pub fn set_manages(&self, manages: bool) -> bool {
+        self.manager.cluster.mode.set_manages(manages)
+    }
+
+    /// Replaces the guard's settings of a topic of this owner; the next poll checks its pending change again.
+    pub fn set_readers(&self, topic: &str, owner: &Owner, readers: ReadersPolicy) {
+        self.manager.lifetimes.set_readers(owner, &readers);
+        self.topics().set_readers(topic, owner, readers);
+        self.manager.polls.forget(topic);
+    }
+
+    /// Reads the events that are kept. No event is emitted meanwhile.
+    pub fn read_event_history<T>(&self, read: impl FnOnce(&EventHistory) -> T) -> T {
+        self.manager.cluster.events.read(read)
+    }
+
+    /// The client.
+    pub fn client(&self) -> &C {
+        &self.client
+    }
+
+    /// A new poll of these topics, with what is remembered of their readers.
+    ///
+    /// # Errors
+    /// When the cluster as a whole cannot be asked.
+    pub async fn observe_now(&self, topics: &BTreeSet<Arc<str>>) -> Result<ClusterState, ClusterError> {
+        let mut state = ClusterState::observe(self.client(), Some(topics)).await?;
+        state.recall(&self.manager.cluster.noted, self.manager.cluster.now_ms());
+        Ok(state)
+    }
+
+    /// Adds to a poll what the resource of a topic has `stored`, which no poll of this process may have read yet.
+    pub fn recall(&self, state: &mut ClusterState, topic: &str, policy: &ReadersPolicy, stored: &Remembered) {
+        let noted = self
+            .manager
+            .lifetimes
+            .positions
+            .read(topic, stored, policy, |known| known.noted(policy));
+        state.recall_topic(&Arc::from(topic), &noted, self.manager.cluster.now_ms());
+    }
+
+    /// The topics, as they are stored.
+    pub fn topics(&self) -> &ManagedTopics {
+        self.manager.cluster.topics()
+    }
+
+    /// Why nothing is changed on the cluster, as far as the last poll knows; `None` where it is managed.
+    pub fn why_unchanged(&self) -> Option<String> {
+        self.manager.cluster.mode.why_unchanged()
+    }
+
+    /// The longest check interval of the brokers as of the last poll, ms.
+    ///
+    /// # Errors
+    /// Why that of one could not be read.
+    pub fn check_interval_ms(&self) -> Result<i64, ClusterError> {
+        self.manager.cluster.observer.settings().check_interval_ms()
+    }
+
+    /// What the last poll found of the trim and `maxAge` of a topic, in brief.
+    pub fn lifetime_report(&self, topic: &str) -> LifetimeReport {
+        self.manager.lifetimes.last_report(topic)
+    }
+
+    /// What is to be stored of a watched topic now, if that differs from [`WatchedTopics::remembered`].
+    pub fn to_remember(&self, topic: &str) -> Option<Remembered> {
+        let managed = self.manager.cluster.declared().get(topic);
+        if managed.owner.is_some() {
+            return None;
+        }
+        self.manager.lifetimes().to_remember(topic, &managed)
+    }
+
+    /// Trusts the wall clock although it jumped. Trim goes on with the next poll.
+    pub fn confirm_clock(&self) {
+        self.manager
+            .lifetimes
+            .trimmer
+            .confirm_clock(self.manager.cluster.clock());
+    }
+
+    /// The records that trim has deleted of the topics that it trims now.
+    pub fn trimmed_records(&self) -> u64 {
+        self.manager.lifetimes.trimmer.deleted_records()
+    }
+
+    /// Whether the last poll was answered.
+    pub fn is_reachable(&self) -> bool {
+        self.manager.is_reachable()
+    }
+
+    /// The topics that a Topic owns, and the watched ones.
+    pub fn declared_topics(&self) -> BTreeMap<String, TopicDeclaration> {
+        self.manager.declared_topics()
+    }
+
+    /// Checks, applies and verifies lowerings side by side until `stop`; those that have begun are finished.
+    ///
+    /// While this runs, an apply answers a lowering with `Progressing` at once, and an event follows when it
+    /// has ended. Otherwise an apply takes it to its end itself. [`run`](Self::run) includes this.
+    pub async fn run_lowerings(&self, stop: CancellationToken) {
+        self.run_queue(&stop).await;
+    }
+
+    /// Polls the cluster and runs its lowerings until `stop`: a blocked change is applied as soon as no reader
+    /// would lose records by it.
+    pub async fn run(&self, stop: CancellationToken) {
+        let polling = async {
+            let mut began = Instant::now();
+            while stop
+                .run_until_cancelled(until_next_poll(began, POLL_INTERVAL))
+                .await
+                .is_some()
+            {
+                began = Instant::now();
+                if let Err(error) = self.poll().await {
+                    tracing::warn!(%error, "cannot poll the cluster; blocked changes stay pending");
+                }
             }
-            // Adopting a topic removes no setting.
-            managed.own(&Overrides::new());
-            managed.clamped = None;
-        }
-        if !exists || managed.guarded_for().is_none() {
-            // The defaults at its creation or adoption count.
-            managed.remembered.defaults.clear();
-        }
-        managed.remembered.min_age_ms = desired.readers.min_age_ms;
-        managed.owner.clone_from(&desired.owner);
-        managed.retained_for = None;
-        managed.readers = desired.readers.clone();
-        (managed.trim, managed.max_age_ms) = (desired.trim, desired.max_age_ms);
-        if let Some(owner) = &desired.owner {
-            self.lifetimes
-                .confirm(topic, owner, (!desired.paused).then_some(desired));
-        }
-        managed.deletion_policy = desired.deletion_policy;
-        (managed.deletion_delay_ms, managed.deletion_due_ms) = (desired.deletion_delay_ms, None);
-        managed.paused = desired.paused;
-        (managed.read_to_end_since_ms, managed.deletion) = (None, None);
-        managed.remembered.deletion_awaits_reader = false;
-        Ok(())
+        };
+        tokio::join!(self.run_lowerings(stop.clone()), polling);
+    }
+
+    managed! {
+        /// Takes back what others lowered behind a reader, resumes pending changes, trims, and has those Topics reconciled
+        /// whose settings or readers differ from the last poll; all of them when the cluster stops or begins to
+        /// answer.
+        ///
+        /// # Errors
+        /// When the cluster does not answer, or is another one than before.
+        pub async fn poll() -> Result<Arc<ClusterState>, StorageError>;
+
+        /// A first poll that changes nothing and resumes nothing, for a process that has not read its manifests
+        /// yet. Afterwards [`why_unchanged`](Self::why_unchanged) is known, and so are metrics and the settings
+        /// that later polls compare with.
+        ///
+        /// # Errors
+        /// As [`poll`](Self::poll).
+        pub async fn first_poll() -> Result<Arc<ClusterState>, StorageError>;
+
+        /// Polls for the answers to questions, and acts on nothing.
+        ///
+        /// # Errors
+        /// As [`poll`](Self::poll).
+        pub async fn refresh() -> Result<(), StorageError>;
+
+        /// Remembers the readers that block a change of a watched topic.
+        pub async fn remember_blockers(topic: &str, verdict: &Verdict) -> ();
+
+        pub(super) async fn change_once(change: &OneChange<'_>) -> ChangeEnd;
+        async fn run_queue(stop: &CancellationToken) -> ();
     }
 }
 
 impl<C: ClusterClient> Storage for ClusterStorage<C> {
     const NAME: &'static str = "Kafka cluster";
 
-    async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
-        let topic = &Arc::from(topic);
-        let state = self.cluster.observer.state_with(topic).await?;
-        let Some(metadata) = known_topic(&state, topic)? else {
-            return Ok(None);
-        };
-        let managed = self.cluster.topics().get(topic);
-        let mut observed = Box::pin(observed(
-            self.cluster.client(),
-            &state,
-            (topic, metadata),
-            &managed,
-        ))
-        .await?;
-        observed.readers_policy.min_age_ms = managed.last_min_age_ms();
-        self.polls.note_observed(topic, &observed.readers);
-        self.lifetimes().add_to(&mut observed, &managed, &state).await;
-        if let (None, Some(rival)) = (&observed.pending, self.cluster.rival(topic)) {
-            // Also while the settings happen to be as declared. The reconciler answers it with an apply.
-            observed.pending = Some(PendingChange {
-                request_id: String::new(),
-                since_ms: managed.last_applied_ms.unwrap_or(0),
-                deletion: false,
-                config: Overrides::new(),
-                partition_config: Vec::new(),
-                verdict: rival.verdict(topic),
-            });
-        }
-        Ok(Some(observed))
-    }
-
-    async fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
-        let topic = &Arc::from(topic);
-        if let Some(rival @ Rival::KafkaTopic(_)) = self.cluster.rival(topic) {
-            return Ok(rival.verdict(topic));
-        }
-        let state = self.cluster.observer.state_with(topic).await?;
-        known_topic(&state, topic)?;
-        let planner = TopicPlanner {
-            client: self.cluster.client(),
-            state: &state,
-            now_ms: self.cluster.now_ms(),
-        };
-        let (managed, mut desired) = (self.cluster.topics().get(topic), desired.clone());
-        let is_undeclared = managed.owner.is_none() && desired.owner.is_none();
-        let rules = is_undeclared.then(|| self.cluster.declared().rules.lock().clone());
-        if let Some(rules) = &rules {
-            desired.readers = rules.policy(topic, desired.readers);
-        }
-        let mut verdict = Box::pin(planner.plan(topic, &managed, &desired)).await?;
-        if let Some(rules) = &rules {
-            rules.block_in_doubt(&mut verdict);
-        }
-        Ok(verdict)
+    managed! {
+        async fn observe(topic: &str) -> Result<Option<ObservedTopic>, StorageError>;
+        async fn plan(topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError>;
+        async fn apply(topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError>;
+        async fn raise(topic: &str, desired: &DesiredTopic) -> Result<bool, StorageError>;
+        async fn delete(topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError>;
+        async fn due_deletions() -> Result<Vec<OwnedTopic>, StorageError>;
+        async fn watch() -> Result<Events, StorageError>;
     }
 
     fn set_paused(&self, topic: &str, paused: bool) {
-        self.cluster.writers.set_paused(topic, paused);
+        self.manager.cluster.writers.set_paused(topic, paused);
     }
 
     fn confirm_trim(&self, topic: &str, owner: &Owner, desired: Option<&DesiredTopic>) {
-        self.lifetimes.confirm(topic, owner, desired);
+        self.manager.lifetimes.confirm(topic, owner, desired);
     }
 
     fn take_verdict(&self, topic: &str) -> Option<Verdict> {
-        self.queue.take_verdict(topic)
+        self.manager.queue.take_verdict(topic)
+    }
+}
+
+macro_rules! inspected {
+    ($(fn $call:ident($($argument:ident: $type:ty),*) -> $answer:ty;)*) => {
+        $(fn $call<'a>(&'a self, $($argument: $type),*) -> Inspected<'a, $answer> {
+            InspectStorage::$call(&self.manager, $($argument),*)
+        })*
+    };
+}
+
+impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
+    fn is_exact(&self) -> bool {
+        self.manager.is_exact()
     }
 
-    async fn apply(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
-        let _lock = self.cluster.locks.lock(topic).await;
-        let topic = &Arc::from(topic);
-        let state = self.cluster.observer.state_with(topic).await?;
-        let metadata = known_topic(&state, topic)?;
-        let mut managed = self.cluster.topics().get(topic);
-        let review = review(&state, topic, &managed, desired)?;
-        self.cluster.mode.identify(self.cluster.client(), &state).await?;
-        self.polls.forget(topic);
-        self.queue.take_verdict(topic);
-        let repeated = managed.pending.clone().filter(|pending| {
-            pending.config == desired.config && managed.readers == desired.readers && !managed.paused
-        });
-        Box::pin(self.take_over(topic, &mut managed, desired, metadata.is_some())).await?;
-        let defaults = self
-            .cluster
-            .observer
-            .settings()
-            .under(&state, topic, Overrides::new());
-        self.cluster
-            .writers
-            .learn_defaults(topic, &defaults, &managed.remembered.defaults);
-        let topics = self.existence();
-        let Some(metadata) = metadata else {
-            return Box::pin(topics.create(topic, &mut managed, desired)).await;
-        };
-        if desired.paused {
-            self.cluster.topics().put(topic, &managed).await?;
-            return Ok(Verdict::of(
-                Outcome::Refused,
-                Reason::Paused,
-                format!("{topic} is paused"),
-            ));
-        }
-        managed.remembered.declared_topic_id = Some(format_id(metadata.id));
-        if managed.pending.is_some() && repeated.is_none() {
-            // If this apply fails, no poll may apply the change that it replaces.
-            let replaced = ManagedTopic {
-                pending: None,
-                ..managed.clone()
-            };
-            self.cluster.topics().put(topic, &replaced).await?;
-        }
-        let not_added = topics.add_partitions(topic, metadata, review.partitions).await?;
-        let run = match &repeated {
-            _ if !self.queue.is_served() => LoweringRun::Now,
-            Some(pending) => LoweringRun::Pending(&pending.verdict),
-            // The event that reports the repair of drift needs its verdict.
-            None if desired.request_id.starts_with(DRIFT_REQUEST) => LoweringRun::UnlessBlocked(&state),
-            None => LoweringRun::Queued,
-        };
-        let declared = DeclaredSettings {
-            config: &desired.config,
-            request_id: &desired.request_id,
-        };
-        let (mut verdict, event) =
-            Box::pin(self.changes().change(topic, &mut managed, declared, run)).await?;
-        if let Some(kind) = event {
-            self.cluster.emit(kind, topic, &managed, verdict.message.clone());
-        }
-        verdict
-            .not_applied
-            .extend(not_added.into_iter().chain(review.not_applied));
-        Ok(verdict)
+    fn records_events(&self) -> bool {
+        self.manager.records_events()
     }
 
-    async fn raise(&self, topic: &str, desired: &DesiredTopic) -> Result<bool, StorageError> {
-        let _lock = self.cluster.locks.lock(topic).await;
-        Box::pin(self.changes().raise_only(&Arc::from(topic), desired)).await
-    }
-
-    async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
-        let _lock = self.cluster.locks.lock(topic).await;
-        Box::pin(self.existence().delete_or_release(&Arc::from(topic), request)).await
-    }
-
-    async fn due_deletions(&self) -> Result<Vec<OwnedTopic>, StorageError> {
-        let now_ms = self.existence().trusted_now_ms();
-        Ok(now_ms.map_or_else(Vec::new, |now_ms| self.topics().due_deletions(now_ms)))
-    }
-
-    async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {
-        // A listener that was too slow gets an error, and observes everything again.
-        let next = async |mut events: broadcast::Receiver<EngineEvent>| match events.recv().await {
-            Ok(event) => Some((Ok(event), events)),
-            Err(broadcast::error::RecvError::Closed) => None,
-            Err(error) => Some((Err(StorageError::InvalidAnswer(error.to_string())), events)),
-        };
-        let events = stream::unfold(self.cluster.events.subscribe(), next);
-        Ok(events.boxed())
+    inspected! {
+        fn overview(query: &'a TopicQuery) -> TopicOverviews;
+        fn topic(topic: &'a str) -> Option<ObservedTopic>;
+        fn readers(topic: &'a str, partition: i32) -> ReaderList;
+        fn positions(topic: &'a str) -> ReaderList;
+        fn all_topics() -> TopicList;
+        fn survey() -> Option<Arc<ClusterSurvey>>;
+        fn survey_page(query: &'a SurveyQuery) -> Option<SurveyPage>;
+        fn all_readers(query: ReaderQuery) -> ReaderOverviews;
+        fn segments(topic: &'a str, partition: i32, query: &'a SegmentQuery) -> SegmentList;
+        fn events(query: &'a EventQuery) -> EventList;
+        fn what_if(topic: &'a str, desired: &'a DesiredTopic, query: PlanQuery) -> Verdict;
+        fn changes() -> Events;
     }
 }

@@ -2,7 +2,7 @@ use std::sync::atomic::Ordering;
 
 use futures::StreamExt as _;
 use tidemark_core::contract::{
-    DeleteTopic, DeletionPolicy, DesiredTopic, EventKind, Outcome, ProblemCode, Verdict,
+    DeleteTopic, DeletionPolicy, DesiredTopic, EventKind, Outcome, Owner, ProblemCode, ReadersPolicy, Verdict,
 };
 use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::manual_clock::ManualClock;
@@ -54,6 +54,13 @@ impl World {
             ..DeleteTopic::default()
         };
         self.storage.delete("orders", &request).await
+    }
+
+    /// The cluster is as it was at first, with this edit.
+    fn edit_cluster(&mut self, edit: impl FnOnce(&mut FakeClient)) {
+        let mut client = FakeClient::new(vec![NOW; 3], self.storage.client().groups.clone());
+        edit(&mut client);
+        self.storage.manager.cluster.observer.client = BatchingClient::new(Arc::new(client));
     }
 
     fn deletions(&self) -> usize {
@@ -175,14 +182,9 @@ async fn a_lowering_by_others_is_reported_if_a_reader_may_lose_by_it() {
         world.storage.set_manages(false);
         let mut events = world.storage.watch().await.unwrap();
         world.storage.poll().await.unwrap();
-        world
-            .storage
-            .cluster
-            .observer
-            .client
-            .inner
-            .settings
-            .insert("retention.ms", "1000".to_owned());
+        world.edit_cluster(|client| {
+            client.settings.insert("retention.ms", "1000".to_owned());
+        });
         world.storage.poll().await.unwrap();
         world.storage.poll().await.unwrap();
         drop(world);
@@ -219,21 +221,21 @@ async fn readers_that_change_back_between_two_polls_are_reported_if_they_were_ob
     for is_observed in [false, true] {
         let mut world = world(2).await;
         world.storage.poll().await.unwrap();
-        world
-            .storage
-            .cluster
-            .observer
-            .client
-            .inner
-            .groups
-            .push(group("audit", 0));
+        world.edit_cluster(|client| {
+            client.groups.push(group("audit", 0));
+        });
         if is_observed {
-            world.storage.cluster.observer.outdate(&Arc::from("orders"));
+            world
+                .storage
+                .manager
+                .cluster
+                .observer
+                .outdate(&Arc::from("orders"));
             let found = world.storage.observe("orders").await.unwrap().unwrap();
             assert_eq!(found.readers.checked, 2);
         }
-        world.storage.cluster.observer.client.inner.groups.pop();
-        let mut events = world.storage.cluster.events.subscribe();
+        world.edit_cluster(|client| client.groups.truncate(1));
+        let mut events = world.storage.manager.cluster.events.subscribe();
         for expected in [is_observed.then_some(EventKind::ReadersChanged), None] {
             world.storage.poll().await.unwrap();
             assert_eq!(events.try_recv().ok().map(|event| event.kind), expected);
@@ -244,9 +246,12 @@ async fn readers_that_change_back_between_two_polls_are_reported_if_they_were_ob
 #[tokio::test]
 async fn brokers_that_are_not_apache_kafka_are_changed_only_on_request() {
     let mut world = world(3).await;
-    let settings = &mut world.storage.cluster.observer.client.inner.settings;
-    settings.insert("confluent.tier.enable", "false".to_owned());
-    world.storage.cluster.mode = Default::default();
+    world.edit_cluster(|client| {
+        _ = client
+            .settings
+            .insert("confluent.tier.enable", "false".to_owned())
+    });
+    world.storage.manager.cluster.mode = Default::default();
     let raise = declared("1209600000");
     let verdict = world.storage.apply("orders", &raise).await.unwrap();
     assert_eq!(
@@ -293,19 +298,20 @@ async fn a_watched_topic_has_events_and_is_never_changed() {
     declarations.watched.readers = [("orders".to_owned(), ReadersPolicy::default())].into();
     world.storage.declare(declarations);
     world.storage.poll().await.unwrap();
-    world
-        .storage
-        .cluster
-        .observer
-        .client
-        .inner
-        .settings
-        .insert("retention.ms", "1000".to_owned());
+    world.edit_cluster(|client| {
+        client.settings.insert("retention.ms", "1000".to_owned());
+    });
     for _ in 0..2 {
         world.storage.poll().await.unwrap();
     }
     // A repair would fail on this cluster, and be tried again.
-    let events = world.storage.cluster.events.history(&Default::default()).events;
+    let events = world
+        .storage
+        .manager
+        .cluster
+        .events
+        .history(&Default::default())
+        .events;
     assert!(
         events
             .iter()

@@ -28,12 +28,12 @@ use crate::write::Authority as _;
 use crate::write::permit::{DeletionEvidence, DeletionObstacle, Permit};
 use crate::{CheckedChange, ClusterState};
 
-pub(super) struct Topics<'a, C> {
-    pub cluster: &'a Cluster<C>,
+pub(super) struct Topics<'a> {
+    pub cluster: &'a Cluster,
     pub lifetimes: &'a LifetimeMemory,
 }
 
-impl<C: ClusterClient> Topics<'_, C> {
+impl Topics<'_> {
     pub(super) async fn create(
         &self,
         topic: &Arc<str>,

@@ -19,7 +19,7 @@ use crate::write::{Authority, Sender, Trimmed};
 /// How long a round waits for a change of a topic to end. Otherwise the topic has its round with the next poll.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl<C: ClusterClient> Lifetimes<'_, C> {
+impl Lifetimes<'_> {
     pub async fn trim(&self, topics: &PolledTopics, now: &Snapshot, start: &PollStart) {
         let declared = self.trimmed_topics(topics);
         let round = self.observe(topics, &declared, now).await;
@@ -107,7 +107,7 @@ impl<C: ClusterClient> Lifetimes<'_, C> {
     }
 }
 
-impl<C: ClusterClient> Authority for Lifetimes<'_, C> {
+impl Authority for Lifetimes<'_> {
     /// Whether a pause or a rival stops trim is among its obstacles: a KafkaTopic can declare it too.
     fn write_conditions(&self, topic: &str) -> WriteConditions {
         let declared = self.declared_trim(topic, &self.cluster.declared().get(topic));

@@ -58,8 +58,8 @@ pub(crate) trait PollScope: Sync {
 }
 
 #[derive(Debug)]
-pub(crate) struct Observer<C, S> {
-    pub client: BatchingClient<C>,
+pub(crate) struct Observer<S> {
+    pub client: BatchingClient,
     pub clock: Arc<dyn Clock>,
     pub scope: S,
     /// Where the checks on its polls count what they find.
@@ -104,11 +104,11 @@ enum Also<'a> {
     AllTopics,
 }
 
-impl<C: ClusterClient, S: PollScope> Observer<C, S> {
-    pub fn new(client: C, scope: S, noted: Arc<NotedTopics>, clock: Arc<dyn Clock>) -> Self {
+impl<S: PollScope> Observer<S> {
+    pub fn new(client: BatchingClient, scope: S, noted: Arc<NotedTopics>, clock: Arc<dyn Clock>) -> Self {
         Self {
             noted,
-            client: BatchingClient::new(client),
+            client,
             clock,
             scope,
             verdicts: Arc::default(),

@@ -28,7 +28,7 @@ async fn readers_have_every_figure_and_those_that_are_done_are_safe() {
         vec![group("billing", 7), group("audit", 10)],
     ));
     exporter.poll().await;
-    let text = exporter.storage.cluster.metrics.encode(Exposition::Text);
+    let text = exporter.storage.manager.cluster.metrics.encode(Exposition::Text);
     let of = |name: &str, group: &str| {
         let labels =
             format!(r#"cluster="prod \"a\"",topic="orders",partition="0",reader="{group}",kind="group""#);
@@ -71,7 +71,7 @@ async fn a_missing_right_is_a_metric() {
     client.may_describe = false;
     let mut exporter = exporter(client);
     exporter.poll().await;
-    let text = exporter.storage.cluster.metrics.encode(Exposition::Text);
+    let text = exporter.storage.manager.cluster.metrics.encode(Exposition::Text);
     assert_eq!(value(&text, "tidemark_cluster_up{"), Some(1.0));
     assert_eq!(value(&text, "tidemark_readers_complete{"), Some(0.0));
     assert!(
@@ -85,7 +85,7 @@ async fn a_missing_right_is_a_metric() {
 async fn an_unknown_position_has_its_cause_and_no_lag() {
     let mut exporter = exporter(FakeClient::new(vec![0; 10], vec![group("billing", 99)]));
     exporter.poll().await;
-    let text = exporter.storage.cluster.metrics.encode(Exposition::Text);
+    let text = exporter.storage.manager.cluster.metrics.encode(Exposition::Text);
     assert!(
         text.contains(r#"reader="billing",kind="group",cause="position"} 1"#),
         "{text}"
@@ -102,7 +102,7 @@ async fn a_reader_of_a_partition_without_offsets_is_unknown_and_not_missing() {
         .store(100, std::sync::atomic::Ordering::SeqCst);
     let mut exporter = exporter(client);
     exporter.poll().await;
-    let text = exporter.storage.cluster.metrics.encode(Exposition::Text);
+    let text = exporter.storage.manager.cluster.metrics.encode(Exposition::Text);
     assert!(
         text.contains(r#"partition="0",reader="billing",kind="group",cause="offsets"} 1"#),
         "{text}"

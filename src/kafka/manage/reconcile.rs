@@ -1,0 +1,218 @@
+//! The calls of a reconciliation: observe, plan, apply, delete, watch.
+use std::sync::Arc;
+
+use futures::stream::{self, BoxStream, StreamExt as _};
+use tidemark_core::contract::{
+    DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, Outcome, OwnedTopic, PendingChange, Verdict,
+};
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+use tidemark_core::storage::{DRIFT_REQUEST, Storage, StorageError};
+use tidemark_log::fs::checkpoints::format_id;
+use tokio::sync::broadcast;
+
+use super::changes::LoweringRun;
+use super::decide::DeclaredSettings;
+use super::other_writers::Rival;
+use super::{Manager, known_topic};
+use crate::client::ClusterClient;
+use crate::memory::managed::ManagedTopic;
+use crate::observe::observed::observed;
+use crate::planned::{TopicPlanner, review};
+
+impl Manager {
+    /// Makes the resource of `desired` the owner of a topic, with its policies.
+    async fn take_over(
+        &self,
+        topic: &Arc<str>,
+        managed: &mut ManagedTopic,
+        desired: &DesiredTopic,
+        exists: bool,
+    ) -> Result<(), StorageError> {
+        if exists {
+            self.changes().end_noted(topic, managed).await?;
+        }
+        if managed.retained_for.is_some() {
+            if exists {
+                self.changes().unclamp(topic, managed).await?;
+            }
+            // Adopting a topic removes no setting.
+            managed.own(&Overrides::new());
+            managed.clamped = None;
+        }
+        if !exists || managed.guarded_for().is_none() {
+            // The defaults at its creation or adoption count.
+            managed.remembered.defaults.clear();
+        }
+        managed.remembered.min_age_ms = desired.readers.min_age_ms;
+        managed.owner.clone_from(&desired.owner);
+        managed.retained_for = None;
+        managed.readers = desired.readers.clone();
+        (managed.trim, managed.max_age_ms) = (desired.trim, desired.max_age_ms);
+        if let Some(owner) = &desired.owner {
+            self.lifetimes
+                .confirm(topic, owner, (!desired.paused).then_some(desired));
+        }
+        managed.deletion_policy = desired.deletion_policy;
+        (managed.deletion_delay_ms, managed.deletion_due_ms) = (desired.deletion_delay_ms, None);
+        managed.paused = desired.paused;
+        (managed.read_to_end_since_ms, managed.deletion) = (None, None);
+        managed.remembered.deletion_awaits_reader = false;
+        Ok(())
+    }
+
+    pub async fn remember_blockers(&self, topic: &str, verdict: &Verdict) {
+        let mut watched = self.cluster.declared().get(topic);
+        self.lifetimes()
+            .remember_blockers(&Arc::from(topic), &mut watched, verdict)
+            .await;
+    }
+
+    pub async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
+        let topic = &Arc::from(topic);
+        let state = self.cluster.observer.state_with(topic).await?;
+        let Some(metadata) = known_topic(&state, topic)? else {
+            return Ok(None);
+        };
+        let managed = self.cluster.topics().get(topic);
+        let mut observed = Box::pin(observed(
+            self.cluster.client(),
+            &state,
+            (topic, metadata),
+            &managed,
+        ))
+        .await?;
+        observed.readers_policy.min_age_ms = managed.last_min_age_ms();
+        self.polls.note_observed(topic, &observed.readers);
+        self.lifetimes().add_to(&mut observed, &managed, &state).await;
+        if let (None, Some(rival)) = (&observed.pending, self.cluster.rival(topic)) {
+            // Also while the settings happen to be as declared. The reconciler answers it with an apply.
+            observed.pending = Some(PendingChange {
+                request_id: String::new(),
+                since_ms: managed.last_applied_ms.unwrap_or(0),
+                deletion: false,
+                config: Overrides::new(),
+                partition_config: Vec::new(),
+                verdict: rival.verdict(topic),
+            });
+        }
+        Ok(Some(observed))
+    }
+
+    pub async fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
+        let topic = &Arc::from(topic);
+        if let Some(rival @ Rival::KafkaTopic(_)) = self.cluster.rival(topic) {
+            return Ok(rival.verdict(topic));
+        }
+        let state = self.cluster.observer.state_with(topic).await?;
+        known_topic(&state, topic)?;
+        let planner = TopicPlanner {
+            client: self.cluster.client(),
+            state: &state,
+            now_ms: self.cluster.now_ms(),
+        };
+        let (managed, mut desired) = (self.cluster.topics().get(topic), desired.clone());
+        let is_undeclared = managed.owner.is_none() && desired.owner.is_none();
+        let rules = is_undeclared.then(|| self.cluster.declared().rules.lock().clone());
+        if let Some(rules) = &rules {
+            desired.readers = rules.policy(topic, desired.readers);
+        }
+        let mut verdict = Box::pin(planner.plan(topic, &managed, &desired)).await?;
+        if let Some(rules) = &rules {
+            rules.block_in_doubt(&mut verdict);
+        }
+        Ok(verdict)
+    }
+
+    pub async fn apply(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
+        let _lock = self.cluster.locks.lock(topic).await;
+        let topic = &Arc::from(topic);
+        let state = self.cluster.observer.state_with(topic).await?;
+        let metadata = known_topic(&state, topic)?;
+        let mut managed = self.cluster.topics().get(topic);
+        let review = review(&state, topic, &managed, desired)?;
+        self.cluster.mode.identify(self.cluster.client(), &state).await?;
+        self.polls.forget(topic);
+        self.queue.take_verdict(topic);
+        let repeated = managed.pending.clone().filter(|pending| {
+            pending.config == desired.config && managed.readers == desired.readers && !managed.paused
+        });
+        Box::pin(self.take_over(topic, &mut managed, desired, metadata.is_some())).await?;
+        let defaults = self
+            .cluster
+            .observer
+            .settings()
+            .under(&state, topic, Overrides::new());
+        self.cluster
+            .writers
+            .learn_defaults(topic, &defaults, &managed.remembered.defaults);
+        let topics = self.existence();
+        let Some(metadata) = metadata else {
+            return Box::pin(topics.create(topic, &mut managed, desired)).await;
+        };
+        if desired.paused {
+            self.cluster.topics().put(topic, &managed).await?;
+            return Ok(Verdict::of(
+                Outcome::Refused,
+                Reason::Paused,
+                format!("{topic} is paused"),
+            ));
+        }
+        managed.remembered.declared_topic_id = Some(format_id(metadata.id));
+        if managed.pending.is_some() && repeated.is_none() {
+            // If this apply fails, no poll may apply the change that it replaces.
+            let replaced = ManagedTopic {
+                pending: None,
+                ..managed.clone()
+            };
+            self.cluster.topics().put(topic, &replaced).await?;
+        }
+        let not_added = topics.add_partitions(topic, metadata, review.partitions).await?;
+        let run = match &repeated {
+            _ if !self.queue.is_served() => LoweringRun::Now,
+            Some(pending) => LoweringRun::Pending(&pending.verdict),
+            // The event that reports the repair of drift needs its verdict.
+            None if desired.request_id.starts_with(DRIFT_REQUEST) => LoweringRun::UnlessBlocked(&state),
+            None => LoweringRun::Queued,
+        };
+        let declared = DeclaredSettings {
+            config: &desired.config,
+            request_id: &desired.request_id,
+        };
+        let (mut verdict, event) =
+            Box::pin(self.changes().change(topic, &mut managed, declared, run)).await?;
+        if let Some(kind) = event {
+            self.cluster.emit(kind, topic, &managed, verdict.message.clone());
+        }
+        verdict
+            .not_applied
+            .extend(not_added.into_iter().chain(review.not_applied));
+        Ok(verdict)
+    }
+
+    pub async fn raise(&self, topic: &str, desired: &DesiredTopic) -> Result<bool, StorageError> {
+        let _lock = self.cluster.locks.lock(topic).await;
+        Box::pin(self.changes().raise_only(&Arc::from(topic), desired)).await
+    }
+
+    pub async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
+        let _lock = self.cluster.locks.lock(topic).await;
+        Box::pin(self.existence().delete_or_release(&Arc::from(topic), request)).await
+    }
+
+    pub async fn due_deletions(&self) -> Result<Vec<OwnedTopic>, StorageError> {
+        let now_ms = self.existence().trusted_now_ms();
+        Ok(now_ms.map_or_else(Vec::new, |now_ms| self.topics().due_deletions(now_ms)))
+    }
+
+    pub async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {
+        // A listener that was too slow gets an error, and observes everything again.
+        let next = async |mut events: broadcast::Receiver<EngineEvent>| match events.recv().await {
+            Ok(event) => Some((Ok(event), events)),
+            Err(broadcast::error::RecvError::Closed) => None,
+            Err(error) => Some((Err(StorageError::InvalidAnswer(error.to_string())), events)),
+        };
+        let events = stream::unfold(self.cluster.events.subscribe(), next);
+        Ok(events.boxed())
+    }
+}
