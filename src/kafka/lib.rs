@@ -21,6 +21,7 @@ pub mod planned;
 #[doc(hidden)]
 pub mod released;
 pub mod survey;
+mod topic;
 pub mod trim;
 mod write;
 

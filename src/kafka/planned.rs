@@ -18,10 +18,10 @@ use tidemark_protocol::error_code::ErrorCode;
 use crate::check::plan::{gather, mark_clamped, verdict_on};
 use crate::client::{ChangeRequest, ClusterClient, ClusterError, Setting, TopicMetadata};
 use crate::edits::edits;
-use crate::memory::managed::ManagedTopic;
 use crate::observe::settings::{describe_topic, overrides, source};
 use crate::observe::truncation::is_unsupported;
 use crate::survey::in_the_way::describe_readers;
+use crate::topic::stored::ManagedTopic;
 use crate::trim::compacted::TableEdit;
 use crate::{CheckedChange, ClusterState, PlanError, can_clamp};
 
@@ -232,7 +232,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         };
         let edits = edits(&before, &after);
         let mut policy = desired.readers.clone();
-        policy.history.awaits_reader |= known.managed.awaits_reader(&desired.config);
+        policy.history.awaits_reader |= known.managed.record().awaits_reader(&desired.config);
         let table = TableEdit {
             topic,
             edits: &edits,

@@ -25,13 +25,14 @@ use crate::check::plan::{CheckedChange, gather, verdict_on};
 use crate::check::settings::SettingsChange;
 use crate::client::{ClusterClient, ClusterError};
 use crate::edits::CLEANUP_POLICY;
-use crate::memory::managed::{ManagedTopic, ManagedTopics};
 use crate::observe::newest::{OverridesByBroker, agreed};
 use crate::observe::noted::NotedTopics;
 pub use crate::observe::settings::overrides;
 use crate::observe::settings::{SettingsByBroker, describe_topic};
 use crate::observe::state::ClusterState;
 use crate::observe::verdict_counts::VerdictCounts;
+use crate::topic::record::TopicRecord;
+use crate::topic::store::ManagedTopics;
 pub use crate::write::error::{ChangeError, confirm_cluster};
 use crate::write::permit::Permit;
 use crate::write::{Sender, WriteError};
@@ -109,14 +110,15 @@ impl<C: ClusterClient> Changing<'_, C> {
         sender: &Sender<'_, C>,
         polls: &SharedPolls,
         mut change: Apply,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
     ) -> Result<Changed, ChangeError> {
         let mut changed = Changed {
             outcome: ApplyOutcome::NotApplied,
             verdict: None,
             in_force_ms: 0,
             logs: managed
-                .note
+                .change
+                .unverified
                 .as_ref()
                 .map(|note| note.logs.clone())
                 .unwrap_or_default(),
@@ -168,7 +170,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         &self,
         run: &mut Run<'_, C>,
         change: &Apply,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         changed: &mut Changed,
     ) -> Result<StepResult, ChangeError> {
         let (polls, member) = (run.polls, &run.member);
@@ -191,8 +193,8 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             Step::Store(note) => {
                 let (at_ms, logs) = (self.clock.wall_ms(), changed.logs.clone());
-                managed.note = Some(Note { at_ms, logs, ..note });
-                self.topics.put(self.topic, managed).await?;
+                managed.change.unverified = Some(Box::new(Note { at_ms, logs, ..note }));
+                self.topics.store(self.topic, managed).await?;
             }
             Step::Alter(edits) => {
                 let Some(permit) = run.permit.take() else {
@@ -217,14 +219,14 @@ impl<C: ClusterClient> Changing<'_, C> {
                     return Ok(StepResult::Refused);
                 };
                 let restored = self.send(run.sender, permit).await;
-                let since_ms = managed.note.as_ref().map(|note| note.at_ms);
+                let since_ms = managed.change.unverified.as_ref().map(|note| note.at_ms);
                 changed.in_force_ms =
                     since_ms.map_or(0, |since_ms| self.clock.wall_ms().saturating_sub(since_ms));
                 return step_result(restored, changed);
             }
             Step::DropNote => {
-                managed.note = None;
-                self.topics.put(self.topic, managed).await?;
+                managed.change.unverified = None;
+                self.topics.store(self.topic, managed).await?;
             }
         }
         Ok(StepResult::Done)
@@ -309,30 +311,12 @@ impl<C: ClusterClient> Changing<'_, C> {
         SettingsByBroker::read(self.client, self.topic, &up).await
     }
 
-    /// Polls the cluster for the topic, and checks a change against what that found.
-    ///
-    /// # Errors
-    /// When there is no verdict.
-    pub async fn verdict(
-        &self,
-        change: CheckedChange<'_>,
-        managed: &ManagedTopic,
-    ) -> Result<(Verdict, ClusterState), PlanError> {
-        let (verdict, state) = self
-            .verdict_sharing(&SharedPolls::default(), change, managed)
-            .await?;
-        Ok((verdict, Arc::unwrap_or_clone(state)))
-    }
-
-    /// As [`verdict`](Self::verdict), with a poll that other topics may share.
-    ///
-    /// # Errors
-    /// When there is no verdict.
-    pub async fn verdict_sharing(
+    /// Checks a change against a new poll, which other topics may share.
+    pub(crate) async fn check(
         &self,
         polls: &SharedPolls,
         change: CheckedChange<'_>,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
     ) -> Result<(Verdict, Arc<ClusterState>), PlanError> {
         let (decision, state) = self
             .decision(polls, change, managed, || self.clock.wall_ms())
@@ -345,7 +329,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         &self,
         polls: &SharedPolls,
         change: CheckedChange<'_>,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
         now_ms: impl FnOnce() -> i64,
     ) -> Result<(Decision, Arc<ClusterState>), PlanError> {
         let state = polls
@@ -382,7 +366,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         polls: &SharedPolls,
         member: &Member<'_>,
         change: &Apply,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
         changed: &mut Changed,
     ) -> Verification {
         let edits = change.edits();
@@ -396,7 +380,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         let checked = match &overrides {
             Ok(_) => {
                 member.wait_for_others().await;
-                self.verdict_sharing(polls, CheckedChange::Made(&change.undo()), managed)
+                self.check(polls, CheckedChange::Made(&change.undo()), managed)
                     .await
             }
             Err(error) => Err(error.clone().into()),

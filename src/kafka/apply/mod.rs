@@ -13,5 +13,7 @@ pub mod batcher {
 
 /// What a cluster does not store about the topics that are managed on it.
 pub mod managed {
-    pub use crate::memory::managed::{ClampedLimits, DurableTopics, ManagedTopic, ManagedTopics, NotDurable};
+    pub use crate::topic::change::ClampedLimits;
+    pub use crate::topic::store::{DurableTopics, ManagedTopics, NotDurable};
+    pub use crate::topic::stored::ManagedTopic;
 }

@@ -31,7 +31,8 @@ use crate::check::tightening::Tightening;
 use crate::client::ClusterClient;
 use crate::edits::{config_edits, edits, restore};
 use crate::event_facts::{EventFacts, TopicEvent};
-use crate::memory::managed::ManagedTopic;
+use crate::topic::change::Wanted;
+use crate::topic::record::TopicRecord;
 use crate::trim::compacted::{TableEdit, guard_compacted_data};
 use crate::write::Sender;
 use crate::write::permit::Permit;
@@ -65,7 +66,7 @@ impl Cluster {
     pub(super) fn report_absent(
         &self,
         topic: &Arc<str>,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
         blocked: &Verdict,
         state: &ClusterState,
     ) {
@@ -82,9 +83,8 @@ impl Changes<'_> {
     /// `retried_at` is the poll that asks for it; without one, it is the edit that an apply has queued.
     pub(super) async fn resume(&self, topic: &str, retried_at: Option<&ClusterState>) {
         let _lock = self.cluster.locks.lock(topic).await;
-        let (topic, mut managed) = (&Arc::from(topic), self.cluster.topics().get(topic));
-        let was_queued =
-            managed.pending.as_ref().map(|pending| pending.verdict.reason) == Some(Reason::Progressing);
+        let (topic, mut managed) = (&Arc::from(topic), self.cluster.topics().record(topic));
+        let was_queued = matches!(managed.change.wanted, Wanted::Queued(_));
         let run = retried_at.map_or(LoweringRun::Now, LoweringRun::UnlessBlocked);
         let event = match Box::pin(self.try_pending(topic, &mut managed, run)).await {
             Ok(Some((verdict, event))) => {
@@ -101,7 +101,7 @@ impl Changes<'_> {
                     Some(ProblemCode::Invalid) => Reason::Invalid,
                     _ => error.not_applied().reason,
                 };
-                if managed.pending.as_ref().map(|pending| pending.verdict.reason) != Some(reason) {
+                if managed.change.pending().map(|pending| pending.verdict.reason) != Some(reason) {
                     tracing::warn!(%topic, %error, "a pending change cannot be applied");
                 }
                 let verdict = Verdict::of(Outcome::Refused, reason, error.to_string());
@@ -118,11 +118,16 @@ impl Changes<'_> {
     async fn try_pending(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         run: LoweringRun<'_>,
     ) -> Result<Option<(Verdict, Option<EventKind>)>, StorageError> {
         self.end_noted(topic, managed).await?;
-        let Some(pending) = managed.pending.clone().filter(|_| managed.is_unfinished()) else {
+        let Some(pending) = managed
+            .change
+            .pending()
+            .cloned()
+            .filter(|_| managed.is_unfinished())
+        else {
             return Ok(None);
         };
         let declared = DeclaredSettings {
@@ -136,9 +141,9 @@ impl Changes<'_> {
     pub(super) async fn end_noted(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
     ) -> Result<(), StorageError> {
-        if let Some(note) = managed.note.clone() {
+        if let Some(note) = managed.change.unverified.clone() {
             let changed = self.run_change(topic, managed, &note, Apply::resume).await?;
             tracing::info!(%topic, outcome = ?changed.outcome, "finished an interrupted change");
         }
@@ -150,7 +155,7 @@ impl Changes<'_> {
     pub(super) async fn change(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         declared: DeclaredSettings<'_>,
         run: LoweringRun<'_>,
     ) -> Result<(Verdict, Option<EventKind>), StorageError> {
@@ -162,7 +167,7 @@ impl Changes<'_> {
         .check_overrides(topic, managed)
         .await?;
         // A single change is not about the keys that it leaves out.
-        if managed.owner.is_some() && recognise_clamp(managed, &before, declared.config) {
+        if managed.owner().is_some() && recognise_clamp(managed, &before, declared.config) {
             let message = format!(
                 "{topic}: retention.ms was set by onLoss: Clamp, and the record of that is lost; the limit from before \
                  is unknown, so none is assumed"
@@ -171,7 +176,7 @@ impl Changes<'_> {
             self.cluster
                 .emit(EventKind::TopicChanged, topic, managed, message);
         }
-        managed.history = history(managed, declared, &before);
+        managed.change.history = history(managed, declared, &before);
         let note = Note {
             request_id: declared.request_id.to_owned(),
             after: managed.overrides_after(&before, declared.config),
@@ -197,7 +202,7 @@ impl Changes<'_> {
         if table == Some(TableChange::Uncompacted) && !managed.remembered.was_compacted {
             // First: afterwards nothing shows it.
             managed.remembered.was_compacted = true;
-            self.cluster.topics().put(topic, managed).await?;
+            self.cluster.topics().store(topic, managed).await?;
         }
         let limits_table = table == Some(TableChange::FirstLimit);
         let mut verdict = if limits_table && managed.readers.on_loss != OnLoss::Allow {
@@ -219,16 +224,16 @@ impl Changes<'_> {
                 .remember_blockers(topic, managed, &verdict),
         )
         .await;
-        let blocked = managed.pending.as_ref().map(|pending| pending.verdict.clone());
+        let blocked = managed.change.pending().map(|pending| pending.verdict.clone());
         let event = settle(managed, declared, &mut verdict, self.cluster.now_ms());
-        self.cluster.topics().put(topic, managed).await?;
+        self.cluster.topics().store(topic, managed).await?;
         if let (Some(EventKind::Resumed), Some(blocked)) = (event, blocked)
             && let Ok(state) = self.cluster.observer.fresh_state_with(topic).await
         {
             self.cluster.report_absent(topic, managed, &blocked, &state);
         }
         if action == ChangeAction::Queue && matches!(run, LoweringRun::Queued) {
-            self.queue.push(topic, None, managed.clamped.is_some());
+            self.queue.push(topic, None, managed.change.clamp.is_some());
         }
         Ok((verdict, event))
     }
@@ -256,7 +261,7 @@ impl Changes<'_> {
     async fn table_change(
         &self,
         topic: &Arc<str>,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
         note: &Note,
     ) -> Result<TableChange, StorageError> {
         let edit = TableEdit {
@@ -280,7 +285,7 @@ impl Changes<'_> {
     async fn act(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         (note, read_at): (&Note, Instant),
         action: ChangeAction<'_>,
         run: LoweringRun<'_>,
@@ -301,7 +306,7 @@ impl Changes<'_> {
                     };
                     self.raise(managed, &raised, permit).await?;
                     // A declared value that has replaced a clamp stays when the clamp ends.
-                    if let Some(clamped) = &mut managed.clamped {
+                    if let Some(clamped) = &mut managed.change.clamp {
                         for edit in edits(&raised.before, &raised.after) {
                             restore(&mut clamped.before, &raised.after, &edit.name);
                         }
@@ -329,7 +334,7 @@ impl Changes<'_> {
     /// Applies a change that deletes nothing sooner.
     pub(super) async fn raise(
         &self,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         note: &Note,
         permit: Permit,
     ) -> Result<Verdict, StorageError> {
@@ -356,7 +361,7 @@ impl Changes<'_> {
     }
 
     /// By the defaults of the last poll, if that has the topic. `None` where they cannot be read, which stops no raise.
-    async fn facts_of_raise(&self, topic: &Arc<str>, managed: &ManagedTopic, note: &Note) -> Option<Facts> {
+    async fn facts_of_raise(&self, topic: &Arc<str>, managed: &TopicRecord, note: &Note) -> Option<Facts> {
         let before = Arc::new(note.before.clone());
         let settings = match self.cluster.observer.settings().for_topic(topic) {
             Ok(polled) => polled.with_overrides(&before),
@@ -376,7 +381,7 @@ impl Changes<'_> {
     async fn lower_or_clamp(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         note: &Note,
         state: Option<&ClusterState>,
     ) -> Result<Verdict, StorageError> {
@@ -395,7 +400,7 @@ impl Changes<'_> {
     pub(super) async fn lower(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         note: &Note,
         state: Option<&ClusterState>,
     ) -> Result<Verdict, StorageError> {
@@ -417,7 +422,7 @@ impl Changes<'_> {
     async fn check_change(
         &self,
         topic: &Arc<str>,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
         note: &Note,
         state: &ClusterState,
     ) -> Result<Verdict, StorageError> {
@@ -437,7 +442,7 @@ impl Changes<'_> {
     async fn run_change(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         note: &Note,
         begin: fn(Note) -> Apply,
     ) -> Result<Changed, StorageError> {
@@ -461,7 +466,7 @@ impl Changes<'_> {
         Ok(changed)
     }
 
-    fn applied(&self, topic: &str, managed: &mut ManagedTopic, note: &Note) {
+    fn applied(&self, topic: &str, managed: &mut TopicRecord, note: &Note) {
         managed.last_applied_ms = Some(self.cluster.now_ms());
         self.cluster.writers.expect(topic, &note.after);
         self.lifetimes.outdate(topic);
@@ -471,7 +476,7 @@ impl Changes<'_> {
     async fn would_be(
         &self,
         topic: &Arc<str>,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
         note: &Note,
     ) -> Result<Verdict, StorageError> {
         let state = self.cluster.observer.state_with(topic).await?;
@@ -486,13 +491,7 @@ impl Changes<'_> {
 
     /// Reports a change that was set back: how long it was in force, and which records were deleted
     /// meanwhile.
-    async fn report_rollback(
-        &self,
-        topic: &Arc<str>,
-        managed: &ManagedTopic,
-        note: &Note,
-        changed: &Changed,
-    ) {
+    async fn report_rollback(&self, topic: &Arc<str>, managed: &TopicRecord, note: &Note, changed: &Changed) {
         let state = self.cluster.observer.fresh_state_with(topic).await.ok();
         let lost = state.and_then(|state| lost_since(&changed.logs, &state, topic, &managed.readers));
         self.cluster

@@ -16,7 +16,8 @@ use super::describe;
 use crate::ClusterState;
 use crate::check::clamp::clamp_floor;
 use crate::check::plan::mark_clamped;
-use crate::memory::managed::{ClampedLimits, ManagedTopic};
+use crate::topic::change::ClampedLimits;
+use crate::topic::record::TopicRecord;
 
 impl Changes<'_> {
     /// Applies a blocked lowering as far as readers allow. Limits are lowered as readers advance, and raised
@@ -24,13 +25,13 @@ impl Changes<'_> {
     pub(super) async fn clamp(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         change: &Note,
         blocked: Verdict,
     ) -> Result<Verdict, StorageError> {
         let now_ms = self.cluster.now_ms();
         let state = self.cluster.observer.state_with(topic).await?;
-        let earlier = managed.clamped.clone();
+        let earlier = managed.change.clamp.clone();
         let before = earlier.as_ref().map_or(&change.before, |clamped| &clamped.before);
         let former = self.former_limits(topic, before).await?;
         let last_step_ms = earlier.as_ref().map(|clamped| clamped.at_ms);
@@ -57,11 +58,11 @@ impl Changes<'_> {
             before: former.stored.clone(),
         };
         // Stored with the note of a step: after a crash the limits on the cluster are not those from before.
-        managed.clamped = Some(record(last_step_ms.unwrap_or(0)));
+        managed.change.clamp = Some(record(last_step_ms.unwrap_or(0)));
         let accepted = self
             .first_accepted(topic, managed, (change, &steps), &state)
             .await?;
-        managed.clamped = earlier;
+        managed.change.clamp = earlier;
         match accepted {
             None if !steps.is_empty() => return Ok(blocked),
             Some(step) if *step != change.before => {
@@ -69,7 +70,7 @@ impl Changes<'_> {
                     LIMIT_KEYS.contains(&key.as_str()) && step.get(*key) != former.stored.get(*key)
                 };
                 managed.owned_keys.extend(step.keys().filter(is_ours).cloned());
-                managed.clamped = Some(record(now_ms));
+                managed.change.clamp = Some(record(now_ms));
             }
             _ => {}
         }
@@ -87,9 +88,14 @@ impl Changes<'_> {
     pub(super) async fn unclamp(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
     ) -> Result<(), StorageError> {
-        let Some(clamped) = managed.clamped.as_ref().filter(|_| self.cluster.mode.manages()) else {
+        let Some(clamped) = managed
+            .change
+            .clamp
+            .as_ref()
+            .filter(|_| self.cluster.mode.manages())
+        else {
             return Ok(());
         };
         let changing = self.cluster.changing(topic);
@@ -114,8 +120,8 @@ impl Changes<'_> {
             self.cluster
                 .emit(EventKind::TopicChanged, topic, managed, message);
         }
-        managed.clamped = None;
-        Ok(self.cluster.topics().put(topic, managed).await?)
+        managed.change.clamp = None;
+        Ok(self.cluster.topics().store(topic, managed).await?)
     }
 
     async fn former_limits(
@@ -131,7 +137,7 @@ impl Changes<'_> {
     async fn first_accepted<'a>(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         (change, steps): (&Note, &'a [Overrides]),
         state: &ClusterState,
     ) -> Result<Option<&'a Overrides>, StorageError> {

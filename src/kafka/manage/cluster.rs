@@ -16,10 +16,11 @@ use crate::apply::change::{Changing, SharedPolls, disagreement};
 use crate::client::ClusterError;
 use crate::event_facts::{EventFacts, EventListener, TopicEvent};
 use crate::exporter::metrics::ClusterMetrics;
-use crate::memory::managed::{ManagedTopic, ManagedTopics};
 use crate::observe::noted::NotedTopics;
 use crate::observe::observer::Observer;
 use crate::survey::Surveyor;
+use crate::topic::record::TopicRecord;
+use crate::topic::store::ManagedTopics;
 use crate::write::permit::{Permit, WriteConditions};
 use crate::write::{Authority, Sender, WriteError, Writer};
 
@@ -128,13 +129,13 @@ impl Cluster {
         self.writers.rival(topic, self.now_ms())
     }
 
-    pub fn emit(&self, kind: EventKind, topic: &str, managed: &ManagedTopic, message: String) {
+    pub fn emit(&self, kind: EventKind, topic: &str, managed: &TopicRecord, message: String) {
         let facts = EventFacts::Topic;
         self.report(topic, managed, TopicEvent { kind, message, facts });
     }
 
     /// Emits an event about certain readers or records.
-    pub fn report(&self, topic: &str, managed: &ManagedTopic, event: TopicEvent) {
+    pub fn report(&self, topic: &str, managed: &TopicRecord, event: TopicEvent) {
         let emitted = self.event(event.kind, topic, managed, event.message);
         if let Some(listener) = &self.listener {
             listener.emitted(&emitted, &event.facts);
@@ -143,18 +144,18 @@ impl Cluster {
     }
 
     /// Has the Topic of a topic reconciled.
-    pub fn wake(&self, topic: &str, managed: &ManagedTopic) {
+    pub fn wake(&self, topic: &str, managed: &TopicRecord) {
         self.events
             .notify(self.event(EventKind::ReadersChanged, topic, managed, String::new()));
     }
 
-    fn event(&self, kind: EventKind, topic: &str, managed: &ManagedTopic, message: String) -> EngineEvent {
+    fn event(&self, kind: EventKind, topic: &str, managed: &TopicRecord, message: String) -> EngineEvent {
         EngineEvent {
             sequence: 0,
             at_ms: self.now_ms(),
             kind,
             topic: topic.to_owned(),
-            owner: managed.owner.clone(),
+            owner: managed.owner().cloned(),
             client: None,
             message,
         }

@@ -1,5 +1,6 @@
 //! What is declared about a cluster and its topics, and so which topics are polled and who counts as their reader.
 use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidemark_core::contract::{DeclaredReader, FollowedRules, ReadersPolicy, TrimPolicy};
@@ -9,10 +10,11 @@ use tidemark_core::storage::StorageError;
 use tidemark_core::trim::TrimObstacle;
 
 use crate::apply::change::confirm_cluster;
-use crate::memory::managed::{ManagedTopic, ManagedTopics};
 use crate::observe::declared::DeclaredByTopic;
 use crate::observe::observer::PollScope;
 use crate::observe::state::ClusterState;
+use crate::topic::record::TopicRecord;
+use crate::topic::store::ManagedTopics;
 
 /// What holds for a cluster beside the Topics that are applied to it. It is replaced as a whole.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -45,7 +47,7 @@ pub struct WatchedTopics {
 
 impl WatchedTopics {
     /// Adds what the resource of a topic declares and has stored, if it has one.
-    fn complete(&self, topic: &str, managed: &mut ManagedTopic) -> bool {
+    fn complete(&self, topic: &str, managed: &mut TopicRecord) -> bool {
         let Some(readers) = self.readers.get(topic) else {
             return false;
         };
@@ -88,7 +90,7 @@ pub(super) enum Undeclared {
 }
 
 /// What is known of topics, by name.
-pub(super) type PolledTopics = BTreeMap<String, ManagedTopic>;
+pub(super) type PolledTopics = BTreeMap<String, Arc<TopicRecord>>;
 
 /// The topics of one cluster, by who declares them.
 #[derive(Debug)]
@@ -111,14 +113,14 @@ impl DeclaredTopics {
     }
 
     /// What is known of a topic; of one without an owner, the readers that count on it.
-    pub fn get(&self, topic: &str) -> ManagedTopic {
-        let mut managed = self.managed.get(topic);
-        if managed.owner.is_some() {
+    pub fn get(&self, topic: &str) -> TopicRecord {
+        let mut managed = self.managed.record(topic);
+        if managed.owner().is_some() {
             return managed;
         }
         if !self.watched.lock().complete(topic, &mut managed)
             && let Undeclared::Shown(readers) | Undeclared::Watched(readers) = &self.undeclared
-            && managed == ManagedTopic::default()
+            && managed == TopicRecord::default()
         {
             managed.readers = self.rules.lock().rules.over(topic, readers.clone());
         }
@@ -127,12 +129,12 @@ impl DeclaredTopics {
 
     /// The managed topics, and the watched ones as topics without an owner.
     pub fn all(&self) -> PolledTopics {
-        let mut topics: PolledTopics = self.managed.all().into_iter().collect();
+        let mut topics = self.managed.records();
         let watched = self.watched.lock();
         for topic in watched.readers.keys() {
             let managed = topics.entry(topic.clone()).or_default();
-            if managed.owner.is_none() {
-                watched.complete(topic, managed);
+            if managed.owner().is_none() {
+                watched.complete(topic, Arc::make_mut(managed));
             }
         }
         topics
@@ -146,20 +148,24 @@ impl DeclaredTopics {
                 state
                     .topics
                     .keys()
-                    .map(|topic| (topic.to_string(), self.get(topic))),
+                    .map(|topic| (topic.to_string(), Arc::new(self.get(topic)))),
             );
         }
         topics
     }
 
     /// Whether what happens to a topic is reported.
-    pub fn is_guarded(&self, topic: &str, managed: &ManagedTopic) -> bool {
-        managed.guarded_for().is_some() || self.is_wide() || self.watched.lock().readers.contains_key(topic)
+    pub fn is_guarded(&self, topic: &str, managed: &TopicRecord) -> bool {
+        managed.lifecycle.guarded_for().is_some()
+            || self.is_wide()
+            || self.watched.lock().readers.contains_key(topic)
     }
 
     /// Whether the console and the API have a topic.
     pub fn is_shown(&self, topic: &str) -> bool {
-        self.shows_all() || self.managed.contains(topic) || self.watched.lock().readers.contains_key(topic)
+        self.shows_all()
+            || self.managed.find(topic).is_some()
+            || self.watched.lock().readers.contains_key(topic)
     }
 
     pub fn shows_all(&self) -> bool {
@@ -171,7 +177,7 @@ impl PollScope for DeclaredTopics {
     fn topics(&self) -> DeclaredByTopic {
         let topics = self.all().into_iter();
         topics
-            .map(|(topic, managed)| (topic.into(), managed.readers.declared))
+            .map(|(topic, managed)| (topic.into(), managed.readers.declared.clone()))
             .collect()
     }
 
@@ -180,7 +186,9 @@ impl PollScope for DeclaredTopics {
     }
 
     fn declared_keys(&self) -> BTreeSet<String> {
-        self.managed.owned_keys()
+        let records = self.managed.records();
+        let keys = BTreeSet::from_iter(records.values().flat_map(|record| &record.owned_keys));
+        keys.into_iter().cloned().collect()
     }
 
     fn declared_readers(&self, topic: &str) -> Vec<DeclaredReader> {

@@ -19,10 +19,10 @@ use crate::check::prover::{COMPACTION_LAG, TOMBSTONES};
 use crate::check::settings::SettingsChange;
 use crate::client::ClusterClient;
 use crate::edits::edits;
-use crate::memory::managed::ManagedTopic;
 use crate::observe::settings::SettingsByBroker;
 use crate::observe::snapshot::Snapshot;
 use crate::outside::LogStarts;
+use crate::topic::record::TopicRecord;
 use crate::write::permit::Permit;
 use crate::{CheckedChange, PlanError};
 
@@ -68,12 +68,12 @@ pub(super) struct Drift<'a> {
 
 impl Drift<'_> {
     /// Whether a poll shows a change by others that is to be checked. Otherwise later polls are compared with it.
-    pub fn is_shown_by(&self, now: &Snapshot, topic: &Arc<str>, managed: &ManagedTopic) -> bool {
+    pub fn is_shown_by(&self, now: &Snapshot, topic: &Arc<str>, managed: &TopicRecord) -> bool {
         let writers = &self.cluster.writers;
         let Ok(settings) = now.settings.for_topic(topic) else {
             return false;
         };
-        if let (None, Some(metadata)) = (&managed.owner, now.state.metadata(topic)) {
+        if let (None, Some(metadata)) = (managed.owner(), now.state.metadata(topic)) {
             writers.follow_id(topic, metadata.id);
         }
         writers.learn_defaults(topic, settings, &managed.remembered.defaults);
@@ -94,7 +94,7 @@ impl Drift<'_> {
     pub async fn check_overrides(
         &self,
         topic: &Arc<str>,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
     ) -> Result<Overrides, StorageError> {
         let writers = &self.cluster.writers;
         let read_at = Instant::now();
@@ -109,7 +109,7 @@ impl Drift<'_> {
             .admitted
             .get(&**topic)
             .cloned();
-        if let Some(admitted) = admitted.filter(|_| managed.owner.is_none() && !undo.is_empty()) {
+        if let Some(admitted) = admitted.filter(|_| managed.owner().is_none() && !undo.is_empty()) {
             if undo_of_drift(&admitted, &present, managed).is_empty() {
                 writers.expect(topic, &present);
                 return Ok(present);
@@ -133,7 +133,7 @@ impl Drift<'_> {
             });
             let by_whom = if is_late {
                 ", perhaps by a request of Tidemark that arrived late"
-            } else if managed.owner.is_some() {
+            } else if managed.owner().is_some() {
                 ", not by this Topic"
             } else {
                 ""
@@ -167,7 +167,7 @@ impl Drift<'_> {
     pub async fn check_defaults(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         polled: &SettingsByBroker,
         present: &Overrides,
     ) -> Result<(), StorageError> {
@@ -196,7 +196,7 @@ impl Drift<'_> {
             writers.expect(topic, &pinned);
             let pins = edits(present, &pinned).into_iter().map(|edit| edit.name);
             managed.owned_keys.extend(pins);
-            self.cluster.topics().put(topic, managed).await?;
+            self.cluster.topics().store(topic, managed).await?;
             self.cluster.wake(topic, managed);
         }
         Ok(())
@@ -216,9 +216,9 @@ impl Drift<'_> {
         }
     }
 
-    fn repairs(&self, topic: &str, managed: &ManagedTopic) -> bool {
+    fn repairs(&self, topic: &str, managed: &TopicRecord) -> bool {
         let is_paused = managed.paused || self.cluster.writers.is_paused(topic);
-        self.cluster.mode.manages() && managed.guarded_for().is_some() && !is_paused
+        self.cluster.mode.manages() && managed.lifecycle.guarded_for().is_some() && !is_paused
     }
 
     /// Checks a change by others as if it were ours, and reports a lowering. Returns the overrides if they were
@@ -226,7 +226,7 @@ impl Drift<'_> {
     async fn check_outside(
         &self,
         topic: &Arc<str>,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
         change: &OutsideChange<'_>,
     ) -> Result<Option<Overrides>, StorageError> {
         let changing = self.cluster.changing(topic);
@@ -309,10 +309,10 @@ impl Drift<'_> {
     }
 
     /// A retention pass may have come before the poll, so what is gone since the poll before counts too.
-    async fn verdict(&self, topic: &Arc<str>, managed: &ManagedTopic, undo: &[ConfigEdit]) -> OutsideVerdict {
+    async fn verdict(&self, topic: &Arc<str>, managed: &TopicRecord, undo: &[ConfigEdit]) -> OutsideVerdict {
         let Cluster { writers, checks, .. } = self.cluster;
         let changing = self.cluster.changing(topic);
-        let checked = changing.verdict_sharing(checks, CheckedChange::Made(undo), managed);
+        let checked = changing.check(checks, CheckedChange::Made(undo), managed);
         let held_up = async {
             loop {
                 tokio::time::sleep(QUOTA_PATIENCE).await;
@@ -377,7 +377,7 @@ fn compacts_otherwise(settings: &SettingsByBroker, undo: &[ConfigEdit]) -> bool 
 }
 
 /// The edits that take back what others changed of the keys that are declared or decide what is deleted.
-fn undo_of_drift(expected: &Overrides, present: &Overrides, managed: &ManagedTopic) -> Vec<ConfigEdit> {
+fn undo_of_drift(expected: &Overrides, present: &Overrides, managed: &TopicRecord) -> Vec<ConfigEdit> {
     let mut undo = edits(present, expected);
     undo.retain(|edit| is_deciding(&edit.name) || managed.owned_keys.contains(&edit.name));
     undo

@@ -6,7 +6,7 @@ use tidemark_core::storage::StorageError;
 use crate::PlanError;
 use crate::apply::change::ChangeError;
 use crate::client::ClusterError;
-use crate::memory::managed::NotDurable;
+use crate::topic::store::NotDurable;
 use crate::write::WriteError;
 
 impl From<ClusterError> for StorageError {

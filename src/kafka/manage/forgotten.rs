@@ -13,11 +13,11 @@ use super::lifetimes::{Lifetimes, PollStart};
 use crate::ClusterState;
 use crate::ages::LifetimeSettings;
 use crate::client::ClusterClient;
-use crate::memory::managed::ManagedTopic;
 use crate::memory::{PolledTopic, TopicMemory, TopicNews};
 use crate::observe::agreement::confirm_missing;
 use crate::observe::observer::PollScope as _;
 use crate::observe::snapshot::Snapshot;
+use crate::topic::record::TopicRecord;
 
 /// The memories by the names of their topics.
 #[derive(Debug, Default)]
@@ -62,7 +62,7 @@ impl PositionMemory {
     }
 
     /// A topic was deleted here.
-    pub fn deleted(&self, cluster: &Cluster, topic: &str, managed: &ManagedTopic) {
+    pub fn deleted(&self, cluster: &Cluster, topic: &str, managed: &TopicRecord) {
         let known = self.topics.lock().remove(topic);
         if let Some(known) = known {
             self.report(cluster, topic, managed, known.deleted(topic, &managed.readers));
@@ -70,7 +70,7 @@ impl PositionMemory {
     }
 
     /// A topic is let go, because it is gone or has this other id now. No poll may have noticed that yet.
-    pub fn ended(&self, cluster: &Cluster, topic: &str, managed: &ManagedTopic, new_id: Option<&str>) {
+    pub fn ended(&self, cluster: &Cluster, topic: &str, managed: &TopicRecord, new_id: Option<&str>) {
         let known = self.topics.lock().remove(topic);
         if let Some(mut known) = known.filter(|known| known.topic_id() != new_id) {
             let mut news = TopicNews::default();
@@ -79,11 +79,11 @@ impl PositionMemory {
         }
     }
 
-    fn report(&self, cluster: &Cluster, topic: &str, managed: &ManagedTopic, news: TopicNews) {
+    fn report(&self, cluster: &Cluster, topic: &str, managed: &TopicRecord, news: TopicNews) {
         // The answer to our own deletion may have been lost.
         if news.is_deleted_outside
-            && managed.guarded_for().is_some()
-            && managed.read_to_end_since_ms.is_none()
+            && managed.lifecycle.guarded_for().is_some()
+            && managed.deletion.allowed_since_ms.is_none()
         {
             cluster.metrics.deleted_outside();
             let message = format!("{topic}: another client deleted the topic with all its records");
@@ -120,7 +120,7 @@ impl PositionMemory {
     }
 
     /// Has the next polls and checks of a topic completed with what is remembered of it.
-    pub fn publish(&self, cluster: &Cluster, topic: &str, managed: &ManagedTopic) {
+    pub fn publish(&self, cluster: &Cluster, topic: &str, managed: &TopicRecord) {
         let policy = &managed.readers;
         self.read(topic, &managed.remembered, policy, |known| {
             cluster.noted.set(topic, known.noted(policy))
@@ -158,8 +158,8 @@ impl Lifetimes<'_> {
                 continue;
             }
             let mut known = before.remove(topic).unwrap_or_default();
-            let has_resource =
-                managed.guarded_for().is_some() || declared.watched.lock().readers.contains_key(topic);
+            let has_resource = managed.lifecycle.guarded_for().is_some()
+                || declared.watched.lock().readers.contains_key(topic);
             let stored = has_resource.then_some(&managed.remembered);
             let doubt = stored.and_then(|stored| stored.clock_doubted_until_ms);
             if let Some(until_ms) = doubt.filter(|_| !known.is_recalled()) {
@@ -199,14 +199,14 @@ impl Lifetimes<'_> {
         // A topic that was declared during this poll may be in the middle of a check.
         cluster
             .noted
-            .retain(|topic| all.contains_key(topic) || declared.managed.contains(topic));
+            .retain(|topic| all.contains_key(topic) || declared.managed.find(topic).is_some());
     }
 
     /// Remembers the readers for which trim keeps old records, at their positions in `state`.
     pub fn remember_trim_blockers(
         &self,
         topic: &Arc<str>,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
         trim: &ObservedTrim,
         state: &ClusterState,
     ) {
@@ -234,7 +234,7 @@ impl Lifetimes<'_> {
 
     /// Remembers the readers that block a change, and puts them into `managed`. So they are stored before any status
     /// reports the block.
-    pub async fn remember_blockers(&self, topic: &Arc<str>, managed: &mut ManagedTopic, verdict: &Verdict) {
+    pub async fn remember_blockers(&self, topic: &Arc<str>, managed: &mut TopicRecord, verdict: &Verdict) {
         if verdict.readers.is_empty() || !matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped) {
             return;
         }

@@ -18,12 +18,12 @@ use super::Manager;
 use super::declarations::PolledTopics;
 use super::objections::held_back;
 use crate::client::ClusterClient;
-use crate::memory::managed::ManagedTopic;
 use crate::observe::observed::observed;
 use crate::observe::snapshot::Snapshot;
 use crate::planned::TopicPlanner;
 use crate::survey::disks::directories;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
+use crate::topic::record::TopicRecord;
 use crate::{ClusterState, least_retention_ms};
 
 /// Topics that are observed at a time.
@@ -47,12 +47,12 @@ struct SurveyedPoll {
 /// One topic of it.
 struct InspectedTopic<'a> {
     survey: &'a TopicSurvey,
-    managed: Option<&'a ManagedTopic>,
+    managed: Option<&'a TopicRecord>,
 }
 
 impl SurveyedPoll {
     fn listed<'a>(&'a self, survey: &'a TopicSurvey) -> InspectedTopic<'a> {
-        let managed = self.managed.get(&survey.name);
+        let managed = self.managed.get(&survey.name).map(AsRef::as_ref);
         InspectedTopic { survey, managed }
     }
 
@@ -71,7 +71,8 @@ impl TopicFigures for InspectedTopic<'_> {
     }
 
     fn is_pending(&self) -> bool {
-        self.managed.is_some_and(|managed| managed.pending.is_some())
+        self.managed
+            .is_some_and(|managed| managed.change.pending().is_some())
     }
 
     fn size_bytes(&self) -> i64 {
@@ -113,15 +114,19 @@ impl Manager {
         let mut declared: BTreeMap<_, _> = watched
             .map(|topic| (topic, TopicDeclaration::default()))
             .collect();
-        for (topic, managed) in self.cluster.topics().all() {
-            if managed.owner.is_some() {
-                let pending = managed.pending;
+        for (topic, managed) in self.cluster.topics().records() {
+            if managed.owner().is_some() {
+                let pending = managed.change.pending().cloned();
                 declared.insert(
                     topic,
                     TopicDeclaration {
-                        owner: managed.owner,
+                        owner: managed.owner().cloned(),
                         pending: pending.map(|pending| (pending.verdict.reason, pending.config)),
-                        deletion: managed.deletion.map(|deletion| deletion.verdict.reason),
+                        deletion: managed
+                            .deletion
+                            .pending
+                            .as_ref()
+                            .map(|deletion| deletion.verdict.reason),
                         ..TopicDeclaration::default()
                     },
                 );
@@ -164,14 +169,15 @@ impl Manager {
             if let Some(disk) = &mut topic.disk {
                 disk.is_declared = managed
                     .get(&topic.name)
-                    .is_some_and(|managed| managed.owner.is_some());
+                    .is_some_and(|managed| managed.owner().is_some());
             }
             topic.deletion_due_ms = managed
                 .get(&topic.name)
-                .and_then(|managed| managed.deletion_due_ms);
+                .and_then(|managed| managed.lifecycle.deletion_due_ms());
             let pending = managed.get(&topic.name);
-            let pending =
-                pending.and_then(|managed| self.shown_pending(&topic.name, managed, managed.pending.clone()));
+            let pending = pending.and_then(|managed| {
+                self.shown_pending(&topic.name, managed, managed.change.pending().cloned())
+            });
             let Some(pending) = pending else {
                 continue;
             };
@@ -191,15 +197,20 @@ impl Manager {
     fn shown_pending(
         &self,
         topic: &str,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
         pending: Option<PendingChange>,
     ) -> Option<PendingChange> {
         let is_withdrawn = |owner| self.lifetimes.is_withdrawn(owner);
-        let is_held_back = managed.owner.as_ref().is_some_and(is_withdrawn) && !managed.paused;
-        managed.deletion.clone().or(match is_held_back {
-            true => pending.map(|pending| held_back(topic, pending)),
-            false => pending,
-        })
+        let is_held_back = managed.owner().is_some_and(is_withdrawn) && !managed.paused;
+        managed
+            .deletion
+            .pending
+            .as_deref()
+            .cloned()
+            .or(match is_held_back {
+                true => pending.map(|pending| held_back(topic, pending)),
+                false => pending,
+            })
     }
 
     async fn surveyed_poll(&self) -> Result<Arc<SurveyedPoll>, StorageError> {
@@ -332,8 +343,8 @@ impl InspectStorage for Manager {
                 Some(metadata) if self.cluster.declared().is_shown(topic) => metadata,
                 _ => return Ok(None),
             };
-            if let Some(owner) = &managed.owner {
-                let is_withdrawn = managed.deletion.is_none() && self.lifetimes.is_withdrawn(owner);
+            if let Some(owner) = managed.owner() {
+                let is_withdrawn = managed.deletion.pending.is_none() && self.lifetimes.is_withdrawn(owner);
                 let observed = self.observe(topic).await?;
                 return Ok(observed.map(|observed| ObservedTopic {
                     pending: self.shown_pending(topic, &managed, observed.pending),
@@ -345,11 +356,11 @@ impl InspectStorage for Manager {
                 self.cluster.client(),
                 &state,
                 (&Arc::from(topic), metadata),
-                &managed,
+                &managed.stored(),
             )
             .await?;
             self.lifetimes().add_to(&mut observed, &managed, &state).await;
-            observed.pending = managed.deletion.or(observed.pending);
+            observed.pending = managed.deletion.pending.as_deref().cloned().or(observed.pending);
             Ok(Some(observed))
         })
     }
@@ -436,7 +447,7 @@ impl InspectStorage for Manager {
                 now_ms,
             };
             let mut verdict = planner
-                .plan(topic, &self.cluster.declared().get(topic), desired)
+                .plan(topic, &self.cluster.declared().get(topic).stored(), desired)
                 .await?;
             // No bound is known for the size rule, so there is a safe value only if the age alone changes.
             if let [change] = verdict.changes.as_slice()

@@ -21,10 +21,10 @@ use crate::check::prover::RETENTION_MS;
 use crate::client::ClusterClient;
 use crate::exporter::lifetimes::LifetimeFigures;
 use crate::memory::TopicMemory;
-use crate::memory::managed::ManagedTopic;
 use crate::observe::settings::ClusterSettings;
 use crate::observe::snapshot::Snapshot;
 use crate::outside::defaults_to_store;
+use crate::topic::record::TopicRecord;
 use crate::trim::{TrimRound, TrimmedTopic, TrimmedTopics, Trimmer};
 
 /// The conditions `TrimActive` and `MaxAgeOk` of a topic; each is absent unless it is declared.
@@ -137,7 +137,7 @@ impl LifetimeMemory {
         self.withdrawn.lock().contains(&owner.uid)
     }
 
-    fn is_confirmed(&self, topic: &str, owner: &Owner, managed: &ManagedTopic) -> bool {
+    fn is_confirmed(&self, topic: &str, owner: &Owner, managed: &TopicRecord) -> bool {
         self.confirmed.lock().get(&owner.uid).is_some_and(|confirmed| {
             confirmed.topic == topic && confirmed.trim == managed.trim && confirmed.readers == managed.readers
         })
@@ -159,8 +159,8 @@ impl LifetimeMemory {
     }
 
     /// Whether the Topic of a topic is valid now, so that its pending change may go in.
-    pub fn is_declared(&self, managed: &ManagedTopic) -> bool {
-        let owner = managed.owner.as_ref();
+    pub fn is_declared(&self, managed: &TopicRecord) -> bool {
+        let owner = managed.owner();
         owner.is_none_or(|owner| self.confirmed.lock().contains_key(&owner.uid))
     }
 
@@ -207,7 +207,7 @@ pub(super) struct Lifetimes<'a> {
 impl Lifetimes<'_> {
     /// To be taken before a poll: a topic that is changed from then on has other settings than the poll has.
     pub fn poll_start(&self) -> PollStart {
-        let topics = self.cluster.topics().all().into_iter();
+        let topics = self.cluster.topics().records().into_iter();
         PollStart {
             at: Instant::now(),
             wall_ms: self.cluster.now_ms(),
@@ -231,8 +231,8 @@ impl Lifetimes<'_> {
     }
 
     /// Whether `trim` is declared, whatever stands in its way.
-    pub fn has_trim(&self, topic: &str, managed: &ManagedTopic) -> bool {
-        match managed.owner {
+    pub fn has_trim(&self, topic: &str, managed: &TopicRecord) -> bool {
+        match managed.owner() {
             Some(_) => managed.trim.is_some(),
             None => {
                 let watched = self.cluster.declared().watched.lock();
@@ -245,7 +245,7 @@ impl Lifetimes<'_> {
     }
 
     /// What is to be stored of a topic now, if that differs from what is.
-    pub fn to_remember(&self, topic: &str, managed: &ManagedTopic) -> Option<Remembered> {
+    pub fn to_remember(&self, topic: &str, managed: &TopicRecord) -> Option<Remembered> {
         let trims = self.has_trim(topic, managed);
         let doubt = self.memory.trimmer.clock_doubted_until_ms(self.cluster.clock());
         let stored = &managed.remembered;
@@ -253,11 +253,12 @@ impl Lifetimes<'_> {
             .memory
             .positions
             .due(topic, stored, &managed.readers, trims, self.cluster.now_ms())?;
-        let is_declared =
-            managed.owner.is_some() && managed.deletion.is_none() && self.memory.is_declared(managed);
+        let is_declared = managed.owner().is_some()
+            && managed.deletion.pending.is_none()
+            && self.memory.is_declared(managed);
         let id = |known: &TopicMemory| known.topic_id().filter(|_| is_declared).map(str::to_owned);
         let polled_id = self.memory.positions.read(topic, stored, &managed.readers, id);
-        let has_topic = managed.guarded_for().is_some();
+        let has_topic = managed.lifecycle.guarded_for().is_some();
         let defaults = match self.cluster.writers.accepted_defaults(topic) {
             None => stored.defaults.clone(),
             // Each write of a KafkaTopic wakes Strimzi and GitOps tools, so one with its own limit gets none.
@@ -274,7 +275,7 @@ impl Lifetimes<'_> {
             } else {
                 managed.readers.min_age_ms
             },
-            clock_doubted_until_ms: doubt.filter(|_| trims || managed.deletion_due_ms.is_some()),
+            clock_doubted_until_ms: doubt.filter(|_| trims || managed.lifecycle.deletion_due_ms().is_some()),
             declared_topic_id: polled_id.or_else(|| stored.declared_topic_id.clone()),
             ..due
         };
@@ -284,26 +285,27 @@ impl Lifetimes<'_> {
     /// Stores what is remembered of the topics of Topics. What fails is tried again with the next poll.
     pub async fn store(&self, topics: &PolledTopics) {
         for (topic, managed) in topics {
-            if managed.guarded_for().is_none() || self.to_remember(topic, managed).is_none() {
+            if managed.lifecycle.guarded_for().is_none() || self.to_remember(topic, managed).is_none() {
                 continue;
             }
             let Some(_lock) = self.cluster.locks.try_lock(topic) else {
                 continue;
             };
-            let mut managed = self.cluster.topics().get(topic);
-            let (Some(_), Some(remembered)) = (managed.guarded_for(), self.to_remember(topic, &managed))
+            let mut managed = self.cluster.topics().record(topic);
+            let (Some(_), Some(remembered)) =
+                (managed.lifecycle.guarded_for(), self.to_remember(topic, &managed))
             else {
                 continue;
             };
             managed.remembered = remembered;
-            if let Err(error) = self.cluster.topics().put(topic, &managed).await {
+            if let Err(error) = self.cluster.topics().store(topic, &managed).await {
                 tracing::warn!(topic, %error, "cannot store the positions of the readers of a topic");
             }
         }
     }
 
-    fn declared_max_age(&self, topic: &str, managed: &ManagedTopic) -> Option<i64> {
-        match managed.owner {
+    fn declared_max_age(&self, topic: &str, managed: &TopicRecord) -> Option<i64> {
+        match managed.owner() {
             Some(_) => managed.max_age_ms,
             None => {
                 self.cluster
@@ -317,8 +319,8 @@ impl Lifetimes<'_> {
         }
     }
 
-    pub fn declared_trim(&self, topic: &str, managed: &ManagedTopic) -> Option<TrimmedTopic> {
-        let declared = match &managed.owner {
+    pub fn declared_trim(&self, topic: &str, managed: &TopicRecord) -> Option<TrimmedTopic> {
+        let declared = match managed.owner() {
             Some(owner) => {
                 let declared = TrimmedTopic::new(managed.trim?, managed.readers.clone());
                 let obstacle = self.obstacle_of_owner(topic, owner, managed);
@@ -353,7 +355,7 @@ impl Lifetimes<'_> {
         })
     }
 
-    fn obstacle_of_owner(&self, topic: &str, owner: &Owner, managed: &ManagedTopic) -> Option<TrimObstacle> {
+    fn obstacle_of_owner(&self, topic: &str, owner: &Owner, managed: &TopicRecord) -> Option<TrimObstacle> {
         if managed.paused || self.cluster.writers.is_paused(topic) {
             return Some(TrimObstacle::paused());
         }
@@ -371,7 +373,7 @@ impl Lifetimes<'_> {
     }
 
     pub fn trimmed_topics(&self, topics: &PolledTopics) -> TrimmedTopics {
-        let declared = |(topic, managed): (&String, &ManagedTopic)| {
+        let declared = |(topic, managed): (&String, &Arc<TopicRecord>)| {
             Some((Arc::from(topic.as_str()), self.declared_trim(topic, managed)?))
         };
         topics.iter().filter_map(declared).collect()
@@ -398,10 +400,10 @@ impl Lifetimes<'_> {
         .await
     }
 
-    fn report_of(&self, topic: &Arc<str>, managed: &ManagedTopic, state: &ClusterState) -> LifetimeReport {
+    fn report_of(&self, topic: &Arc<str>, managed: &TopicRecord, state: &ClusterState) -> LifetimeReport {
         let trim = self.declared_trim(topic, managed);
         let max_age = self.declared_max_age(topic, managed).map(|max_age_ms| {
-            let pending = managed.pending.as_ref().filter(|pending| !pending.deletion);
+            let pending = managed.change.pending().filter(|pending| !pending.deletion);
             self.memory.ages.max_age(DeclaredMaxAge {
                 topic,
                 max_age_ms,
@@ -416,7 +418,7 @@ impl Lifetimes<'_> {
     }
 
     /// Completes a topic that was observed by `state`.
-    pub async fn add_to(&self, observed: &mut ObservedTopic, managed: &ManagedTopic, state: &ClusterState) {
+    pub async fn add_to(&self, observed: &mut ObservedTopic, managed: &TopicRecord, state: &ClusterState) {
         let topic: Arc<str> = Arc::from(observed.name.as_str());
         if self.declared_max_age(&topic, managed).is_some() {
             let read =
@@ -450,7 +452,7 @@ impl Lifetimes<'_> {
                 is_overdue: report.max_age.as_ref().map(|age| age.reason == Reason::Overdue),
                 older_than_ms: report.trim.as_ref().map(|trim| trim.older_than_ms),
                 trim: self.memory.trimmer.counters(name),
-                deletion_due_ms: managed.deletion_due_ms,
+                deletion_due_ms: managed.lifecycle.deletion_due_ms(),
                 ..LifetimeFigures::new(&topic, &self.memory.ages)
             });
             if report != LifetimeReport::default() {

@@ -72,7 +72,7 @@ pub use self::storage::ClusterStorage;
 use self::topics::Topics;
 use crate::apply::batching_client::BatchingClient;
 use crate::client::{ClusterClient, TopicMetadata};
-use crate::memory::managed::ManagedTopics;
+use crate::topic::store::ManagedTopics;
 use crate::{ClusterState, EventListener};
 
 /// The managed topics of one cluster: what all jobs share, and what each remembers.

@@ -9,7 +9,7 @@ use super::cluster::Cluster;
 use super::lifetimes::LifetimeMemory;
 use crate::check::prover::RETENTION_MS;
 use crate::edits::edits;
-use crate::memory::managed::ManagedTopic;
+use crate::topic::record::TopicRecord;
 use crate::trim::TrustedPeriod;
 use crate::write::Authority;
 use crate::write::permit::WriteConditions;
@@ -30,14 +30,14 @@ impl<'a> LoweringBasis<'a> {
     pub fn new(
         cluster: &'a Cluster,
         lifetimes: &'a LifetimeMemory,
-        managed: &ManagedTopic,
+        managed: &TopicRecord,
         change: &Note,
     ) -> Self {
         let edits = edits(&change.before, &change.after);
         Self {
             cluster,
             lifetimes,
-            owner: managed.owner.clone(),
+            owner: managed.owner().cloned(),
             readers: managed.readers.clone(),
             began_in: lifetimes.trimmer.trusted_period(cluster.clock()),
             needs_clock: !managed.readers.declared.is_empty()

@@ -31,8 +31,9 @@ pub use crate::apply::rollback::RetriedRollbacks;
 use crate::apply::rollback::RollbackRetry;
 use crate::client::ClusterClient;
 use crate::edits::edits;
-use crate::memory::managed::{ManagedTopic, ManagedTopics};
 use crate::observe::observer::POLL_INTERVAL;
+use crate::topic::record::TopicRecord;
+use crate::topic::store::ManagedTopics;
 
 /// The polls that a trim gives an obstacle to pass, once its safety margin is over.
 const ATTEMPTS: u32 = 3;
@@ -355,12 +356,12 @@ impl Manager {
 
     async fn write(&self, topic: &Arc<str>, change: OneChange<'_>) -> ChangeEnd {
         let edits = change.edits();
-        let mut managed = ManagedTopic {
+        let mut managed = TopicRecord {
             readers: change.desired.readers.clone(),
             trim: change.desired.trim,
             // One of these that is not declared is removed.
             owned_keys: edits.iter().map(|edit| edit.name.clone()).collect(),
-            ..ManagedTopic::default()
+            ..TopicRecord::default()
         };
         let declared = DeclaredSettings {
             config: &change.applied_to(&Overrides::new()),
@@ -383,8 +384,12 @@ impl Manager {
             Ok(_) => ChangeEnd::Unverified(StorageError::ClusterUnreachable(
                 "the brokers do not confirm the settings of the topic".to_owned(),
             )),
-            Err(error @ StorageError::Refused(_)) if managed.note.is_none() => ChangeEnd::Failed(error),
-            Err(error) if managed.note.is_none() && has(change.former).await => ChangeEnd::Failed(error),
+            Err(error @ StorageError::Refused(_)) if managed.change.unverified.is_none() => {
+                ChangeEnd::Failed(error)
+            }
+            Err(error) if managed.change.unverified.is_none() && has(change.former).await => {
+                ChangeEnd::Failed(error)
+            }
             Err(error) => ChangeEnd::Unverified(error),
         }
     }

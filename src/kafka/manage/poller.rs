@@ -18,9 +18,9 @@ use super::drift::Drift;
 use super::other_writers::Rival;
 use super::queue::MAX_CONCURRENT_CHANGES;
 use crate::client::{ClusterClient, TopicMetadata};
-use crate::memory::managed::ManagedTopic;
 use crate::observe::observed::surveyed_readers;
 use crate::observe::snapshot::Snapshot;
+use crate::topic::record::TopicRecord;
 use crate::{ClusterState, LogOffsets};
 
 /// How often a blocked change is checked although nothing moved, ms: the rate of arrivals falls with time.
@@ -114,7 +114,7 @@ impl Manager {
                 Err(error) => format!("the Kafka cluster cannot be polled: {error}"),
             };
             self.cluster
-                .emit(EventKind::StorageChanged, "", &ManagedTopic::default(), message);
+                .emit(EventKind::StorageChanged, "", &TopicRecord::default(), message);
         }
         let mut now = polled.inspect_err(|_| self.cluster.metrics.poll_failed())?;
         let topics = self.cluster.declared().polled(&now.state);
@@ -174,7 +174,7 @@ impl Manager {
 
     /// Returns whether settings may have been altered.
     async fn repair_all(&self, topics: &PolledTopics, now: &Snapshot) -> bool {
-        let exists = |topic: &str| !now.state.lacks(topic) || self.topics().get(topic).owner.is_some();
+        let exists = |topic: &str| !now.state.lacks(topic) || self.topics().record(topic).owner().is_some();
         self.cluster.writers.retain(exists);
         let mut repairs = Vec::new();
         for (topic, managed) in topics {
@@ -189,7 +189,7 @@ impl Manager {
     }
 
     /// Whether others have changed a topic, our own change has yet to be read back, or a change or clamp was left half way.
-    fn needs_repair(&self, topic: &str, managed: &ManagedTopic, now: &Snapshot) -> bool {
+    fn needs_repair(&self, topic: &str, managed: &TopicRecord, now: &Snapshot) -> bool {
         if now.state.topics.contains_key(topic) && now.state.lacks(topic) {
             if let Some(_lock) = self.cluster.locks.try_lock(topic) {
                 self.topics().forget_unowned(topic);
@@ -203,15 +203,15 @@ impl Manager {
         {
             return true;
         }
-        managed.note.is_some() || self.has_stale_clamp(topic, managed)
+        managed.change.unverified.is_some() || self.has_stale_clamp(topic, managed)
     }
 
-    fn has_stale_clamp(&self, topic: &str, managed: &ManagedTopic) -> bool {
+    fn has_stale_clamp(&self, topic: &str, managed: &TopicRecord) -> bool {
         // The pending change of a Topic that is invalid or being deleted is not tried, so its clamp follows nobody.
         let is_withdrawn = |owner| {
             self.lifetimes.is_withdrawn(owner) && !managed.paused && !self.cluster.writers.is_paused(topic)
         };
-        let is_abandoned = managed.clamped.is_some() && managed.owner.as_ref().is_some_and(is_withdrawn);
+        let is_abandoned = managed.change.clamp.is_some() && managed.owner().is_some_and(is_withdrawn);
         (managed.has_stale_clamp() || is_abandoned) && !self.queue.has(topic)
     }
 
@@ -227,7 +227,7 @@ impl Manager {
 
     async fn try_repair(&self, topic: &Arc<str>, now: &Snapshot) -> Result<(), StorageError> {
         self.changes()
-            .end_noted(topic, &mut self.topics().get(topic))
+            .end_noted(topic, &mut self.topics().record(topic))
             .await?;
         let mut managed = self.cluster.declared().get(topic);
         // Before anything else is altered, which would make what others have changed the expected settings.
@@ -267,8 +267,11 @@ impl Manager {
             let is_due =
                 managed.is_unfinished() && is_polled && !(is_same && depends_on_readers_only(managed));
             if is_due && self.queue.is_served() {
-                self.queue
-                    .push(topic, Some(Arc::clone(&now.state)), managed.clamped.is_some());
+                self.queue.push(
+                    topic,
+                    Some(Arc::clone(&now.state)),
+                    managed.change.clamp.is_some(),
+                );
             } else if is_due {
                 resumed.push(changes.resume(topic, Some(&now.state)));
             } else if !is_same {
@@ -284,14 +287,18 @@ impl Manager {
         has_resumed
     }
 
-    fn polled_topic(&self, topic: &str, managed: &ManagedTopic, now: &Snapshot) -> PolledTopic {
+    fn polled_topic(&self, topic: &str, managed: &TopicRecord, now: &Snapshot) -> PolledTopic {
         let topic = &Arc::from(topic);
         let readers = if managed.is_unfinished() {
             let period = self.cluster.now_ms() / RECHECK_INTERVAL_MS;
             PolledReaders::Checked(now.state.readers(topic), now.state.logs_of(topic), period)
         } else {
-            let ReadersSummary { checked, slowest, .. } =
-                surveyed_readers(self.cluster.client().memory(), &now.state, topic, managed);
+            let ReadersSummary { checked, slowest, .. } = surveyed_readers(
+                self.cluster.client().memory(),
+                &now.state,
+                topic,
+                &managed.readers,
+            );
             PolledReaders::Reported(checked, slowest.map(|slowest| slowest.name))
         };
         let mut terms = now
@@ -323,9 +330,9 @@ async fn side_by_side(changes: Vec<impl Future<Output = ()>>) {
 }
 
 /// Whether the verdict on the pending change stays the same while no position, log or setting changes.
-fn depends_on_readers_only(managed: &ManagedTopic) -> bool {
-    let reason = managed.pending.as_ref().map(|pending| pending.verdict.reason);
-    managed.note.is_none()
+fn depends_on_readers_only(managed: &TopicRecord) -> bool {
+    let reason = managed.change.pending().map(|pending| pending.verdict.reason);
+    managed.change.unverified.is_none()
         && managed.readers.on_loss != OnLoss::Clamp
         && matches!(
             reason,

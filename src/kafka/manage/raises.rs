@@ -21,11 +21,11 @@ impl Changes<'_> {
         desired: &DesiredTopic,
     ) -> Result<bool, StorageError> {
         let cluster = self.cluster;
-        let mut managed = cluster.topics().get(topic);
+        let mut managed = cluster.topics().record(topic);
         let state = cluster.observer.state_with(topic).await?;
         cluster.mode.identify(cluster.client(), &state).await?;
-        let is_ours = managed.owner.is_some()
-            && managed.owner == desired.owner
+        let is_ours = managed.owner().is_some()
+            && managed.owner() == desired.owner.as_ref()
             && !matches!(cluster.rival(topic), Some(Rival::KafkaTopic(_)));
         if !is_ours || !cluster.mode.manages() || known_topic(&state, topic)?.is_none() {
             return Ok(false);
@@ -33,7 +33,7 @@ impl Changes<'_> {
         self.end_noted(topic, &mut managed).await?;
         // An alteration would make what others have changed the expected settings.
         Drift { cluster }.check_overrides(topic, &managed).await?;
-        let was_clamped = managed.clamped.is_some();
+        let was_clamped = managed.change.clamp.is_some();
         self.unclamp(topic, &mut managed).await?;
         let read_at = Instant::now();
         let before = cluster.newest_overrides(topic).await?;
@@ -53,7 +53,7 @@ impl Changes<'_> {
             restore(&mut managed.remembered.applied, &raised.after, &edit.name);
             managed.owned_keys.insert(edit.name);
         }
-        cluster.topics().put(topic, &managed).await?;
+        cluster.topics().store(topic, &managed).await?;
         cluster.emit(EventKind::Applied, topic, &managed, verdict.message);
         Ok(true)
     }

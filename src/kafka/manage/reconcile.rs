@@ -16,48 +16,32 @@ use super::decide::DeclaredSettings;
 use super::other_writers::Rival;
 use super::{Manager, known_topic};
 use crate::client::ClusterClient;
-use crate::memory::managed::ManagedTopic;
 use crate::observe::observed::observed;
 use crate::planned::{TopicPlanner, review};
+use crate::topic::change::Wanted;
+use crate::topic::lifecycle::Lifecycle;
+use crate::topic::record::TopicRecord;
 
 impl Manager {
     /// Makes the resource of `desired` the owner of a topic, with its policies.
     async fn take_over(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         desired: &DesiredTopic,
         exists: bool,
     ) -> Result<(), StorageError> {
         if exists {
             self.changes().end_noted(topic, managed).await?;
-        }
-        if managed.retained_for.is_some() {
-            if exists {
+            if managed.lifecycle.former_owner().is_some() {
                 self.changes().unclamp(topic, managed).await?;
             }
-            // Adopting a topic removes no setting.
-            managed.own(&Overrides::new());
-            managed.clamped = None;
         }
-        if !exists || managed.guarded_for().is_none() {
-            // The defaults at its creation or adoption count.
-            managed.remembered.defaults.clear();
-        }
-        managed.remembered.min_age_ms = desired.readers.min_age_ms;
-        managed.owner.clone_from(&desired.owner);
-        managed.retained_for = None;
-        managed.readers = desired.readers.clone();
-        (managed.trim, managed.max_age_ms) = (desired.trim, desired.max_age_ms);
+        managed.declare(desired, exists);
         if let Some(owner) = &desired.owner {
             self.lifetimes
                 .confirm(topic, owner, (!desired.paused).then_some(desired));
         }
-        managed.deletion_policy = desired.deletion_policy;
-        (managed.deletion_delay_ms, managed.deletion_due_ms) = (desired.deletion_delay_ms, None);
-        managed.paused = desired.paused;
-        (managed.read_to_end_since_ms, managed.deletion) = (None, None);
-        managed.remembered.deletion_awaits_reader = false;
         Ok(())
     }
 
@@ -74,12 +58,12 @@ impl Manager {
         let Some(metadata) = known_topic(&state, topic)? else {
             return Ok(None);
         };
-        let managed = self.cluster.topics().get(topic);
+        let managed = self.cluster.topics().record(topic);
         let mut observed = Box::pin(observed(
             self.cluster.client(),
             &state,
             (topic, metadata),
-            &managed,
+            &managed.stored(),
         ))
         .await?;
         observed.readers_policy.min_age_ms = managed.last_min_age_ms();
@@ -111,13 +95,13 @@ impl Manager {
             state: &state,
             now_ms: self.cluster.now_ms(),
         };
-        let (managed, mut desired) = (self.cluster.topics().get(topic), desired.clone());
-        let is_undeclared = managed.owner.is_none() && desired.owner.is_none();
+        let (managed, mut desired) = (self.cluster.topics().record(topic), desired.clone());
+        let is_undeclared = managed.owner().is_none() && desired.owner.is_none();
         let rules = is_undeclared.then(|| self.cluster.declared().rules.lock().clone());
         if let Some(rules) = &rules {
             desired.readers = rules.policy(topic, desired.readers);
         }
-        let mut verdict = Box::pin(planner.plan(topic, &managed, &desired)).await?;
+        let mut verdict = Box::pin(planner.plan(topic, &managed.stored(), &desired)).await?;
         if let Some(rules) = &rules {
             rules.block_in_doubt(&mut verdict);
         }
@@ -129,12 +113,12 @@ impl Manager {
         let topic = &Arc::from(topic);
         let state = self.cluster.observer.state_with(topic).await?;
         let metadata = known_topic(&state, topic)?;
-        let mut managed = self.cluster.topics().get(topic);
-        let review = review(&state, topic, &managed, desired)?;
+        let mut managed = self.cluster.topics().record(topic);
+        let review = review(&state, topic, &managed.stored(), desired)?;
         self.cluster.mode.identify(self.cluster.client(), &state).await?;
         self.polls.forget(topic);
         self.queue.take_verdict(topic);
-        let repeated = managed.pending.clone().filter(|pending| {
+        let repeated = managed.change.pending().cloned().filter(|pending| {
             pending.config == desired.config && managed.readers == desired.readers && !managed.paused
         });
         Box::pin(self.take_over(topic, &mut managed, desired, metadata.is_some())).await?;
@@ -151,7 +135,7 @@ impl Manager {
             return Box::pin(topics.create(topic, &mut managed, desired)).await;
         };
         if desired.paused {
-            self.cluster.topics().put(topic, &managed).await?;
+            self.cluster.topics().store(topic, &managed).await?;
             return Ok(Verdict::of(
                 Outcome::Refused,
                 Reason::Paused,
@@ -159,13 +143,11 @@ impl Manager {
             ));
         }
         managed.remembered.declared_topic_id = Some(format_id(metadata.id));
-        if managed.pending.is_some() && repeated.is_none() {
+        if managed.change.pending().is_some() && repeated.is_none() {
             // If this apply fails, no poll may apply the change that it replaces.
-            let replaced = ManagedTopic {
-                pending: None,
-                ..managed.clone()
-            };
-            self.cluster.topics().put(topic, &replaced).await?;
+            let mut replaced = managed.clone();
+            replaced.change.wanted = Wanted::Nothing;
+            self.cluster.topics().store(topic, &replaced).await?;
         }
         let not_added = topics.add_partitions(topic, metadata, review.partitions).await?;
         let run = match &repeated {
@@ -202,7 +184,15 @@ impl Manager {
 
     pub async fn due_deletions(&self) -> Result<Vec<OwnedTopic>, StorageError> {
         let now_ms = self.existence().trusted_now_ms();
-        Ok(now_ms.map_or_else(Vec::new, |now_ms| self.topics().due_deletions(now_ms)))
+        let records = self.topics().records().into_iter();
+        Ok(Vec::from_iter(records.filter_map(
+            |(topic, record)| match record.lifecycle.clone() {
+                Lifecycle::Deleting { owner, due_ms } if due_ms <= now_ms? => {
+                    Some(OwnedTopic { topic, owner })
+                }
+                _ => None,
+            },
+        )))
     }
 
     pub async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {

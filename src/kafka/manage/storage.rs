@@ -30,8 +30,8 @@ use super::once::{ChangeEnd, OneChange};
 use crate::apply::batching_client::BatchingClient;
 use crate::client::{ClusterClient, ClusterError};
 use crate::exporter::metrics::ClusterMetrics;
-use crate::memory::managed::{ManagedTopics, NoRecords};
 use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
+use crate::topic::store::{ManagedTopics, NoRecords};
 use crate::{ClusterState, EventListener, Leadership};
 
 type Events = BoxStream<'static, Result<EngineEvent, StorageError>>;
@@ -229,7 +229,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// What is to be stored of a watched topic now, if that differs from [`WatchedTopics::remembered`].
     pub fn to_remember(&self, topic: &str) -> Option<Remembered> {
         let managed = self.manager.cluster.declared().get(topic);
-        if managed.owner.is_some() {
+        if managed.owner().is_some() {
             return None;
         }
         self.manager.lifetimes().to_remember(topic, &managed)

@@ -2,14 +2,12 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{
-    ChangeHistory, DeleteTopic, DesiredTopic, EventKind, NotApplied, Outcome, PendingChange, ProblemCode,
-    Verdict,
+    ChangeHistory, DeleteTopic, DesiredTopic, EventKind, NotApplied, Outcome, ProblemCode, Verdict,
 };
 use tidemark_core::decision::{Doubt, decide};
 use tidemark_core::deletion::{DeletionEffect, describe_delay, describe_pending};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::counted_readers;
-use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::trim::record_of_deletion;
 use tidemark_log::fs::checkpoints::format_id;
@@ -23,7 +21,7 @@ use super::lifetimes::LifetimeMemory;
 use super::other_writers::Rival;
 use crate::check::plan::{gather, verdict_on};
 use crate::client::{ClusterClient, TopicMetadata};
-use crate::memory::managed::ManagedTopic;
+use crate::topic::record::TopicRecord;
 use crate::write::Authority as _;
 use crate::write::permit::{DeletionEvidence, DeletionObstacle, Permit};
 use crate::{CheckedChange, ClusterState};
@@ -37,7 +35,7 @@ impl Topics<'_> {
     pub(super) async fn create(
         &self,
         topic: &Arc<str>,
-        managed: &mut ManagedTopic,
+        managed: &mut TopicRecord,
         desired: &DesiredTopic,
     ) -> Result<Verdict, StorageError> {
         let config = desired.config.iter();
@@ -63,13 +61,9 @@ impl Topics<'_> {
                 StorageError::refused_for(why.reason, message)
             })?;
         let sender = self.cluster.sender()?;
-        managed.own(&desired.config);
-        managed.remembered.was_compacted = false;
-        managed.remembered.declared_topic_id = None;
-        (managed.pending, managed.note, managed.clamped) = (None, None, None);
-        managed.last_applied_ms = Some(self.cluster.now_ms());
+        managed.create(&desired.config, self.cluster.now_ms());
         // First, so that a topic that is created is ours also after a crash.
-        self.cluster.topics().put(topic, managed).await?;
+        self.cluster.topics().store(topic, managed).await?;
         sender.send(permit).await?;
         self.cluster.writers.expect(topic, &desired.config);
         self.cluster.observer.outdate(topic);
@@ -116,8 +110,9 @@ impl Topics<'_> {
         topic: &Arc<str>,
         request: &DeleteTopic,
     ) -> Result<Verdict, StorageError> {
-        let mut managed = self.cluster.topics().get(topic);
+        let mut managed = self.cluster.topics().record(topic);
         let is_owner = managed
+            .lifecycle
             .guarded_for()
             .is_some_and(|owner| owner.uid == request.owner);
         if !request.dry_run && !is_owner {
@@ -141,7 +136,7 @@ impl Topics<'_> {
         }
         let Some(metadata) = known_topic(&state, topic)? else {
             if !request.dry_run {
-                match managed.read_to_end_since_ms {
+                match managed.deletion.allowed_since_ms {
                     // The response to our own request may have been lost.
                     Some(_) => self.lifetimes.positions.deleted(self.cluster, topic, &managed),
                     None => self
@@ -167,7 +162,7 @@ impl Topics<'_> {
         }
         let readers = request.readers.clone().unwrap_or_else(|| managed.readers.clone());
         // Rules that came after the owner has gone are not stored, so that they count only while they exist.
-        if managed.owner.is_some() {
+        if managed.owner().is_some() {
             managed.readers.clone_from(&readers);
         }
         if let (DeletionEffect::Delay(delay_ms), false) = (effect, request.dry_run) {
@@ -196,12 +191,12 @@ impl Topics<'_> {
             (verdict.verdict, verdict.reason) == (Outcome::Refused, Reason::NoReadersKnown);
         let evidence = DeletionEvidence {
             checked_at,
-            read_to_end_since_ms: managed.read_to_end_since_ms,
-            due_ms: managed.deletion_due_ms,
+            read_to_end_since_ms: managed.deletion.allowed_since_ms,
+            due_ms: managed.lifecycle.deletion_due_ms(),
             now_ms,
             is_clock_trusted,
         };
-        managed.read_to_end_since_ms = match Permit::delete_topic(&decision, metadata, evidence) {
+        let allowed_since_ms = match Permit::delete_topic(&decision, metadata, evidence) {
             Err(DeletionObstacle::NotDue(due_ms)) => {
                 let message = format!("{topic}: {}", describe_pending(due_ms, now_ms));
                 return Ok(Verdict::of(
@@ -212,7 +207,8 @@ impl Topics<'_> {
             }
             Err(DeletionObstacle::Blocked) => None,
             Err(DeletionObstacle::ReadToEndSince(since_ms)) => {
-                if let (Some(blocked), None) = (&managed.deletion, managed.read_to_end_since_ms) {
+                if let (Some(blocked), None) = (&managed.deletion.pending, managed.deletion.allowed_since_ms)
+                {
                     self.cluster
                         .report_absent(topic, &managed, &blocked.verdict, &state);
                 }
@@ -239,18 +235,8 @@ impl Topics<'_> {
                 return Ok(verdict);
             }
         };
-        managed.deletion = Some(PendingChange {
-            request_id: String::new(),
-            since_ms: managed
-                .deletion
-                .as_ref()
-                .map_or(now_ms, |pending| pending.since_ms),
-            deletion: true,
-            config: Overrides::new(),
-            partition_config: Vec::new(),
-            verdict: verdict.clone(),
-        });
-        self.cluster.topics().put(topic, &managed).await?;
+        managed.postpone_deletion(verdict.clone(), allowed_since_ms, now_ms);
+        self.cluster.topics().store(topic, &managed).await?;
         Ok(verdict)
     }
 
@@ -267,23 +253,21 @@ impl Topics<'_> {
     async fn delay(
         &self,
         (topic, metadata): (&Arc<str>, &TopicMetadata),
-        mut managed: ManagedTopic,
+        mut managed: TopicRecord,
         delay_ms: i64,
     ) -> Result<Verdict, StorageError> {
         let now_ms = self.cluster.now_ms();
-        if let Some(due_ms) = managed.deletion_due_ms {
+        if let Some(due_ms) = managed.lifecycle.deletion_due_ms() {
             let message = format!("{topic}: {}", describe_pending(due_ms, now_ms));
             return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
         }
-        take_owner_off(&mut managed);
-        managed.paused = false;
-        managed.deletion_due_ms = Some(now_ms.saturating_add(delay_ms));
+        managed.delay_deletion(now_ms.saturating_add(delay_ms));
         // Trim has ended, so the groups that read on need no room in the record of the deletion.
         if let Some(remembered) = self.lifetimes.on(self.cluster).to_remember(topic, &managed) {
             managed.remembered = remembered;
         }
         managed.remembered.declared_topic_id = Some(format_id(metadata.id));
-        self.cluster.topics().put(topic, &managed).await?;
+        self.cluster.topics().store(topic, &managed).await?;
         let message = describe_delay(topic, delay_ms);
         self.cluster
             .emit(EventKind::TopicChanged, topic, &managed, message.clone());
@@ -294,7 +278,7 @@ impl Topics<'_> {
     pub(super) async fn end_needless_deletions(&self, topics: &PolledTopics, state: &ClusterState) {
         for (topic, polled) in topics
             .iter()
-            .filter(|(_, polled)| polled.deletion_due_ms.is_some())
+            .filter(|(_, polled)| polled.lifecycle.deletion_due_ms().is_some())
         {
             let is_gone = match state.topics.get(topic.as_str()) {
                 Some(Ok(metadata)) => is_created_anew(polled, metadata),
@@ -303,7 +287,8 @@ impl Topics<'_> {
             };
             if is_gone
                 && let Some(_lock) = self.cluster.locks.try_lock(topic)
-                && self.cluster.topics().get(topic).deletion_due_ms == polled.deletion_due_ms
+                && self.cluster.topics().record(topic).lifecycle.deletion_due_ms()
+                    == polled.lifecycle.deletion_due_ms()
                 && let Err(error) = self.cluster.topics().remove(topic).await
             {
                 tracing::warn!(topic, %error, "cannot drop the pending deletion of a topic that is gone");
@@ -322,13 +307,13 @@ impl Topics<'_> {
     async fn release(
         &self,
         topic: &Arc<str>,
-        mut managed: ManagedTopic,
+        mut managed: TopicRecord,
         request: &DeleteTopic,
         why: &str,
     ) -> Result<Verdict, StorageError> {
         if !request.dry_run {
-            take_owner_off(&mut managed);
-            self.cluster.topics().put(topic, &managed).await?;
+            managed.retain();
+            self.cluster.topics().store(topic, &managed).await?;
         }
         let message = format!("topic {topic} stays on the cluster, without an owner{why}");
         Ok(Verdict::of(Outcome::Applied, Reason::Applied, message))
@@ -336,14 +321,7 @@ impl Topics<'_> {
 }
 
 /// Whether the topic has another id than when it was last declared.
-fn is_created_anew(managed: &ManagedTopic, metadata: &TopicMetadata) -> bool {
+fn is_created_anew(managed: &TopicRecord, metadata: &TopicMetadata) -> bool {
     let declared_id = managed.remembered.declared_topic_id.as_ref();
     declared_id.is_some_and(|id| *id != format_id(metadata.id))
-}
-
-/// What was pending for the owner ends with it.
-fn take_owner_off(managed: &mut ManagedTopic) {
-    managed.retained_for = managed.owner.take().or(managed.retained_for.take());
-    (managed.pending, managed.deletion) = (None, None);
-    (managed.deletion_due_ms, managed.read_to_end_since_ms) = (None, None);
 }

@@ -35,7 +35,7 @@ impl Lifetimes<'_> {
             let Some(declared) = declared.get(&topic).filter(|_| now.state.is_recalled(&topic)) else {
                 continue;
             };
-            let managed = self.cluster.topics().get(&topic);
+            let managed = self.cluster.topics().record(&topic);
             let polled_applied_ms = start.last_applied_ms.get(&*topic).copied().flatten();
             let writer = self.cluster.writer.as_ref();
             let is_altered = writer.is_some_and(|writer| writer.sent.lock().has_altered(&topic, start.at));
@@ -44,7 +44,7 @@ impl Lifetimes<'_> {
                 state: &now.state,
                 polled_at: start.at,
                 excludes_changes: lock.is_ok(),
-                has_polled_settings: managed.note.is_none()
+                has_polled_settings: managed.change.unverified.is_none()
                     && managed.last_applied_ms == polled_applied_ms
                     && !is_altered,
             };
@@ -78,7 +78,7 @@ impl Lifetimes<'_> {
         }
         let now_ms = millis(self.cluster.clock().monotonic());
         for (topic, record) in due.into_iter().chain(sums.take_due(now_ms)) {
-            let managed = self.cluster.topics().get(&topic);
+            let managed = self.cluster.topics().record(&topic);
             self.cluster
                 .emit(EventKind::Trimmed, &topic, &managed, format!("{topic}: {record}"));
         }

@@ -1,7 +1,6 @@
 //! What a cluster forgets between two polls, and Tidemark must not: the offsets of groups, topics that others have
 //! deleted, and when records arrived. Pure: a [`TopicMemory`] takes a poll in, and returns what is to be reported.
 pub(crate) mod arrivals;
-pub(crate) mod managed;
 pub(crate) mod positions;
 pub(crate) mod sent;
 

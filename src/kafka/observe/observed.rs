@@ -2,8 +2,8 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{
-    EffectiveConfig, EffectiveValue, Health, InForce, ObservedPartition, ObservedTopic, ReadersSummary,
-    SlowestReader, ValueSource, Volume,
+    EffectiveConfig, EffectiveValue, Health, InForce, ObservedPartition, ObservedTopic, ReadersPolicy,
+    ReadersSummary, SlowestReader, ValueSource, Volume,
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::counted_readers;
@@ -15,8 +15,8 @@ use super::settings::{describe_topic, overrides, source};
 use super::sizes::{PartitionSizes, Replicas};
 use super::state::ClusterState;
 use crate::client::{ClusterClient, ClusterError, Setting, TopicMetadata, TopicPartition};
-use crate::memory::managed::ManagedTopic;
 use crate::survey::{add_next_records, positions};
+use crate::topic::stored::ManagedTopic;
 
 /// The topic with the settings in effect, read now, and readers as of `state`.
 ///
@@ -100,7 +100,7 @@ pub async fn observed(
         pending: managed.pending.clone(),
         partitions: partitions.collect(),
         replicas: fewest_replicas.and_then(|count| i16::try_from(count).ok()),
-        readers: surveyed_readers(client.memory(), state, topic, managed),
+        readers: surveyed_readers(client.memory(), state, topic, &managed.readers),
         health: Health::healthy(),
         exposed_listeners: Vec::new(),
         volume: Volume::default(),
@@ -134,7 +134,7 @@ fn unmanaged(settings: &[Setting], managed: &ManagedTopic) -> Overrides {
 
 /// Who reads a topic, as of `state` alone: it has no ages, so the slowest reader is that with the largest lag.
 pub fn readers_summary(state: &ClusterState, topic: &Arc<str>, managed: &ManagedTopic) -> ReadersSummary {
-    surveyed_readers(None, state, topic, managed)
+    surveyed_readers(None, state, topic, &managed.readers)
 }
 
 /// The same with what the last survey has left in `memory` of the records that they read next.
@@ -142,14 +142,14 @@ pub(crate) fn surveyed_readers(
     memory: Option<&LogMemory>,
     state: &ClusterState,
     topic: &Arc<str>,
-    managed: &ManagedTopic,
+    policy: &ReadersPolicy,
 ) -> ReadersSummary {
     if !matches!(state.topics.get(topic), Some(Ok(_))) {
         return ReadersSummary::default();
     }
-    let counted = counted_readers(state.readers(topic), &managed.readers);
+    let counted = counted_readers(state.readers(topic), policy);
     let logs = state.logs_of(topic);
-    let mut surveyed = positions::topic(state, topic, &managed.readers);
+    let mut surveyed = positions::topic(state, topic, policy);
     if let Some(memory) = memory {
         let known = Arc::clone(&memory.next_records.lock());
         // Only the order of the ages matters.

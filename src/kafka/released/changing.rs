@@ -1,17 +1,20 @@
 //! The methods of [`Changing`] by which a program of its own changes a topic. It has no mode and no lease.
+use std::sync::Arc;
+
+use tidemark_core::contract::Verdict;
 use tidemark_core::note::Note;
 use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
-use crate::PlanError;
 use crate::apply::change::{ChangeError, Changed, Changing, SharedPolls, confirm_cluster};
 use crate::apply::steps::Apply;
 use crate::client::{ClusterClient, ClusterError};
-use crate::memory::managed::ManagedTopic;
+use crate::topic::stored::ManagedTopic;
 use crate::write::permit::{Permit, WriteConditions};
 use crate::write::{Authority, Sender, WriteError, Writer};
+use crate::{CheckedChange, ClusterState, PlanError};
 
 struct Caller;
 
@@ -50,8 +53,40 @@ impl<C: ClusterClient> Changing<'_, C> {
         change: Apply,
         managed: &mut ManagedTopic,
     ) -> Result<Changed, ChangeError> {
-        self.run_with(&self.sender(&Writer::default()), polls, change, managed)
-            .await
+        let (writer, mut record) = (Writer::default(), managed.record());
+        let changed = self
+            .run_with(&self.sender(&writer), polls, change, &mut record)
+            .await;
+        *managed = record.stored();
+        changed
+    }
+
+    /// Polls the cluster for the topic, and checks a change against what that found.
+    ///
+    /// # Errors
+    /// When there is no verdict.
+    pub async fn verdict(
+        &self,
+        change: CheckedChange<'_>,
+        managed: &ManagedTopic,
+    ) -> Result<(Verdict, ClusterState), PlanError> {
+        let (verdict, state) = self
+            .verdict_sharing(&SharedPolls::default(), change, managed)
+            .await?;
+        Ok((verdict, Arc::unwrap_or_clone(state)))
+    }
+
+    /// As [`verdict`](Self::verdict), with a poll that other topics may share.
+    ///
+    /// # Errors
+    /// When there is no verdict.
+    pub async fn verdict_sharing(
+        &self,
+        polls: &SharedPolls,
+        change: CheckedChange<'_>,
+        managed: &ManagedTopic,
+    ) -> Result<(Verdict, Arc<ClusterState>), PlanError> {
+        self.check(polls, change, &managed.record()).await
     }
 
     /// Alters the topic without a check, and gives the brokers a moment to show it.

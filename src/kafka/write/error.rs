@@ -3,7 +3,7 @@ use tidemark_core::keys::shortened;
 
 use crate::check::error::PlanError;
 use crate::client::ClusterError;
-use crate::memory::managed::{ManagedTopics, NotDurable};
+use crate::topic::store::{ManagedTopics, NotDurable};
 
 /// Why a change could not be ended.
 #[derive(Debug, Clone, thiserror::Error)]

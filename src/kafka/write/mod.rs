@@ -31,9 +31,9 @@ use crate::client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, NeededAcl, TopicMetadata, TopicPartition,
 };
 use crate::leadership::Leadership;
-use crate::memory::managed::ManagedTopics;
 use crate::memory::sent::SentWrites;
 use crate::observe::state::leader_changed;
+use crate::topic::store::ManagedTopics;
 
 /// How long a leader's word on a topic lasts for `DeleteRecords`, which names neither an id nor an epoch.
 const LOOKUP_LASTS: Duration = Duration::from_secs(5);

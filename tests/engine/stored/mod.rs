@@ -56,7 +56,11 @@ fn all_that_is_stored_is_read_back_unchanged() {
         check_events(draw, home.path());
         check_json(&draw.any::<Identity>());
         check_json(&draw.any::<ValidationError>());
-        managed.push((format!("topic-{seed}"), draw.any()));
+        let mut record: ManagedTopic = draw.any();
+        // A topic has an owner or a former one, and is deleted only for a former one.
+        record.retained_for.take_if(|_| record.owner.is_some());
+        record.deletion_due_ms.take_if(|_| record.retained_for.is_none());
+        managed.push((format!("topic-{seed}"), record));
 
         let mut topic = Topic::new("orders", draw.any());
         topic.status = Some(draw.any());

@@ -8,7 +8,8 @@ use tidemark_core::storage::DRIFT_REQUEST;
 use crate::RETENTION_MS;
 use crate::apply::clamp_mark::{is_clamp, marked};
 use crate::edits::{edits, restore};
-use crate::memory::managed::{ClampedLimits, ManagedTopic};
+use crate::topic::change::ClampedLimits;
+use crate::topic::record::TopicRecord;
 
 /// How often a clamped change is taken a step further, ms.
 const STEP_INTERVAL_MS: i64 = 600_000;
@@ -20,23 +21,23 @@ const INHERITED_MS: &str = "log.retention.ms";
 /// Takes up a clamp of which only the mark on the cluster is left; returns whether there was one.
 ///
 /// The limit from before it is unknown, so none is assumed: the clamp follows its reader however far.
-pub fn recognise_clamp(managed: &mut ManagedTopic, present: &Overrides, declared: &Overrides) -> bool {
+pub fn recognise_clamp(managed: &mut TopicRecord, present: &Overrides, declared: &Overrides) -> bool {
     // A step that arrives after the declared limit has replaced it is drift like any other.
     let applied = managed.remembered.applied.get(RETENTION_MS);
     let is_replaced = applied.is_some()
         && applied == declared.get(RETENTION_MS)
         && managed
-            .pending
-            .as_ref()
+            .change
+            .pending()
             .is_none_or(|pending| pending.request_id.starts_with(DRIFT_REQUEST));
-    let is_lost = managed.clamped.is_none()
+    let is_lost = managed.change.clamp.is_none()
         && !is_replaced
         && is_clamp(limit_ms(present.get(RETENTION_MS)))
         && present.get(RETENTION_MS) != declared.get(RETENTION_MS);
     if is_lost {
         let mut before = limits(present);
         before.insert(RETENTION_MS.to_owned(), "-1".to_owned());
-        managed.clamped = Some(ClampedLimits { at_ms: 0, before });
+        managed.change.clamp = Some(ClampedLimits { at_ms: 0, before });
         managed.owned_keys.insert(RETENTION_MS.to_owned());
     }
     is_lost

@@ -13,7 +13,8 @@ pub use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp};
 use super::other_writers::Rival;
 use crate::can_clamp;
 pub(super) use crate::edits::CLEANUP_POLICY;
-use crate::memory::managed::ManagedTopic;
+use crate::topic::change::Wanted;
+use crate::topic::record::TopicRecord;
 
 /// What a change of settings is decided by.
 #[derive(Debug, Clone, Copy)]
@@ -75,7 +76,7 @@ pub struct DeclaredSettings<'a> {
 
 /// What makes the check of declared settings stricter on a topic that has the overrides `present`. The end of a pin is
 /// drift too, but sets back nobody's raise.
-pub fn history(managed: &ManagedTopic, declared: DeclaredSettings<'_>, present: &Overrides) -> ChangeHistory {
+pub fn history(managed: &TopicRecord, declared: DeclaredSettings<'_>, present: &Overrides) -> ChangeHistory {
     let mut differing = declared
         .config
         .iter()
@@ -90,25 +91,26 @@ pub fn history(managed: &ManagedTopic, declared: DeclaredSettings<'_>, present: 
 /// Takes the verdict on a change into the record of its topic. Returns the event that reports it, unless it is
 /// no news.
 pub fn settle(
-    managed: &mut ManagedTopic,
+    managed: &mut TopicRecord,
     declared: DeclaredSettings<'_>,
     verdict: &mut Verdict,
     now_ms: i64,
 ) -> Option<EventKind> {
-    let earlier = managed.pending.take();
+    let earlier = managed.change.pending().cloned();
     let same_change = earlier
         .as_ref()
         .filter(|earlier| earlier.config == *declared.config);
     let earlier_reason = same_change.map(|earlier| earlier.verdict.reason);
+    let was_blocked = same_change.is_some() && !matches!(managed.change.wanted, Wanted::Queued(_));
     verdict.pending = matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped);
-    let history = std::mem::take(&mut managed.history);
+    let history = std::mem::take(&mut managed.change.history);
     managed.remembered.change_awaits_reader =
         verdict.pending && (history.awaits_reader || verdict.reason == Reason::NoReadersKnown);
     if history.sets_back && verdict.verdict == Outcome::Applied {
         verdict.add_sentence("That sets back a change by another client");
     }
     if verdict.pending {
-        managed.pending = Some(PendingChange {
+        managed.change.wanted = Wanted::from(PendingChange {
             request_id: declared.request_id.to_owned(),
             since_ms: earlier.map_or(now_ms, |earlier| earlier.since_ms),
             deletion: false,
@@ -117,7 +119,7 @@ pub fn settle(
             verdict: verdict.clone(),
         });
     } else {
-        managed.clamped = None;
+        (managed.change.wanted, managed.change.clamp) = (Wanted::Nothing, None);
         managed.own(declared.config);
     }
     // A broker that restarts is no news about a change that was blocked before.
@@ -128,14 +130,14 @@ pub fn settle(
         )
     };
     let reported = managed
+        .change
         .reported
         .filter(|_| verdict.pending && earlier_reason.is_some());
     let is_known = reported.is_some_and(|was| was == verdict.reason || is_of_broker(verdict.reason));
-    managed.reported = match is_known || !verdict.pending || verdict.reason == Reason::Progressing {
+    managed.change.reported = match is_known || !verdict.pending || verdict.reason == Reason::Progressing {
         true => reported,
         false => Some(verdict.reason),
     };
-    let was_blocked = earlier_reason.is_some_and(|reason| reason != Reason::Progressing);
     match verdict.verdict {
         Outcome::Applied if verdict.reason == Reason::LossAccepted => Some(EventKind::LossAccepted),
         Outcome::Applied | Outcome::Unchanged if was_blocked => Some(EventKind::Resumed),

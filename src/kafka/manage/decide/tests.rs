@@ -99,7 +99,7 @@ fn limits_return_with_the_policy_under_which_they_act() {
 #[test]
 fn each_turn_of_a_change_is_one_event() {
     let (day, week) = (overrides(&[(AGE, DAY)]), overrides(&[(AGE, 7 * DAY)]));
-    let mut managed = ManagedTopic::default();
+    let mut managed = TopicRecord::default();
     for (config, outcome, reason, expected) in [
         (&day, Outcome::Refused, Reason::Progressing, None),
         (
@@ -138,7 +138,7 @@ fn each_turn_of_a_change_is_one_event() {
             expected,
             "{verdict:?}"
         );
-        assert_eq!(managed.pending.is_some(), verdict.pending);
+        assert_eq!(managed.change.pending().is_some(), verdict.pending);
     }
     assert!(managed.owned_keys.iter().eq([AGE]));
 }
@@ -269,17 +269,17 @@ fn an_inherited_limit_returns_as_an_override_once_the_default_is_lower_or_unknow
 fn a_clamp_is_recognised_by_its_mark_and_then_has_no_upper_bound() {
     let (day, clamp): (Pairs<'_>, Pairs<'_>) = (&[(AGE, DAY)], &[(AGE, 7 * DAY + MARGIN)]);
     for (present, declared) in [(&[(AGE, 7 * DAY)][..], day), (&[], day), (clamp, clamp)] {
-        let mut managed = ManagedTopic::default();
+        let mut managed = TopicRecord::default();
         assert!(!recognise_clamp(
             &mut managed,
             &overrides(present),
             &overrides(declared)
         ));
-        assert_eq!(managed, ManagedTopic::default());
+        assert_eq!(managed, TopicRecord::default());
     }
-    let mut managed = ManagedTopic::default();
+    let mut managed = TopicRecord::default();
     assert!(recognise_clamp(&mut managed, &overrides(clamp), &overrides(day)));
-    let former = FormerLimits::new(&managed.clamped.unwrap().before, Some(7 * DAY));
+    let former = FormerLimits::new(&managed.change.clamp.unwrap().before, Some(7 * DAY));
     let steps = next_steps(&former, (clamp, Some(0)), day, 40 * DAY);
     assert_eq!(
         steps,

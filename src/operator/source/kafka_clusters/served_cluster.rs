@@ -145,7 +145,7 @@ impl ServedCluster {
             }
         }
         let managed = self.reconciler.storage().topics();
-        for (name, _) in managed.all() {
+        for (name, _) in managed.each() {
             if !mirrored.contains_key(&name) {
                 managed.recall(&name, ManagedTopic::default());
                 managed.forget_unowned(&name);
@@ -172,32 +172,33 @@ impl ServedCluster {
         }
     }
 
-    /// What [`Self::restore`] needs. Where not all fit, the topics whose Topic is gone come first.
+    /// What [`Self::restore`] needs.
     pub(super) fn owners(&self) -> BTreeMap<String, String> {
-        let mut topics = self.reconciler.storage().topics().all();
-        topics.sort_by_key(|(_, managed)| managed.owner.is_some());
-        let owners = topics.into_iter().filter_map(|(topic, managed)| {
-            Some((topic, qualified(&managed.owner.or(managed.retained_for)?)))
-        });
-        let mut bytes = 0;
-        let fitting = owners.take_while(|(topic, owner)| {
-            bytes += topic.len() + owner.len();
-            bytes <= MOST_OWNER_BYTES
-        });
-        fitting.collect()
+        let owner = |managed: ManagedTopic| Some(qualified(&managed.owner.or(managed.retained_for)?));
+        self.fitting(MOST_OWNER_BYTES, owner, String::len)
     }
 
-    /// Returns `status.topicMinAges`. Where not all fit, the topics whose Topic is gone come first.
+    /// Returns `status.topicMinAges`.
     pub(super) fn min_ages(&self) -> BTreeMap<String, i64> {
-        let mut topics = self.reconciler.storage().topics().all();
-        topics.sort_by_key(|(_, managed)| managed.owner.is_some());
-        let ages = topics
-            .into_iter()
-            .filter_map(|(topic, managed)| Some((topic, managed.last_min_age_ms()?)));
-        let mut bytes = 0;
-        let fitting = ages.take_while(|(topic, _)| {
-            bytes += topic.len();
-            bytes <= MAX_MIN_AGE_BYTES
+        self.fitting(MAX_MIN_AGE_BYTES, |managed| managed.last_min_age_ms(), |_| 0)
+    }
+
+    /// A value of each topic that has one. Where not all fit, the topics whose Topic is gone come first.
+    fn fitting<T>(
+        &self,
+        max_bytes: usize,
+        value: fn(ManagedTopic) -> Option<T>,
+        size: fn(&T) -> usize,
+    ) -> BTreeMap<String, T> {
+        let topics = self.reconciler.storage().topics().each();
+        let mut entries = Vec::from_iter(
+            topics.filter_map(|(topic, managed)| Some((managed.owner.is_some(), (topic, value(managed)?)))),
+        );
+        entries.sort_by_key(|(is_owned, _)| *is_owned);
+        let (entries, mut bytes) = (entries.into_iter().map(|(_, entry)| entry), 0);
+        let fitting = entries.take_while(|(topic, value)| {
+            bytes += topic.len() + size(value);
+            bytes <= max_bytes
         });
         fitting.collect()
     }
@@ -269,7 +270,7 @@ impl ServedCluster {
     pub(super) fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
         let topics = self.reconciler.storage().topics();
         let mut first_owners = self.first_owners.lock();
-        for (name, managed) in topics.all() {
+        for (name, managed) in topics.each() {
             if managed.owner.is_some_and(|owner| !exists(&owner)) {
                 topics.release(&name);
             }

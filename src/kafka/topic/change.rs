@@ -1,0 +1,71 @@
+//! How far the settings of a topic are from the declared ones.
+use std::fmt::Debug;
+
+use serde::{Deserialize, Serialize};
+use tidemark_core::contract::{ChangeHistory, PendingChange, Verdict};
+use tidemark_core::note::Note;
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Change {
+    pub wanted: Wanted,
+    /// The limits of a clamp that are in force. They outlast [`Wanted::Clamped`] until a poll has raised them.
+    pub clamp: Option<ClampedLimits>,
+    /// A write that may be in force although it was not verified.
+    pub unverified: Option<Box<Note>>,
+    /// Why the pending change was last reported as blocked.
+    pub reported: Option<Reason>,
+    /// What makes the check that is under way stricter.
+    pub history: ChangeHistory,
+}
+
+/// The phase of the declared settings.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) enum Wanted {
+    /// They are in force.
+    #[default]
+    Nothing,
+    /// They wait for a check.
+    Queued(Box<PendingChange>),
+    Blocked(Box<PendingChange>),
+    /// They are in force as far as readers allow.
+    Clamped(Box<PendingChange>),
+}
+
+impl From<PendingChange> for Wanted {
+    /// The stored form has the phase only in its verdict.
+    fn from(pending: PendingChange) -> Self {
+        match pending.verdict.reason {
+            Reason::Progressing => Self::Queued(pending.into()),
+            Reason::Clamped => Self::Clamped(pending.into()),
+            _ => Self::Blocked(pending.into()),
+        }
+    }
+}
+
+impl Change {
+    pub fn pending(&self) -> Option<&PendingChange> {
+        match &self.wanted {
+            Wanted::Nothing => None,
+            Wanted::Queued(pending) | Wanted::Blocked(pending) | Wanted::Clamped(pending) => Some(pending),
+        }
+    }
+
+    /// The pending change, if there is one, has this verdict now.
+    pub fn set_verdict(&mut self, verdict: Verdict) {
+        if let Some(pending) = self.pending().cloned() {
+            self.wanted = PendingChange { verdict, ..pending }.into();
+        }
+    }
+}
+
+/// Limits that lie between those before a change and the declared ones.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ClampedLimits {
+    /// When they were last changed, ms.
+    pub at_ms: i64,
+    /// The overrides of limits before the change: none is raised beyond them.
+    pub before: Overrides,
+}

@@ -1,0 +1,289 @@
+//! What a cluster does not store about the topics that are managed on it.
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::path::Path;
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tidemark_core::contract::{Owner, ReadersPolicy, Verdict};
+use tidemark_log::store::{Batch, Store, StoreError, Table, format};
+
+use super::record::TopicRecord;
+use super::stored::ManagedTopic;
+
+/// What must outlast the process cannot be stored, or read back.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct NotDurable(pub String);
+
+impl From<StoreError> for NotDurable {
+    fn from(error: StoreError) -> Self {
+        Self(error.to_string())
+    }
+}
+
+/// Where the managed topics of a cluster are stored. What is stored is durable when a call returns.
+pub trait DurableTopics: Debug + Send + Sync {
+    /// Stores the id of the cluster.
+    fn pin<'a>(&'a self, cluster_id: &'a str) -> BoxFuture<'a, Result<(), NotDurable>>;
+
+    /// Replaces what is stored of a topic; `None` is none.
+    fn store<'a>(
+        &'a self,
+        topic: &'a str,
+        before: Option<&'a ManagedTopic>,
+        after: Option<&'a ManagedTopic>,
+    ) -> BoxFuture<'a, Result<(), NotDurable>>;
+}
+
+/// The managed topics of one cluster.
+#[derive(Debug)]
+pub struct ManagedTopics {
+    durable: Box<dyn DurableTopics>,
+    cluster_id: Mutex<Option<String>>,
+    topics: Mutex<BTreeMap<String, Arc<TopicRecord>>>,
+}
+
+const CLUSTER_ID: &[u8] = b"cluster-id";
+
+impl ManagedTopics {
+    /// Topics that are stored in `durable`, of the cluster with this id if that is known already.
+    pub fn new(durable: Box<dyn DurableTopics>, cluster_id: Option<String>) -> Self {
+        Self {
+            durable,
+            cluster_id: Mutex::new(cluster_id),
+            topics: Mutex::default(),
+        }
+    }
+
+    /// Returns topics that are stored nowhere, of the cluster with this id if that is known.
+    pub fn in_memory(cluster_id: Option<String>) -> Self {
+        Self::new(Box::new(InMemory), cluster_id)
+    }
+
+    /// Topics in a file, which is created if it is not there.
+    ///
+    /// # Errors
+    /// When another process has it open, or it is damaged.
+    pub fn open(path: &Path) -> Result<Self, StoreError> {
+        let store = Store::open(path)?;
+        let known = store.get(Table::Engine, CLUSTER_ID)?;
+        let mut topics = BTreeMap::new();
+        for (name, text) in store.scan(Table::Topics)? {
+            let topic: ManagedTopic = serde_json::from_slice(&text).map_err(|error| {
+                let path = path.to_owned();
+                match format::unknown_content(&error) {
+                    Some(reason) => StoreError::Newer { path, reason },
+                    None => StoreError::Unreadable {
+                        path,
+                        reason: error.to_string(),
+                    },
+                }
+            })?;
+            topics.insert(
+                String::from_utf8_lossy(&name).into_owned(),
+                Arc::new(topic.into()),
+            );
+        }
+        let known = known.map(|id| String::from_utf8_lossy(&id).into_owned());
+        let opened = Self::new(Box::new(store), known);
+        *opened.topics.lock() = topics;
+        Ok(opened)
+    }
+
+    /// Whether these are topics of the cluster with this id. The first one that is asked about is it from
+    /// then on.
+    ///
+    /// # Errors
+    /// When the id cannot be stored.
+    pub async fn is_about(&self, cluster_id: &str) -> Result<bool, NotDurable> {
+        if let Some(known) = &*self.cluster_id.lock() {
+            return Ok(known == cluster_id);
+        }
+        self.durable.pin(cluster_id).await?;
+        *self.cluster_id.lock() = Some(cluster_id.to_owned());
+        Ok(true)
+    }
+
+    /// The id of the cluster that they are on, once that is known.
+    pub fn cluster_id(&self) -> Option<String> {
+        self.cluster_id.lock().clone()
+    }
+
+    /// A topic; a new one where there is none of this name.
+    pub fn get(&self, topic: &str) -> ManagedTopic {
+        self.find(topic).unwrap_or_default().stored()
+    }
+
+    /// Every topic by name.
+    pub fn all(&self) -> Vec<(String, ManagedTopic)> {
+        self.each().collect()
+    }
+
+    /// The same, with one copy at a time.
+    pub fn each(&self) -> impl Iterator<Item = (String, ManagedTopic)> + use<> {
+        self.records()
+            .into_iter()
+            .map(|(name, record)| (name, record.stored()))
+    }
+
+    /// Stores a topic; it is durable when this returns.
+    ///
+    /// # Errors
+    /// When it cannot be stored.
+    pub async fn put(&self, topic: &str, managed: &ManagedTopic) -> Result<(), NotDurable> {
+        self.store(topic, &managed.record()).await
+    }
+
+    /// Takes a topic over from what is stored of it.
+    pub fn recall(&self, topic: &str, managed: ManagedTopic) {
+        self.replace(topic, |_| Some(managed.into()));
+    }
+
+    /// Keeps a topic for its owner, which no longer exists. A pending change is dropped; one that is being
+    /// verified is still ended.
+    pub fn release(&self, topic: &str) {
+        self.edit(topic, |record| {
+            if record.owner().is_some() {
+                record.retain();
+            }
+        });
+    }
+
+    /// Replaces the guard's settings of a topic of this owner, in memory.
+    pub fn set_readers(&self, topic: &str, owner: &Owner, readers: ReadersPolicy) {
+        self.edit(topic, |record| {
+            if record.owner() == Some(owner) {
+                record.readers = readers;
+            }
+        });
+    }
+
+    /// Notes in memory the `minAge` that a topic had under its former owner.
+    pub fn inherit_min_age(&self, topic: &str, former_ms: Option<i64>) {
+        self.edit(topic, |record| {
+            record.remembered.min_age_ms = record.remembered.min_age_ms.max(former_ms)
+        });
+    }
+
+    /// Replaces the verdict on the pending change of a topic, in memory.
+    pub fn set_pending_verdict(&self, topic: &str, verdict: Verdict) {
+        self.edit(topic, |record| record.change.set_verdict(verdict));
+    }
+
+    /// Forgets a topic unless it has an owner or a pending deletion, in memory.
+    pub fn forget_unowned(&self, topic: &str) {
+        self.replace(topic, |record| {
+            record.filter(|record| record.lifecycle.guarded_for().is_some())
+        });
+    }
+
+    /// Forgets a topic.
+    ///
+    /// # Errors
+    /// When that cannot be stored.
+    pub async fn remove(&self, topic: &str) -> Result<(), NotDurable> {
+        self.write(topic, None).await
+    }
+
+    pub(crate) async fn store(&self, topic: &str, record: &TopicRecord) -> Result<(), NotDurable> {
+        self.write(topic, Some(record)).await
+    }
+
+    async fn write(&self, topic: &str, record: Option<&TopicRecord>) -> Result<(), NotDurable> {
+        let [before, after] = [self.find(topic).as_deref(), record].map(|one| Some(Box::new(one?.stored())));
+        self.durable
+            .store(topic, before.as_deref(), after.as_deref())
+            .await?;
+        self.replace(topic, |_| after.map(|stored| (*stored).into()));
+        Ok(())
+    }
+
+    /// A copy of the record of a topic, to be changed and stored.
+    pub(crate) fn record(&self, topic: &str) -> TopicRecord {
+        self.find(topic).as_deref().cloned().unwrap_or_default()
+    }
+
+    fn edit(&self, topic: &str, edit: impl FnOnce(&mut TopicRecord)) {
+        self.replace(topic, |mut record| {
+            edit(record.as_mut()?);
+            record
+        });
+    }
+
+    pub(crate) fn find(&self, topic: &str) -> Option<Arc<TopicRecord>> {
+        self.topics.lock().get(topic).cloned()
+    }
+
+    pub(crate) fn records(&self) -> BTreeMap<String, Arc<TopicRecord>> {
+        self.topics.lock().clone()
+    }
+
+    fn replace(&self, topic: &str, replace: impl FnOnce(Option<TopicRecord>) -> Option<TopicRecord>) {
+        let mut topics = self.topics.lock();
+        let record = replace(topics.remove(topic).map(Arc::unwrap_or_clone));
+        topics.extend(record.map(|record| (topic.to_owned(), Arc::new(record))));
+    }
+}
+
+impl DurableTopics for Store {
+    fn pin<'a>(&'a self, cluster_id: &'a str) -> BoxFuture<'a, Result<(), NotDurable>> {
+        let mut batch = Batch::new();
+        batch.put(Table::Engine, CLUSTER_ID, cluster_id);
+        async move { Ok(self.write(batch).await?) }.boxed()
+    }
+
+    fn store<'a>(
+        &'a self,
+        topic: &'a str,
+        _: Option<&'a ManagedTopic>,
+        after: Option<&'a ManagedTopic>,
+    ) -> BoxFuture<'a, Result<(), NotDurable>> {
+        let mut batch = Batch::new();
+        match after {
+            Some(managed) => _ = batch.put_json(Table::Topics, topic, managed),
+            None => _ = batch.remove(Table::Topics, topic),
+        }
+        async move { Ok(self.write(batch).await?) }.boxed()
+    }
+}
+
+/// Stores nothing. A change stores its intent before it alters a topic, so none gets that far.
+#[derive(Debug)]
+pub(crate) struct NoRecords;
+
+impl DurableTopics for NoRecords {
+    fn pin<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<(), NotDurable>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn store<'a>(
+        &'a self,
+        _: &'a str,
+        _: Option<&'a ManagedTopic>,
+        _: Option<&'a ManagedTopic>,
+    ) -> BoxFuture<'a, Result<(), NotDurable>> {
+        Box::pin(async { Err(NotDurable("this process only reads".to_owned())) })
+    }
+}
+
+/// Stores nothing, and lets a change go on.
+#[derive(Debug)]
+struct InMemory;
+
+impl DurableTopics for InMemory {
+    fn pin<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<(), NotDurable>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn store<'a>(
+        &'a self,
+        _: &'a str,
+        _: Option<&'a ManagedTopic>,
+        _: Option<&'a ManagedTopic>,
+    ) -> BoxFuture<'a, Result<(), NotDurable>> {
+        Box::pin(async { Ok(()) })
+    }
+}
