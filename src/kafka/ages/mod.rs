@@ -5,7 +5,7 @@ mod settings;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::MappedMutexGuard;
 pub(crate) use settings::LifetimeSettings;
 use tidemark_core::contract::{ObservedMaxAge, Verdict};
 use tidemark_core::max_age::{BlockedSettings, LongestStay, MaxAgeCheck, PartitionTimestamps};
@@ -23,6 +23,7 @@ use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::settings::CHECK_INTERVAL_MS;
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::{ClusterState, leader_changed};
+use crate::topic::state::TopicStates;
 
 /// How soon a topic with `maxAge` is read again after an error, ms.
 const RETRY_INTERVAL_MS: i64 = 30_000;
@@ -39,10 +40,10 @@ pub struct DeclaredMaxAge<'a> {
 
 /// The last reading of each topic.
 #[derive(Debug, Default)]
-pub struct AgeWatch(Mutex<BTreeMap<Arc<str>, TopicAges>>);
+pub struct AgeWatch(pub(crate) TopicStates);
 
 #[derive(Debug)]
-struct TopicAges {
+pub(crate) struct TopicAges {
     id: Uuid,
     /// Whether the largest timestamps were read too.
     has_max_age: bool,
@@ -65,7 +66,8 @@ impl AgeWatch {
         topics: &BTreeMap<Arc<str>, bool>,
         clock: &dyn Clock,
     ) {
-        self.0.lock().retain(|topic, _| topics.contains_key(topic));
+        self.0
+            .update_all(|topic, state| _ = state.ages.take_if(|_| !topics.contains_key(topic)));
         let mut due = topics.clone();
         due.retain(|topic, has_max_age| self.is_due(&now.state, topic, *has_max_age, clock));
         let settings = due
@@ -101,10 +103,9 @@ impl AgeWatch {
         let Some(metadata) = state.metadata(topic) else {
             return false;
         };
-        self.0.lock().get(topic).is_none_or(|known| {
-            known.id != metadata.id
-                || known.has_max_age != has_max_age
-                || known.due_ms <= millis(clock.monotonic())
+        let now_ms = millis(clock.monotonic());
+        self.reading(topic).is_none_or(|known| {
+            known.id != metadata.id || known.has_max_age != has_max_age || known.due_ms <= now_ms
         })
     }
 
@@ -143,21 +144,20 @@ impl AgeWatch {
                 }
             }
             ages.due_ms = now_ms.saturating_add(ages.interval_ms());
-            self.0.lock().insert(topic, ages);
+            // No age depends on them, and they would be kept for every topic.
+            ages.settings.iter_mut().for_each(|known| known.sizes.clear());
+            self.0.update(&topic, |state| state.ages = Some(ages.into()));
         }
     }
 
-    /// The settings of a topic have changed: it is read again at once.
-    pub fn outdate(&self, topic: &str) {
-        if let Some(ages) = self.0.lock().get_mut(topic) {
-            ages.due_ms = i64::MIN;
-        }
+    fn reading(&self, topic: &str) -> Option<MappedMutexGuard<'_, TopicAges>> {
+        self.0.part(topic, |state| &mut state.ages)
     }
 
     /// Each partition that has a record with a timestamp, with that of its first one, ms.
     pub fn first_records(&self, topic: &str) -> Vec<(i32, i64)> {
-        let topics = self.0.lock();
-        let timestamps = topics.get(topic).into_iter().flat_map(|ages| &ages.timestamps);
+        let ages = self.reading(topic);
+        let timestamps = ages.iter().flat_map(|ages| &ages.timestamps);
         timestamps
             .filter_map(|found| Some((found.partition, found.first_ms?)))
             .collect()
@@ -165,15 +165,14 @@ impl AgeWatch {
 
     /// `None` unless every broker with a replica has reported its settings.
     pub fn worst_case(&self, topic: &str) -> Option<LongestStay> {
-        let topics = self.0.lock();
-        let settings = topics.get(topic)?.settings.as_ref().ok();
+        let ages = self.reading(topic);
+        let settings = ages.as_ref()?.settings.as_ref().ok();
         LongestStay::from_settings(&settings.filter(|settings| settings.silent.is_none())?.brokers)
     }
 
     /// The condition `MaxAgeOk` by the last reading.
     pub fn max_age(&self, declared: DeclaredMaxAge<'_>) -> ObservedMaxAge {
-        let topics = self.0.lock();
-        let Some(ages) = topics.get(declared.topic).filter(|ages| ages.has_max_age) else {
+        let Some(ages) = self.reading(declared.topic).filter(|ages| ages.has_max_age) else {
             return declared.unchecked(Reason::Progressing, "the topic has not been read yet");
         };
         let settings = ages.settings.as_ref();
@@ -182,6 +181,10 @@ impl AgeWatch {
 }
 
 impl TopicAges {
+    pub fn make_due(&mut self) {
+        self.due_ms = i64::MIN;
+    }
+
     fn interval_ms(&self) -> i64 {
         let settings = self.settings.as_ref().ok();
         let interval_ms = settings.map_or(CHECK_INTERVAL_MS, LifetimeSettings::check_interval_ms);

@@ -26,7 +26,6 @@ use crate::check::settings::SettingsChange;
 use crate::client::{ClusterClient, ClusterError};
 use crate::edits::CLEANUP_POLICY;
 use crate::observe::newest::{OverridesByBroker, agreed};
-use crate::observe::noted::NotedTopics;
 pub use crate::observe::settings::overrides;
 use crate::observe::settings::{SettingsByBroker, describe_topic};
 use crate::observe::state::ClusterState;
@@ -62,17 +61,6 @@ pub struct Changed {
 pub struct SharedPolls {
     states: Batcher<Arc<str>, Result<Arc<ClusterState>, ClusterError>>,
     changes: Lockstep,
-    /// What each poll is completed with.
-    noted: Arc<NotedTopics>,
-}
-
-impl SharedPolls {
-    pub(crate) fn recalling(noted: Arc<NotedTopics>) -> Self {
-        Self {
-            noted,
-            ..Self::default()
-        }
-    }
 }
 
 /// What the steps of one change share.
@@ -334,9 +322,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     ) -> Result<(Decision, Arc<ClusterState>), PlanError> {
         let state = polls
             .states
-            .call(Arc::clone(self.topic), |topics| {
-                self.observe(topics, &polls.noted)
-            })
+            .call(Arc::clone(self.topic), |topics| self.observe(topics))
             .await?;
         let (asked, now_ms) = ((self.topic, change), now_ms());
         let facts = Box::pin(gather(self.client, &state, asked, &managed.policy(), now_ms)).await?;
@@ -344,18 +330,14 @@ impl<C: ClusterClient> Changing<'_, C> {
     }
 
     /// One poll, for each of these topics.
-    async fn observe(
-        &self,
-        topics: Vec<Arc<str>>,
-        noted: &NotedTopics,
-    ) -> Vec<Result<Arc<ClusterState>, ClusterError>> {
+    async fn observe(&self, topics: Vec<Arc<str>>) -> Vec<Result<Arc<ClusterState>, ClusterError>> {
         let count = topics.len();
         let topics: BTreeSet<Arc<str>> = topics.into_iter().collect();
         let state = ClusterState::observe(self.client, Some(&topics))
             .await
             .map(|mut state| {
                 state.verdicts = Arc::clone(self.verdicts);
-                state.recall(noted, self.clock.wall_ms());
+                state.recall(&self.topics.states, self.clock.wall_ms());
                 Arc::new(state)
             });
         vec![state; count]

@@ -33,6 +33,7 @@ use crate::edits::{config_edits, edits, restore};
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::topic::change::Wanted;
 use crate::topic::record::TopicRecord;
+use crate::topic::state::TopicState;
 use crate::trim::compacted::{TableEdit, guard_compacted_data};
 use crate::write::Sender;
 use crate::write::permit::Permit;
@@ -82,7 +83,7 @@ impl Changes<'_> {
     /// Ends a change that was interrupted, then tries the pending one, and has the Topic reconciled.
     /// `retried_at` is the poll that asks for it; without one, it is the edit that an apply has queued.
     pub(super) async fn resume(&self, topic: &str, retried_at: Option<&ClusterState>) {
-        let _lock = self.cluster.locks.lock(topic).await;
+        let _lock = self.cluster.lock(topic).await;
         let (topic, mut managed) = (&Arc::from(topic), self.cluster.topics().record(topic));
         let was_queued = matches!(managed.change.wanted, Wanted::Queued(_));
         let run = retried_at.map_or(LoweringRun::Now, LoweringRun::UnlessBlocked);
@@ -90,7 +91,9 @@ impl Changes<'_> {
             Ok(Some((verdict, event))) => {
                 let event = event.map(|kind| (kind, verdict.message.clone()));
                 if was_queued {
-                    self.queue.keep_verdict(topic, verdict);
+                    self.cluster
+                        .states()
+                        .update(topic, |state| state.verdict = Some(verdict.into()));
                 }
                 event
             }
@@ -159,7 +162,7 @@ impl Changes<'_> {
         declared: DeclaredSettings<'_>,
         run: LoweringRun<'_>,
     ) -> Result<(Verdict, Option<EventKind>), StorageError> {
-        self.lifetimes.positions.publish(self.cluster, topic, managed);
+        self.lifetimes.positions.publish(topic, managed);
         let read_at = Instant::now();
         let before = Drift {
             cluster: self.cluster,
@@ -446,7 +449,7 @@ impl Changes<'_> {
         note: &Note,
         begin: fn(Note) -> Apply,
     ) -> Result<Changed, StorageError> {
-        self.cluster.writers.expect(topic, &note.before);
+        self.cluster.expect_overrides(topic, &note.before);
         let sender = Sender {
             authority: &LoweringBasis::new(self.cluster, self.lifetimes, managed, note),
             ..self.cluster.sender()?
@@ -468,8 +471,8 @@ impl Changes<'_> {
 
     fn applied(&self, topic: &str, managed: &mut TopicRecord, note: &Note) {
         managed.last_applied_ms = Some(self.cluster.now_ms());
-        self.cluster.writers.expect(topic, &note.after);
-        self.lifetimes.outdate(topic);
+        self.cluster.expect_overrides(topic, &note.after);
+        self.cluster.states().update(topic, TopicState::outdate);
     }
 
     /// The verdict on a change that is not made, because the cluster is only observed.

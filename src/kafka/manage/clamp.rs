@@ -112,7 +112,7 @@ impl Changes<'_> {
         };
         if let Some((permit, raised)) = changing.permit_raises(&change, read_at).await? {
             self.cluster.alter(permit).await?;
-            self.cluster.writers.expect(topic, &raised);
+            self.cluster.expect_overrides(topic, &raised);
             let message = format!(
                 "{topic}: {} applied: the limits set by onLoss: Clamp no longer apply",
                 describe(&change.before, &raised)

@@ -1,25 +1,25 @@
 //! What all jobs on a cluster share.
 use std::sync::Arc;
 
-use tidemark_core::contract::{EngineEvent, EventKind, NotApplied};
+use tidemark_core::contract::{EngineEvent, EventKind, NotApplied, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
+use tokio::sync::OwnedMutexGuard;
 
 use super::declarations::DeclaredTopics;
 use super::events::ClusterEvents;
-use super::locks::TopicLocks;
 use super::mode::ManagingMode;
-use super::other_writers::{OtherWriters, Rival};
 use crate::apply::batching_client::BatchingClient;
 use crate::apply::change::{Changing, SharedPolls, disagreement};
 use crate::client::ClusterError;
 use crate::event_facts::{EventFacts, EventListener, TopicEvent};
 use crate::exporter::metrics::ClusterMetrics;
-use crate::observe::noted::NotedTopics;
 use crate::observe::observer::Observer;
 use crate::survey::Surveyor;
 use crate::topic::record::TopicRecord;
+use crate::topic::settings::{Rival, SettingsHistory};
+use crate::topic::state::TopicStates;
 use crate::topic::store::ManagedTopics;
 use crate::write::permit::{Permit, WriteConditions};
 use crate::write::{Authority, Sender, WriteError, Writer};
@@ -30,12 +30,8 @@ pub(super) struct Cluster {
     pub observer: Observer<DeclaredTopics>,
     /// New polls, for the checks around a change.
     pub checks: SharedPolls,
-    /// What both kinds of poll are completed with.
-    pub noted: Arc<NotedTopics>,
     pub surveyor: Surveyor,
     pub mode: ManagingMode,
-    pub locks: TopicLocks,
-    pub writers: OtherWriters,
     pub events: ClusterEvents,
     pub listener: Option<Arc<dyn EventListener>>,
     pub metrics: Arc<ClusterMetrics>,
@@ -47,15 +43,12 @@ pub(super) struct Cluster {
 
 impl Cluster {
     pub fn new(client: BatchingClient, topics: ManagedTopics, clock: Arc<dyn Clock>) -> Self {
-        let noted = Arc::default();
+        let states = topics.states.clone();
         Self {
-            observer: Observer::new(client, DeclaredTopics::new(topics), Arc::clone(&noted), clock),
-            checks: SharedPolls::recalling(Arc::clone(&noted)),
-            noted,
+            observer: Observer::new(client, DeclaredTopics::new(topics), states, clock),
+            checks: SharedPolls::default(),
             surveyor: Surveyor::default(),
             mode: ManagingMode::default(),
-            locks: TopicLocks::default(),
-            writers: OtherWriters::default(),
             events: ClusterEvents::default(),
             listener: None,
             metrics: Arc::default(),
@@ -74,6 +67,40 @@ impl Cluster {
 
     pub fn topics(&self) -> &ManagedTopics {
         &self.declared().managed
+    }
+
+    pub fn states(&self) -> &TopicStates {
+        &self.topics().states
+    }
+
+    pub async fn lock(&self, topic: &str) -> OwnedMutexGuard<()> {
+        self.states().turn(topic).lock_owned().await
+    }
+
+    pub fn try_lock(&self, topic: &str) -> Option<OwnedMutexGuard<()>> {
+        self.states().turn(topic).try_lock_owned().ok()
+    }
+
+    pub fn settings<T>(&self, topic: &str, update: impl FnOnce(&mut SettingsHistory) -> T) -> T {
+        self.states()
+            .update(topic, |state| update(state.settings.get_or_insert_default()))
+    }
+
+    pub fn expect_overrides(&self, topic: &str, overrides: &Overrides) {
+        self.settings(topic, |history| history.expect(overrides));
+    }
+
+    pub fn is_paused(&self, topic: &str) -> bool {
+        self.settings(topic, |history| history.paused)
+    }
+
+    /// The next poll takes a topic as changed.
+    pub fn forget_poll(&self, topic: &str) {
+        self.states().update(topic, |state| state.last_poll = None);
+    }
+
+    pub fn take_verdict(&self, topic: &str) -> Option<Verdict> {
+        self.states().update(topic, |state| Some(*state.verdict.take()?))
     }
 
     pub fn clock(&self) -> &dyn Clock {
@@ -98,7 +125,8 @@ impl Cluster {
     /// still not sent unless every broker has them.
     pub async fn newest_overrides(&self, topic: &Arc<str>) -> Result<Overrides, ClusterError> {
         let reported = self.changing(topic).reported_overrides(&[], |_| true).await?;
-        self.writers.newest(topic, reported).ok_or_else(disagreement)
+        self.settings(topic, |history| history.reported.newest(reported))
+            .ok_or_else(disagreement)
     }
 
     pub fn is_read_only(&self) -> bool {
@@ -126,7 +154,12 @@ impl Cluster {
         if !self.mode.manages() {
             return None;
         }
-        self.writers.rival(topic, self.now_ms())
+        if let Some(name) = self.declared().kafka_topics.lock().get(topic) {
+            return Some(Rival::KafkaTopic(name.clone()));
+        }
+        let now_ms = self.now_ms();
+        self.states()
+            .read(topic, |state| state.settings.as_ref()?.rival(now_ms))
     }
 
     pub fn emit(&self, kind: EventKind, topic: &str, managed: &TopicRecord, message: String) {
@@ -174,7 +207,7 @@ impl Authority for Cluster {
         };
         WriteConditions {
             observes: self.mode.why_unchanged(),
-            is_paused: self.writers.is_paused(topic),
+            is_paused: self.is_paused(topic),
             kafka_topic,
             rival,
             ..WriteConditions::default()

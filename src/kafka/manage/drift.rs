@@ -1,4 +1,5 @@
 //! Settings that others change on the cluster. They cannot be blocked, only set back before a retention pass.
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -69,24 +70,25 @@ pub(super) struct Drift<'a> {
 impl Drift<'_> {
     /// Whether a poll shows a change by others that is to be checked. Otherwise later polls are compared with it.
     pub fn is_shown_by(&self, now: &Snapshot, topic: &Arc<str>, managed: &TopicRecord) -> bool {
-        let writers = &self.cluster.writers;
         let Ok(settings) = now.settings.for_topic(topic) else {
             return false;
         };
-        if let (None, Some(metadata)) = (managed.owner(), now.state.metadata(topic)) {
-            writers.follow_id(topic, metadata.id);
-        }
-        writers.learn_defaults(topic, settings, &managed.remembered.defaults);
-        let present = settings.overrides();
-        let expected = writers.expected(topic, || managed.as_left(&present));
-        if !undo_of_drift(&expected, &present, managed).is_empty()
-            || writers.lowered_defaults(topic, settings).is_some()
-        {
-            return true;
-        }
-        writers.accept_defaults(topic, settings);
-        writers.accept_log_starts(topic, LogStarts::for_topic(&now.state, topic, &managed.readers));
-        false
+        self.cluster.settings(topic, |history| {
+            if let (None, Some(metadata)) = (managed.owner(), now.state.metadata(topic)) {
+                history.follow_id(metadata.id);
+            }
+            history.learn_defaults(settings, &managed.remembered.defaults);
+            let present = settings.overrides();
+            let expected = history.expected(|| managed.as_left(&present));
+            if !undo_of_drift(&expected, &present, managed).is_empty()
+                || history.lowered_defaults(settings).is_some()
+            {
+                return true;
+            }
+            history.defaults = Some(settings.clone());
+            history.accept_log_starts(LogStarts::for_topic(&now.state, topic, &managed.readers));
+            false
+        })
     }
 
     /// Reads the overrides of a topic and sets back a lowering by others that the guard blocks, also of a key
@@ -96,10 +98,11 @@ impl Drift<'_> {
         topic: &Arc<str>,
         managed: &TopicRecord,
     ) -> Result<Overrides, StorageError> {
-        let writers = &self.cluster.writers;
         let read_at = Instant::now();
         let mut present = self.cluster.newest_overrides(topic).await?;
-        let expected = writers.expected(topic, || managed.as_left(&present));
+        let expected = self
+            .cluster
+            .settings(topic, |history| history.expected(|| managed.as_left(&present)));
         let undo = undo_of_drift(&expected, &present, managed);
         let admitted = self
             .cluster
@@ -111,11 +114,11 @@ impl Drift<'_> {
             .cloned();
         if let Some(admitted) = admitted.filter(|_| managed.owner().is_none() && !undo.is_empty()) {
             if undo_of_drift(&admitted, &present, managed).is_empty() {
-                writers.expect(topic, &present);
+                self.cluster.expect_overrides(topic, &present);
                 return Ok(present);
             }
             // Its resource may have been edited since it was read for this poll.
-            if writers.postpone(topic) {
+            if self.cluster.settings(topic, |history| history.postpone()) {
                 return Ok(present);
             }
         }
@@ -138,7 +141,7 @@ impl Drift<'_> {
             } else {
                 ""
             };
-            let what = describe(&changed(expected.clone()), &changed(present.clone()));
+            let what = describe(&changed((*expected).clone()), &changed(present.clone()));
             let change = OutsideChange {
                 present: &present,
                 read_at,
@@ -153,9 +156,10 @@ impl Drift<'_> {
             }
         }
         if is_flip && self.repairs(topic, managed) {
-            writers.flipped(topic, self.cluster.now_ms());
+            let now_ms = self.cluster.now_ms();
+            self.cluster.settings(topic, |history| history.flipped(now_ms));
         }
-        writers.expect(topic, &present);
+        self.cluster.expect_overrides(topic, &present);
         Ok(present)
     }
 
@@ -171,9 +175,11 @@ impl Drift<'_> {
         polled: &SettingsByBroker,
         present: &Overrides,
     ) -> Result<(), StorageError> {
-        let writers = &self.cluster.writers;
         let settings = polled.with_overrides(&Arc::new(present.clone()));
-        let Some(lowered) = writers.lowered_defaults(topic, &settings) else {
+        let Some(lowered) = self
+            .cluster
+            .settings(topic, |history| history.lowered_defaults(&settings))
+        else {
             return Ok(());
         };
         let description = format!(
@@ -191,9 +197,10 @@ impl Drift<'_> {
             is_default: true,
         };
         let pinned = Box::pin(self.check_outside(topic, managed, &change)).await?;
-        writers.accept_defaults(topic, &settings);
+        self.cluster
+            .settings(topic, |history| history.defaults = Some(settings));
         if let Some(pinned) = pinned {
-            writers.expect(topic, &pinned);
+            self.cluster.expect_overrides(topic, &pinned);
             let pins = edits(present, &pinned).into_iter().map(|edit| edit.name);
             managed.owned_keys.extend(pins);
             self.cluster.topics().store(topic, managed).await?;
@@ -204,7 +211,17 @@ impl Drift<'_> {
 
     /// Says in one line which topics a lowered default has reached behind a reader since the last call.
     pub fn report_lowered_defaults(&self) {
-        for (description, topics) in self.cluster.writers.take_lowered_defaults() {
+        let mut lowered: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        self.cluster.states().update_all(|topic, state| {
+            if let Some(description) = state
+                .settings
+                .as_mut()
+                .and_then(|history| history.unreported_default.take())
+            {
+                lowered.entry(description).or_default().push(topic.to_owned());
+            }
+        });
+        for (description, topics) in lowered {
             let named = Vec::from_iter(topics.iter().take(MAX_NAMED_TOPICS).map(String::as_str)).join(", ");
             let more = match topics.len().saturating_sub(MAX_NAMED_TOPICS) {
                 0 => String::new(),
@@ -217,7 +234,7 @@ impl Drift<'_> {
     }
 
     fn repairs(&self, topic: &str, managed: &TopicRecord) -> bool {
-        let is_paused = managed.paused || self.cluster.writers.is_paused(topic);
+        let is_paused = managed.paused || self.cluster.is_paused(topic);
         self.cluster.mode.manages() && managed.lifecycle.guarded_for().is_some() && !is_paused
     }
 
@@ -296,9 +313,9 @@ impl Drift<'_> {
         self.cluster.metrics.count_lowering(topic, is_safe);
         self.cluster.emit(kind, topic, managed, message);
         if change.is_default && kind == EventKind::LoweredBehindReader {
-            self.cluster
-                .writers
-                .note_lowered_default(&change.description, topic);
+            self.cluster.settings(topic, |history| {
+                history.unreported_default = Some(change.description.clone())
+            });
         }
         if compacts {
             self.cluster
@@ -310,7 +327,7 @@ impl Drift<'_> {
 
     /// A retention pass may have come before the poll, so what is gone since the poll before counts too.
     async fn verdict(&self, topic: &Arc<str>, managed: &TopicRecord, undo: &[ConfigEdit]) -> OutsideVerdict {
-        let Cluster { writers, checks, .. } = self.cluster;
+        let checks = &self.cluster.checks;
         let changing = self.cluster.changing(topic);
         let checked = changing.check(checks, CheckedChange::Made(undo), managed);
         let held_up = async {
@@ -328,9 +345,11 @@ impl Drift<'_> {
         };
         match checked {
             Ok((verdict, state)) => {
-                let before = writers.log_starts(topic);
+                let before = self.cluster.settings(topic, |history| history.log_starts.clone());
                 let lost = before.overtaken(&state, topic, &managed.readers);
-                writers.accept_log_starts(topic, LogStarts::for_topic(&state, topic, &managed.readers));
+                let log_starts = LogStarts::for_topic(&state, topic, &managed.readers);
+                self.cluster
+                    .settings(topic, |history| history.accept_log_starts(log_starts));
                 let doubt = match before.passed(&state, topic) {
                     Some(group) => Some(format!(
                         "group {} has either read or skipped the records that were deleted since the poll before",

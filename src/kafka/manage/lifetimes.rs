@@ -3,9 +3,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemark_core::contract::{
-    DesiredTopic, EventKind, ObservedMaxAge, ObservedTopic, ObservedTrim, Owner, ReadersPolicy, TrimPolicy,
-};
+use tidemark_core::contract::{DesiredTopic, EventKind, ObservedTopic, Owner, ReadersPolicy, TrimPolicy};
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::survey::Survey;
@@ -14,7 +12,7 @@ use tokio::time::Instant;
 
 use super::cluster::Cluster;
 use super::declarations::PolledTopics;
-use super::forgotten::PositionMemory;
+use super::remember::PositionMemory;
 use crate::ClusterState;
 use crate::ages::{AgeWatch, DeclaredMaxAge};
 use crate::check::prover::RETENTION_MS;
@@ -25,49 +23,9 @@ use crate::observe::settings::ClusterSettings;
 use crate::observe::snapshot::Snapshot;
 use crate::outside::defaults_to_store;
 use crate::topic::record::TopicRecord;
+use crate::topic::reported::LifetimeReport;
+use crate::topic::state::{TopicState, TopicStates};
 use crate::trim::{TrimRound, TrimmedTopic, TrimmedTopics, Trimmer};
-
-/// The conditions `TrimActive` and `MaxAgeOk` of a topic; each is absent unless it is declared.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct LifetimeReport {
-    pub trim: Option<ObservedTrim>,
-    pub max_age: Option<ObservedMaxAge>,
-}
-
-impl LifetimeReport {
-    /// Without the figures of each partition, and with the slowest reader only.
-    fn brief(mut self) -> Self {
-        if let Some(trim) = &mut self.trim {
-            trim.partitions = Vec::new();
-            trim.readers.truncate(1);
-        }
-        self
-    }
-
-    /// Reason and message of `TrimActive`, then of `MaxAgeOk`.
-    pub fn conditions(&self) -> [Option<(Reason, &str)>; 2] {
-        [
-            self.trim
-                .as_ref()
-                .map(|trim| (trim.reason, trim.message.as_str())),
-            self.max_age
-                .as_ref()
-                .map(|age| (age.reason, age.message.as_str())),
-        ]
-    }
-
-    /// Whether a status that has `other` needs to be written. Kept bytes are renewed with each round.
-    fn differs_from(&self, other: &Self) -> bool {
-        let figures = |report: &Self| {
-            let trim = report.trim.as_ref()?;
-            Some((
-                trim.waiting_until_ms,
-                (trim.kept_bytes > 0).then_some(trim.last_success_ms),
-            ))
-        };
-        self.conditions() != other.conditions() || figures(self) != figures(other)
-    }
-}
 
 /// What a valid Topic declares.
 #[derive(Debug)]
@@ -85,14 +43,11 @@ pub(super) struct LifetimeMemory {
     pub sums: Mutex<TrimSums>,
     ages: AgeWatch,
     /// By uid, the Topics that were valid at their last reconciliation. What is stored of a topic is not enough to
-    /// delete records, because its Topic may be gone or edited since.
-    confirmed: Mutex<HashMap<String, ConfirmedTopic>>,
-    /// The uids of the Topics that their last reconciliation found paused, invalid or missing.
-    withdrawn: Mutex<HashSet<String>>,
+    /// delete records, because its Topic may be gone or edited since. `None` is one that was paused, invalid or missing.
+    confirmed: Mutex<HashMap<String, Option<Box<ConfirmedTopic>>>>,
     /// The settings that the last poll read.
     settings: Mutex<Arc<ClusterSettings>>,
-    /// What the last poll found, and whether a status may have something else.
-    reported: Mutex<BTreeMap<String, (LifetimeReport, bool)>>,
+    states: TopicStates,
 }
 
 impl LifetimeMemory {
@@ -103,29 +58,30 @@ impl LifetimeMemory {
         }
     }
 
-    /// The settings of a topic have changed.
-    pub fn outdate(&self, topic: &str) {
-        self.ages.outdate(topic);
-        self.trimmer.outdate(topic);
+    pub fn new(states: &TopicStates) -> Self {
+        Self {
+            trimmer: Trimmer::new(states.clone()),
+            positions: PositionMemory::new(states.clone()),
+            ages: AgeWatch(states.clone()),
+            states: states.clone(),
+            ..Self::default()
+        }
     }
 
     pub fn confirm(&self, topic: &str, owner: &Owner, desired: Option<&DesiredTopic>) {
-        let mut confirmed = self.confirmed.lock();
-        match desired {
-            Some(desired) => {
-                self.withdrawn.lock().remove(&owner.uid);
-                let declared = ConfirmedTopic {
-                    topic: topic.to_owned(),
-                    trim: desired.trim,
-                    readers: desired.readers.clone(),
-                };
-                confirmed.insert(owner.uid.clone(), declared)
-            }
-            None => {
-                self.withdrawn.lock().insert(owner.uid.clone());
-                confirmed.remove(&owner.uid)
-            }
-        };
+        let declared = desired.map(|desired| {
+            Box::new(ConfirmedTopic {
+                topic: topic.to_owned(),
+                trim: desired.trim,
+                readers: desired.readers.clone(),
+            })
+        });
+        self.confirmed.lock().insert(owner.uid.clone(), declared);
+    }
+
+    fn has_declared(&self, owner: &Owner, is_so: impl FnOnce(&ConfirmedTopic) -> bool) -> bool {
+        let all = self.confirmed.lock();
+        all.get(&owner.uid).and_then(Option::as_deref).is_some_and(is_so)
     }
 
     /// Each partition that has a record with a timestamp, with that of its first one at the last reading, ms.
@@ -134,26 +90,23 @@ impl LifetimeMemory {
     }
 
     pub fn is_withdrawn(&self, owner: &Owner) -> bool {
-        self.withdrawn.lock().contains(&owner.uid)
+        matches!(self.confirmed.lock().get(&owner.uid), Some(None))
     }
 
     fn is_confirmed(&self, topic: &str, owner: &Owner, managed: &TopicRecord) -> bool {
-        self.confirmed.lock().get(&owner.uid).is_some_and(|confirmed| {
+        self.has_declared(owner, |confirmed| {
             confirmed.topic == topic && confirmed.trim == managed.trim && confirmed.readers == managed.readers
         })
     }
 
     /// Whether a Topic is valid, and has these settings of the guard.
     pub fn declares(&self, owner: &Owner, readers: &ReadersPolicy) -> bool {
-        let confirmed = self.confirmed.lock();
-        confirmed
-            .get(&owner.uid)
-            .is_some_and(|confirmed| confirmed.readers == *readers)
+        self.has_declared(owner, |confirmed| confirmed.readers == *readers)
     }
 
     /// The defaults of a Topic have changed, which gives it these settings of the guard.
     pub fn set_readers(&self, owner: &Owner, readers: &ReadersPolicy) {
-        if let Some(confirmed) = self.confirmed.lock().get_mut(&owner.uid) {
+        if let Some(Some(confirmed)) = self.confirmed.lock().get_mut(&owner.uid) {
             confirmed.readers.clone_from(readers);
         }
     }
@@ -161,21 +114,17 @@ impl LifetimeMemory {
     /// Whether the Topic of a topic is valid now, so that its pending change may go in.
     pub fn is_declared(&self, managed: &TopicRecord) -> bool {
         let owner = managed.owner();
-        owner.is_none_or(|owner| self.confirmed.lock().contains_key(&owner.uid))
+        owner.is_none_or(|owner| self.has_declared(owner, |_| true))
     }
 
     /// Stops the trim and the pending change of every Topic whose uid is not among these.
     pub fn confirm_only(&self, live: &HashSet<String>) {
         self.confirmed.lock().retain(|uid, _| live.contains(uid));
-        self.withdrawn.lock().retain(|uid| live.contains(uid));
     }
 
     pub fn last_report(&self, topic: &str) -> LifetimeReport {
-        let reported = self.reported.lock();
-        reported
-            .get(topic)
-            .map(|(report, _)| report.clone())
-            .unwrap_or_default()
+        self.states
+            .read(topic, |state| state.lifetimes.clone().unwrap_or_default().0)
     }
 
     /// Topics whose settings differ from the last poll are read again at once.
@@ -183,7 +132,7 @@ impl LifetimeMemory {
         let before = std::mem::replace(&mut *self.settings.lock(), Arc::clone(&now.settings));
         for topic in now.state.topics.keys() {
             if before.for_topic(topic).ok() != now.settings.for_topic(topic).ok() {
-                self.outdate(topic);
+                self.states.update(topic, TopicState::outdate);
             }
         }
     }
@@ -259,7 +208,11 @@ impl Lifetimes<'_> {
         let id = |known: &TopicMemory| known.topic_id().filter(|_| is_declared).map(str::to_owned);
         let polled_id = self.memory.positions.read(topic, stored, &managed.readers, id);
         let has_topic = managed.lifecycle.guarded_for().is_some();
-        let defaults = match self.cluster.writers.accepted_defaults(topic) {
+        let accepted = self
+            .memory
+            .states
+            .read(topic, |state| state.settings.as_ref()?.defaults.clone());
+        let defaults = match accepted {
             None => stored.defaults.clone(),
             // Each write of a KafkaTopic wakes Strimzi and GitOps tools, so one with its own limit gets none.
             Some(accepted) if !has_topic && accepted.overrides().contains_key(RETENTION_MS) => {
@@ -288,7 +241,7 @@ impl Lifetimes<'_> {
             if managed.lifecycle.guarded_for().is_none() || self.to_remember(topic, managed).is_none() {
                 continue;
             }
-            let Some(_lock) = self.cluster.locks.try_lock(topic) else {
+            let Some(_lock) = self.cluster.try_lock(topic) else {
                 continue;
             };
             let mut managed = self.cluster.topics().record(topic);
@@ -356,7 +309,7 @@ impl Lifetimes<'_> {
     }
 
     fn obstacle_of_owner(&self, topic: &str, owner: &Owner, managed: &TopicRecord) -> Option<TrimObstacle> {
-        if managed.paused || self.cluster.writers.is_paused(topic) {
+        if managed.paused || self.cluster.is_paused(topic) {
             return Some(TrimObstacle::paused());
         }
         if let Some(rival) = self.cluster.rival(topic) {
@@ -428,7 +381,12 @@ impl Lifetimes<'_> {
             Box::pin(read).await;
         }
         let report = self.report_of(&topic, managed, state);
-        if let Some((polled, is_stale)) = self.memory.reported.lock().get_mut(&*topic) {
+        if let Some((polled, is_stale)) = self
+            .memory
+            .states
+            .part(&topic, |state| &mut state.lifetimes)
+            .as_deref_mut()
+        {
             *is_stale |= report.differs_from(polled);
         }
         (observed.trim, observed.max_age) = (report.trim, report.max_age);
@@ -436,7 +394,7 @@ impl Lifetimes<'_> {
 
     /// Sets the metrics, emits an event for each reason that has changed, and has Topics reconciled.
     pub fn report(&self, topics: &PolledTopics, state: &ClusterState) {
-        let (mut figures, mut reports) = (Vec::new(), Vec::new());
+        let (mut figures, mut reports) = (Vec::new(), BTreeMap::new());
         for (name, managed) in topics
             .iter()
             .filter(|(topic, managed)| self.cluster.declared().is_guarded(topic, managed))
@@ -456,19 +414,22 @@ impl Lifetimes<'_> {
                 ..LifetimeFigures::new(&topic, &self.memory.ages)
             });
             if report != LifetimeReport::default() {
-                reports.push((name, managed, report));
+                let now = Box::new((report.clone(), false));
+                let before = self
+                    .memory
+                    .states
+                    .update(name, |state| state.lifetimes.replace(now));
+                reports.insert(name.as_str(), (managed, report, *before.unwrap_or_default()));
             }
         }
         self.cluster.metrics.set_lifetimes(figures);
-        let now = reports
-            .iter()
-            .map(|(topic, _, report)| ((*topic).clone(), (report.clone(), false)));
-        let mut before = std::mem::replace(&mut *self.memory.reported.lock(), now.collect());
+        self.memory
+            .states
+            .update_all(|topic, state| _ = state.lifetimes.take_if(|_| !reports.contains_key(topic)));
         if self.cluster.is_read_only() {
             return;
         }
-        for (topic, managed, report) in reports {
-            let (before, is_stale) = before.remove(topic).unwrap_or_default();
+        for (topic, (managed, report, (before, is_stale))) in reports {
             let conditions = report.conditions().into_iter().zip(before.conditions());
             for (kind, (now, before)) in [EventKind::TrimChanged, EventKind::MaxAgeChanged]
                 .into_iter()

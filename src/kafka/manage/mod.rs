@@ -15,9 +15,8 @@
 //! | what others have changed | `drift` |
 //! | what is declared and reported of trim and `maxAge` | `lifetimes` |
 //! | a round of trim | `trimming` |
-//! | what the cluster forgets: groups, topics, arrivals | `forgotten` |
+//! | what the cluster forgets: groups, topics, arrivals | `remember` |
 //! | metrics and events of readers | `reader_events` |
-//! | records that others have deleted | `purges` |
 //! | the steps of a poll | `poller` |
 //! | the console and the read-only API | `inspect` |
 //! | one change or one trim, for `tidemark apply` | `once` |
@@ -30,26 +29,24 @@ mod drift;
 mod errors;
 mod events;
 mod exporter;
-mod forgotten;
 mod inspect;
 mod lifetimes;
-mod locks;
 mod mode;
 mod objections;
 pub mod once;
-mod other_writers;
 mod poller;
-mod purges;
 mod queue;
 mod raises;
 mod reader_events;
 mod reconcile;
+mod remember;
 mod storage;
 mod topics;
 mod trimming;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use tidemark_core::keys;
 use tidemark_core::reason::Reason;
@@ -63,15 +60,14 @@ use self::cluster::Cluster;
 pub use self::declarations::{AnnotatedTopic, Declarations, WatchedTopics};
 pub use self::exporter::Exporter;
 use self::inspect::LastSurvey;
-pub use self::lifetimes::LifetimeReport;
 use self::lifetimes::{LifetimeMemory, Lifetimes};
-use self::poller::PollMemory;
 use self::queue::LoweringQueue;
 use self::reader_events::ReaderEvents;
 pub use self::storage::ClusterStorage;
 use self::topics::Topics;
 use crate::apply::batching_client::BatchingClient;
 use crate::client::{ClusterClient, TopicMetadata};
+pub use crate::topic::reported::LifetimeReport;
 use crate::topic::store::ManagedTopics;
 use crate::{ClusterState, EventListener};
 
@@ -81,22 +77,24 @@ struct Manager {
     cluster: Cluster,
     queue: LoweringQueue,
     lifetimes: LifetimeMemory,
-    readers: ReaderEvents,
-    polls: PollMemory,
+    /// Held by the one poll that is under way.
+    polling: tokio::sync::Mutex<ReaderEvents>,
+    /// Whether the last poll failed.
+    is_away: AtomicBool,
     last_survey: LastSurvey,
 }
 
 impl Manager {
     fn new(client: BatchingClient, topics: ManagedTopics, clock: Arc<dyn Clock>) -> Self {
-        let lifetimes = LifetimeMemory::default();
+        let lifetimes = LifetimeMemory::new(&topics.states);
         // So that a jump before the first round of trim is noticed too.
         lifetimes.trimmer.confirm_clock(&*clock);
         Self {
             cluster: Cluster::new(client, topics, clock),
             queue: LoweringQueue::default(),
             lifetimes,
-            readers: ReaderEvents::default(),
-            polls: PollMemory::default(),
+            polling: Default::default(),
+            is_away: AtomicBool::new(false),
             last_survey: LastSurvey::default(),
         }
     }

@@ -324,7 +324,7 @@ impl<C: ClusterClient> OnceManager<C> {
 impl Manager {
     pub async fn change_once(&self, change: &OneChange<'_>) -> ChangeEnd {
         let topic = &Arc::from(change.topic);
-        let _lock = self.cluster.locks.lock(topic).await;
+        let _lock = self.cluster.lock(topic).await;
         let end = match Box::pin(self.outdated(topic, *change)).await {
             Ok(None) => Box::pin(self.write(topic, *change)).await,
             Ok(Some(verdict)) => ChangeEnd::Decided(Box::new(verdict)),

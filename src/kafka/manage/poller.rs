@@ -1,78 +1,26 @@
 //! The steps of a poll. Repairs come first, because a retention pass may begin at any moment; then positions are
 //! stored, pending changes resumed, readers measured, and topics trimmed.
-use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 
 use futures::{StreamExt as _, stream};
-use parking_lot::Mutex;
 use tidemark_core::contract::{EventKind, OnLoss, ReadersSummary};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::Reader;
-use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 
 use super::Manager;
 use super::declarations::PolledTopics;
 use super::drift::Drift;
-use super::other_writers::Rival;
 use super::queue::MAX_CONCURRENT_CHANGES;
+use crate::ClusterState;
 use crate::client::{ClusterClient, TopicMetadata};
 use crate::observe::observed::surveyed_readers;
 use crate::observe::snapshot::Snapshot;
 use crate::topic::record::TopicRecord;
-use crate::{ClusterState, LogOffsets};
+use crate::topic::reported::{PollSummary, PolledReaders};
 
 /// How often a blocked change is checked although nothing moved, ms: the rate of arrivals falls with time.
 const RECHECK_INTERVAL_MS: i64 = 60_000;
-
-/// What the last poll found.
-#[derive(Debug, Default)]
-pub(super) struct PollMemory {
-    turn: tokio::sync::Mutex<()>,
-    /// Whether it failed.
-    is_away: AtomicBool,
-    topics: Mutex<HashMap<String, PolledTopic>>,
-}
-
-/// What a poll found of a topic.
-#[derive(Debug, PartialEq)]
-struct PolledTopic {
-    overrides: Option<Arc<Overrides>>,
-    rival: Option<Rival>,
-    manages: bool,
-    /// The first partition without a leader.
-    leaderless: Option<i32>,
-    readers: PolledReaders,
-}
-
-#[derive(Debug, PartialEq)]
-enum PolledReaders {
-    /// What a status has of them: how many, and the slowest.
-    Reported(u32, Option<String>),
-    /// What the verdict on a pending change depends on, and the period of [`RECHECK_INTERVAL_MS`].
-    Checked(Vec<Reader>, Vec<(i32, LogOffsets)>, i64),
-}
-
-impl PollMemory {
-    /// The next poll takes a topic as changed.
-    pub fn forget(&self, topic: &str) {
-        self.topics.lock().remove(topic);
-    }
-
-    /// Readers may change back before the next poll, which must report a difference all the same.
-    pub fn note_observed(&self, topic: &str, readers: &ReadersSummary) {
-        let observed = PolledReaders::Reported(
-            readers.checked,
-            readers.slowest.clone().map(|slowest| slowest.name),
-        );
-        let mut topics = self.topics.lock();
-        let polled = topics.get(topic).map(|polled| &polled.readers);
-        if polled.is_some_and(|polled| matches!(polled, PolledReaders::Reported(..)) && *polled != observed) {
-            topics.remove(topic);
-        }
-    }
-}
 
 impl Manager {
     pub async fn first_poll(&self) -> Result<Arc<ClusterState>, StorageError> {
@@ -84,7 +32,13 @@ impl Manager {
                 .is_shown_by(&now, &Arc::from(topic.as_str()), managed);
         }
         Box::pin(self.lifetimes().remember(&topics, &now, &start)).await;
-        Box::pin(self.readers.measure(&self.lifetimes(), &topics, &now)).await;
+        Box::pin(
+            self.polling
+                .lock()
+                .await
+                .measure(&self.lifetimes(), &topics, &now),
+        )
+        .await;
         Ok(now.state)
     }
 
@@ -100,15 +54,15 @@ impl Manager {
 
     /// Whether the last poll was answered.
     pub fn is_reachable(&self) -> bool {
-        !self.polls.is_away.load(Ordering::Relaxed)
+        !self.is_away.load(Ordering::Relaxed)
     }
 
     pub async fn poll(&self) -> Result<Arc<ClusterState>, StorageError> {
-        let _one_at_a_time = self.polls.turn.lock().await;
+        let mut readers = self.polling.lock().await;
         let start = self.lifetimes().poll_start();
         self.cluster.metrics.poll_began();
         let polled = Box::pin(self.snapshot()).await;
-        if self.polls.is_away.swap(polled.is_err(), Ordering::Relaxed) != polled.is_err() {
+        if self.is_away.swap(polled.is_err(), Ordering::Relaxed) != polled.is_err() {
             let message = match &polled {
                 Ok(_) => "the Kafka cluster answers again".to_owned(),
                 Err(error) => format!("the Kafka cluster cannot be polled: {error}"),
@@ -125,20 +79,19 @@ impl Manager {
         // Storing needs the lock of a topic, which its pending change is about to take.
         Box::pin(lifetimes.store(&topics)).await;
         let has_resumed = Box::pin(self.resume_all(&topics, &now)).await;
-        self.cluster.locks.prune();
         if has_repaired || has_resumed {
             match Box::pin(self.cluster.observer.with_settings(Arc::clone(&now.state))).await {
                 Ok(read) => now = read,
                 Err(error) => {
                     self.cluster.metrics.poll_failed();
                     // What is remembered takes the losses up to the log starts of this poll as reported.
-                    Box::pin(self.readers.measure(&lifetimes, &topics, &now)).await;
+                    Box::pin(readers.measure(&lifetimes, &topics, &now)).await;
                     return Err(error);
                 }
             }
         }
         lifetimes.report_late_trims(&now.state);
-        Box::pin(self.readers.measure(&lifetimes, &topics, &now)).await;
+        Box::pin(readers.measure(&lifetimes, &topics, &now)).await;
         // Last: all that comes before works with the log starts of this poll.
         Box::pin(lifetimes.trim(&topics, &now, &start)).await;
         lifetimes.report(&topics, &now.state);
@@ -161,8 +114,9 @@ impl Manager {
             topics.entry(topic).or_default();
         }
         for (topic, managed) in &topics {
-            self.lifetimes.positions.publish(&self.cluster, topic, managed);
+            self.lifetimes.positions.publish(topic, managed);
         }
+        drop(topics);
         self.cluster.observer.poll().await
     }
 
@@ -174,8 +128,13 @@ impl Manager {
 
     /// Returns whether settings may have been altered.
     async fn repair_all(&self, topics: &PolledTopics, now: &Snapshot) -> bool {
-        let exists = |topic: &str| !now.state.lacks(topic) || self.topics().record(topic).owner().is_some();
-        self.cluster.writers.retain(exists);
+        self.cluster.states().update_all(|topic, state| {
+            let is_owned = state
+                .record
+                .as_ref()
+                .is_some_and(|record| record.owner().is_some());
+            state.settings.take_if(|_| now.state.lacks(topic) && !is_owned);
+        });
         let mut repairs = Vec::new();
         for (topic, managed) in topics {
             if self.needs_repair(topic, managed, now) {
@@ -191,15 +150,17 @@ impl Manager {
     /// Whether others have changed a topic, our own change has yet to be read back, or a change or clamp was left half way.
     fn needs_repair(&self, topic: &str, managed: &TopicRecord, now: &Snapshot) -> bool {
         if now.state.topics.contains_key(topic) && now.state.lacks(topic) {
-            if let Some(_lock) = self.cluster.locks.try_lock(topic) {
+            if let Some(_lock) = self.cluster.try_lock(topic) {
                 self.topics().forget_unowned(topic);
             }
             return false;
         }
         if !self.cluster.declared().is_guarded(topic, managed) {
-            self.cluster.writers.forget(topic);
+            self.cluster.states().update(topic, |state| state.settings = None);
         } else if self.drift().is_shown_by(now, &Arc::from(topic), managed)
-            || self.cluster.writers.awaits_read(topic)
+            || self
+                .cluster
+                .settings(topic, |history| history.reported.is_altered())
         {
             return true;
         }
@@ -208,16 +169,15 @@ impl Manager {
 
     fn has_stale_clamp(&self, topic: &str, managed: &TopicRecord) -> bool {
         // The pending change of a Topic that is invalid or being deleted is not tried, so its clamp follows nobody.
-        let is_withdrawn = |owner| {
-            self.lifetimes.is_withdrawn(owner) && !managed.paused && !self.cluster.writers.is_paused(topic)
-        };
+        let is_withdrawn =
+            |owner| self.lifetimes.is_withdrawn(owner) && !managed.paused && !self.cluster.is_paused(topic);
         let is_abandoned = managed.change.clamp.is_some() && managed.owner().is_some_and(is_withdrawn);
         (managed.has_stale_clamp() || is_abandoned) && !self.queue.has(topic)
     }
 
     async fn repair(&self, topic: &str, now: &Snapshot) {
         // A change that is under way reads the settings itself, and the next poll does again.
-        let Some(_lock) = self.cluster.locks.try_lock(topic) else {
+        let Some(_lock) = self.cluster.try_lock(topic) else {
             return;
         };
         if let Err(error) = Box::pin(self.try_repair(&Arc::from(topic), now)).await {
@@ -256,12 +216,13 @@ impl Manager {
             }
             if managed.is_unfinished() && !self.lifetimes.is_declared(managed) {
                 // The first poll after its Topic is valid again tries the change.
-                self.polls.forget(topic);
+                self.cluster.forget_poll(topic);
                 continue;
             }
             let polled = self.polled_topic(topic, managed, now);
-            let is_same = self.polls.topics.lock().get(topic) == Some(&polled);
-            self.polls.topics.lock().insert(topic.clone(), polled);
+            let is_same = self.cluster.states().update(topic, |state| {
+                state.last_poll.replace(polled.into()) == state.last_poll
+            });
             // One that became pending during this poll is not in its state.
             let is_polled = now.state.topics.contains_key(topic.as_str());
             let is_due =
@@ -278,16 +239,17 @@ impl Manager {
                 self.cluster.wake(topic, managed);
             }
         }
-        self.polls
-            .topics
-            .lock()
-            .retain(|topic, _| topics.contains_key(topic) && now.state.topics.contains_key(topic.as_str()));
+        self.cluster.states().update_all(|topic, state| {
+            state
+                .last_poll
+                .take_if(|_| !topics.contains_key(topic) || !now.state.topics.contains_key(topic));
+        });
         let has_resumed = !resumed.is_empty();
         side_by_side(resumed).await;
         has_resumed
     }
 
-    fn polled_topic(&self, topic: &str, managed: &TopicRecord, now: &Snapshot) -> PolledTopic {
+    fn polled_topic(&self, topic: &str, managed: &TopicRecord, now: &Snapshot) -> PollSummary {
         let topic = &Arc::from(topic);
         let readers = if managed.is_unfinished() {
             let period = self.cluster.now_ms() / RECHECK_INTERVAL_MS;
@@ -306,7 +268,7 @@ impl Manager {
             .metadata(topic)
             .into_iter()
             .flat_map(TopicMetadata::terms);
-        PolledTopic {
+        PollSummary {
             leaderless: terms
                 .find(|(_, term)| term.is_none())
                 .map(|(partition, _)| partition),

@@ -9,7 +9,6 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
-use tidemark_core::contract::Verdict;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -35,8 +34,6 @@ pub struct LoweringQueue {
     topics: Mutex<QueuedTopics>,
     workers: AtomicUsize,
     pushed: Notify,
-    /// Verdicts that no reconciliation has reported yet.
-    verdicts: Mutex<HashMap<String, Verdict>>,
 }
 
 #[derive(Debug, Default)]
@@ -81,14 +78,6 @@ impl LoweringQueue {
         let topic = topics.order.remove(first)?;
         topics.running.insert(topic.clone());
         topics.waiting.remove_entry(&topic)
-    }
-
-    pub fn keep_verdict(&self, topic: &str, verdict: Verdict) {
-        self.verdicts.lock().insert(topic.to_owned(), verdict);
-    }
-
-    pub fn take_verdict(&self, topic: &str) -> Option<Verdict> {
-        self.verdicts.lock().remove(topic)
     }
 }
 

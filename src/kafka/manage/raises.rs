@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use super::changes::Changes;
 use super::drift::Drift;
 use super::known_topic;
-use super::other_writers::Rival;
 use crate::edits::{CLEANUP_POLICY, edits, restore};
+use crate::topic::settings::Rival;
 
 impl Changes<'_> {
     /// Ends a clamp, which cannot follow its readers now, and applies the declared limits that keep records longer.

@@ -3,7 +3,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::min_age::MinAgeCut;
 use tidemark_core::retention::expiry_warning;
@@ -16,10 +15,10 @@ use tidemark_core::units::about_duration_ms;
 
 use super::declarations::PolledTopics;
 use super::lifetimes::Lifetimes;
-use super::purges::Purges;
 use crate::client::ClusterClient;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::exporter::metrics::MOST_FETCHES;
+use crate::memory::purges::observe_purges;
 use crate::observe::snapshot::Snapshot;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 
@@ -66,29 +65,27 @@ impl Warning {
 pub(super) struct ReaderEvents {
     /// The headroom below which a reader is reported.
     pub headroom_alert: Duration,
-    losses: Mutex<LossTracker>,
-    purges: Purges,
+    losses: LossTracker,
     /// The readers that were reported as close to a loss, until they no longer are.
-    close: Mutex<BTreeSet<Warning>>,
+    close: BTreeSet<Warning>,
     /// The topics whose limits were reported to cut into `minAge`, until they do not.
-    cut: Mutex<BTreeSet<String>>,
+    cut: BTreeSet<String>,
 }
 
 impl Default for ReaderEvents {
     fn default() -> Self {
         Self {
             headroom_alert: Duration::from_secs(3_600),
-            losses: Mutex::default(),
-            purges: Purges::default(),
-            close: Mutex::default(),
-            cut: Mutex::default(),
+            losses: LossTracker::default(),
+            close: BTreeSet::new(),
+            cut: BTreeSet::new(),
         }
     }
 }
 
 impl ReaderEvents {
     /// Updates the figures of the readers that count, and reports their losses, a low headroom, and those that are gone.
-    pub async fn measure(&self, lifetimes: &Lifetimes<'_>, topics: &PolledTopics, now: &Snapshot) {
+    pub async fn measure(&mut self, lifetimes: &Lifetimes<'_>, topics: &PolledTopics, now: &Snapshot) {
         let cluster = lifetimes.cluster;
         let unsurveyed = lifetimes.memory.positions.take_unsurveyed();
         if !cluster.is_measured {
@@ -116,25 +113,28 @@ impl ReaderEvents {
         unsurveyed
             .ended
             .iter()
-            .for_each(|topic| self.losses.lock().forget(topic));
-        let after_losses = after_losses(&survey, &self.losses.lock());
+            .for_each(|topic| self.losses.forget(topic));
+        let after_losses = after_losses(&survey, &self.losses);
         let cuts = self.new_cuts(lifetimes, &mut survey);
         // A stale position would hide a loss for good, or invent one.
         let mut purges = Vec::new();
         if !now.state.groups.is_unconfirmed() {
-            let deleted = self.losses.lock().observe_deletions(&survey);
+            let deleted = self.losses.observe_deletions(&survey);
             survey.losses = deleted.lost;
-            purges = Box::pin(
-                self.purges
-                    .observe(cluster.client(), &now.state, &survey, deleted.passed),
-            )
+            purges = Box::pin(observe_purges(
+                cluster.client(),
+                cluster.states(),
+                &now.state,
+                &survey,
+                deleted.passed,
+            ))
             .await;
         }
         let alert_ms = millis(self.headroom_alert);
         let mut close = expiring(&survey);
         close.extend(close_to_a_loss(&survey, alert_ms));
         // A poll that cannot see a danger does not end it.
-        let mut reported = std::mem::take(&mut *self.close.lock());
+        let mut reported = std::mem::take(&mut self.close);
         reported.retain(|warning| close.contains_key(warning) || warning.may_be_hidden(&survey));
         lifetimes.complete(&mut survey, &now.state, topics);
         survey.losses.extend(unsurveyed.of_vanished);
@@ -167,11 +167,11 @@ impl ReaderEvents {
                 reported.insert(warning);
             }
         }
-        *self.close.lock() = reported;
+        self.close = reported;
     }
 
     /// Gives the topics with `minAge` the ages of their logs, and returns those whose limits have begun to cut into it.
-    fn new_cuts(&self, lifetimes: &Lifetimes<'_>, survey: &mut Survey) -> Vec<(String, MinAgeCut)> {
+    fn new_cuts(&mut self, lifetimes: &Lifetimes<'_>, survey: &mut Survey) -> Vec<(String, MinAgeCut)> {
         let mut cuts = Vec::new();
         for topic in survey
             .topics
@@ -189,7 +189,7 @@ impl ReaderEvents {
             );
         }
         let now = cuts.iter().map(|(topic, _)| topic.clone()).collect();
-        let reported = std::mem::replace(&mut *self.cut.lock(), now);
+        let reported = std::mem::replace(&mut self.cut, now);
         cuts.retain(|(topic, _)| !reported.contains(topic));
         cuts
     }

@@ -13,7 +13,6 @@ use tokio::sync::broadcast;
 
 use super::changes::LoweringRun;
 use super::decide::DeclaredSettings;
-use super::other_writers::Rival;
 use super::{Manager, known_topic};
 use crate::client::ClusterClient;
 use crate::observe::observed::observed;
@@ -21,6 +20,7 @@ use crate::planned::{TopicPlanner, review};
 use crate::topic::change::Wanted;
 use crate::topic::lifecycle::Lifecycle;
 use crate::topic::record::TopicRecord;
+use crate::topic::settings::Rival;
 
 impl Manager {
     /// Makes the resource of `desired` the owner of a topic, with its policies.
@@ -67,7 +67,12 @@ impl Manager {
         ))
         .await?;
         observed.readers_policy.min_age_ms = managed.last_min_age_ms();
-        self.polls.note_observed(topic, &observed.readers);
+        // Readers may change back before the next poll, which must report a difference all the same.
+        self.cluster.states().update(topic, |state| {
+            state
+                .last_poll
+                .take_if(|polled| polled.differs_from(&observed.readers))
+        });
         self.lifetimes().add_to(&mut observed, &managed, &state).await;
         if let (None, Some(rival)) = (&observed.pending, self.cluster.rival(topic)) {
             // Also while the settings happen to be as declared. The reconciler answers it with an apply.
@@ -109,15 +114,15 @@ impl Manager {
     }
 
     pub async fn apply(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
-        let _lock = self.cluster.locks.lock(topic).await;
+        let _lock = self.cluster.lock(topic).await;
         let topic = &Arc::from(topic);
         let state = self.cluster.observer.state_with(topic).await?;
         let metadata = known_topic(&state, topic)?;
         let mut managed = self.cluster.topics().record(topic);
         let review = review(&state, topic, &managed.stored(), desired)?;
         self.cluster.mode.identify(self.cluster.client(), &state).await?;
-        self.polls.forget(topic);
-        self.queue.take_verdict(topic);
+        self.cluster.forget_poll(topic);
+        self.cluster.take_verdict(topic);
         let repeated = managed.change.pending().cloned().filter(|pending| {
             pending.config == desired.config && managed.readers == desired.readers && !managed.paused
         });
@@ -127,9 +132,9 @@ impl Manager {
             .observer
             .settings()
             .under(&state, topic, Overrides::new());
-        self.cluster
-            .writers
-            .learn_defaults(topic, &defaults, &managed.remembered.defaults);
+        self.cluster.settings(topic, |history| {
+            history.learn_defaults(&defaults, &managed.remembered.defaults)
+        });
         let topics = self.existence();
         let Some(metadata) = metadata else {
             return Box::pin(topics.create(topic, &mut managed, desired)).await;
@@ -173,12 +178,12 @@ impl Manager {
     }
 
     pub async fn raise(&self, topic: &str, desired: &DesiredTopic) -> Result<bool, StorageError> {
-        let _lock = self.cluster.locks.lock(topic).await;
+        let _lock = self.cluster.lock(topic).await;
         Box::pin(self.changes().raise_only(&Arc::from(topic), desired)).await
     }
 
     pub async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
-        let _lock = self.cluster.locks.lock(topic).await;
+        let _lock = self.cluster.lock(topic).await;
         Box::pin(self.existence().delete_or_release(&Arc::from(topic), request)).await
     }
 

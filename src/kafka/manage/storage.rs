@@ -25,12 +25,12 @@ use super::Manager;
 use super::declarations::Declarations;
 use super::declarations::Undeclared;
 use super::events::ClusterEvents;
-use super::lifetimes::LifetimeReport;
 use super::once::{ChangeEnd, OneChange};
 use crate::apply::batching_client::BatchingClient;
 use crate::client::{ClusterClient, ClusterError};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
+use crate::topic::reported::LifetimeReport;
 use crate::topic::store::{ManagedTopics, NoRecords};
 use crate::{ClusterState, EventListener, Leadership};
 
@@ -95,7 +95,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// The same, with an event about a reader that may stop for less than this; an hour by default.
     #[must_use]
     pub fn with_headroom_alert(mut self, headroom_alert: Duration) -> Self {
-        self.manager.readers.headroom_alert = headroom_alert;
+        self.manager.polling.get_mut().headroom_alert = headroom_alert;
         self
     }
 
@@ -157,7 +157,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// Replaces [`Declarations::kafka_topics`] alone.
     pub fn set_kafka_topics(&self, by_topic: BTreeMap<String, String>) {
-        self.manager.cluster.writers.set_kafka_topics(by_topic);
+        *self.manager.cluster.declared().kafka_topics.lock() = by_topic;
     }
 
     /// Whether changes are made from now on, or only checked: a change back to `Observe` waits for nothing else.
@@ -170,7 +170,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     pub fn set_readers(&self, topic: &str, owner: &Owner, readers: ReadersPolicy) {
         self.manager.lifetimes.set_readers(owner, &readers);
         self.topics().set_readers(topic, owner, readers);
-        self.manager.polls.forget(topic);
+        self.manager.cluster.forget_poll(topic);
     }
 
     /// Reads the events that are kept. No event is emitted meanwhile.
@@ -189,7 +189,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// When the cluster as a whole cannot be asked.
     pub async fn observe_now(&self, topics: &BTreeSet<Arc<str>>) -> Result<ClusterState, ClusterError> {
         let mut state = ClusterState::observe(self.client(), Some(topics)).await?;
-        state.recall(&self.manager.cluster.noted, self.manager.cluster.now_ms());
+        state.recall(self.manager.cluster.states(), self.manager.cluster.now_ms());
         Ok(state)
     }
 
@@ -330,7 +330,9 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
     }
 
     fn set_paused(&self, topic: &str, paused: bool) {
-        self.manager.cluster.writers.set_paused(topic, paused);
+        self.manager
+            .cluster
+            .settings(topic, |history| history.paused = paused);
     }
 
     fn confirm_trim(&self, topic: &str, owner: &Owner, desired: Option<&DesiredTopic>) {
@@ -338,7 +340,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
     }
 
     fn take_verdict(&self, topic: &str) -> Option<Verdict> {
-        self.manager.queue.take_verdict(topic)
+        self.manager.cluster.take_verdict(topic)
     }
 }
 

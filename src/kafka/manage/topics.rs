@@ -18,10 +18,10 @@ use super::cluster::Cluster;
 use super::declarations::PolledTopics;
 use super::known_topic;
 use super::lifetimes::LifetimeMemory;
-use super::other_writers::Rival;
 use crate::check::plan::{gather, verdict_on};
 use crate::client::{ClusterClient, TopicMetadata};
 use crate::topic::record::TopicRecord;
+use crate::topic::settings::Rival;
 use crate::write::Authority as _;
 use crate::write::permit::{DeletionEvidence, DeletionObstacle, Permit};
 use crate::{CheckedChange, ClusterState};
@@ -65,7 +65,7 @@ impl Topics<'_> {
         // First, so that a topic that is created is ours also after a crash.
         self.cluster.topics().store(topic, managed).await?;
         sender.send(permit).await?;
-        self.cluster.writers.expect(topic, &desired.config);
+        self.cluster.expect_overrides(topic, &desired.config);
         self.cluster.observer.outdate(topic);
         let mut verdict = Verdict::of(
             Outcome::Applied,
@@ -127,7 +127,7 @@ impl Topics<'_> {
         if let Some(why) = self.why_kept(topic) {
             return self.release(topic, managed, request, &why).await;
         }
-        self.lifetimes.positions.publish(self.cluster, topic, &managed);
+        self.lifetimes.positions.publish(topic, &managed);
         let checked_at = Instant::now();
         let state = self.cluster.observer.fresh_state_with(topic).await?;
         self.cluster.mode.identify(self.cluster.client(), &state).await?;
@@ -217,7 +217,7 @@ impl Topics<'_> {
             }
             Ok(permit) => {
                 self.cluster.sender()?.send(permit).await?;
-                self.cluster.writers.forget(topic);
+                self.cluster.states().update(topic, |state| state.settings = None);
                 self.cluster.topics().remove(topic).await?;
                 self.cluster.observer.outdate(topic);
                 self.lifetimes.positions.deleted(self.cluster, topic, &managed);
@@ -286,7 +286,7 @@ impl Topics<'_> {
                 None => false,
             };
             if is_gone
-                && let Some(_lock) = self.cluster.locks.try_lock(topic)
+                && let Some(_lock) = self.cluster.try_lock(topic)
                 && self.cluster.topics().record(topic).lifecycle.deletion_due_ms()
                     == polled.lifecycle.deletion_due_ms()
                 && let Err(error) = self.cluster.topics().remove(topic).await

@@ -26,7 +26,7 @@ impl Lifetimes<'_> {
         let deletions = round.deletions();
         let mut locks = Vec::new();
         for (topic, _) in &deletions {
-            locks.push(tokio::time::timeout(LOCK_TIMEOUT, self.cluster.locks.lock(topic)));
+            locks.push(tokio::time::timeout(LOCK_TIMEOUT, self.cluster.lock(topic)));
         }
         let locks = join_all(locks).await;
         let mut permits = Vec::new();

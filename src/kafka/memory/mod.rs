@@ -2,6 +2,7 @@
 //! deleted, and when records arrived. Pure: a [`TopicMemory`] takes a poll in, and returns what is to be reported.
 pub(crate) mod arrivals;
 pub(crate) mod positions;
+pub(crate) mod purges;
 pub(crate) mod sent;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,7 +78,20 @@ pub struct PolledTopic<'a> {
     pub ended_ms: i64,
 }
 
-impl PolledTopic<'_> {
+impl<'p> PolledTopic<'p> {
+    /// A poll that is taken to have had no duration, of a topic of which nothing is stored.
+    pub fn at(topic: &'p Arc<str>, state: &'p ClusterState, policy: &'p ReadersPolicy, now_ms: i64) -> Self {
+        Self {
+            topic,
+            state,
+            policy,
+            stored: None,
+            offsets_retention_ms: None,
+            began_ms: now_ms,
+            ended_ms: now_ms,
+        }
+    }
+
     /// The readers that the cluster shows.
     fn readers(&self) -> Vec<Reader> {
         self.state

@@ -2,6 +2,7 @@
 //!
 //! Kafka gives settings no version. But a broker that had the newest ones and now has others has heard of a change.
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use tidemark_core::settings::Overrides;
 
@@ -17,8 +18,8 @@ pub(crate) fn agreed(reported: &OverridesByBroker) -> Option<&Overrides> {
 #[derive(Debug, Default)]
 pub(crate) struct ReportedOverrides {
     /// The last answers, each with the brokers that gave it. One copy for each broker would be much on a large cluster.
-    answers: Vec<(Overrides, Vec<i32>)>,
-    newest: Option<Overrides>,
+    answers: Vec<(Arc<Overrides>, Vec<i32>)>,
+    newest: Option<Arc<Overrides>>,
     /// Whether Tidemark has altered the topic since the newest were read.
     is_altered: bool,
     is_disputed: bool,
@@ -27,7 +28,8 @@ pub(crate) struct ReportedOverrides {
 impl ReportedOverrides {
     /// Takes in what the brokers report `now`. `None` if the newest cannot be told.
     pub fn newest(&mut self, now: OverridesByBroker) -> Option<Overrides> {
-        let newest = agreed(&now).or_else(|| self.after_changes(&now)).cloned();
+        let newest = agreed(&now).or_else(|| self.after_changes(&now));
+        let newest = newest.map(|newest| self.shared(newest));
         self.is_disputed = agreed(&now).is_none();
         if self.is_altered && self.is_disputed && newest == self.newest {
             return None;
@@ -37,18 +39,26 @@ impl ReportedOverrides {
             brokers.retain(|broker| !now.contains_key(broker));
         }
         for (broker, overrides) in now {
+            let overrides = self.shared(&overrides);
             match self.answers.iter_mut().find(|(known, _)| *known == overrides) {
                 Some((_, brokers)) => brokers.push(broker),
                 None => self.answers.push((overrides, vec![broker])),
             }
         }
         self.answers.retain(|(_, brokers)| !brokers.is_empty());
-        self.newest.clone()
+        self.newest.as_deref().cloned()
+    }
+
+    /// A map takes half a KiB however few its keys are, so equal ones are kept once.
+    fn shared(&self, overrides: &Overrides) -> Arc<Overrides> {
+        let same = self.newest.clone().filter(|newest| **newest == *overrides);
+        same.unwrap_or_else(|| Arc::new(overrides.clone()))
     }
 
     /// Tidemark has given the topic these `overrides`, so a broker that does not change lags.
-    pub fn expect(&mut self, overrides: &Overrides) {
-        self.is_altered |= self.newest.as_ref() != Some(overrides);
+    pub fn expect(&mut self, overrides: &Overrides) -> Arc<Overrides> {
+        self.is_altered |= self.newest.as_deref() != Some(overrides);
+        self.shared(overrides)
     }
 
     /// Whether no read has shown Tidemark's last alteration. Until one does, a later change cannot be told from an
@@ -63,14 +73,14 @@ impl ReportedOverrides {
     }
 
     fn after_changes<'a>(&self, now: &'a OverridesByBroker) -> Option<&'a Overrides> {
-        let newest = self.newest.as_ref()?;
+        let newest = self.newest.as_deref()?;
         let changes = now.iter().filter_map(|(broker, present)| {
             let (former, _) = self
                 .answers
                 .iter()
                 .find(|(_, brokers)| brokers.contains(broker))?;
             // One that catches up tells nothing new.
-            (former != present && present != newest).then_some((former, present))
+            (**former != *present && present != newest).then_some((&**former, present))
         });
         match Vec::from_iter(changes).as_slice() {
             [] => now.values().find(|present| *present == newest),

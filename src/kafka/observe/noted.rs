@@ -1,8 +1,6 @@
 //! What a manager knows from earlier polls, and a new poll cannot show.
-use std::collections::HashMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::positions::UncommittedReaders;
 use tidemark_log::fs::checkpoints::format_id;
@@ -11,6 +9,7 @@ use super::state::ClusterState;
 use crate::memory::PolledTopic;
 use crate::memory::arrivals::Arrivals;
 use crate::memory::positions::LastPositions;
+use crate::topic::state::TopicStates;
 
 /// What is known of one topic, also from the polls of an earlier process.
 #[derive(Debug)]
@@ -24,26 +23,12 @@ pub(crate) struct NotedTopic {
     pub offsets_retention_ms: Option<i64>,
 }
 
-/// The guarded topics, by name.
-#[derive(Debug, Default)]
-pub(crate) struct NotedTopics(Mutex<HashMap<String, NotedTopic>>);
-
-impl NotedTopics {
-    pub fn set(&self, topic: &str, noted: NotedTopic) {
-        self.0.lock().insert(topic.to_owned(), noted);
-    }
-
-    pub fn retain(&self, is_kept: impl Fn(&str) -> bool) {
-        self.0.lock().retain(|topic, _| is_kept(topic));
-    }
-}
-
 impl ClusterState {
-    /// Adds what is `noted` of its topics. Call it before declared readers are located.
-    pub(crate) fn recall(&mut self, noted: &NotedTopics, now_ms: i64) {
-        let noted = noted.0.lock();
+    /// Adds what is noted of its topics. Call it before declared readers are located.
+    pub(crate) fn recall(&mut self, states: &TopicStates, now_ms: i64) {
+        let states = states.lock();
         for topic in Vec::from_iter(self.topics.keys().cloned()) {
-            if let Some(noted) = noted.get(&*topic) {
+            if let Some(noted) = states.get(&*topic).and_then(|state| state.noted.as_ref()) {
                 self.recall_topic(&topic, noted, now_ms);
             }
         }
@@ -67,13 +52,8 @@ impl ClusterState {
                 .insert(Arc::clone(topic), noted.arrivals.clone());
         }
         let poll = PolledTopic {
-            topic,
-            state: self,
-            policy: &noted.policy,
-            stored: None,
             offsets_retention_ms: noted.offsets_retention_ms,
-            began_ms: now_ms,
-            ended_ms: now_ms,
+            ..PolledTopic::at(topic, self, &noted.policy, now_ms)
         };
         let (readers, logs) = (self.groups.readers(topic, partitions), self.logs_of(topic));
         let mut gone = noted

@@ -12,7 +12,6 @@ use tidemark_core::telemetry::clock::Clock;
 use tokio::time::Instant;
 
 use super::declared::DeclaredByTopic;
-use super::noted::NotedTopics;
 use super::settings::ClusterSettings;
 use super::snapshot::Snapshot;
 use super::state::ClusterState;
@@ -20,6 +19,7 @@ use super::verdict_counts::VerdictCounts;
 use crate::apply::batching_client::BatchingClient;
 use crate::batcher::Batcher;
 use crate::client::ClusterClient;
+use crate::topic::state::TopicStates;
 
 /// How often a cluster is polled by default, and how old a poll may be for a status.
 pub const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -64,8 +64,7 @@ pub(crate) struct Observer<S> {
     pub scope: S,
     /// Where the checks on its polls count what they find.
     pub verdicts: Arc<VerdictCounts>,
-    /// What each poll is completed with.
-    noted: Arc<NotedTopics>,
+    states: TopicStates,
     last: tokio::sync::Mutex<Option<TimedPoll>>,
     /// The settings from the last poll that was answered.
     settings: Mutex<Arc<ClusterSettings>>,
@@ -105,9 +104,9 @@ enum Also<'a> {
 }
 
 impl<S: PollScope> Observer<S> {
-    pub fn new(client: BatchingClient, scope: S, noted: Arc<NotedTopics>, clock: Arc<dyn Clock>) -> Self {
+    pub fn new(client: BatchingClient, scope: S, states: TopicStates, clock: Arc<dyn Clock>) -> Self {
         Self {
-            noted,
+            states,
             client,
             clock,
             scope,
@@ -241,7 +240,7 @@ impl<S: PollScope> Observer<S> {
         };
         self.scope.confirm_cluster(&state.cluster.id).await?;
         state.verdicts = Arc::clone(&self.verdicts);
-        state.recall(&self.noted, self.clock.wall_ms());
+        state.recall(&self.states, self.clock.wall_ms());
         state
             .read_declared(&self.client, &declared, self.clock.wall_ms())
             .await;

@@ -1,16 +1,17 @@
-//! What a cluster does not store about the topics that are managed on it.
+//! Stores what a cluster does not store about the topics that are managed on it.
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::OnceLock;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use parking_lot::Mutex;
 use tidemark_core::contract::{Owner, ReadersPolicy, Verdict};
 use tidemark_log::store::{Batch, Store, StoreError, Table, format};
 
 use super::record::TopicRecord;
+use super::state::TopicStates;
 use super::stored::ManagedTopic;
 
 /// What must outlast the process cannot be stored, or read back.
@@ -42,8 +43,8 @@ pub trait DurableTopics: Debug + Send + Sync {
 #[derive(Debug)]
 pub struct ManagedTopics {
     durable: Box<dyn DurableTopics>,
-    cluster_id: Mutex<Option<String>>,
-    topics: Mutex<BTreeMap<String, Arc<TopicRecord>>>,
+    cluster_id: OnceLock<String>,
+    pub(crate) states: TopicStates,
 }
 
 const CLUSTER_ID: &[u8] = b"cluster-id";
@@ -53,8 +54,8 @@ impl ManagedTopics {
     pub fn new(durable: Box<dyn DurableTopics>, cluster_id: Option<String>) -> Self {
         Self {
             durable,
-            cluster_id: Mutex::new(cluster_id),
-            topics: Mutex::default(),
+            cluster_id: cluster_id.map(OnceLock::from).unwrap_or_default(),
+            states: TopicStates::default(),
         }
     }
 
@@ -70,7 +71,8 @@ impl ManagedTopics {
     pub fn open(path: &Path) -> Result<Self, StoreError> {
         let store = Store::open(path)?;
         let known = store.get(Table::Engine, CLUSTER_ID)?;
-        let mut topics = BTreeMap::new();
+        let known = known.map(|id| String::from_utf8_lossy(&id).into_owned());
+        let opened = Self::new(Box::new(store.clone()), known);
         for (name, text) in store.scan(Table::Topics)? {
             let topic: ManagedTopic = serde_json::from_slice(&text).map_err(|error| {
                 let path = path.to_owned();
@@ -82,14 +84,8 @@ impl ManagedTopics {
                     },
                 }
             })?;
-            topics.insert(
-                String::from_utf8_lossy(&name).into_owned(),
-                Arc::new(topic.into()),
-            );
+            opened.recall(&String::from_utf8_lossy(&name), topic);
         }
-        let known = known.map(|id| String::from_utf8_lossy(&id).into_owned());
-        let opened = Self::new(Box::new(store), known);
-        *opened.topics.lock() = topics;
         Ok(opened)
     }
 
@@ -99,17 +95,16 @@ impl ManagedTopics {
     /// # Errors
     /// When the id cannot be stored.
     pub async fn is_about(&self, cluster_id: &str) -> Result<bool, NotDurable> {
-        if let Some(known) = &*self.cluster_id.lock() {
+        if let Some(known) = self.cluster_id.get() {
             return Ok(known == cluster_id);
         }
         self.durable.pin(cluster_id).await?;
-        *self.cluster_id.lock() = Some(cluster_id.to_owned());
-        Ok(true)
+        Ok(self.cluster_id.get_or_init(|| cluster_id.to_owned()) == cluster_id)
     }
 
     /// The id of the cluster that they are on, once that is known.
     pub fn cluster_id(&self) -> Option<String> {
-        self.cluster_id.lock().clone()
+        self.cluster_id.get().cloned()
     }
 
     /// A topic; a new one where there is none of this name.
@@ -214,17 +209,22 @@ impl ManagedTopics {
     }
 
     pub(crate) fn find(&self, topic: &str) -> Option<Arc<TopicRecord>> {
-        self.topics.lock().get(topic).cloned()
+        self.states.read(topic, |state| state.record.clone())
     }
 
     pub(crate) fn records(&self) -> BTreeMap<String, Arc<TopicRecord>> {
-        self.topics.lock().clone()
+        let states = self.states.lock();
+        BTreeMap::from_iter(
+            states
+                .iter()
+                .filter_map(|(topic, state)| Some((topic.clone(), state.record.clone()?))),
+        )
     }
 
     fn replace(&self, topic: &str, replace: impl FnOnce(Option<TopicRecord>) -> Option<TopicRecord>) {
-        let mut topics = self.topics.lock();
-        let record = replace(topics.remove(topic).map(Arc::unwrap_or_clone));
-        topics.extend(record.map(|record| (topic.to_owned(), Arc::new(record))));
+        self.states.update(topic, |state| {
+            state.record = replace(state.record.take().map(Arc::unwrap_or_clone)).map(Arc::new)
+        });
     }
 }
 

@@ -8,7 +8,7 @@ mod clock;
 pub mod compacted;
 mod decide;
 mod examine;
-mod memory;
+pub(crate) mod memory;
 mod preview;
 mod surveyed;
 mod topic;
@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::{MappedMutexGuard, Mutex};
 use tidemark_core::contract::{ObservedTrim, ReaderKind};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
@@ -37,6 +37,7 @@ use crate::observe::agreement::confirm_override;
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
 use crate::observe::truncation::is_unsupported;
+use crate::topic::state::TopicStates;
 use crate::write::{Trimmed, WriteError};
 
 /// The topics with `trim`, by name.
@@ -122,11 +123,22 @@ impl TopicRound {
 /// Trims the topics of one cluster.
 #[derive(Debug, Default)]
 pub struct Trimmer {
-    topics: Mutex<BTreeMap<Arc<str>, TrimMemory>>,
+    topics: TopicStates,
     clock: Mutex<ClockWatch>,
 }
 
 impl Trimmer {
+    pub(crate) fn new(topics: TopicStates) -> Self {
+        Self {
+            topics,
+            clock: Mutex::default(),
+        }
+    }
+
+    fn memory(&self, topic: &str) -> Option<MappedMutexGuard<'_, TrimMemory>> {
+        self.topics.part(topic, |state| &mut state.trim)
+    }
+
     /// Notes the positions of a poll that was just made, and decides on the topics that are due. It deletes
     /// nothing, and forgets every topic that is not `declared`.
     pub async fn prepare(
@@ -141,7 +153,8 @@ impl Trimmer {
         self.clock.lock().observe(now);
         // The doubt may end during this round, whose time is still the wrong one.
         let is_time_doubted = self.clock.lock().trusted_period().is_none();
-        self.topics.lock().retain(|topic, _| declared.contains_key(topic));
+        self.topics
+            .update_all(|topic, state| _ = state.trim.take_if(|_| !declared.contains_key(topic)));
         let mut polled = Vec::new();
         let mut settings = BTreeMap::new();
         for (topic, declared) in declared {
@@ -158,8 +171,7 @@ impl Trimmer {
         let (mut round, mut candidates) = (TrimRound::default(), BTreeMap::new());
         for readers in &polled {
             let is_obstructed = is_time_doubted || self.obstacle(readers).is_some();
-            let mut topics = self.topics.lock();
-            let Some(memory) = topics.get_mut(readers.topic) else {
+            let Some(mut memory) = self.memory(readers.topic) else {
                 continue;
             };
             let Some(settings) = settings.remove(readers.topic) else {
@@ -170,7 +182,7 @@ impl Trimmer {
             memory.settings = Some(settings);
             memory.observe(readers, now);
             memory.begin_round(readers.declared, is_obstructed, now);
-            let of_topic = add_candidates(&mut candidates, memory, readers, now);
+            let of_topic = add_candidates(&mut candidates, &mut memory, readers, now);
             if !is_obstructed && !is_refused {
                 round.0.insert(Arc::clone(readers.topic), of_topic);
             }
@@ -178,9 +190,9 @@ impl Trimmer {
         let examined = examine(client, state, &candidates).await;
         self.note_examined(&mut round, &candidates, examined);
         round.confirm_retention(client, snapshot).await;
-        let topics = self.topics.lock();
         for readers in &polled {
-            if let (Some(round), Some(memory)) = (round.0.get_mut(readers.topic), topics.get(readers.topic)) {
+            if let (Some(round), Some(memory)) = (round.0.get_mut(readers.topic), self.memory(readers.topic))
+            {
                 round.limit_to(readers.declared.confirmed.as_ref());
                 round.is_active = memory.state(readers, None).is_active();
                 round.older_than_ms = readers.declared.policy.older_than_ms;
@@ -197,7 +209,7 @@ impl Trimmer {
     async fn follow_elections(&self, client: &impl ClusterClient, polled: &[TrimReaders<'_>], now: TrimTime) {
         let mut former_epochs = BTreeMap::new();
         for readers in polled {
-            if let Some(memory) = self.topics.lock().get_mut(readers.topic) {
+            if let Some(mut memory) = self.memory(readers.topic) {
                 let elected = memory.note_elections(readers).into_iter();
                 former_epochs.extend(
                     elected.map(|(number, epoch)| (TopicPartition::new(readers.topic, number), epoch)),
@@ -214,7 +226,7 @@ impl Trimmer {
                 // The log may have been cut anywhere.
                 Ok(None) | Err(_) => 0,
             };
-            if let Some(memory) = self.topics.lock().get_mut(&key.topic) {
+            if let Some(mut memory) = self.memory(&key.topic) {
                 memory.cut(key.partition, end, now);
             }
         }
@@ -226,22 +238,21 @@ impl Trimmer {
             return false;
         };
         let is_obstructed = self.obstacle(readers).is_some();
-        let mut topics = self.topics.lock();
-        match topics.get(readers.topic) {
-            Some(known) if known.is_about(metadata.id, readers.declared) => known.is_due(is_obstructed, now),
-            former => {
-                let first = TrimCounters {
-                    records: 0,
-                    healthy_at_ms: now.wall_ms,
-                };
-                let counters = former.map_or(first, |former| former.counters);
-                topics.insert(
-                    Arc::clone(readers.topic),
-                    TrimMemory::new(metadata.id, readers.declared, counters),
-                );
-                true
-            }
-        }
+        self.topics
+            .update(readers.topic, |state| match state.trim.as_deref() {
+                Some(known) if known.is_about(metadata.id, readers.declared) => {
+                    known.is_due(is_obstructed, now)
+                }
+                former => {
+                    let first = TrimCounters {
+                        records: 0,
+                        healthy_at_ms: now.wall_ms,
+                    };
+                    let counters = former.map_or(first, |former| former.counters);
+                    state.trim = Some(TrimMemory::new(metadata.id, readers.declared, counters).into());
+                    true
+                }
+            })
     }
 
     /// What stands in the way, as far as a poll shows.
@@ -267,10 +278,10 @@ impl Trimmer {
         candidates: &BTreeMap<TopicPartition, TrimCandidate>,
         examined: Answers<TopicPartition, ExaminedPartition>,
     ) {
-        let mut topics = self.topics.lock();
         for (key, examined) in examined {
-            let known = topics
-                .get_mut(&key.topic)
+            let mut memory = self.memory(&key.topic);
+            let known = memory
+                .as_mut()
                 .and_then(|topic| topic.partitions.get_mut(&key.partition));
             if let (Some(known), Ok(examined)) = (known, &examined) {
                 known.examined = Some(*examined);
@@ -307,10 +318,9 @@ impl Trimmer {
             .filter(|topic| !admitted.contains(topic))
             .for_each(|topic| self.outdate(topic));
         round.retain(|topic, _| admitted.contains(topic));
-        let mut topics = self.topics.lock();
         let mut trimmed: BTreeMap<Arc<str>, BTreeMap<i32, Range<i64>>> = BTreeMap::new();
         for (key, deleted) in deleted {
-            let (Some(round), Some(memory)) = (round.get_mut(&key.topic), topics.get_mut(&key.topic)) else {
+            let (Some(round), Some(mut memory)) = (round.get_mut(&key.topic), self.memory(&key.topic)) else {
                 continue;
             };
             match (deleted, round.deletions.get(&key.partition)) {
@@ -329,7 +339,7 @@ impl Trimmer {
         }
         let mut records = Vec::new();
         for (topic, round) in round {
-            if let Some(memory) = topics.get_mut(&topic) {
+            if let Some(mut memory) = self.memory(&topic) {
                 memory.end_round(round.failure, round.is_active.then_some(now_ms));
             }
             if let Some(partitions) = trimmed.remove(&topic) {
@@ -378,16 +388,14 @@ impl Trimmer {
 
     /// The offsets that it has deleted of the topics that it trims.
     pub fn deleted_records(&self) -> u64 {
-        self.topics
-            .lock()
-            .values()
-            .map(|memory| memory.counters.records)
-            .sum()
+        let topics = self.topics.lock();
+        let trimmed = topics.values().flat_map(|state| &state.trim);
+        trimmed.map(|memory| memory.counters.records).sum()
     }
 
     /// The topic has a round with the next poll, for example because its settings have changed.
     pub fn outdate(&self, topic: &str) {
-        if let Some(memory) = self.topics.lock().get_mut(topic) {
+        if let Some(mut memory) = self.memory(topic) {
             memory.make_due();
         }
     }
@@ -396,10 +404,9 @@ impl Trimmer {
     pub fn report(&self, state: &ClusterState, topic: &Arc<str>, declared: &TrimmedTopic) -> ObservedTrim {
         let readers = TrimReaders::new(state, topic, declared);
         let obstacle = self.obstacle(&readers);
-        let topics = self.topics.lock();
         let id = state.metadata(topic).map(|metadata| metadata.id);
-        let memory = topics
-            .get(topic)
+        let memory = self
+            .memory(topic)
             .filter(|memory| id.is_some_and(|id| memory.is_about(id, declared)));
         match memory {
             Some(memory) => memory.report(&readers, obstacle),
@@ -409,7 +416,7 @@ impl Trimmer {
 
     /// `None` for a topic that was not polled with `trim`.
     pub fn counters(&self, topic: &str) -> Option<TrimCounters> {
-        Some(self.topics.lock().get(topic)?.counters)
+        Some(self.memory(topic)?.counters)
     }
 }
 

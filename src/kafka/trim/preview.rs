@@ -71,13 +71,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         let mut memory = TopicMemory::default();
         memory.observe(PolledTopic {
-            topic,
-            state: self.state,
-            policy: &desired.readers,
             stored: Some(&managed.remembered),
-            offsets_retention_ms: None,
-            began_ms: self.now_ms,
-            ended_ms: self.now_ms,
+            ..PolledTopic::at(topic, self.state, &desired.readers, self.now_ms)
         });
         let mut declared = TrimmedTopic::new(policy, desired.readers.clone());
         if spec.trims_once {

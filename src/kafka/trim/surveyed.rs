@@ -9,15 +9,15 @@ use crate::observe::state::ClusterState;
 impl Trimmer {
     /// Completes a survey of `state`.
     pub fn complete(&self, survey: &mut Survey, state: &ClusterState, declared: &TrimmedTopics) {
-        let topics = self.topics.lock();
         let of_topic = |name: &str| {
             let id = state.metadata(name)?.id;
-            topics.get(name).filter(|memory| memory.id() == id)
+            self.memory(name).filter(|memory| memory.id() == id)
         };
         // Trim deletes only what was read, however long ago the survey before this one was.
         survey.losses.retain(|loss| {
-            let trimmed = of_topic(&loss.topic).and_then(|memory| memory.partitions.get(&loss.partition));
-            loss.certain || trimmed.is_none_or(|trimmed| trimmed.trimmed_to < loss.offsets.end)
+            let trimmed = of_topic(&loss.topic)
+                .and_then(|memory| Some(memory.partitions.get(&loss.partition)?.trimmed_to));
+            loss.certain || trimmed.is_none_or(|to| to < loss.offsets.end)
         });
         for topic in &mut survey.topics {
             let Some((name, declared)) = declared.get_key_value(topic.name.as_str()) else {
@@ -25,7 +25,7 @@ impl Trimmer {
             };
             topic.trim_older_than_ms = Some(declared.policy.older_than_ms);
             if let Some(memory) = of_topic(name).filter(|memory| !memory.lacks_sizes()) {
-                add_kept_bytes(topic, &TrimReaders::new(state, name, declared), memory);
+                add_kept_bytes(topic, &TrimReaders::new(state, name, declared), &memory);
             }
         }
     }

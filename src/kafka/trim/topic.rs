@@ -179,7 +179,7 @@ impl TrimmedTopic {
 
 /// The readers and logs of a topic in one poll.
 #[derive(Debug)]
-pub(super) struct TrimReaders<'a> {
+pub(crate) struct TrimReaders<'a> {
     pub topic: &'a Arc<str>,
     pub state: &'a ClusterState,
     pub declared: &'a TrimmedTopic,

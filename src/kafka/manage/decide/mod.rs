@@ -10,11 +10,11 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::storage::DRIFT_REQUEST;
 
 pub use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp};
-use super::other_writers::Rival;
 use crate::can_clamp;
 pub(super) use crate::edits::CLEANUP_POLICY;
 use crate::topic::change::Wanted;
 use crate::topic::record::TopicRecord;
+use crate::topic::settings::Rival;
 
 /// What a change of settings is decided by.
 #[derive(Debug, Clone, Copy)]

@@ -1,5 +1,5 @@
 //! Keeps a [`TopicMemory`] for each guarded topic, feeds it the polls, and emits its events.
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -18,11 +18,12 @@ use crate::observe::agreement::confirm_missing;
 use crate::observe::observer::PollScope as _;
 use crate::observe::snapshot::Snapshot;
 use crate::topic::record::TopicRecord;
+use crate::topic::state::TopicStates;
 
 /// The memories by the names of their topics.
 #[derive(Debug, Default)]
 pub(super) struct PositionMemory {
-    topics: Mutex<HashMap<String, TopicMemory>>,
+    topics: TopicStates,
     /// What has gone since the last survey.
     unsurveyed: Mutex<UnsurveyedLosses>,
 }
@@ -41,8 +42,17 @@ pub(super) struct UnsurveyedLosses {
 }
 
 impl PositionMemory {
+    pub fn new(topics: TopicStates) -> Self {
+        Self {
+            topics,
+            unsurveyed: Mutex::default(),
+        }
+    }
+
     pub fn topics(&self) -> Vec<String> {
-        self.topics.lock().keys().cloned().collect()
+        let topics = self.topics.lock();
+        let known = topics.iter().filter(|(_, state)| state.readers.is_some());
+        known.map(|(topic, _)| topic.clone()).collect()
     }
 
     /// Reads the memory of a topic. Before the first poll, and on a standby, what is `stored` counts.
@@ -53,17 +63,16 @@ impl PositionMemory {
         policy: &ReadersPolicy,
         read: impl FnOnce(&TopicMemory) -> T,
     ) -> T {
-        let topics = self.topics.lock();
-        let known = topics.get(topic);
+        let known = self.topics.part(topic, |state| &mut state.readers);
         match known.filter(|known| known.is_recalled() || stored.topic_id.is_none()) {
-            Some(known) => read(known),
+            Some(known) => read(&known),
             None => read(&TopicMemory::recalled(stored, policy)),
         }
     }
 
     /// A topic was deleted here.
     pub fn deleted(&self, cluster: &Cluster, topic: &str, managed: &TopicRecord) {
-        let known = self.topics.lock().remove(topic);
+        let known = self.topics.update(topic, |state| state.readers.take());
         if let Some(known) = known {
             self.report(cluster, topic, managed, known.deleted(topic, &managed.readers));
         }
@@ -71,7 +80,7 @@ impl PositionMemory {
 
     /// A topic is let go, because it is gone or has this other id now. No poll may have noticed that yet.
     pub fn ended(&self, cluster: &Cluster, topic: &str, managed: &TopicRecord, new_id: Option<&str>) {
-        let known = self.topics.lock().remove(topic);
+        let known = self.topics.update(topic, |state| state.readers.take());
         if let Some(mut known) = known.filter(|known| known.topic_id() != new_id) {
             let mut news = TopicNews::default();
             known.end(topic, &managed.readers, &mut news);
@@ -100,8 +109,9 @@ impl PositionMemory {
 
     pub fn take_unsurveyed(&self) -> UnsurveyedLosses {
         let mut losses = std::mem::take(&mut *self.unsurveyed.lock());
-        for (topic, known) in &*self.topics.lock() {
-            let gone = known.gone().map(|group| (topic.clone(), group.to_string()));
+        for (topic, state) in &*self.topics.lock() {
+            let gone = state.readers.iter().flat_map(|known| known.gone());
+            let gone = gone.map(|group| (topic.clone(), group.to_string()));
             losses.vanished.extend(gone);
         }
         losses
@@ -114,16 +124,24 @@ impl PositionMemory {
         stored: &Remembered,
         update: impl FnOnce(&mut TopicMemory) -> T,
     ) -> Option<T> {
-        let mut topics = self.topics.lock();
-        let known = topics.entry(topic.to_owned()).or_default();
-        (known.is_recalled() || stored.topic_id.is_none()).then(|| update(known))
+        self.topics.update(topic, |state| {
+            let known = state.readers.get_or_insert_default();
+            (known.is_recalled() || stored.topic_id.is_none()).then(|| update(known))
+        })
     }
 
     /// Has the next polls and checks of a topic completed with what is remembered of it.
-    pub fn publish(&self, cluster: &Cluster, topic: &str, managed: &TopicRecord) {
-        let policy = &managed.readers;
-        self.read(topic, &managed.remembered, policy, |known| {
-            cluster.noted.set(topic, known.noted(policy))
+    pub fn publish(&self, topic: &str, managed: &TopicRecord) {
+        let (policy, stored) = (&managed.readers, &managed.remembered);
+        self.topics.update(topic, |state| {
+            let known = state
+                .readers
+                .as_ref()
+                .filter(|known| known.is_recalled() || stored.topic_id.is_none());
+            state.noted = Some(Box::new(match known {
+                Some(known) => known.noted(policy),
+                None => TopicMemory::recalled(stored, policy).noted(policy),
+            }));
         });
     }
 
@@ -136,8 +154,8 @@ impl PositionMemory {
         trims: bool,
         now_ms: i64,
     ) -> Option<Remembered> {
-        let mut topics = self.topics.lock();
-        let known = topics.get_mut(topic).filter(|known| known.is_recalled())?;
+        let known = self.topics.part(topic, |state| &mut state.readers);
+        let mut known = known.filter(|known| known.is_recalled())?;
         Some(known.due(stored, policy, trims, now_ms))
     }
 }
@@ -151,22 +169,25 @@ impl Lifetimes<'_> {
         let mut unlisted = positions.topics();
         unlisted.retain(|topic| declared.is_wide() && !topics.contains_key(topic));
         let deleted = confirm_missing(cluster.client(), &now.state, &unlisted).await;
-        let mut all = positions.topics.lock();
-        let mut before = std::mem::take(&mut *all);
+        let (states, mut kept) = (cluster.states(), BTreeSet::new());
         for (topic, managed) in topics {
             if !declared.is_guarded(topic, managed) {
                 continue;
             }
-            let mut known = before.remove(topic).unwrap_or_default();
             let has_resource = managed.lifecycle.guarded_for().is_some()
                 || declared.watched.lock().readers.contains_key(topic);
             let stored = has_resource.then_some(&managed.remembered);
             let doubt = stored.and_then(|stored| stored.clock_doubted_until_ms);
-            if let Some(until_ms) = doubt.filter(|_| !known.is_recalled()) {
+            let is_recalled = || {
+                states.read(topic, |state| {
+                    state.readers.as_ref().is_some_and(|known| known.is_recalled())
+                })
+            };
+            if let Some(until_ms) = doubt.filter(|_| !is_recalled()) {
                 self.memory.trimmer.recall_clock_doubt(until_ms);
             }
             let settings = LifetimeSettings::polled(&now.settings, topic).ok();
-            let news = known.observe(PolledTopic {
+            let poll = PolledTopic {
                 topic: &Arc::from(topic.as_str()),
                 state: &now.state,
                 policy: &managed.readers,
@@ -174,32 +195,34 @@ impl Lifetimes<'_> {
                 offsets_retention_ms: settings.and_then(|settings| settings.offsets_retention_ms),
                 began_ms: start.wall_ms,
                 ended_ms: cluster.now_ms(),
+            };
+            let clock_doubt = self.memory.trimmer.clock_doubted_until_ms(cluster.clock());
+            let news = states.update(topic, |state| {
+                let known = state.readers.get_or_insert_default();
+                let news = known.observe(poll);
+                if clock_doubt.is_none() {
+                    known.expire(poll.ended_ms);
+                }
+                state.noted = Some(known.noted(&managed.readers).into());
+                news
             });
-            if self
-                .memory
-                .trimmer
-                .clock_doubted_until_ms(cluster.clock())
-                .is_none()
-            {
-                known.expire(cluster.now_ms());
-            }
             positions.report(cluster, topic, managed, news);
-            cluster.noted.set(topic, known.noted(&managed.readers));
-            all.insert(topic.clone(), known);
+            kept.insert(topic.as_str());
         }
-        for (topic, mut known) in unlisted.iter().filter_map(|topic| before.remove_entry(topic)) {
+        for topic in &unlisted {
             if deleted.contains(topic.as_str()) {
-                let (managed, mut news) = (declared.get(&topic), TopicNews::default());
-                known.end(&topic, &managed.readers, &mut news);
-                positions.report(cluster, &topic, &managed, news);
+                positions.ended(cluster, topic, &declared.get(topic), None);
             } else {
-                all.insert(topic, known);
+                kept.insert(topic);
             }
         }
-        // A topic that was declared during this poll may be in the middle of a check.
-        cluster
-            .noted
-            .retain(|topic| all.contains_key(topic) || declared.managed.find(topic).is_some());
+        states.update_all(|topic, state| {
+            if !kept.contains(topic) {
+                state.readers = None;
+                // A topic that was declared during this poll may be in the middle of a check.
+                state.noted.take_if(|_| state.record.is_none());
+            }
+        });
     }
 
     /// Remembers the readers for which trim keeps old records, at their positions in `state`.
@@ -212,24 +235,14 @@ impl Lifetimes<'_> {
     ) {
         let (positions, policy, now_ms) = (&self.memory.positions, &managed.readers, self.cluster.now_ms());
         let blockers = trim.readers.iter().filter(|kept| kept.bytes > 0);
-        positions.update(topic, &managed.remembered, |known| {
-            if known.note_blockers(
-                blockers.map(|kept| (kept.kind, kept.name.as_str())),
-                policy,
-                now_ms,
-            ) {
-                known.add_blockers(PolledTopic {
-                    topic,
-                    state,
-                    policy,
-                    stored: None,
-                    offsets_retention_ms: None,
-                    began_ms: now_ms,
-                    ended_ms: now_ms,
-                });
-                self.cluster.noted.set(topic, known.noted(policy));
-            }
+        let blockers = blockers.map(|kept| (kept.kind, kept.name.as_str()));
+        let added = positions.update(topic, &managed.remembered, |known| {
+            let is_new = known.note_blockers(blockers, policy, now_ms);
+            is_new.then(|| known.add_blockers(PolledTopic::at(topic, state, policy, now_ms)))
         });
+        if added.flatten().is_some() {
+            positions.publish(topic, managed);
+        }
     }
 
     /// Remembers the readers that block a change, and puts them into `managed`. So they are stored before any status
@@ -256,13 +269,8 @@ impl Lifetimes<'_> {
         let due = positions.update(topic, stored, |known| {
             if let Some(state) = &state {
                 known.add_blockers(PolledTopic {
-                    topic,
-                    state,
-                    policy,
-                    stored: None,
-                    offsets_retention_ms: None,
                     began_ms,
-                    ended_ms,
+                    ..PolledTopic::at(topic, state, policy, ended_ms)
                 });
             }
             known.due(stored, policy, trims, ended_ms)

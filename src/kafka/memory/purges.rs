@@ -5,7 +5,6 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::survey::{ReaderLoss, Survey, TopicSurvey};
 use tidemark_core::trim::{list_offsets, list_readers};
@@ -16,6 +15,7 @@ use uuid::Uuid;
 use crate::ClusterState;
 use crate::client::{ClusterClient, OffsetAt, Term, TopicPartition};
 use crate::event_facts::{EventFacts, TopicEvent};
+use crate::topic::state::TopicStates;
 
 /// Some applications delete what they have read all the time. After an event, the next purges of the topic are summed
 /// up for this long. The log has each one, since a stop loses the sum.
@@ -24,12 +24,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// before the next poll.
 const STAYS_YOUNG_MS: i64 = 4 * MINUTE_MS;
 
-/// The purges of the guarded topics of one cluster.
 #[derive(Debug, Default)]
-pub(super) struct Purges(Mutex<BTreeMap<String, TopicPurges>>);
-
-#[derive(Debug, Default)]
-struct TopicPurges {
+pub(crate) struct TopicPurges {
     topic_id: Option<Uuid>,
     min_age_ms: i64,
     /// The timestamp from which records were young at the last poll, ms.
@@ -85,74 +81,75 @@ impl<K: Ord> Unreported<K> {
     }
 }
 
-impl Purges {
-    /// Takes in the survey of a poll that all brokers have confirmed, and the offsets that readers have `passed`.
-    /// Returns the events that are due, each with its topic.
-    pub async fn observe(
-        &self,
-        client: &impl ClusterClient,
-        state: &ClusterState,
-        survey: &Survey,
-        passed: Vec<ReaderLoss>,
-    ) -> Vec<(String, TopicEvent)> {
-        let mut events = Vec::new();
-        let mut wanted = BTreeMap::new();
-        {
-            let mut topics = self.0.lock();
-            topics.retain(|name, known| {
-                let id = state.metadata(name).map(|metadata| metadata.id);
-                let has_ended = state.lacks(name) || id.is_some_and(|id| known.topic_id != Some(id));
-                events.extend(
-                    has_ended
-                        .then(|| known.take_events(name, true))
-                        .into_iter()
-                        .flatten(),
-                );
-                !has_ended
-            });
-            let new = |name: &str| TopicPurges {
-                topic_id: state.metadata(name).map(|metadata| metadata.id),
-                ..TopicPurges::default()
-            };
-            for loss in passed {
-                let (topic, partition, offsets) = (&loss.topic, loss.partition, &loss.offsets);
-                let reader = list_readers([(loss.kind, loss.reader.as_str())].into_iter());
-                let offsets = list_offsets(&BTreeMap::from([(partition, offsets.clone())]));
-                tracing::info!(%topic, "records were deleted that {reader} has either read or skipped: {offsets}");
-                let known = topics.entry(loss.topic).or_insert_with_key(|name| new(name));
-                known
-                    .passed
-                    .add((loss.kind, loss.reader, loss.partition), loss.offsets);
-            }
-            for topic in &survey.topics {
-                if let Some(min_age_ms) = topic.min_age_ms {
-                    let known = topics
-                        .entry(topic.name.clone())
-                        .or_insert_with_key(|name| new(name));
-                    known.min_age_ms = min_age_ms;
-                    wanted.extend(known.follow_young(state, topic, survey.at_ms));
-                }
-            }
-            events.extend(
-                topics
-                    .iter_mut()
-                    .flat_map(|(name, known)| known.take_events(name, false)),
-            );
-        }
-        for (key, listed) in client.list_offsets(&wanted).await {
-            if let (Some(known), Ok(Some(listed))) = (self.0.lock().get_mut(&*key.topic), listed)
-                && let Some(timestamp_ms) = listed.timestamp_ms
-            {
-                let record = YoungRecord {
-                    offset: listed.offset,
-                    timestamp_ms,
-                    term: term(state, &key.topic, key.partition),
-                };
-                known.first_young.insert(key.partition, record);
-            }
-        }
-        events
+/// Takes in the survey of a poll that all brokers have confirmed, and the offsets that readers have `passed`.
+/// Returns the events that are due, each with its topic.
+pub async fn observe_purges(
+    client: &impl ClusterClient,
+    topics: &TopicStates,
+    state: &ClusterState,
+    survey: &Survey,
+    passed: Vec<ReaderLoss>,
+) -> Vec<(String, TopicEvent)> {
+    let (mut events, mut wanted) = (Vec::new(), BTreeMap::new());
+    let id = |name: &str| state.metadata(name).map(|metadata| metadata.id);
+    topics.update_all(|name, topic| {
+        let ended = topic
+            .purges
+            .take_if(|known| state.lacks(name) || id(name).is_some_and(|id| known.topic_id != Some(id)));
+        events.extend(
+            ended
+                .into_iter()
+                .flat_map(|mut known| known.take_events(name, true)),
+        );
+    });
+    let new = |name: &str| {
+        Box::new(TopicPurges {
+            topic_id: id(name),
+            ..TopicPurges::default()
+        })
+    };
+    for loss in passed {
+        let (topic, partition, offsets) = (&loss.topic, loss.partition, &loss.offsets);
+        let reader = list_readers([(loss.kind, loss.reader.as_str())].into_iter());
+        let offsets = list_offsets(&BTreeMap::from([(partition, offsets.clone())]));
+        tracing::info!(%topic, "records were deleted that {reader} has either read or skipped: {offsets}");
+        topics.update(topic, |known| {
+            let passed = &mut known.purges.get_or_insert_with(|| new(topic)).passed;
+            passed.add((loss.kind, loss.reader, partition), loss.offsets);
+        });
     }
+    for topic in &survey.topics {
+        if let Some(min_age_ms) = topic.min_age_ms {
+            topics.update(&topic.name, |known| {
+                let known = known.purges.get_or_insert_with(|| new(&topic.name));
+                known.min_age_ms = min_age_ms;
+                wanted.extend(known.follow_young(state, topic, survey.at_ms));
+            });
+        }
+    }
+    topics.update_all(|name, topic| {
+        events.extend(
+            topic
+                .purges
+                .iter_mut()
+                .flat_map(|known| known.take_events(name, false)),
+        )
+    });
+    for (key, listed) in client.list_offsets(&wanted).await {
+        if let Ok(Some(listed)) = listed
+            && let Some(timestamp_ms) = listed.timestamp_ms
+        {
+            let record = YoungRecord {
+                offset: listed.offset,
+                timestamp_ms,
+                term: term(state, &key.topic, key.partition),
+            };
+            topics.update(&key.topic, |known| {
+                known.purges.as_mut()?.first_young.insert(key.partition, record)
+            });
+        }
+    }
+    events
 }
 
 impl TopicPurges {

@@ -1,0 +1,139 @@
+//! Which settings a topic should have, and what is known of others who write them.
+use std::sync::Arc;
+
+use tidemark_core::contract::{Outcome, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::settings::Overrides;
+use uuid::Uuid;
+
+use crate::observe::newest::ReportedOverrides;
+use crate::observe::settings::SettingsByBroker;
+use crate::outside::{LogStarts, LoweredDefaults, lowered_defaults, with_stored_defaults};
+
+/// So many changes by others within [`FLIPS_WITHIN_MS`] come from a controller, not from a person.
+const FLIPS: usize = 3;
+const FLIPS_WITHIN_MS: i64 = 600_000;
+
+/// Another manager of a topic.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Rival {
+    /// Strimzi's topic operator, for the KafkaTopic `namespace/name`.
+    KafkaTopic(String),
+    /// A client that keeps changing its settings.
+    Unnamed,
+}
+
+impl Rival {
+    /// The verdict on every change of `topic`.
+    pub fn verdict(&self, topic: &str) -> Verdict {
+        let message = match self {
+            Self::KafkaTopic(name) => format!(
+                "topic {topic} is managed by Strimzi's KafkaTopic {name}, so this Topic is not applied; annotate the \
+                 KafkaTopic with strimzi.io/managed=false"
+            ),
+            Self::Unnamed => format!(
+                "another client changed the settings of topic {topic} {FLIPS} times within {} minutes; until that stops, \
+                 limits are only raised",
+                FLIPS_WITHIN_MS / 60_000
+            ),
+        };
+        Verdict::of(Outcome::Refused, Reason::Conflict, message)
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct SettingsHistory {
+    /// The overrides that were last set or accepted here.
+    expected: Option<Arc<Overrides>>,
+    pub reported: ReportedOverrides,
+    /// The defaults under which its readers were last known to be safe, or were reported.
+    pub defaults: Option<SettingsByBroker>,
+    /// Where its logs began before a change by others that is not checked yet.
+    pub log_starts: LogStarts,
+    /// The change of a default that has passed a reader, in words, until the log has summed it up.
+    pub unreported_default: Option<String>,
+    /// The id of a topic without an owner.
+    id: Option<Uuid>,
+    /// When others changed its overrides, ms: the last [`FLIPS`] times, newest first.
+    flips: Vec<i64>,
+    /// While a Topic is paused, others may change what they like.
+    pub paused: bool,
+    /// Whether the check of a change by others has waited for one poll.
+    is_postponed: bool,
+}
+
+impl SettingsHistory {
+    /// From now on, what differs from `overrides` was changed by others.
+    pub fn expect(&mut self, overrides: &Overrides) {
+        self.expected = Some(self.reported.expect(overrides));
+        self.is_postponed = false;
+    }
+
+    /// Whether the check of a change by others may wait for the next poll. It may once.
+    pub fn postpone(&mut self) -> bool {
+        !std::mem::replace(&mut self.is_postponed, true)
+    }
+
+    /// The overrides that the topic should have; those of `first` if none are known yet.
+    pub fn expected(&mut self, first: impl FnOnce() -> Overrides) -> Arc<Overrides> {
+        Arc::clone(self.expected.get_or_insert_with(|| first().into()))
+    }
+
+    /// Gives the topic its first defaults: those that an earlier process has `stored`, or else those of `settings`.
+    pub fn learn_defaults(&mut self, settings: &SettingsByBroker, stored: &Overrides) {
+        if self.defaults.is_none() && !settings.brokers.is_empty() {
+            self.defaults = Some(with_stored_defaults(settings, stored));
+        }
+    }
+
+    /// What was lowered since the defaults were last accepted.
+    pub fn lowered_defaults(&self, now: &SettingsByBroker) -> Option<LoweredDefaults> {
+        lowered_defaults(self.defaults.as_ref()?, now)
+    }
+
+    /// What is deleted below these log starts is not due to a later change; `None` leaves the former ones.
+    pub fn accept_log_starts(&mut self, log_starts: Option<LogStarts>) {
+        if let Some(log_starts) = log_starts {
+            self.log_starts = log_starts;
+        }
+    }
+
+    /// Starts over with a topic that was created again: nobody has lowered its settings.
+    pub fn follow_id(&mut self, id: Uuid) {
+        if self.id.is_some_and(|known| known != id) {
+            *self = Self::default();
+        }
+        self.id = Some(id);
+    }
+
+    /// Others changed a setting that is set back. That is no sign of a rival while the brokers disagree.
+    pub fn flipped(&mut self, now_ms: i64) {
+        if !self.reported.is_disputed() {
+            self.flips.insert(0, now_ms);
+            self.flips.truncate(FLIPS);
+        }
+    }
+
+    pub fn rival(&self, now_ms: i64) -> Option<Rival> {
+        let first_ms = *self.flips.get(FLIPS - 1)?;
+        // The clock may have been set back.
+        (now_ms.abs_diff(first_ms) < FLIPS_WITHIN_MS.unsigned_abs()).then_some(Rival::Unnamed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn three_flips_are_a_conflict_until_the_first_is_ten_minutes_old() {
+        let mut history = SettingsHistory::default();
+        for at_ms in [0, 500_000, 600_000] {
+            history.flipped(at_ms);
+            assert_eq!(history.rival(at_ms), None);
+        }
+        history.flipped(700_000);
+        assert_eq!(history.rival(1_099_999), Some(Rival::Unnamed));
+        assert_eq!(history.rival(1_100_000), None);
+    }
+}
