@@ -3,6 +3,7 @@ use tidemark_core::contract::OnLoss;
 use tidemark_core::storage::DRIFT_REQUEST;
 use tokio::time::sleep_until;
 
+use super::absences::WayOut;
 use super::{GROUPS, Step, THROW_AWAY_GROUP, Team, crowd};
 use crate::cluster::{ORDERS, partitions};
 use crate::log::DAY_MS;
@@ -176,7 +177,8 @@ impl Team<'_> {
         }
         // Another client's change is not set back on a table or at a loss, until the manifest is edited.
         let stays = match reason("Ready").as_deref() {
-            Some("RaiseKept") => may_be_table,
+            // A group whose loss is accepted never catches up.
+            Some("RaiseKept") => may_be_table || self.way_out == Some(WayOut::AcceptLoss),
             Some("SlowReader" | "CompactedData") => self.is_drift_kept_under_allow(topic),
             _ => false,
         };
