@@ -126,6 +126,7 @@ impl Refusal {
         };
         let reason = match self {
             Self::Storage { reason, .. } => Some(*reason),
+            Self::Guarded(verdict) => Some(verdict.reason),
             Self::Stopping => Some(Reason::Recovering),
             _ => None,
         };

@@ -249,6 +249,7 @@ fn a_topic_without_a_manifest_is_not_trimmed_while_the_rules_are_invalid() {
     trim().json(200);
     scene.write_rules("- {topics: [loose], minAge:6d}");
     until("the trim to be refused", TIMEOUT, || trim().status != 200);
+    assert_eq!(trim().json(409)["reason"], "Invalid");
 }
 
 #[test]

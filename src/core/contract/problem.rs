@@ -101,7 +101,7 @@ pub struct Problem {
     pub code: ProblemCode,
     /// Why storage does not serve, as in the condition `StorageHealthy`: `DiskFull`, `ReadOnly`, `Corrupt`,
     /// `IdentityMismatch`, `LockUnsupported`, `Recovering`. With `storage`, `identityMismatch`,
-    /// `lockUnsupported` and `notReady` only.
+    /// `lockUnsupported` and `notReady`. With `readersAtRisk` it is the reason of the verdict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<Reason>,
     /// The field that is wrong, where one is: `config.retention.ms`.

@@ -75,7 +75,7 @@ pub fn blocked_by_storage(problem: &Problem) -> NotApplied {
         (ProblemCode::IdentityMismatch, _) => Reason::IdentityMismatch,
         (ProblemCode::LockUnsupported, _) => Reason::LockUnsupported,
         (ProblemCode::NotReady, _) => Reason::Recovering,
-        (ProblemCode::Policy, Some(reason)) => reason,
+        (ProblemCode::Policy | ProblemCode::ReadersAtRisk, Some(reason)) => reason,
         (
             ProblemCode::Storage,
             Some(

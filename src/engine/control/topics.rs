@@ -4,9 +4,9 @@ use axum::body::Bytes;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use tidemark_core::contract::{
-    DeleteTopic, DesiredTopic, ObservedTopic, OwnedTopic, PassReport, PlanQuery, PositionQuery, ReaderList,
-    ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, TrimOnce,
-    TrimmedOnce, Verdict,
+    DeleteTopic, DesiredTopic, ObservedTopic, Outcome, OwnedTopic, PassReport, PlanQuery, PositionQuery,
+    ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews,
+    TopicQuery, TrimOnce, TrimmedOnce, Verdict,
 };
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 
@@ -104,7 +104,9 @@ pub(super) async fn trim(
     ask(&control, move |backend| {
         let rules = backend.rules.lock().clone();
         if let Some(doubt) = rules.doubt {
-            return Err(Refusal::Policy(doubt.message));
+            return Err(Refusal::Guarded(
+                Verdict::of(Outcome::Refused, doubt.reason, doubt.message).into(),
+            ));
         }
         request.readers = rules.policy(&topic, request.readers);
         backend.passes.trim_once(&topic, &request)
