@@ -126,9 +126,28 @@ async fn advice_goes_by_the_limits_of_a_partition() {
     // Scripts append the JSON's lines to a spec that has `config`.
     let trim = &topic["proposedTrim"];
     assert!(!trim["manifest"].as_str().unwrap().contains("config"), "{trim}");
-    assert_eq!(trim["segmentMs"], 6 * HOUR);
+    assert_eq!(trim["segmentMs"], DAY);
     let page = tidemark(["topics", "--control", engine.control()]).run();
-    assert!(page.contains("  config:\n    segment.ms: 6h\n"), "{page}");
+    assert!(page.contains("  config:\n    segment.ms: 1d\n"), "{page}");
+    assert!(page.contains(" 30d ") && !page.contains(" 7d"), "{page}");
+    assert_eq!(topic["advisedRetentionMs"], Value::Null);
+
+    let mut desired = desired;
+    desired["config"] = limit(2);
+    desired["partitionConfig"][0]["config"] = json!({"retention.ms": "-1", "retention.bytes": "4000000"});
+    engine
+        .http("PUT", "/v1/topics/audit", Some(&desired.to_string()))
+        .json(200);
+    client.commit("billing", "audit", 0, 1).await.unwrap();
+    let page = tidemark(["topics", "--control", engine.control()]).run();
+    assert!(
+        !page.contains("olderThan") && !page.contains("retention.ms"),
+        "{page}"
+    );
+    assert!(
+        page.contains("raise retention.bytes to 8000000 for partition 0 in"),
+        "{page}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

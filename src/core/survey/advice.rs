@@ -1,8 +1,10 @@
 //! The `retention.ms` that people are advised to set, and the topics that get no advice.
+use std::cmp::Reverse;
+
 use serde::{Deserialize, Serialize};
 
 use super::findings::ABANDONED_AFTER_MS;
-use super::{PositionSurvey, ReaderSurvey, RetentionLimits, TopicSurvey};
+use super::{PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits, TopicSurvey};
 use crate::contract::Verdict;
 use crate::reason::Reason;
 use crate::retention::{is_for_ever, is_lasting_reader, matches};
@@ -75,9 +77,9 @@ impl TopicSurvey {
     /// is advised for such a topic.
     pub fn looks_like_state(&self) -> Option<&'static str> {
         let for_ever = self
-            .limits
+            .all_limits()
             .map(|limits| limits.age_ms)
-            .filter(|ms| is_for_ever(*ms));
+            .find(|ms| is_for_ever(*ms));
         let mut names = self
             .readers
             .iter()
@@ -101,7 +103,8 @@ impl TopicSurvey {
     /// group may stay away until its offsets expire. `None` for a topic that looks like state, and unless the guard
     /// accepts the value, and it lies between the floor of trim and the limit in force.
     pub fn advised_retention_ms(&self, outage_ms: i64) -> Option<i64> {
-        if self.partition_without_reader().is_some() {
+        // A value for the topic promises nothing on a partition with limits of its own.
+        if self.partition_without_reader().is_some() || self.has_partition_limits() {
             return None;
         }
         let lowest_ms = self.lowering_ms().filter(|_| self.looks_like_state().is_none())?;
@@ -124,6 +127,37 @@ impl TopicSurvey {
         let advised_ms = round_retention_ms(needed_ms.fold(lowest_ms, i64::max));
         let limit_ms = self.limits?.age_ms.unwrap_or(i64::MAX);
         (advised_ms < limit_ms && Some(advised_ms) > self.trim_older_than_ms).then_some(advised_ms)
+    }
+
+    /// The partition on which a reader has lost most, or else is closest to a loss.
+    pub(super) fn tightest_for(&self, reader: &ReaderSurvey) -> Option<&PartitionSurvey> {
+        let tightest = reader.positions.iter().min_by_key(|one| {
+            // Without a rate of writes, a size limit may be reached at any time.
+            let left_ms = one
+                .headroom_ms
+                .filter(|_| one.headroom_bytes.is_none())
+                .or(one.headroom_bytes.map(|_| 0));
+            (
+                Reverse(one.lost),
+                one.headroom_ms.unwrap_or(i64::MAX).min(DAY_MS),
+                left_ms.unwrap_or(i64::MAX),
+            )
+        })?;
+        self.partition(tightest.partition)
+    }
+
+    /// What to raise for a reader, and where.
+    pub(super) fn raise_advice_for(&self, reader: &ReaderSurvey) -> String {
+        match self
+            .tightest_for(reader)
+            .and_then(|one| Some((one.partition, one.limits?)))
+        {
+            Some((number, own)) => format!(
+                "{} for partition {number} in spec.partitionConfig",
+                own.raise_advice_for(reader)
+            ),
+            None => self.limits.unwrap_or_default().raise_advice_for(reader),
+        }
     }
 
     /// Takes back its advice if this verdict on a pending change waits for a reader: its groups may not be lasting readers.

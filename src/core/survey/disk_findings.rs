@@ -28,10 +28,15 @@ impl TopicSurvey {
             KeptBy::ActiveSegment => (
                 FindingKind::OverSizeLimit,
                 format!(
-                    "partition {number} holds {} under a retention.bytes of {}, because only whole segments go; {}",
+                    "partition {number} holds {} under a retention.bytes of {}, because only whole segments go{}",
                     about_bytes(size),
-                    show_bytes(self.limits?.size_bytes.filter(|limit| size / 2 >= *limit)?),
-                    self.shown_ceiling()?
+                    show_bytes(
+                        self.limits_on(partition)?
+                            .size_bytes
+                            .filter(|limit| size / 2 >= *limit)?
+                    ),
+                    self.shown_ceiling()
+                        .map_or_else(String::new, |ceiling| format!("; {ceiling}"))
                 ),
             ),
             KeptBy::Uploads => (

@@ -226,8 +226,14 @@ impl TopicSurvey {
                 text::shell_word(&reader.name)
             )
         };
-        let raise = self.limits.unwrap_or_default().raise_advice_for(reader);
-        let next_step = format!("start its consumers or raise {raise}; if it is abandoned, {ignore}");
+        let has_time = lost == 0
+            && reader.headroom_bytes().is_none()
+            && reader.headroom_ms() >= Some(ABANDONED_AFTER_MS);
+        let raise = match has_time {
+            true => String::new(),
+            false => format!(" or raise {}", self.raise_advice_for(reader)),
+        };
+        let next_step = format!("start its consumers{raise}; if it is abandoned, {ignore}");
         let kind = if lost > 0 || behind_ms >= ABANDONED_AFTER_MS {
             FindingKind::AbandonedGroup
         } else {
@@ -240,7 +246,9 @@ impl TopicSurvey {
     }
 
     fn reader_in_danger(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
-        let limit_ms = self.limits.and_then(|limits| limits.age_ms);
+        let limit_ms = self
+            .tightest_for(reader)
+            .and_then(|one| self.limits_on(one)?.age_ms);
         let is_close = reader.backlog().lag > 0
             && reader
                 .headroom_ms()
@@ -255,10 +263,7 @@ impl TopicSurvey {
             text::name(&reader.name),
             loss(reader)?
         );
-        let next_step = format!(
-            "let it catch up, or raise {}",
-            self.limits.unwrap_or_default().raise_advice_for(reader)
-        );
+        let next_step = format!("let it catch up, or raise {}", self.raise_advice_for(reader));
         Some(TopicFinding {
             group: Some(reader.name.clone()),
             ..self.finding(
@@ -327,6 +332,9 @@ impl TopicSurvey {
             size.unwrap_or(0),
             message,
             match expires_in_ms.and(self.looks_like_state()).and(self.limits) {
+                Some(_) if self.has_partition_limits() => {
+                    "read them, or raise the limits of their partitions".to_owned()
+                }
                 Some(limits) => format!("read them, or raise {}", limits.raise_advice()),
                 None => self.unless_state(next_step),
             },
@@ -335,10 +343,16 @@ impl TopicSurvey {
 
     /// When `retention.ms` takes the oldest record of a topic that has no reader at all, if that is soon, ms.
     fn unread_expires_in_ms(&self, now_ms: i64) -> Option<i64> {
-        let limit_ms = self.limits?.age_ms.filter(|_| self.readers.is_empty())?;
-        let oldest_ms = self.filled().filter_map(|one| one.oldest_ms).min()?;
-        let left_ms = oldest_ms.saturating_add(limit_ms).saturating_sub(now_ms).max(0);
-        is_short_headroom(left_ms, Some(limit_ms)).then_some(left_ms)
+        let expiring = self.filled().filter_map(|one| {
+            let limit_ms = self.limits_on(one)?.age_ms.filter(|_| self.readers.is_empty())?;
+            let left_ms = one
+                .oldest_ms?
+                .saturating_add(limit_ms)
+                .saturating_sub(now_ms)
+                .max(0);
+            is_short_headroom(left_ms, Some(limit_ms)).then_some(left_ms)
+        });
+        expiring.min()
     }
 
     fn below_min_age(&self, now_ms: i64) -> Option<TopicFinding> {
@@ -363,18 +377,18 @@ impl TopicSurvey {
     }
 
     fn past_retention(&self, now_ms: i64) -> Option<TopicFinding> {
-        let limit_ms = self.limits?.age_ms?;
-        let overdue_ms = now_ms.saturating_sub(limit_ms.saturating_add(limit_ms.max(OVERDUE_AFTER_MS)));
         let overdue = || {
-            self.filled()
-                .filter(|one| one.oldest_ms.is_some_and(|oldest_ms| oldest_ms < overdue_ms))
+            self.filled().filter_map(|one| {
+                let limit_ms = self.limits_on(one)?.age_ms?;
+                let overdue_ms =
+                    now_ms.saturating_sub(limit_ms.saturating_add(limit_ms.max(OVERDUE_AFTER_MS)));
+                Some((one.oldest_ms.filter(|ms| *ms < overdue_ms)?, limit_ms, one))
+            })
         };
-        let (oldest_ms, first) = overdue()
-            .filter_map(|one| Some((one.oldest_ms?, one)))
-            .min_by_key(|found| found.0)?;
+        let (oldest_ms, limit_ms, first) = overdue().min_by_key(|found| found.0)?;
         // As if records had arrived evenly.
-        let expired = overdue().filter_map(|one| {
-            let (oldest_ms, total) = (one.oldest_ms?, one.above_start(one.total_bytes?));
+        let expired = overdue().filter_map(|(oldest_ms, limit_ms, one)| {
+            let total = one.above_start(one.total_bytes?);
             let span_ms = one
                 .newest_ms
                 .unwrap_or(now_ms)

@@ -277,14 +277,19 @@ impl TopicSurvey {
     /// Its limits if it has readers and all are at the end. They are then 0 s behind, so the limits are their headroom.
     fn limits_at_end(&self) -> RetentionLimits {
         let is_read = self.counted().next().is_some() && self.counted().all(|reader| reader.lag() == Some(0));
-        let limits = self
-            .partitions
-            .iter()
-            .filter_map(|one| one.limits.or(self.limits));
+        let limits = self.partitions.iter().filter_map(|one| self.limits_on(one));
         limits
             .reduce(RetentionLimits::or_tighter)
             .filter(|_| is_read)
             .unwrap_or_default()
+    }
+
+    fn limits_on(&self, partition: &PartitionSurvey) -> Option<RetentionLimits> {
+        partition.limits.or(self.limits)
+    }
+
+    fn has_partition_limits(&self) -> bool {
+        self.partitions.iter().any(|one| one.limits.is_some())
     }
 
     /// Its own limits, and those of the partitions that have others.

@@ -84,7 +84,11 @@ impl TopicSurvey {
     /// no lasting reader.
     pub fn proposed_floor_ms(&self, chosen_ms: Option<i64>) -> Option<i64> {
         let ceiling_ms = self.limits?.age_ms.unwrap_or(i64::MAX);
-        let round_ms = FLOORS_MS.into_iter().find(|ms| *ms >= ceiling_ms / 10);
+        let longest_ms = self
+            .all_limits()
+            .filter_map(|limits| limits.age_ms)
+            .fold(ceiling_ms, i64::max);
+        let round_ms = FLOORS_MS.into_iter().find(|ms| *ms >= longest_ms / 10);
         let least_ms = self.min_age_ms.unwrap_or(0);
         let floor_ms = chosen_ms.unwrap_or(round_ms.unwrap_or(7 * DAY_MS).max(least_ms));
         let can_trim = self.looks_like_state().is_none() && !self.internal && self.has_known_reader();

@@ -157,7 +157,17 @@ pub(crate) fn warn_of_trim(
         topic_id: format_id(record.id),
         trim: first.policy(),
         policy,
-        retention_ms: promises::rules(proposed, -1).age_limit_ms(),
+        retention_ms: proposed
+            .partition_config
+            .keys()
+            .chain([&-1])
+            .try_fold(0, |longest_ms, partition| {
+                Some(
+                    promises::rules(proposed, *partition)
+                        .age_limit_ms()?
+                        .max(longest_ms),
+                )
+            }),
         cuts: first.cuts(log_end),
         readers,
     };

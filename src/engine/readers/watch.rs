@@ -235,10 +235,13 @@ impl ReaderWatch {
             let limits = state
                 .log(*partition)
                 .map(|log| limits_of(&Rules::from(&*log.settings())));
+            let raise = limits.unwrap_or_default().raise_advice();
+            let has_own_settings = state.record.baseline().partition_config.contains_key(partition);
             let cure = match by_trim.contains(key) {
                 true => "trim waits for a consumer without a group only ten minutes, so list it under spec.readers.declared"
                     .to_owned(),
-                false => format!("let it catch up, or raise {}", limits.unwrap_or_default().raise_advice()),
+                false if has_own_settings => format!("let it catch up, or raise {raise} in spec.partitionConfig"),
+                false => format!("let it catch up, or raise {raise}"),
             };
             let message = format!(
                 "{} is about to lose records of topic {topic} partition {partition}: its headroom is below the alert \

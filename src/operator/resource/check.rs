@@ -271,7 +271,7 @@ pub fn given_twice(second: &MapEntry) -> String {
              put the merge key first"
         );
     }
-    format!("is given twice, again in line {line}; remove one")
+    format!("is given twice, again in line {line}; merge them or remove one")
 }
 
 fn list(items: &[Node], schema: &JSONSchemaProps, path: &Path, violations: &mut Violations) -> Option<Json> {

@@ -34,7 +34,7 @@ pub(super) fn of_log(
         topic,
         settings,
         partition,
-        limits: partition.limits.or(topic.limits)?,
+        limits: topic.limits_on(partition)?,
         offsets: *partition.offsets.as_ref().ok()?,
         size: partition.size_bytes.filter(|bytes| *bytes > 0)?,
         now_ms,

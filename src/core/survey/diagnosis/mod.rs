@@ -198,7 +198,7 @@ impl TopicSurvey {
     pub fn goes_early(&self, now_ms: i64) -> Option<GoesEarly> {
         /// The year 2001, in seconds.
         const FIRST_SECOND: i64 = 1_000_000_000;
-        let limits_of = |one: &PartitionSurvey| one.limits.or(self.limits).unwrap_or_default();
+        let limits_of = |one: &PartitionSurvey| self.limits_on(one).unwrap_or_default();
         let seconds = FIRST_SECOND..now_ms.saturating_add(365 * DAY_MS) / 1_000;
         let has_seconds = |one: &PartitionSurvey| {
             let stamp = one.newest_ms.or(one.oldest_ms);
@@ -232,10 +232,9 @@ impl TopicSurvey {
     /// The most bytes that its size limit lets it take: a segment more than the limit, on each replica of each partition.
     pub fn size_ceiling_bytes(&self) -> Option<i64> {
         let settings = self.disk.as_ref().filter(|settings| settings.remote.is_none())?;
-        let is_uniform = self.partitions.iter().all(|one| one.limits.is_none());
         let each = self
             .limits
-            .filter(|_| is_uniform)?
+            .filter(|_| !self.has_partition_limits())?
             .size_bytes?
             .saturating_add(settings.segment_bytes);
         let logs = i64::try_from(self.partitions.len() * self.replicas).ok()?;

@@ -1,7 +1,7 @@
 //! A diagnosis in words, and its step as commands.
 use super::step::NoStep;
 use super::{DiskSettings, Examined, FreeingStep, KeptBy, RemoteStorage};
-use crate::survey::{PartitionSurvey, ReaderSurvey, TopicSurvey};
+use crate::survey::{PartitionSurvey, ReaderSurvey, RetentionLimits, TopicSurvey};
 use crate::telemetry::text;
 use crate::trim::list_readers;
 use crate::units::{HOUR_MS, about_bytes, about_duration_ms, rounded_up, show_bytes, show_duration_ms};
@@ -168,6 +168,9 @@ impl FreeingStep {
 impl TopicSurvey {
     /// Its limits: `7d or 2Gi`, `compact`. Each value that it inherits from the brokers is followed by `mark`.
     pub fn shown_limits(&self, mark: &str) -> Option<String> {
+        if self.has_partition_limits() {
+            return self.shown_partition_limits();
+        }
         let limits = self.limits?;
         let marked =
             |value: String, key: &str| match self.disk.as_ref().is_some_and(|disk| disk.inherits(key)) {
@@ -187,6 +190,34 @@ impl TopicSurvey {
             (false, true) => format!("{limits}, compact"),
             (false, false) => limits,
         })
+    }
+
+    /// `2d to 30d or 1Gi to unlimited`.
+    fn shown_partition_limits(&self) -> Option<String> {
+        let range = |limit: fn(RetentionLimits) -> Option<i64>, show: fn(i64) -> String| {
+            let all = self
+                .partitions
+                .iter()
+                .map(|one| self.limits_on(one).and_then(limit));
+            let (least, most) = (
+                all.clone().flatten().min()?,
+                all.map(|one| one.unwrap_or(i64::MAX)).max()?,
+            );
+            Some(match most {
+                _ if most == least => show(least),
+                i64::MAX => format!("{} to unlimited", show(least)),
+                _ => format!("{} to {}", show(least), show(most)),
+            })
+        };
+        let ranges = [
+            range(|one| one.age_ms, show_duration_ms),
+            range(|one| one.size_bytes, show_bytes),
+        ];
+        let shown = ranges
+            .into_iter()
+            .flatten()
+            .reduce(|age, size| format!("{age} or {size}"));
+        shown.or(self.limits.map(|_| "unlimited".to_owned()))
     }
 
     /// What its size limit comes to, as a clause.

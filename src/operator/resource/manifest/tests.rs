@@ -98,7 +98,9 @@ fn errors_of_form_name_line_field_and_what_is_allowed() {
         // J10: both forms at once.
         (
             "  config: {retention.ms: 7d, retention.ms: 604800000}\n",
-            vec!["line 6: spec.config.retention.ms: is given twice, again in line 6; remove one"],
+            vec![
+                "line 6: spec.config.retention.ms: is given twice, again in line 6; merge them or remove one",
+            ],
         ),
         (
             "  config:\n    retention.ms:\n    retention.bytes: null\n",
