@@ -13,7 +13,6 @@ pub mod max_age;
 pub mod min_age;
 pub mod names;
 pub mod newtypes;
-pub mod note;
 pub mod positions;
 #[cfg(feature = "test-support")]
 pub mod random;
@@ -29,6 +28,7 @@ pub mod survey;
 pub mod telemetry;
 pub mod trim;
 pub mod units;
+pub mod write_intent;
 
 /// The version that `--version` prints: the release and the commit it was built from.
 pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("TIDEMARK_COMMIT"), ")");

@@ -287,7 +287,7 @@ pub struct MaxAgeCheck<'a> {
 impl MaxAgeCheck<'_> {
     /// Decides the condition. A plan, which checks settings alone, passes no `timestamps`. `None` where no
     /// settings are known and no record is overdue: what was not checked is not reported as kept.
-    pub fn decide(&self, timestamps: &[PartitionTimestamps], now_ms: i64) -> Option<MaxAgeFinding> {
+    pub fn finding(&self, timestamps: &[PartitionTimestamps], now_ms: i64) -> Option<MaxAgeFinding> {
         let (topic, max_age) = (self.topic, show_max_age(self.max_age_ms));
         let stay = LongestStay::from_settings(self.settings);
         let too_long = stay.filter(|stay| stay.exceeds(self.max_age_ms));
@@ -312,9 +312,9 @@ impl MaxAgeCheck<'_> {
         Some(MaxAgeFinding { reason, message })
     }
 
-    /// [`Self::decide`] with the figures of a status.
+    /// [`Self::finding`] with the figures of a status.
     pub fn observed(&self, timestamps: &[PartitionTimestamps], now_ms: i64) -> Option<ObservedMaxAge> {
-        let MaxAgeFinding { reason, message } = self.decide(timestamps, now_ms)?;
+        let MaxAgeFinding { reason, message } = self.finding(timestamps, now_ms)?;
         let firsts = timestamps.iter().filter_map(|found| found.first_ms);
         Some(ObservedMaxAge {
             max_age_ms: self.max_age_ms,

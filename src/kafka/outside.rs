@@ -3,9 +3,9 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::keys::effects::{KeyEffect, deciding_keys, effect, keeps_as_long, rank};
-use tidemark_core::note::NotedLog;
 use tidemark_core::retention::{CountedPosition, counted_readers};
 use tidemark_core::settings::Overrides;
+use tidemark_core::write_intent::NotedLog;
 
 use crate::apply::rollback::{DeletedUnread, lost_since};
 use crate::check::tightening::Tightening;

@@ -32,7 +32,7 @@ fn check<'a>(max_age: &str, settings: &'a [AgeSettings]) -> MaxAgeCheck<'a> {
 }
 
 fn message(check: MaxAgeCheck<'_>) -> String {
-    check.decide(&[], NOW).unwrap().message
+    check.finding(&[], NOW).unwrap().message
 }
 
 fn reason(settings: AgeSettings, first_ms: Option<i64>, largest_ms: Option<i64>) -> Reason {
@@ -41,7 +41,10 @@ fn reason(settings: AgeSettings, first_ms: Option<i64>, largest_ms: Option<i64>)
         first_ms,
         largest_ms,
     }];
-    check("24h", &[settings]).decide(&timestamps, NOW).unwrap().reason
+    check("24h", &[settings])
+        .finding(&timestamps, NOW)
+        .unwrap()
+        .reason
 }
 
 #[test]
@@ -58,8 +61,8 @@ fn a_day_of_retention_does_not_keep_a_day() {
 
 #[test]
 fn the_bound_itself_is_kept() {
-    assert!(check("1386m", &[good()]).decide(&[], NOW).unwrap().is_ok());
-    assert!(!check("83159999", &[good()]).decide(&[], NOW).unwrap().is_ok());
+    assert!(check("1386m", &[good()]).finding(&[], NOW).unwrap().is_ok());
+    assert!(!check("83159999", &[good()]).finding(&[], NOW).unwrap().is_ok());
 }
 
 #[test]
@@ -129,7 +132,7 @@ fn old_records_and_future_timestamps_are_overdue() {
 
 #[test]
 fn unknown_settings_are_not_reported_as_kept() {
-    assert_eq!(check("24h", &[]).decide(&[], NOW), None);
+    assert_eq!(check("24h", &[]).finding(&[], NOW), None);
 }
 
 #[test]

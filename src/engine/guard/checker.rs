@@ -13,12 +13,12 @@ use tidemark_core::retention::{
 use tidemark_core::telemetry::clock::millis;
 
 use crate::guard::compaction::DataTimes;
-use crate::guard::decide::DeclaredTopic;
 use crate::guard::evaluation::Evaluation;
 use crate::guard::facts::ProposedChange;
 use crate::guard::in_the_way::describe_readers;
 use crate::guard::layers;
 use crate::guard::slowest::SlowestReader;
+use crate::guard::transition::DeclaredTopic;
 use crate::readers::{TopicReaders, declared};
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::TopicState;

@@ -7,8 +7,8 @@ use tidemark_core::contract::{DeclaredReader, DesiredTopic, NotApplied, Partitio
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
 
-use crate::guard::decide::DeclaredTopic;
 use crate::guard::pending::PendingTarget;
+use crate::guard::transition::DeclaredTopic;
 use crate::refusal::Refusal;
 use crate::topics::alter;
 use crate::topics::record::TopicRecord;

@@ -8,8 +8,8 @@ use tidemark_core::deletion::{DeletionEffect, describe_delay, describe_pending};
 use tidemark_core::reason::Reason;
 
 use super::Guard;
-use super::decide::{Change, DeletedBy, PendingUpdate, Transition};
 use super::declare::check_declared;
+use super::transition::{Change, DeletedBy, PendingUpdate, Transition};
 use crate::refusal::Refusal;
 use crate::topics::catalog::TopicState;
 use crate::topics::record::TopicRecord;

@@ -4,8 +4,8 @@ use tidemark_core::keys::effects::{decide_alike, deciding_overrides};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::DRIFT_REQUEST;
 
-use super::decide::{Change, PendingUpdate, Transition};
 use super::pending::{PendingRecord, PendingTarget};
+use super::transition::{Change, PendingUpdate, Transition};
 
 /// The history is reset only when the Topic declares new settings. Otherwise a Kafka client could apply the
 /// change that is blocked for the Topic.

@@ -1,7 +1,7 @@
 //! The one way for every change that could delete records a reader has not read: settings, record deletion
 //! and topic deletion, from a Topic resource or a Kafka client.
 //!
-//! `checker` reads the facts for the shared [`decision`](tidemark_core::decision), `decide` works out all that follows
+//! `checker` reads the facts for the shared [`decision`](tidemark_core::decision), `transition` works out all that follows
 //! from it, and `Guard` commits that as a whole.
 //!
 //! Invariants:
@@ -17,7 +17,6 @@
 pub(crate) mod accepted_losses;
 pub(crate) mod checker;
 pub(crate) mod compaction;
-pub(crate) mod decide;
 pub(crate) mod declare;
 mod deletion;
 pub(crate) mod evaluation;
@@ -32,13 +31,13 @@ pub(crate) mod pending_runner;
 pub(crate) mod planned;
 mod records;
 pub(crate) mod slowest;
+pub(crate) mod transition;
 pub(crate) mod trim_spec;
 
 use std::sync::Arc;
 
 pub(crate) use accepted_losses::LossLedger;
 use checker::{Checker, Proposal};
-use decide::{Change, ChangeFacts, DeletedBy, PendingFacts, PendingUpdate, TopicChange, Transition, decide};
 use evaluation::Evaluation;
 use pending::{BeforeCheck, Pending, PendingChanges};
 use tidemark_broker::broker::ConfigChange;
@@ -53,6 +52,9 @@ use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_log::delete::{DeleteRecordsError, HIGH_WATERMARK};
 use tidemark_log::store::{Batch, Table};
+use transition::{
+    Change, ChangeFacts, DeletedBy, PendingFacts, PendingUpdate, TopicChange, Transition, transition,
+};
 
 use crate::config::EngineConfig;
 use crate::events::Events;
@@ -154,7 +156,7 @@ impl Guard {
             headroom_ms: self.checker.headroom_ms(policy),
         };
         let is_resumed = matches!(change, Change::Resume(_));
-        let mut transition = decide(change, &facts);
+        let mut transition = transition(change, &facts);
         if plan.is_some() {
             return Ok(transition.verdict);
         }
@@ -477,7 +479,7 @@ impl Guard {
             return allowed(verdict);
         }
         if !dry_run && layers != topic.record.layers {
-            let transition = decide::alter_unguarded(&topic.record, layers, self.config.clock.wall_ms());
+            let transition = transition::alter_unguarded(&topic.record, layers, self.config.clock.wall_ms());
             self.commit_unchecked(&lock, &topic, transition)?;
         }
         Ok(())

@@ -7,9 +7,9 @@ use tidemark_core::contract::{EventKind, Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_log::store::{Batch, Table};
 
-use crate::guard::decide::{Change, DeletedBy, PendingUpdate, Transition};
 use crate::guard::pending::{PartitionState, Pending, PendingRecord, PendingTarget};
-use crate::guard::{Guard, decide};
+use crate::guard::transition::{Change, DeletedBy, PendingUpdate, Transition};
+use crate::guard::{Guard, transition};
 use crate::refusal::Refusal;
 use crate::topics::catalog::TopicState;
 use crate::topics::record::TopicRecord;
@@ -69,7 +69,7 @@ impl PendingRunner {
     /// Part of a change is in force whose rest is not pending any more: the change is unknown, so no part of
     /// it stays in force.
     fn take_back(&self, lock: &TopicLock<'_>, topic: &Arc<TopicState>) -> Result<(), Refusal> {
-        if let Some(transition) = decide::take_back(&topic.record, self.guard.config.clock.wall_ms()) {
+        if let Some(transition) = transition::take_back(&topic.record, self.guard.config.clock.wall_ms()) {
             self.guard.commit_unchecked(lock, topic, transition)?;
         }
         Ok(())

@@ -176,7 +176,7 @@ impl AgeWatch {
             return declared.unchecked(Reason::Progressing, "the topic has not been read yet");
         };
         let settings = ages.settings.as_ref();
-        declared.decide(settings, &ages.timestamps, ages.failure.as_ref(), ages.read_ms)
+        declared.condition(settings, &ages.timestamps, ages.failure.as_ref(), ages.read_ms)
     }
 }
 
@@ -198,7 +198,7 @@ impl TopicAges {
 
 impl DeclaredMaxAge<'_> {
     /// What is known to break the promise is reported; that it is kept, only where nothing is missing.
-    pub(crate) fn decide(
+    pub(crate) fn condition(
         self,
         settings: Result<&LifetimeSettings, &ClusterError>,
         timestamps: &[PartitionTimestamps],

@@ -7,11 +7,11 @@ use futures::future::try_join_all;
 use tidemark_core::contract::{OnLoss, Outcome, Verdict};
 use tidemark_core::decision::{Decision, decide};
 use tidemark_core::keys::effects::is_deciding;
-use tidemark_core::note::{Note, NotedLog};
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_core::write_intent::{NotedLog, WriteIntent};
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
@@ -181,7 +181,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             Step::Store(note) => {
                 let (at_ms, logs) = (self.clock.wall_ms(), changed.logs.clone());
-                managed.change.unverified = Some(Box::new(Note { at_ms, logs, ..note }));
+                managed.change.unverified = Some(Box::new(WriteIntent { at_ms, logs, ..note }));
                 self.topics.store(self.topic, managed).await?;
             }
             Step::Alter(edits) => {
@@ -237,7 +237,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     /// When a key is reset to the default of a broker that does not answer.
     pub(crate) async fn permit_raise(
         &self,
-        change: &Note,
+        change: &WriteIntent,
         read_at: Instant,
     ) -> Result<Option<Permit>, PlanError> {
         if let Some(permit) = Permit::raise(self.topic, change, read_at) {
@@ -280,7 +280,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     /// When one of these does not answer.
     pub(crate) async fn permit_raises(
         &self,
-        change: &Note,
+        change: &WriteIntent,
         read_at: Instant,
     ) -> Result<Option<(Permit, Overrides)>, PlanError> {
         let edits = edits(&change.before, &change.after);

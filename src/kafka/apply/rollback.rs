@@ -7,8 +7,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidemark_core::contract::{ReadersPolicy, Verdict};
 use tidemark_core::keys::shortened;
-use tidemark_core::note::NotedLog;
 use tidemark_core::retention::{CountedPosition, counted_readers};
+use tidemark_core::write_intent::NotedLog;
 
 use crate::observe::state::ClusterState;
 

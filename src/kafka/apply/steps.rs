@@ -1,11 +1,11 @@
 //! Applies a lowering to a cluster, where check and change are not atomic: check, note, alter, verify, and
 //! roll back where a reader moved in between.
 //!
-//! Pure: [`Apply::next`] names the step to take, [`Apply::report`] takes its result. The [`Note`] is stored
+//! Pure: [`Apply::next`] names the step to take, [`Apply::report`] takes its result. The [`WriteIntent`] is stored
 //! before the cluster is altered and dropped after the last step, so that a restart at any point continues
 //! where the change may be in force ([`Apply::resume`]).
-pub use tidemark_core::note::Note;
 use tidemark_core::settings::Overrides;
+pub use tidemark_core::write_intent::{WriteIntent, WriteIntent as Note};
 use tidemark_protocol::admin::ConfigEdit;
 
 pub use crate::edits::edits;
@@ -18,7 +18,7 @@ pub enum Step {
     /// Check every reader under the new settings.
     Check,
     /// Store this note.
-    Store(Note),
+    Store(WriteIntent),
     /// Alter the topic: all edits in one request, of which Kafka takes all or none.
     Alter(Vec<ConfigEdit>),
     /// Wait for this long, ms: a broker takes a moment to apply settings, and a reader to move.
@@ -78,7 +78,7 @@ const VERIFY_AGAIN_MS: u64 = 1_000;
 /// A lowering on its way to a cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Apply {
-    note: Note,
+    note: WriteIntent,
     state: State,
 }
 
@@ -104,7 +104,7 @@ enum State {
 
 impl Apply {
     /// A change that was not begun.
-    pub fn new(note: Note) -> Self {
+    pub fn new(note: WriteIntent) -> Self {
         Self {
             note,
             state: State::Asking,
@@ -112,14 +112,14 @@ impl Apply {
     }
 
     /// A change whose note was found at a start: it may be in force.
-    pub fn resume(note: Note) -> Self {
+    pub fn resume(note: WriteIntent) -> Self {
         Self {
             note,
             state: State::Verifying { again: false },
         }
     }
 
-    pub(crate) fn note(&self) -> &Note {
+    pub(crate) fn note(&self) -> &WriteIntent {
         &self.note
     }
 

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use tidemark_core::contract::{EventKind, OnLoss, Outcome, ProblemCode, ReadersPolicy, Verdict};
 use tidemark_core::decision::{self, Facts, Fate, decide};
 use tidemark_core::keys::effects::{effect, only_raises};
-use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{TableChange, counted_readers, released_by_absence};
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
+use tidemark_core::write_intent::WriteIntent;
 use tokio::time::Instant;
 
 use super::cluster::Cluster;
@@ -124,7 +124,7 @@ impl Changes<'_> {
         managed: &mut TopicRecord,
         run: LoweringRun<'_>,
     ) -> Result<Option<(Verdict, Option<EventKind>)>, StorageError> {
-        self.end_noted(topic, managed).await?;
+        self.finish_unverified(topic, managed).await?;
         let Some(pending) = managed
             .change
             .pending()
@@ -141,13 +141,13 @@ impl Changes<'_> {
     }
 
     /// After a crash in the middle of a change: it may be in force, and its readers were not checked since.
-    pub(super) async fn end_noted(
+    pub(super) async fn finish_unverified(
         &self,
         topic: &Arc<str>,
         managed: &mut TopicRecord,
     ) -> Result<(), StorageError> {
-        if let Some(note) = managed.change.unverified.clone() {
-            let changed = self.run_change(topic, managed, &note, Apply::resume).await?;
+        if let Some(intent) = managed.change.unverified.clone() {
+            let changed = self.run_change(topic, managed, &intent, Apply::resume).await?;
             tracing::info!(%topic, outcome = ?changed.outcome, "finished an interrupted change");
         }
         Ok(())
@@ -180,26 +180,26 @@ impl Changes<'_> {
                 .emit(EventKind::TopicChanged, topic, managed, message);
         }
         managed.change.history = history(managed, declared, &before);
-        let note = Note {
+        let intent = WriteIntent {
             request_id: declared.request_id.to_owned(),
             after: managed.overrides_after(&before, declared.config),
             before,
-            ..Note::default()
+            ..WriteIntent::default()
         };
-        let (manages, rival) = (self.cluster.mode.manages(), self.cluster.rival(topic));
-        let raise = match manages && rival.is_none() {
-            true => self.permit_raise(topic, &note, read_at).await?,
+        let (manages, competitor) = (self.cluster.mode.manages(), self.cluster.competitor(topic));
+        let raise = match manages && competitor.is_none() {
+            true => self.permit_raise(topic, &intent, read_at).await?,
             false => None,
         };
         let action = decide_change(DeclaredChange {
-            differs: note.before != note.after,
+            differs: intent.before != intent.after,
             lowers: raise.is_none(),
             manages,
-            rival: rival.as_ref(),
+            competitor: competitor.as_ref(),
             queues: matches!(run, LoweringRun::Queued | LoweringRun::Pending(_)),
         });
-        let table = match rival {
-            None => Some(Box::pin(self.table_change(topic, managed, &note)).await?),
+        let table = match competitor {
+            None => Some(Box::pin(self.table_change(topic, managed, &intent)).await?),
             Some(_) => None,
         };
         if table == Some(TableChange::Uncompacted) && !managed.remembered.was_compacted {
@@ -211,9 +211,9 @@ impl Changes<'_> {
         let mut verdict = if limits_table && managed.readers.on_loss != OnLoss::Allow {
             Verdict::of(Outcome::Refused, Reason::CompactedData, String::new())
         } else if let (ChangeAction::Alter, Some(permit)) = (action, raise) {
-            Box::pin(self.raise(managed, &note, permit)).await?
+            Box::pin(self.raise(managed, &intent, permit)).await?
         } else {
-            Box::pin(self.act(topic, managed, (&note, read_at), action, run)).await?
+            Box::pin(self.act(topic, managed, (&intent, read_at), action, run)).await?
         };
         if limits_table {
             guard_compacted_data(&mut verdict, topic, managed.readers.on_loss);
@@ -246,30 +246,30 @@ impl Changes<'_> {
     async fn permit_raise(
         &self,
         topic: &Arc<str>,
-        note: &Note,
+        intent: &WriteIntent,
         read_at: Instant,
     ) -> Result<Option<Permit>, PlanError> {
         if let Ok(polled) = self.cluster.observer.settings().for_topic(topic)
             && polled.silent.is_none()
-            && !only_raises(&note.before, &note.after)
+            && !only_raises(&intent.before, &intent.after)
         {
             let under = |overrides: &Overrides| polled.with_overrides(&Arc::new(overrides.clone()));
-            if let Ok(Some(_)) = Tightening::between(&under(&note.before), &under(&note.after)) {
+            if let Ok(Some(_)) = Tightening::between(&under(&intent.before), &under(&intent.after)) {
                 return Ok(None);
             }
         }
-        self.cluster.changing(topic).permit_raise(note, read_at).await
+        self.cluster.changing(topic).permit_raise(intent, read_at).await
     }
 
     async fn table_change(
         &self,
         topic: &Arc<str>,
         managed: &TopicRecord,
-        note: &Note,
+        intent: &WriteIntent,
     ) -> Result<TableChange, StorageError> {
         let edit = TableEdit {
             topic,
-            edits: &edits(&note.before, &note.after),
+            edits: &edits(&intent.before, &intent.after),
             was_compacted: managed.remembered.was_compacted,
             trims: managed.trim.is_some(),
         };
@@ -289,7 +289,7 @@ impl Changes<'_> {
         &self,
         topic: &Arc<str>,
         managed: &mut TopicRecord,
-        (note, read_at): (&Note, Instant),
+        (intent, read_at): (&WriteIntent, Instant),
         action: ChangeAction<'_>,
         run: LoweringRun<'_>,
     ) -> Result<Verdict, StorageError> {
@@ -298,14 +298,17 @@ impl Changes<'_> {
                 let message = format!("{topic} is as declared");
                 Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message))
             }
-            (ChangeAction::Yield(rival), _) => Ok(rival.verdict(topic)),
-            (ChangeAction::RaiseOnly(rival), _) => {
-                if let Some((permit, after)) =
-                    self.cluster.changing(topic).permit_raises(note, read_at).await?
+            (ChangeAction::Yield(competitor), _) => Ok(competitor.verdict(topic)),
+            (ChangeAction::RaiseOnly(competitor), _) => {
+                if let Some((permit, after)) = self
+                    .cluster
+                    .changing(topic)
+                    .permit_raises(intent, read_at)
+                    .await?
                 {
-                    let raised = Note {
+                    let raised = WriteIntent {
                         after,
-                        ..note.clone()
+                        ..intent.clone()
                     };
                     self.raise(managed, &raised, permit).await?;
                     // A declared value that has replaced a clamp stays when the clamp ends.
@@ -315,21 +318,21 @@ impl Changes<'_> {
                         }
                     }
                 }
-                Ok(rival.verdict(topic))
+                Ok(competitor.verdict(topic))
             }
-            (ChangeAction::CheckOnly, _) => self.would_be(topic, managed, note).await,
+            (ChangeAction::CheckOnly, _) => self.would_be(topic, managed, intent).await,
             (ChangeAction::Queue, LoweringRun::Pending(verdict)) => Ok(verdict.clone()),
             (ChangeAction::Queue, _) => {
-                let change = describe(&note.before, &note.after);
+                let change = describe(&intent.before, &intent.after);
                 let message = format!("{topic}: {change} is being checked against the readers");
                 Ok(Verdict::of(Outcome::Refused, Reason::Progressing, message))
             }
             (ChangeAction::Lower, LoweringRun::UnlessBlocked(state)) => {
-                self.lower_or_clamp(topic, managed, note, Some(state)).await
+                self.lower_or_clamp(topic, managed, intent, Some(state)).await
             }
             // Without the permit for a raise, nothing is altered unchecked.
             (ChangeAction::Lower | ChangeAction::Alter, _) => {
-                self.lower_or_clamp(topic, managed, note, None).await
+                self.lower_or_clamp(topic, managed, intent, None).await
             }
         }
     }
@@ -338,13 +341,13 @@ impl Changes<'_> {
     pub(super) async fn raise(
         &self,
         managed: &mut TopicRecord,
-        note: &Note,
+        intent: &WriteIntent,
         permit: Permit,
     ) -> Result<Verdict, StorageError> {
         let (topic, mut edits) = (&Arc::clone(permit.topic()), permit.edits().to_vec());
         self.cluster.alter(permit).await?;
-        self.applied(topic, managed, note);
-        let change = describe(&note.before, &note.after);
+        self.applied(topic, managed, intent);
+        let change = describe(&intent.before, &intent.after);
         edits.retain(|edit| effect(&edit.name).is_none());
         let known = if edits.is_empty() {
             ": retention is not lowered"
@@ -357,15 +360,20 @@ impl Changes<'_> {
             let key = text::name(&unknown.name);
             verdict.add_not_checked(format!("what {key} deletes; Tidemark does not know this setting"));
         }
-        if let Some(facts) = Box::pin(self.facts_of_raise(topic, managed, note)).await {
+        if let Some(facts) = Box::pin(self.facts_of_raise(topic, managed, intent)).await {
             decide(facts).add_warnings_to(&mut verdict);
         }
         Ok(verdict)
     }
 
     /// By the defaults of the last poll, if that has the topic. `None` where they cannot be read, which stops no raise.
-    async fn facts_of_raise(&self, topic: &Arc<str>, managed: &TopicRecord, note: &Note) -> Option<Facts> {
-        let before = Arc::new(note.before.clone());
+    async fn facts_of_raise(
+        &self,
+        topic: &Arc<str>,
+        managed: &TopicRecord,
+        intent: &WriteIntent,
+    ) -> Option<Facts> {
+        let before = Arc::new(intent.before.clone());
         let settings = match self.cluster.observer.settings().for_topic(topic) {
             Ok(polled) => polled.with_overrides(&before),
             Err(_) => self
@@ -376,7 +384,7 @@ impl Changes<'_> {
                 .ok()?
                 .with_overrides(&before),
         };
-        let edits = decision::edits(&note.before, &note.after);
+        let edits = decision::edits(&intent.before, &intent.after);
         let change = SettingsChange::from_edits(&settings, &config_edits(&edits)).ok()?;
         Some(change.facts_of_raise(topic, edits, &managed.readers))
     }
@@ -385,10 +393,10 @@ impl Changes<'_> {
         &self,
         topic: &Arc<str>,
         managed: &mut TopicRecord,
-        note: &Note,
+        intent: &WriteIntent,
         state: Option<&ClusterState>,
     ) -> Result<Verdict, StorageError> {
-        let verdict = self.lower(topic, managed, note, state).await?;
+        let verdict = self.lower(topic, managed, intent, state).await?;
         if !is_clamped(&verdict, &managed.policy(), self.cluster.mode.manages()) {
             return Ok(verdict);
         }
@@ -396,7 +404,7 @@ impl Changes<'_> {
             // Records and readers may have come since the last poll.
             self.cluster.observer.outdate(topic);
         }
-        Box::pin(self.clamp(topic, managed, note, verdict)).await
+        Box::pin(self.clamp(topic, managed, intent, verdict)).await
     }
 
     /// Applies a lowering unless a reader would lose records, by `state` or by a new poll.
@@ -404,21 +412,21 @@ impl Changes<'_> {
         &self,
         topic: &Arc<str>,
         managed: &mut TopicRecord,
-        note: &Note,
+        intent: &WriteIntent,
         state: Option<&ClusterState>,
     ) -> Result<Verdict, StorageError> {
         if let Some(state) = state {
-            let verdict = self.check_change(topic, managed, note, state).await?;
+            let verdict = self.check_change(topic, managed, intent, state).await?;
             if verdict.verdict == Outcome::Refused {
                 return Ok(verdict);
             }
         }
-        if let Some(why) = LoweringBasis::new(self.cluster, self.lifetimes, managed, note).objection() {
-            let change = describe(&note.before, &note.after);
+        if let Some(why) = LoweringBasis::new(self.cluster, self.lifetimes, managed, intent).objection() {
+            let change = describe(&intent.before, &intent.after);
             let message = format!("{topic}: {change} blocked: {}", why.message);
             return Ok(Verdict::of(Outcome::Refused, why.reason, message));
         }
-        let changed = self.run_change(topic, managed, note, Apply::new).await?;
+        let changed = self.run_change(topic, managed, intent, Apply::new).await?;
         Ok(verdict_after(topic, changed))
     }
 
@@ -426,10 +434,10 @@ impl Changes<'_> {
         &self,
         topic: &Arc<str>,
         managed: &TopicRecord,
-        note: &Note,
+        intent: &WriteIntent,
         state: &ClusterState,
     ) -> Result<Verdict, StorageError> {
-        let edits = edits(&note.before, &note.after);
+        let edits = edits(&intent.before, &intent.after);
         let (change, now_ms) = ((topic, CheckedChange::Proposed(&edits)), self.cluster.now_ms());
         Ok(Box::pin(check(
             self.cluster.client(),
@@ -446,32 +454,32 @@ impl Changes<'_> {
         &self,
         topic: &Arc<str>,
         managed: &mut TopicRecord,
-        note: &Note,
-        begin: fn(Note) -> Apply,
+        intent: &WriteIntent,
+        begin: fn(WriteIntent) -> Apply,
     ) -> Result<Changed, StorageError> {
-        self.cluster.expect_overrides(topic, &note.before);
+        self.cluster.expect_overrides(topic, &intent.before);
         let sender = Sender {
-            authority: &LoweringBasis::new(self.cluster, self.lifetimes, managed, note),
+            authority: &LoweringBasis::new(self.cluster, self.lifetimes, managed, intent),
             ..self.cluster.sender()?
         };
         let changed = Box::pin(self.cluster.changing(topic).run_with(
             &sender,
             &self.cluster.checks,
-            begin(note.clone()),
+            begin(intent.clone()),
             managed,
         ))
         .await?;
         match changed.outcome {
-            ApplyOutcome::Applied => self.applied(topic, managed, note),
-            ApplyOutcome::RolledBack => self.report_rollback(topic, managed, note, &changed).await,
+            ApplyOutcome::Applied => self.applied(topic, managed, intent),
+            ApplyOutcome::RolledBack => self.report_rollback(topic, managed, intent, &changed).await,
             ApplyOutcome::Blocked | ApplyOutcome::Rejected | ApplyOutcome::NotApplied => {}
         }
         Ok(changed)
     }
 
-    fn applied(&self, topic: &str, managed: &mut TopicRecord, note: &Note) {
+    fn applied(&self, topic: &str, managed: &mut TopicRecord, intent: &WriteIntent) {
         managed.last_applied_ms = Some(self.cluster.now_ms());
-        self.cluster.expect_overrides(topic, &note.after);
+        self.cluster.expect_overrides(topic, &intent.after);
         self.cluster.states().update(topic, TopicState::outdate);
     }
 
@@ -480,12 +488,12 @@ impl Changes<'_> {
         &self,
         topic: &Arc<str>,
         managed: &TopicRecord,
-        note: &Note,
+        intent: &WriteIntent,
     ) -> Result<Verdict, StorageError> {
         let state = self.cluster.observer.state_with(topic).await?;
-        let mut verdict = self.check_change(topic, managed, note, &state).await?;
+        let mut verdict = self.check_change(topic, managed, intent, &state).await?;
         if verdict.verdict != Outcome::Refused {
-            let change = describe(&note.before, &note.after);
+            let change = describe(&intent.before, &intent.after);
             let why = self.cluster.mode.why_unchanged().unwrap_or_default();
             verdict.meet(Fate::OnlyObserved(&format!("{topic}: {change}"), &why));
         }
@@ -494,7 +502,13 @@ impl Changes<'_> {
 
     /// Reports a change that was set back: how long it was in force, and which records were deleted
     /// meanwhile.
-    async fn report_rollback(&self, topic: &Arc<str>, managed: &TopicRecord, note: &Note, changed: &Changed) {
+    async fn report_rollback(
+        &self,
+        topic: &Arc<str>,
+        managed: &TopicRecord,
+        intent: &WriteIntent,
+        changed: &Changed,
+    ) {
         let state = self.cluster.observer.fresh_state_with(topic).await.ok();
         let lost = state.and_then(|state| lost_since(&changed.logs, &state, topic, &managed.readers));
         self.cluster
@@ -516,7 +530,7 @@ impl Changes<'_> {
         };
         let message = format!(
             "{} was in force for {} and was rolled back; {cost}",
-            describe(&note.before, &note.after),
+            describe(&intent.before, &intent.after),
             about_duration_ms(changed.in_force_ms)
         );
         tracing::warn!(%topic, "{message}");

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use tidemark_core::contract::{EventKind, Outcome, Verdict};
 use tidemark_core::decision::Fate;
 use tidemark_core::keys::effects::LIMIT_KEYS;
-use tidemark_core::note::Note;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::units::about_duration_ms;
+use tidemark_core::write_intent::WriteIntent;
 use tokio::time::Instant;
 
 use super::changes::Changes;
@@ -26,7 +26,7 @@ impl Changes<'_> {
         &self,
         topic: &Arc<str>,
         managed: &mut TopicRecord,
-        change: &Note,
+        change: &WriteIntent,
         blocked: Verdict,
     ) -> Result<Verdict, StorageError> {
         let now_ms = self.cluster.now_ms();
@@ -57,7 +57,7 @@ impl Changes<'_> {
             at_ms,
             before: former.stored.clone(),
         };
-        // Stored with the note of a step: after a crash the limits on the cluster are not those from before.
+        // Stored with the intent of a step: after a crash the limits on the cluster are not those from before.
         managed.change.clamp = Some(record(last_step_ms.unwrap_or(0)));
         let accepted = self
             .first_accepted(topic, managed, (change, &steps), &state)
@@ -105,10 +105,10 @@ impl Changes<'_> {
             .former_limits(topic, &clamped.before)
             .await?
             .restored(&before);
-        let change = Note {
+        let change = WriteIntent {
             before,
             after,
-            ..Note::default()
+            ..WriteIntent::default()
         };
         if let Some((permit, raised)) = changing.permit_raises(&change, read_at).await? {
             self.cluster.alter(permit).await?;
@@ -138,11 +138,11 @@ impl Changes<'_> {
         &self,
         topic: &Arc<str>,
         managed: &mut TopicRecord,
-        (change, steps): (&Note, &'a [Overrides]),
+        (change, steps): (&WriteIntent, &'a [Overrides]),
         state: &ClusterState,
     ) -> Result<Option<&'a Overrides>, StorageError> {
         for after in steps {
-            let step = Note {
+            let step = WriteIntent {
                 after: after.clone(),
                 ..change.clone()
             };

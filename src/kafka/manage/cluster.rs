@@ -18,7 +18,7 @@ use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::observer::Observer;
 use crate::survey::Surveyor;
 use crate::topic::record::TopicRecord;
-use crate::topic::settings::{Rival, SettingsHistory};
+use crate::topic::settings::{CompetingWriter, SettingsHistory};
 use crate::topic::state::TopicStates;
 use crate::topic::store::ManagedTopics;
 use crate::write::permit::{Permit, WriteConditions};
@@ -150,16 +150,16 @@ impl Cluster {
     }
 
     /// Who else manages a topic. On a cluster that is only observed, that is no conflict.
-    pub fn rival(&self, topic: &str) -> Option<Rival> {
+    pub fn competitor(&self, topic: &str) -> Option<CompetingWriter> {
         if !self.mode.manages() {
             return None;
         }
         if let Some(name) = self.declared().kafka_topics.lock().get(topic) {
-            return Some(Rival::KafkaTopic(name.clone()));
+            return Some(CompetingWriter::KafkaTopic(name.clone()));
         }
         let now_ms = self.now_ms();
         self.states()
-            .read(topic, |state| state.settings.as_ref()?.rival(now_ms))
+            .read(topic, |state| state.settings.as_ref()?.competitor(now_ms))
     }
 
     pub fn emit(&self, kind: EventKind, topic: &str, managed: &TopicRecord, message: String) {
@@ -197,19 +197,19 @@ impl Cluster {
 
 impl Authority for Cluster {
     fn write_conditions(&self, topic: &str) -> WriteConditions {
-        let rival = self
-            .rival(topic)
-            .map(|rival| (rival.verdict(topic).message, rival));
-        let (kafka_topic, rival) = match rival {
-            Some((why, Rival::KafkaTopic(_))) => (Some(why), None),
-            Some((why, Rival::Unnamed)) => (None, Some(why)),
+        let competitor = self
+            .competitor(topic)
+            .map(|competitor| (competitor.verdict(topic).message, competitor));
+        let (kafka_topic, competitor) = match competitor {
+            Some((why, CompetingWriter::KafkaTopic(_))) => (Some(why), None),
+            Some((why, CompetingWriter::Unnamed)) => (None, Some(why)),
             None => (None, None),
         };
         WriteConditions {
             observes: self.mode.why_unchanged(),
             is_paused: self.is_paused(topic),
             kafka_topic,
-            rival,
+            competitor,
             ..WriteConditions::default()
         }
     }

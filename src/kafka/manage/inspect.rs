@@ -162,7 +162,7 @@ impl Manager {
             .survey(self.cluster.client(), now, &request, policy);
         let mut survey = Box::pin(surveyed).await;
         let managed = declared.all();
-        self.lifetimes().complete(&mut survey, &now.state, &managed);
+        self.trim_controller().complete(&mut survey, &now.state, &managed);
         // Trim is known only now.
         survey.diagnose(query.trim_older_than_ms);
         for topic in &mut survey.topics {
@@ -359,7 +359,9 @@ impl InspectStorage for Manager {
                 &managed.stored(),
             )
             .await?;
-            self.lifetimes().add_to(&mut observed, &managed, &state).await;
+            self.trim_controller()
+                .add_to(&mut observed, &managed, &state)
+                .await;
             observed.pending = managed.deletion.pending.as_deref().cloned().or(observed.pending);
             Ok(Some(observed))
         })

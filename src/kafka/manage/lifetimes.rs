@@ -51,8 +51,8 @@ pub(super) struct LifetimeMemory {
 }
 
 impl LifetimeMemory {
-    pub fn on<'a>(&'a self, cluster: &'a Cluster) -> Lifetimes<'a> {
-        Lifetimes {
+    pub fn on<'a>(&'a self, cluster: &'a Cluster) -> TrimController<'a> {
+        TrimController {
             cluster,
             memory: self,
         }
@@ -148,12 +148,12 @@ pub(super) struct PollStart {
 }
 
 /// Trims topics, and reports on trim and `maxAge`.
-pub(super) struct Lifetimes<'a> {
+pub(super) struct TrimController<'a> {
     pub cluster: &'a Cluster,
     pub memory: &'a LifetimeMemory,
 }
 
-impl Lifetimes<'_> {
+impl TrimController<'_> {
     /// To be taken before a poll: a topic that is changed from then on has other settings than the poll has.
     pub fn poll_start(&self) -> PollStart {
         let topics = self.cluster.topics().records().into_iter();
@@ -312,8 +312,11 @@ impl Lifetimes<'_> {
         if managed.paused || self.cluster.is_paused(topic) {
             return Some(TrimObstacle::paused());
         }
-        if let Some(rival) = self.cluster.rival(topic) {
-            return Some(TrimObstacle::new(Reason::Conflict, rival.verdict(topic).message));
+        if let Some(competitor) = self.cluster.competitor(topic) {
+            return Some(TrimObstacle::new(
+                Reason::Conflict,
+                competitor.verdict(topic).message,
+            ));
         }
         if managed.remembered.was_compacted {
             let cause = "the topic was compacted, and trim would delete the latest value of old keys; only \

@@ -60,7 +60,7 @@ use self::cluster::Cluster;
 pub use self::declarations::{AnnotatedTopic, Declarations, WatchedTopics};
 pub use self::exporter::Exporter;
 use self::inspect::LastSurvey;
-use self::lifetimes::{LifetimeMemory, Lifetimes};
+use self::lifetimes::{LifetimeMemory, TrimController};
 use self::queue::LoweringQueue;
 use self::reader_events::ReaderEvents;
 pub use self::storage::ClusterStorage;
@@ -118,8 +118,8 @@ impl Manager {
         }
     }
 
-    fn lifetimes(&self) -> Lifetimes<'_> {
-        Lifetimes {
+    fn trim_controller(&self) -> TrimController<'_> {
+        TrimController {
             cluster: &self.cluster,
             memory: &self.lifetimes,
         }

@@ -1,9 +1,9 @@
 //! What stops a lowering that the guard allows: the check has gone by a declaration or a clock that is out of date.
 use tidemark_core::contract::{NotApplied, Outcome, Owner, PendingChange, ReadersPolicy, Verdict};
 use tidemark_core::decision::Doubt;
-use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_core::write_intent::WriteIntent;
 
 use super::cluster::Cluster;
 use super::lifetimes::LifetimeMemory;
@@ -31,7 +31,7 @@ impl<'a> LoweringBasis<'a> {
         cluster: &'a Cluster,
         lifetimes: &'a LifetimeMemory,
         managed: &TopicRecord,
-        change: &Note,
+        change: &WriteIntent,
     ) -> Self {
         let edits = edits(&change.before, &change.after);
         Self {

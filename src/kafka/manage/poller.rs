@@ -24,19 +24,19 @@ const RECHECK_INTERVAL_MS: i64 = 60_000;
 
 impl Manager {
     pub async fn first_poll(&self) -> Result<Arc<ClusterState>, StorageError> {
-        let start = self.lifetimes().poll_start();
+        let start = self.trim_controller().poll_start();
         let now = Box::pin(self.snapshot()).await?;
         let topics = self.cluster.declared().polled(&now.state);
         for (topic, managed) in &topics {
             self.drift()
                 .is_shown_by(&now, &Arc::from(topic.as_str()), managed);
         }
-        Box::pin(self.lifetimes().remember(&topics, &now, &start)).await;
+        Box::pin(self.trim_controller().remember(&topics, &now, &start)).await;
         Box::pin(
             self.polling
                 .lock()
                 .await
-                .measure(&self.lifetimes(), &topics, &now),
+                .measure(&self.trim_controller(), &topics, &now),
         )
         .await;
         Ok(now.state)
@@ -46,9 +46,9 @@ impl Manager {
         let now = self.poll_with_memory().await?;
         let topics = self.cluster.declared().all();
         // For the figures: no round is sent.
-        let trimmed = self.lifetimes().trimmed_topics(&topics);
-        drop(Box::pin(self.lifetimes().observe(&topics, &trimmed, &now)).await);
-        self.lifetimes().report(&topics, &now.state);
+        let trimmed = self.trim_controller().trimmed_topics(&topics);
+        drop(Box::pin(self.trim_controller().observe(&topics, &trimmed, &now)).await);
+        self.trim_controller().report(&topics, &now.state);
         Ok(())
     }
 
@@ -59,7 +59,7 @@ impl Manager {
 
     pub async fn poll(&self) -> Result<Arc<ClusterState>, StorageError> {
         let mut readers = self.polling.lock().await;
-        let start = self.lifetimes().poll_start();
+        let start = self.trim_controller().poll_start();
         self.cluster.metrics.poll_began();
         let polled = Box::pin(self.snapshot()).await;
         if self.is_away.swap(polled.is_err(), Ordering::Relaxed) != polled.is_err() {
@@ -74,7 +74,7 @@ impl Manager {
         let topics = self.cluster.declared().polled(&now.state);
         Box::pin(self.existence().end_needless_deletions(&topics, &now.state)).await;
         let has_repaired = Box::pin(self.repair_all(&topics, &now)).await;
-        let lifetimes = self.lifetimes();
+        let lifetimes = self.trim_controller();
         Box::pin(lifetimes.remember(&topics, &now, &start)).await;
         // Storing needs the lock of a topic, which its pending change is about to take.
         Box::pin(lifetimes.store(&topics)).await;
@@ -187,7 +187,7 @@ impl Manager {
 
     async fn try_repair(&self, topic: &Arc<str>, now: &Snapshot) -> Result<(), StorageError> {
         self.changes()
-            .end_noted(topic, &mut self.topics().record(topic))
+            .finish_unverified(topic, &mut self.topics().record(topic))
             .await?;
         let mut managed = self.cluster.declared().get(topic);
         // Before anything else is altered, which would make what others have changed the expected settings.
@@ -277,7 +277,7 @@ impl Manager {
                 .for_topic(topic)
                 .ok()
                 .map(|settings| settings.overrides()),
-            rival: self.cluster.rival(topic),
+            competitor: self.cluster.competitor(topic),
             manages: self.cluster.mode.manages(),
             readers,
         }

@@ -2,15 +2,15 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{DesiredTopic, EventKind};
-use tidemark_core::note::Note;
 use tidemark_core::storage::StorageError;
+use tidemark_core::write_intent::WriteIntent;
 use tokio::time::Instant;
 
 use super::changes::Changes;
 use super::drift::Drift;
 use super::known_topic;
 use crate::edits::{CLEANUP_POLICY, edits, restore};
-use crate::topic::settings::Rival;
+use crate::topic::settings::CompetingWriter;
 
 impl Changes<'_> {
     /// Ends a clamp, which cannot follow its readers now, and applies the declared limits that keep records longer.
@@ -26,11 +26,11 @@ impl Changes<'_> {
         cluster.mode.identify(cluster.client(), &state).await?;
         let is_ours = managed.owner().is_some()
             && managed.owner() == desired.owner.as_ref()
-            && !matches!(cluster.rival(topic), Some(Rival::KafkaTopic(_)));
+            && !matches!(cluster.competitor(topic), Some(CompetingWriter::KafkaTopic(_)));
         if !is_ours || !cluster.mode.manages() || known_topic(&state, topic)?.is_none() {
             return Ok(false);
         }
-        self.end_noted(topic, &mut managed).await?;
+        self.finish_unverified(topic, &mut managed).await?;
         // An alteration would make what others have changed the expected settings.
         Drift { cluster }.check_overrides(topic, &managed).await?;
         let was_clamped = managed.change.clamp.is_some();
@@ -39,15 +39,15 @@ impl Changes<'_> {
         let before = cluster.newest_overrides(topic).await?;
         let mut after = managed.overrides_after(&before, &desired.config);
         restore(&mut after, &before, CLEANUP_POLICY);
-        let declared = Note {
+        let declared = WriteIntent {
             before,
             after,
-            ..Note::default()
+            ..WriteIntent::default()
         };
         let Some((permit, after)) = cluster.changing(topic).permit_raises(&declared, read_at).await? else {
             return Ok(was_clamped);
         };
-        let raised = Note { after, ..declared };
+        let raised = WriteIntent { after, ..declared };
         let verdict = self.raise(&mut managed, &raised, permit).await?;
         for edit in edits(&raised.before, &raised.after) {
             restore(&mut managed.remembered.applied, &raised.after, &edit.name);

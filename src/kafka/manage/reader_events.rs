@@ -14,7 +14,7 @@ use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
 
 use super::declarations::PolledTopics;
-use super::lifetimes::Lifetimes;
+use super::lifetimes::TrimController;
 use crate::client::ClusterClient;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::exporter::metrics::MOST_FETCHES;
@@ -85,7 +85,7 @@ impl Default for ReaderEvents {
 
 impl ReaderEvents {
     /// Updates the figures of the readers that count, and reports their losses, a low headroom, and those that are gone.
-    pub async fn measure(&mut self, lifetimes: &Lifetimes<'_>, topics: &PolledTopics, now: &Snapshot) {
+    pub async fn measure(&mut self, lifetimes: &TrimController<'_>, topics: &PolledTopics, now: &Snapshot) {
         let cluster = lifetimes.cluster;
         let unsurveyed = lifetimes.memory.positions.take_unsurveyed();
         if !cluster.is_measured {
@@ -171,7 +171,7 @@ impl ReaderEvents {
     }
 
     /// Gives the topics with `minAge` the ages of their logs, and returns those whose limits have begun to cut into it.
-    fn new_cuts(&mut self, lifetimes: &Lifetimes<'_>, survey: &mut Survey) -> Vec<(String, MinAgeCut)> {
+    fn new_cuts(&mut self, lifetimes: &TrimController<'_>, survey: &mut Survey) -> Vec<(String, MinAgeCut)> {
         let mut cuts = Vec::new();
         for topic in survey
             .topics

@@ -20,7 +20,7 @@ use crate::planned::{TopicPlanner, review};
 use crate::topic::change::Wanted;
 use crate::topic::lifecycle::Lifecycle;
 use crate::topic::record::TopicRecord;
-use crate::topic::settings::Rival;
+use crate::topic::settings::CompetingWriter;
 
 impl Manager {
     /// Makes the resource of `desired` the owner of a topic, with its policies.
@@ -32,7 +32,7 @@ impl Manager {
         exists: bool,
     ) -> Result<(), StorageError> {
         if exists {
-            self.changes().end_noted(topic, managed).await?;
+            self.changes().finish_unverified(topic, managed).await?;
             if managed.lifecycle.former_owner().is_some() {
                 self.changes().unclamp(topic, managed).await?;
             }
@@ -47,7 +47,7 @@ impl Manager {
 
     pub async fn remember_blockers(&self, topic: &str, verdict: &Verdict) {
         let mut watched = self.cluster.declared().get(topic);
-        self.lifetimes()
+        self.trim_controller()
             .remember_blockers(&Arc::from(topic), &mut watched, verdict)
             .await;
     }
@@ -73,8 +73,10 @@ impl Manager {
                 .last_poll
                 .take_if(|polled| polled.differs_from(&observed.readers))
         });
-        self.lifetimes().add_to(&mut observed, &managed, &state).await;
-        if let (None, Some(rival)) = (&observed.pending, self.cluster.rival(topic)) {
+        self.trim_controller()
+            .add_to(&mut observed, &managed, &state)
+            .await;
+        if let (None, Some(competitor)) = (&observed.pending, self.cluster.competitor(topic)) {
             // Also while the settings happen to be as declared. The reconciler answers it with an apply.
             observed.pending = Some(PendingChange {
                 request_id: String::new(),
@@ -82,7 +84,7 @@ impl Manager {
                 deletion: false,
                 config: Overrides::new(),
                 partition_config: Vec::new(),
-                verdict: rival.verdict(topic),
+                verdict: competitor.verdict(topic),
             });
         }
         Ok(Some(observed))
@@ -90,8 +92,8 @@ impl Manager {
 
     pub async fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
         let topic = &Arc::from(topic);
-        if let Some(rival @ Rival::KafkaTopic(_)) = self.cluster.rival(topic) {
-            return Ok(rival.verdict(topic));
+        if let Some(competitor @ CompetingWriter::KafkaTopic(_)) = self.cluster.competitor(topic) {
+            return Ok(competitor.verdict(topic));
         }
         let state = self.cluster.observer.state_with(topic).await?;
         known_topic(&state, topic)?;

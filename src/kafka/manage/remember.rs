@@ -9,7 +9,7 @@ use tidemark_core::survey::ReaderLoss;
 
 use super::cluster::Cluster;
 use super::declarations::PolledTopics;
-use super::lifetimes::{Lifetimes, PollStart};
+use super::lifetimes::{PollStart, TrimController};
 use crate::ClusterState;
 use crate::ages::LifetimeSettings;
 use crate::client::ClusterClient;
@@ -160,7 +160,7 @@ impl PositionMemory {
     }
 }
 
-impl Lifetimes<'_> {
+impl TrimController<'_> {
     /// Takes a poll into the memories, and emits the events of what has gone since the one before.
     pub async fn remember(&self, topics: &PolledTopics, now: &Snapshot, start: &PollStart) {
         let (cluster, positions) = (self.cluster, &self.memory.positions);

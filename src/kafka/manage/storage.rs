@@ -232,7 +232,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         if managed.owner().is_some() {
             return None;
         }
-        self.manager.lifetimes().to_remember(topic, &managed)
+        self.manager.trim_controller().to_remember(topic, &managed)
     }
 
     /// Trusts the wall clock although it jumped. Trim goes on with the next poll.

@@ -21,7 +21,7 @@ use super::lifetimes::LifetimeMemory;
 use crate::check::plan::{gather, verdict_on};
 use crate::client::{ClusterClient, TopicMetadata};
 use crate::topic::record::TopicRecord;
-use crate::topic::settings::Rival;
+use crate::topic::settings::CompetingWriter;
 use crate::write::Authority as _;
 use crate::write::permit::{DeletionEvidence, DeletionObstacle, Permit};
 use crate::{CheckedChange, ClusterState};
@@ -298,8 +298,10 @@ impl Topics<'_> {
 
     /// Why a topic stays although its Topic asks for its deletion, as the end of a sentence.
     fn why_kept(&self, topic: &str) -> Option<String> {
-        match self.cluster.rival(topic) {
-            Some(Rival::KafkaTopic(name)) => Some(format!(": Strimzi's KafkaTopic {name} manages it")),
+        match self.cluster.competitor(topic) {
+            Some(CompetingWriter::KafkaTopic(name)) => {
+                Some(format!(": Strimzi's KafkaTopic {name} manages it"))
+            }
             _ => self.cluster.mode.why_unchanged().map(|why| format!(": {why}")),
         }
     }

@@ -8,7 +8,7 @@ use tidemark_core::telemetry::clock::millis;
 use tokio::time::Instant;
 
 use super::declarations::PolledTopics;
-use super::lifetimes::{Lifetimes, PollStart};
+use super::lifetimes::{PollStart, TrimController};
 use crate::ClusterState;
 use crate::client::ClusterClient;
 use crate::event_facts::{EventFacts, TopicEvent};
@@ -19,7 +19,7 @@ use crate::write::{Authority, Sender, Trimmed};
 /// How long a round waits for a change of a topic to end. Otherwise the topic has its round with the next poll.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Lifetimes<'_> {
+impl TrimController<'_> {
     pub async fn trim(&self, topics: &PolledTopics, now: &Snapshot, start: &PollStart) {
         let declared = self.trimmed_topics(topics);
         let round = self.observe(topics, &declared, now).await;
@@ -107,8 +107,8 @@ impl Lifetimes<'_> {
     }
 }
 
-impl Authority for Lifetimes<'_> {
-    /// Whether a pause or a rival stops trim is among its obstacles: a KafkaTopic can declare it too.
+impl Authority for TrimController<'_> {
+    /// Whether a pause or a competing writer stops trim is among its obstacles: a KafkaTopic can declare it too.
     fn write_conditions(&self, topic: &str) -> WriteConditions {
         let declared = self.declared_trim(topic, &self.cluster.declared().get(topic));
         let unobstructed = declared.filter(|declared| declared.obstacle.is_none());

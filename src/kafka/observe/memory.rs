@@ -27,7 +27,7 @@ pub(crate) const SAMPLE_INTERVAL: Duration = Duration::from_secs(60);
 /// What a client remembers of the logs of its cluster. Samples and fetches are kept for ten minutes.
 #[derive(Debug, Default)]
 pub struct LogMemory {
-    topics: Mutex<Topics>,
+    topics: Mutex<SampledTopics>,
     pub(crate) mirrors: MirrorMemory,
     pub(super) epoch_ends: EpochEnds,
     pub(super) settled_ids: SettledIds,
@@ -40,13 +40,13 @@ pub struct LogMemory {
 }
 
 #[derive(Debug, Default)]
-struct Topics {
-    by_name: HashMap<Arc<str>, TopicMemory>,
+struct SampledTopics {
+    by_name: HashMap<Arc<str>, TopicSamples>,
     swept_at: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
-struct TopicMemory {
+struct TopicSamples {
     id: Uuid,
     /// The oldest first.
     samples: VecDeque<GrowthSample>,
@@ -132,13 +132,13 @@ impl LogMemory {
     }
 }
 
-impl Topics {
-    fn entry(&mut self, topic: &Arc<str>, id: Uuid) -> &mut TopicMemory {
+impl SampledTopics {
+    fn entry(&mut self, topic: &Arc<str>, id: Uuid) -> &mut TopicSamples {
         let memory = self.by_name.entry(Arc::clone(topic)).or_default();
         if memory.id != id {
-            *memory = TopicMemory {
+            *memory = TopicSamples {
                 id,
-                ..TopicMemory::default()
+                ..TopicSamples::default()
             };
         }
         memory

@@ -19,7 +19,7 @@ const KEPT_FOR: Duration = Duration::from_secs(3_600);
 
 /// A commit that lies beyond the end of its epoch, or whose predecessor did, as one poll has seen it.
 #[derive(Debug, Clone)]
-pub(super) struct Sighting {
+pub(super) struct SeenCommit {
     pub commit: EpochCommit,
     pub topic_id: Uuid,
     /// The leader epoch of the partition before the commit was read.
@@ -33,7 +33,7 @@ type CommitKey = (Arc<str>, TopicPartition);
 
 /// The last sighting of each such group and partition, with when it was recorded.
 #[derive(Debug, Default)]
-pub(crate) struct OutdatedEpochs(Mutex<HashMap<CommitKey, (Sighting, Instant)>>);
+pub(crate) struct OutdatedEpochs(Mutex<HashMap<CommitKey, (SeenCommit, Instant)>>);
 
 impl OutdatedEpochs {
     /// The earliest epoch in which a commit can have been made that a poll has read which `began` then; `None` unless
@@ -48,7 +48,7 @@ impl OutdatedEpochs {
 
     /// Records what a poll has seen that all brokers have confirmed. One that has overlapped with the last may have read
     /// the earlier commit.
-    pub(super) fn record(&self, sightings: Vec<Sighting>, began: Instant) {
+    pub(super) fn record(&self, sightings: Vec<SeenCommit>, began: Instant) {
         let (mut known, now) = (self.0.lock(), Instant::now());
         known.retain(|_, (_, recorded)| now - *recorded < KEPT_FOR);
         for sighting in sightings {

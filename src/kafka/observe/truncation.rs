@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::groups::ClusterGroups;
-use super::outdated_epochs::Sighting;
+use super::outdated_epochs::SeenCommit;
 use super::state::{ClusterState, LogOffsets, is_unknown};
 use crate::client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 
@@ -114,7 +114,7 @@ pub(super) async fn doubt_truncated(
     groups: &mut ClusterGroups,
     logs: &mut Answers<TopicPartition, LogOffsets>,
     began: Instant,
-) -> Vec<Sighting> {
+) -> Vec<SeenCommit> {
     let (mut commits, mut sightings) = (Vec::new(), Vec::new());
     let mut wanted: BTreeMap<TopicPartition, BTreeSet<PastEpoch>> = BTreeMap::new();
     for commit in groups.take_epoch_commits() {
@@ -145,7 +145,7 @@ pub(super) async fn doubt_truncated(
             Some(Err(error)) => _ = logs.insert(commit.partition.clone(), Err(error.clone())),
             _ => {}
         }
-        sightings.extend(is_watched.then_some(Sighting {
+        sightings.extend(is_watched.then_some(SeenCommit {
             commit,
             topic_id: past.topic_id,
             seen_in: past.current_epoch,

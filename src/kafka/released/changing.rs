@@ -2,8 +2,8 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::Verdict;
-use tidemark_core::note::Note;
 use tidemark_core::settings::Overrides;
+use tidemark_core::write_intent::WriteIntent;
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
@@ -133,10 +133,10 @@ impl<C: ClusterClient> Changing<'_, C> {
     }
 }
 
-fn change(before: &Overrides, after: &Overrides) -> Note {
-    Note {
+fn change(before: &Overrides, after: &Overrides) -> WriteIntent {
+    WriteIntent {
         before: before.clone(),
         after: after.clone(),
-        ..Note::default()
+        ..WriteIntent::default()
     }
 }

@@ -3,9 +3,9 @@ use std::fmt::Debug;
 
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{ChangeHistory, PendingChange, Verdict};
-use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
+use tidemark_core::write_intent::WriteIntent;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Change {
@@ -13,7 +13,7 @@ pub(crate) struct Change {
     /// The limits of a clamp that are in force. They outlast [`Wanted::Clamped`] until a poll has raised them.
     pub clamp: Option<ClampedLimits>,
     /// A write that may be in force although it was not verified.
-    pub unverified: Option<Box<Note>>,
+    pub unverified: Option<Box<WriteIntent>>,
     /// Why the pending change was last reported as blocked.
     pub reported: Option<Reason>,
     /// What makes the check that is under way stricter.

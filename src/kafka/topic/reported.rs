@@ -6,14 +6,14 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::Reader;
 use tidemark_core::settings::Overrides;
 
-use super::settings::Rival;
+use super::settings::CompetingWriter;
 use crate::LogOffsets;
 
 /// What a poll found of a topic.
 #[derive(Debug, PartialEq)]
 pub(crate) struct PollSummary {
     pub overrides: Option<Arc<Overrides>>,
-    pub rival: Option<Rival>,
+    pub competitor: Option<CompetingWriter>,
     pub manages: bool,
     /// The first partition without a leader.
     pub leaderless: Option<i32>,

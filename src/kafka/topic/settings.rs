@@ -16,14 +16,14 @@ const FLIPS_WITHIN_MS: i64 = 600_000;
 
 /// Another manager of a topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Rival {
+pub enum CompetingWriter {
     /// Strimzi's topic operator, for the KafkaTopic `namespace/name`.
     KafkaTopic(String),
     /// A client that keeps changing its settings.
     Unnamed,
 }
 
-impl Rival {
+impl CompetingWriter {
     /// The verdict on every change of `topic`.
     pub fn verdict(&self, topic: &str) -> Verdict {
         let message = match self {
@@ -106,7 +106,7 @@ impl SettingsHistory {
         self.id = Some(id);
     }
 
-    /// Others changed a setting that is set back. That is no sign of a rival while the brokers disagree.
+    /// Others changed a setting that is set back. That is no sign of a competing writer while the brokers disagree.
     pub fn flipped(&mut self, now_ms: i64) {
         if !self.reported.is_disputed() {
             self.flips.insert(0, now_ms);
@@ -114,10 +114,10 @@ impl SettingsHistory {
         }
     }
 
-    pub fn rival(&self, now_ms: i64) -> Option<Rival> {
+    pub fn competitor(&self, now_ms: i64) -> Option<CompetingWriter> {
         let first_ms = *self.flips.get(FLIPS - 1)?;
         // The clock may have been set back.
-        (now_ms.abs_diff(first_ms) < FLIPS_WITHIN_MS.unsigned_abs()).then_some(Rival::Unnamed)
+        (now_ms.abs_diff(first_ms) < FLIPS_WITHIN_MS.unsigned_abs()).then_some(CompetingWriter::Unnamed)
     }
 }
 
@@ -130,10 +130,10 @@ mod tests {
         let mut history = SettingsHistory::default();
         for at_ms in [0, 500_000, 600_000] {
             history.flipped(at_ms);
-            assert_eq!(history.rival(at_ms), None);
+            assert_eq!(history.competitor(at_ms), None);
         }
         history.flipped(700_000);
-        assert_eq!(history.rival(1_099_999), Some(Rival::Unnamed));
-        assert_eq!(history.rival(1_100_000), None);
+        assert_eq!(history.competitor(1_099_999), Some(CompetingWriter::Unnamed));
+        assert_eq!(history.competitor(1_100_000), None);
     }
 }

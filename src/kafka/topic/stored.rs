@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{
     ChangeHistory, DeletionPolicy, Owner, PendingChange, ReadersPolicy, TrimPolicy,
 };
-use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
+use tidemark_core::write_intent::WriteIntent;
 
 use super::change::{Change, ClampedLimits};
 use super::lifecycle::{DeletionCheck, Lifecycle};
@@ -49,7 +49,7 @@ pub struct ManagedTopic {
     /// The part of a pending change that is in force (`onLoss: Clamp`).
     pub clamped: Option<ClampedLimits>,
     /// A change that may be in force although it was not verified.
-    pub note: Option<Note>,
+    pub note: Option<WriteIntent>,
     /// When settings last came into force, ms.
     pub last_applied_ms: Option<i64>,
     /// Since when every reader has read everything, ms, while the topic is being deleted.

@@ -20,7 +20,7 @@ pub struct TrimLimits {
 
 /// What is known of a partition, in the order in which it was read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TrimFacts {
+pub struct TrimmableLog {
     /// Every counted reader has read the records below this offset.
     pub read_to: i64,
     pub log_start: i64,
@@ -44,13 +44,13 @@ pub struct TrimFacts {
 pub enum TrimStep {
     /// Its first record is young or unread.
     Nothing,
-    /// Fetch the batch at [`TrimFacts::position`], and decide again.
+    /// Fetch the batch at [`TrimmableLog::position`], and decide again.
     Peek,
     DeleteBelow(i64),
     LeaveAlone(TrimStall),
 }
 
-impl TrimFacts {
+impl TrimmableLog {
     /// The first offset that is unread, or in an open transaction.
     pub fn position(&self) -> i64 {
         self.read_to.min(self.end()).max(self.log_start)
@@ -86,7 +86,7 @@ impl TrimFacts {
 
     /// What stops trim, now or once it has got there, other than its readers.
     pub fn stall(&self, limits: TrimLimits) -> Option<TrimStall> {
-        if let TrimStep::LeaveAlone(stall) = self.decide(limits) {
+        if let TrimStep::LeaveAlone(stall) = self.next_step(limits) {
             return Some(stall);
         }
         let floor = self.floor(limits)?;
@@ -99,7 +99,7 @@ impl TrimFacts {
         (young.timestamp_ms? > limits.future_from_ms).then_some(TrimStall::FutureTimestamp)
     }
 
-    pub fn decide(&self, limits: TrimLimits) -> TrimStep {
+    pub fn next_step(&self, limits: TrimLimits) -> TrimStep {
         let position = self.position();
         if position <= self.log_start {
             return TrimStep::Nothing;

@@ -1,10 +1,10 @@
-//! Reads what [`TrimFacts::decide`] needs of many partitions, in requests for each broker.
+//! Reads what [`TrimmableLog::decide`] needs of many partitions, in requests for each broker.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemark_core::trim::TrimStall;
 
-use super::decide::{TrimFacts, TrimLimits, TrimStep};
+use super::decide::{TrimLimits, TrimStep, TrimmableLog};
 use crate::check::next_batches::next_batches;
 use crate::check::unread::NextBatch;
 use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
@@ -77,7 +77,7 @@ pub async fn examine(
     });
     let sized = sized.collect();
     let deleted = Box::pin(deleted_bytes(&limit, Replicas::Leaders, sized)).await;
-    let examined = |(key, facts): (TopicPartition, Result<TrimFacts, ClusterError>)| {
+    let examined = |(key, facts): (TopicPartition, Result<TrimmableLog, ClusterError>)| {
         let limits = candidates.get(&key)?.limits;
         let bytes = sizes
             .largest(&key)
@@ -92,7 +92,7 @@ pub async fn examine(
 async fn note_unstamped(
     limit: &FetchLimit<'_, impl ClusterClient>,
     candidates: &BTreeMap<TopicPartition, TrimCandidate>,
-    facts: &mut Answers<TopicPartition, TrimFacts>,
+    facts: &mut Answers<TopicPartition, TrimmableLog>,
 ) {
     let doubted = facts.iter().filter_map(|(key, facts)| {
         let (facts, candidate) = (facts.as_ref().ok()?, candidates.get(key)?);
@@ -141,7 +141,7 @@ async fn note_unstamped(
 async fn note_next_batches(
     limit: &FetchLimit<'_, impl ClusterClient>,
     candidates: &BTreeMap<TopicPartition, TrimCandidate>,
-    facts: &mut Answers<TopicPartition, TrimFacts>,
+    facts: &mut Answers<TopicPartition, TrimmableLog>,
 ) {
     let unread = facts.iter().filter_map(|(key, facts)| {
         let facts = facts.as_ref().ok()?;
@@ -156,10 +156,10 @@ async fn note_next_batches(
             _ => {}
         }
     }
-    let is_open = |key: &TopicPartition, facts: &TrimFacts| {
+    let is_open = |key: &TopicPartition, facts: &TrimmableLog| {
         candidates
             .get(key)
-            .is_some_and(|one| facts.decide(one.limits) == TrimStep::Peek)
+            .is_some_and(|one| facts.next_step(one.limits) == TrimStep::Peek)
     };
     let unfetched = facts.iter().filter_map(|(key, facts)| {
         let facts = facts.as_ref().ok()?;
@@ -199,19 +199,19 @@ async fn milestones(
     found.map(|(milestone, key)| (key, milestone)).collect()
 }
 
-fn needs_next(facts: &TrimFacts, limits: TrimLimits) -> bool {
+fn needs_next(facts: &TrimmableLog, limits: TrimLimits) -> bool {
     let position = facts.position();
     let is_behind = facts.floor(limits).is_some_and(|floor| position < floor);
-    facts.decide(limits) == TrimStep::Peek || (is_behind && facts.high_watermark - position <= MAX_MARKERS)
+    facts.next_step(limits) == TrimStep::Peek || (is_behind && facts.high_watermark - position <= MAX_MARKERS)
 }
 
-fn conclude(facts: &TrimFacts, limits: TrimLimits, bytes: Option<i64>) -> ExaminedPartition {
+fn conclude(facts: &TrimmableLog, limits: TrimLimits, bytes: Option<i64>) -> ExaminedPartition {
     let mut floor = facts.floor(limits).unwrap_or(facts.log_start);
     if facts.next == Some(NextBatch::Nothing) {
         floor = floor.min(facts.position());
     }
     ExaminedPartition {
-        step: facts.decide(limits),
+        step: facts.next_step(limits),
         stall: facts.stall(limits),
         floor,
         record_bytes: bytes
@@ -223,7 +223,7 @@ fn conclude(facts: &TrimFacts, limits: TrimLimits, bytes: Option<i64>) -> Examin
 async fn read_facts(
     client: &impl ClusterClient,
     candidates: &BTreeMap<TopicPartition, TrimCandidate>,
-) -> Answers<TopicPartition, TrimFacts> {
+) -> Answers<TopicPartition, TrimmableLog> {
     let keys: BTreeSet<TopicPartition> = candidates.keys().cloned().collect();
     let mut stable = client.last_stable_offsets(&keys).await;
     let times: BTreeMap<TopicPartition, OffsetAt> = candidates
@@ -238,7 +238,7 @@ async fn read_facts(
         .collect();
     let mut largest = client.list_offsets(&doubted).await;
     let mut facts = |key: &TopicPartition, candidate: &TrimCandidate| {
-        Ok(TrimFacts {
+        Ok(TrimmableLog {
             read_to: candidate.read_to,
             log_start: candidate.log.log_start,
             high_watermark: candidate.log.high_watermark,

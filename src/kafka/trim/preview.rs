@@ -49,7 +49,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 trim_older_than_ms: desired.trim.map(|trim| trim.older_than_ms),
                 blocked: is_blocked.then_some((&desired.config, &*verdict)),
             };
-            Box::new(declared.decide(settings.as_ref(), &[], None, self.now_ms))
+            Box::new(declared.condition(settings.as_ref(), &[], None, self.now_ms))
         });
         let Some(policy) = desired.trim else { return Ok(()) };
         let known = settings.as_ref().ok();

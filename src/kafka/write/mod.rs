@@ -1,7 +1,7 @@
 //! The only code that changes a Kafka cluster; clippy forbids the calls elsewhere.
 //!
 //! [`permit`] says why each write is allowed. A [`Sender`] checks at the last moment what can have changed since:
-//! the cluster's id, the topic's id and leaders, the values that are replaced, the mode, a pause, a rival, the lease
+//! the cluster's id, the topic's id and leaders, the values that are replaced, the mode, a pause, a competing writer, the lease
 //! and the deadline. A process that only reads has no [`Writer`], and so no sender.
 #![allow(clippy::disallowed_methods, reason = "this is where writes are sent")]
 pub(crate) mod error;

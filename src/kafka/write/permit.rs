@@ -11,10 +11,10 @@ use std::time::Duration;
 use tidemark_core::contract::{NotApplied, ReadersPolicy, TrimPolicy};
 use tidemark_core::decision::{Action, Decision};
 use tidemark_core::keys::effects::only_raises;
-use tidemark_core::note::Note;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::defences::Defence;
+use tidemark_core::write_intent::WriteIntent;
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tokio::time::Instant;
@@ -37,14 +37,14 @@ const READ_TO_END_FOR_MS: i64 = 60_000;
 pub enum Write {
     Create(NewTopic, Option<i16>),
     AddPartitions(i32),
-    Alter(Alteration, Vec<ConfigEdit>),
+    Alter(AlterKind, Vec<ConfigEdit>),
     /// By partition, the offset below which records go; and the declaration that was followed.
     Trim(BTreeMap<i32, i64>, Box<DeclaredTrim>),
     DeleteTopic,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Alteration {
+pub enum AlterKind {
     Raise,
     Lower,
     /// Takes back what another client has lowered.
@@ -75,7 +75,7 @@ pub struct WriteConditions {
     /// Why a KafkaTopic, and not its Topic, manages it.
     pub kafka_topic: Option<String>,
     /// Why another client that keeps changing it is not fought.
-    pub rival: Option<String>,
+    pub competitor: Option<String>,
     /// The trim that is validly declared, if nothing stands in its way.
     pub trim: Option<DeclaredTrim>,
     /// Why the check of a lowering no longer holds.
@@ -181,8 +181,8 @@ impl Permit {
     }
 
     /// `None` unless the values alone show that the change deletes nothing sooner.
-    pub fn raise(topic: &Arc<str>, change: &Note, read_at: Instant) -> Option<Self> {
-        let write = Write::Alter(Alteration::Raise, edits(&change.before, &change.after));
+    pub fn raise(topic: &Arc<str>, change: &WriteIntent, read_at: Instant) -> Option<Self> {
+        let write = Write::Alter(AlterKind::Raise, edits(&change.before, &change.after));
         let grounds = "each value keeps at least as much as the one before";
         only_raises(&change.before, &change.after)
             .then(|| Self::new(topic, write, grounds, read_at).replacing(&change.before))
@@ -194,11 +194,11 @@ impl Permit {
     /// When a default that matters is unknown.
     pub fn raise_under(
         topic: &Arc<str>,
-        change: &Note,
+        change: &WriteIntent,
         settings: &SettingsChange,
         read_at: Instant,
     ) -> Result<Option<Self>, PlanError> {
-        let write = Write::Alter(Alteration::Raise, edits(&change.before, &change.after));
+        let write = Write::Alter(AlterKind::Raise, edits(&change.before, &change.after));
         let permit = Self::new(topic, write, "it deletes nothing sooner on any broker", read_at);
         Ok(settings
             .lowering()?
@@ -212,18 +212,18 @@ impl Permit {
     /// When a value is invalid.
     pub fn raise_part(
         topic: &Arc<str>,
-        change: &Note,
+        change: &WriteIntent,
         settings: &SettingsByBroker,
         read_at: Instant,
     ) -> Result<Option<(Self, Overrides)>, PlanError> {
         let after = with_raises(settings, &change.before, &edits(&change.before, &change.after))?;
-        let write = Write::Alter(Alteration::Raise, edits(&change.before, &after));
+        let write = Write::Alter(AlterKind::Raise, edits(&change.before, &after));
         let permit = Self::new(topic, write, "it has only the values that keep more", read_at);
         Ok((after != change.before).then(|| (permit.replacing(&change.before), after)))
     }
 
     /// `None` unless the `decision` allows an alteration of a topic that `state` has with the overrides `present`. The
-    /// caller stores a [`Note`] first, and verifies afterwards.
+    /// caller stores a [`WriteIntent`] first, and verifies afterwards.
     pub fn lower(
         decision: &Decision,
         state: &ClusterState,
@@ -236,7 +236,7 @@ impl Permit {
             Reason::LossAccepted => "its Topic accepts the loss",
             _ => "a new poll proves that no counted reader loses a record",
         };
-        let write = Write::Alter(Alteration::Lower, config_edits(&alteration.edits));
+        let write = Write::Alter(AlterKind::Lower, config_edits(&alteration.edits));
         let permit = Self::decided(
             decision,
             state.metadata(&facts.topic)?,
@@ -261,24 +261,29 @@ impl Permit {
     ) -> Result<Option<(Self, Overrides)>, PlanError> {
         let mut restored = with_raises(settings, present, undo)?;
         restore_policy(&mut restored, former);
-        let write = Write::Alter(Alteration::Repair, edits(present, &restored));
+        let write = Write::Alter(AlterKind::Repair, edits(present, &restored));
         let grounds = "another client has lowered it, and no proof allows that";
         let permit = Self::new(topic, write, grounds, read_at).replacing(present);
         Ok((restored != *present).then_some((permit, restored)))
     }
 
     /// `None` unless each edit gives a key the value from before the change of `note`.
-    pub fn restore(topic: &Arc<str>, note: &Note, edits: Vec<ConfigEdit>, now: Instant) -> Option<Self> {
+    pub fn restore(
+        topic: &Arc<str>,
+        note: &WriteIntent,
+        edits: Vec<ConfigEdit>,
+        now: Instant,
+    ) -> Option<Self> {
         let grounds = "our own change is not verified, and these are the values from before it";
         let is_former = |edit: &ConfigEdit| note.before.get(&edit.name) == edit.value.as_ref();
         (edits.iter().all(is_former)).then(|| {
-            Self::new(topic, Write::Alter(Alteration::Restore, edits), grounds, now).replacing(&note.after)
+            Self::new(topic, Write::Alter(AlterKind::Restore, edits), grounds, now).replacing(&note.after)
         })
     }
 
     /// For `Changing::alter`, which release 0.1.0 offered to programs that answer for their own edits.
     pub fn of_caller(topic: &Arc<str>, edits: Vec<ConfigEdit>, now: Instant) -> Self {
-        let write = Write::Alter(Alteration::Raise, edits);
+        let write = Write::Alter(AlterKind::Raise, edits);
         Self::new(topic, write, "the calling program asks for it", now)
     }
 
@@ -344,15 +349,15 @@ impl Permit {
     /// # Errors
     /// Why not.
     pub fn admit(&self, conditions: &WriteConditions) -> Result<(), NotApplied> {
-        let (pauses, yields_to_strimzi, yields_to_rival) = match &self.write {
+        let (pauses, yields_to_strimzi, yields_to_competitor) = match &self.write {
             // To leave an unverified lowering in force would be the change.
-            Write::Alter(Alteration::Restore, _) => return Ok(()),
-            Write::Alter(Alteration::Raise, _) => (false, false, false),
-            Write::Alter(Alteration::Repair, _) => (true, false, false),
+            Write::Alter(AlterKind::Restore, _) => return Ok(()),
+            Write::Alter(AlterKind::Raise, _) => (false, false, false),
+            Write::Alter(AlterKind::Repair, _) => (true, false, false),
             Write::Create(..) => (false, true, false),
             Write::AddPartitions(_) => (false, true, true),
             Write::DeleteTopic => (true, true, false),
-            Write::Alter(Alteration::Lower, _) | Write::Trim(..) => (true, true, true),
+            Write::Alter(AlterKind::Lower, _) | Write::Trim(..) => (true, true, true),
         };
         if let Some(why) = conditions
             .observes
@@ -365,14 +370,14 @@ impl Permit {
             return Err(refusal(Reason::Paused, "the Topic is paused"));
         }
         let strimzi = conditions.kafka_topic.as_ref().filter(|_| yields_to_strimzi);
-        if let Some(why) = strimzi.or(conditions.rival.as_ref().filter(|_| yields_to_rival)) {
+        if let Some(why) = strimzi.or(conditions.competitor.as_ref().filter(|_| yields_to_competitor)) {
             return Err(refusal(Reason::Conflict, why));
         }
         match &self.write {
             Write::Trim(_, followed) if conditions.trim.as_ref() != Some(followed) => {
                 Err(refusal(Reason::Progressing, "its declaration has changed"))
             }
-            Write::Alter(Alteration::Lower, _) => conditions.against_lowering.clone().map_or(Ok(()), Err),
+            Write::Alter(AlterKind::Lower, _) => conditions.against_lowering.clone().map_or(Ok(()), Err),
             _ => Ok(()),
         }
     }

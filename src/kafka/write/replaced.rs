@@ -12,7 +12,7 @@ use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource, ConfigSource};
 use tokio::time::{Instant, timeout};
 
-use super::permit::{Alteration, Permit, Write};
+use super::permit::{AlterKind, Permit, Write};
 use crate::client::{ClusterClient, ClusterDescription, Setting};
 
 /// How long a broker may take to report the values. A raise or a rollback is most needed when brokers are in trouble,
@@ -83,16 +83,16 @@ impl ReplacedValues {
             let lowers = !keeps_as_long(&edit.name, present.value.as_deref(), after.map(String::as_str));
             match alteration {
                 // Its rollback would restore a value that is no longer the former one.
-                Alteration::Lower => return None,
-                Alteration::Raise | Alteration::Repair if lowers => return None,
+                AlterKind::Lower => return None,
+                AlterKind::Raise | AlterKind::Repair if lowers => return None,
                 // The broker may lag, so the unverified lowering may still have to be overwritten.
-                Alteration::Restore if lowers => {
+                AlterKind::Restore if lowers => {
                     edit.operation = own
                         .as_ref()
                         .map_or(ConfigOperation::Delete, |_| ConfigOperation::Set);
                     edit.value = own;
                 }
-                Alteration::Raise | Alteration::Repair | Alteration::Restore => {}
+                AlterKind::Raise | AlterKind::Repair | AlterKind::Restore => {}
             }
         }
         Some(edits)

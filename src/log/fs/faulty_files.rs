@@ -159,7 +159,7 @@ struct State {
 }
 
 impl State {
-    fn decide(&mut self, operation: Operation, path: &Path) -> Option<Effect> {
+    fn next_effect(&mut self, operation: Operation, path: &Path) -> Option<Effect> {
         if self.crashed {
             return Some(Effect::Eio);
         }
@@ -251,15 +251,15 @@ impl FaultyFiles {
 
     /// Decides about a call that moves no bytes.
     fn pass(&self, operation: Operation, path: &Path) -> io::Result<()> {
-        decide(&self.state, operation, path).map_or(Ok(()), |effect| match effect {
+        next_effect(&self.state, operation, path).map_or(Ok(()), |effect| match effect {
             Effect::Short(_) => Ok(()),
             effect => Err(error_of(effect)),
         })
     }
 }
 
-fn decide(state: &Mutex<State>, operation: Operation, path: &Path) -> Option<Effect> {
-    state.lock().decide(operation, path)
+fn next_effect(state: &Mutex<State>, operation: Operation, path: &Path) -> Option<Effect> {
+    state.lock().next_effect(operation, path)
 }
 
 fn error_of(effect: Effect) -> io::Error {
@@ -337,7 +337,7 @@ struct FaultyFile {
 
 impl FaultyFile {
     fn pass(&self, operation: Operation) -> io::Result<()> {
-        decide(&self.state, operation, &self.path).map_or(Ok(()), |effect| match effect {
+        next_effect(&self.state, operation, &self.path).map_or(Ok(()), |effect| match effect {
             Effect::Short(_) => Ok(()),
             effect => Err(error_of(effect)),
         })
@@ -346,7 +346,7 @@ impl FaultyFile {
 
 impl FileHandle for FaultyFile {
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
-        match decide(&self.state, Operation::Read, &self.path) {
+        match next_effect(&self.state, Operation::Read, &self.path) {
             None => self.inner.read_at(buffer, position),
             Some(Effect::Short(most)) => {
                 let most = most.max(1).min(buffer.len());
@@ -359,7 +359,7 @@ impl FileHandle for FaultyFile {
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<usize> {
         let some = |most: usize| bytes.get(..most.min(bytes.len())).unwrap_or(bytes);
-        match decide(&self.state, Operation::Write, &self.path) {
+        match next_effect(&self.state, Operation::Write, &self.path) {
             None => self.inner.write_at(bytes, position),
             Some(Effect::Short(most)) => self.inner.write_at(some(most.max(1)), position),
             Some(effect @ (Effect::Torn(most) | Effect::Crash(most))) => {

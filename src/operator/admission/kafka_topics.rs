@@ -212,7 +212,7 @@ impl KafkaTopicWebhook {
         }
         let others = self.clusters.kafka_topics(&key(cluster));
         if let Some(verdict) = duplicates::verdict(write.new, others.iter().map(AsRef::as_ref)) {
-            return Reviewed::with_verdict(write.decide(&verdict, cluster.strimzi_effect()), verdict);
+            return Reviewed::with_verdict(write.outcome_of(&verdict, cluster.strimzi_effect()), verdict);
         }
         let place = self.clusters.cluster(&key(cluster));
         let checked = self.in_time(async {
@@ -240,7 +240,7 @@ impl KafkaTopicWebhook {
         if let Some(warning) = shorter_min_age(former_ms, read.desired.readers.min_age_ms) {
             verdict.add_warning(warning);
         }
-        Reviewed::with_verdict(write.decide(&verdict, cluster.strimzi_effect()), verdict)
+        Reviewed::with_verdict(write.outcome_of(&verdict, cluster.strimzi_effect()), verdict)
     }
 
     /// The deletion of all of these KafkaTopics; the first that is blocked answers for all.

@@ -7,14 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{ReaderKind, SettingChange};
-pub use tidemark_core::note::{Note, NotedLog};
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::EffectiveValue;
-
-use super::schema;
+pub use tidemark_core::write_intent::{NotedLog, WriteIntent as Note};
 
 use super::conditions::{READY, RETENTION_APPLIED, with_advice};
+use super::schema;
 
 /// The most readers, partitions and overrides that a status lists.
 pub const MOST_LISTED: usize = 10;

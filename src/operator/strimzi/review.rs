@@ -253,7 +253,7 @@ impl<'a> KafkaTopicWrite<'a> {
     }
 
     /// The answer that a verdict comes to.
-    pub(crate) fn decide(self, verdict: &Verdict, effect: StrimziEffect) -> ReviewOutcome {
+    pub(crate) fn outcome_of(self, verdict: &Verdict, effect: StrimziEffect) -> ReviewOutcome {
         if !is_blocked(verdict) {
             return self.admitted();
         }

@@ -1,7 +1,6 @@
 //! A cluster in miniature: one topic, one reader that may move back at any moment, replies that get lost, and
 //! a process that is killed between any two steps.
 use proptest::prelude::*;
-
 use tidemark_protocol::admin::ConfigOperation;
 
 use super::*;
@@ -43,7 +42,7 @@ fn fault() -> impl Strategy<Value = Fault> {
 
 struct Cluster {
     overrides: Overrides,
-    note: Option<Note>,
+    note: Option<WriteIntent>,
     is_behind: bool,
     /// A reset since the last verification: the moment that no protocol covers.
     is_reset: bool,
@@ -103,7 +102,7 @@ proptest! {
     ) {
         let before = overrides(&[("retention.ms", "1000"), ("segment.ms", "7")]);
         let after = overrides(&[("retention.ms", "100"), ("flush.ms", "9")]);
-        let change = Note { request_id: "1".to_owned(), before: before.clone(), after: after.clone(), ..Note::default() };
+        let change = WriteIntent { request_id: "1".to_owned(), before: before.clone(), after: after.clone(), ..WriteIntent::default() };
         let mut cluster = Cluster { overrides: before.clone(), note: None, is_behind, is_reset: false };
         let mut apply = Apply::new(change.clone());
         let mut faults = faults.into_iter();
@@ -156,7 +155,7 @@ proptest! {
 
 #[test]
 fn only_our_own_keys_are_set_back() {
-    let note = Note {
+    let note = WriteIntent {
         request_id: String::new(),
         at_ms: 0,
         logs: Vec::new(),
@@ -171,7 +170,7 @@ fn only_our_own_keys_are_set_back() {
 
 #[test]
 fn a_reader_that_moved_back_in_between_gets_the_old_limit_again() {
-    let note = Note {
+    let note = WriteIntent {
         request_id: String::new(),
         at_ms: 0,
         logs: Vec::new(),

@@ -1,9 +1,9 @@
 //! The steps of a clamped change (`onLoss: Clamp`), and the limits that return when it ends.
 use tidemark_core::contract::Verdict;
 use tidemark_core::keys::effects::{LIMIT_KEYS, rank};
-use tidemark_core::note::Note;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::DRIFT_REQUEST;
+use tidemark_core::write_intent::WriteIntent;
 
 use crate::RETENTION_MS;
 use crate::apply::clamp_mark::{is_clamp, marked};
@@ -102,7 +102,7 @@ impl FormerLimits {
 #[derive(Debug, Clone, Copy)]
 pub struct ClampFacts<'a> {
     /// The overrides in force, and the declared ones.
-    pub change: &'a Note,
+    pub change: &'a WriteIntent,
     /// The verdict that blocks the declared ones.
     pub blocked: &'a Verdict,
     pub former: &'a FormerLimits,

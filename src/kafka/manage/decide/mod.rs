@@ -14,7 +14,7 @@ use crate::can_clamp;
 pub(super) use crate::edits::CLEANUP_POLICY;
 use crate::topic::change::Wanted;
 use crate::topic::record::TopicRecord;
-use crate::topic::settings::Rival;
+use crate::topic::settings::CompetingWriter;
 
 /// What a change of settings is decided by.
 #[derive(Debug, Clone, Copy)]
@@ -25,7 +25,7 @@ pub struct DeclaredChange<'a> {
     pub lowers: bool,
     /// Whether the cluster may be changed.
     pub manages: bool,
-    pub rival: Option<&'a Rival>,
+    pub competitor: Option<&'a CompetingWriter>,
     /// Whether a lowering is left to the queue.
     pub queues: bool,
 }
@@ -36,9 +36,9 @@ pub enum ChangeAction<'a> {
     /// They are in force.
     Nothing,
     /// Leave the topic to a controller that would undo every change.
-    Yield(&'a Rival),
+    Yield(&'a CompetingWriter),
     /// Apply only what keeps records longer, so as not to fight over the rest.
-    RaiseOnly(&'a Rival),
+    RaiseOnly(&'a CompetingWriter),
     /// Check the readers, and change nothing.
     CheckOnly,
     /// Apply them without a check, and never roll back: that would be an unchecked lowering.
@@ -50,9 +50,9 @@ pub enum ChangeAction<'a> {
 }
 
 pub fn decide_change(facts: DeclaredChange<'_>) -> ChangeAction<'_> {
-    match facts.rival.filter(|_| facts.manages) {
-        Some(rival @ Rival::KafkaTopic(_)) => ChangeAction::Yield(rival),
-        Some(rival @ Rival::Unnamed) => ChangeAction::RaiseOnly(rival),
+    match facts.competitor.filter(|_| facts.manages) {
+        Some(competitor @ CompetingWriter::KafkaTopic(_)) => ChangeAction::Yield(competitor),
+        Some(competitor @ CompetingWriter::Unnamed) => ChangeAction::RaiseOnly(competitor),
         None if !facts.differs => ChangeAction::Nothing,
         None if !facts.manages => ChangeAction::CheckOnly,
         None if !facts.lowers => ChangeAction::Alter,

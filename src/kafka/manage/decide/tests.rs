@@ -1,5 +1,5 @@
 use tidemark_core::contract::SettingChange;
-use tidemark_core::note::Note;
+use tidemark_core::write_intent::WriteIntent;
 
 use super::*;
 use crate::apply::clamp_mark::MARK_MS;
@@ -30,8 +30,11 @@ fn verdict(outcome: Outcome, reason: Reason) -> Verdict {
 #[test]
 fn changes() {
     use ChangeAction::*;
-    let (strimzi, unnamed) = (&Rival::KafkaTopic("shop/orders".to_owned()), &Rival::Unnamed);
-    for (differs, lowers, manages, rival, queues, expected) in [
+    let (strimzi, unnamed) = (
+        &CompetingWriter::KafkaTopic("shop/orders".to_owned()),
+        &CompetingWriter::Unnamed,
+    );
+    for (differs, lowers, manages, competitor, queues, expected) in [
         (false, false, true, None, true, Nothing),
         (false, false, false, None, true, Nothing),
         (true, false, true, None, true, Alter),
@@ -48,7 +51,7 @@ fn changes() {
             differs,
             lowers,
             manages,
-            rival,
+            competitor,
             queues,
         };
         assert_eq!(decide_change(facts), expected, "{facts:?}");
@@ -155,10 +158,10 @@ fn next_steps(
     declared: Pairs<'_>,
     least_ms: i64,
 ) -> Vec<Overrides> {
-    let change = Note {
+    let change = WriteIntent {
         before: overrides(present),
         after: overrides(declared),
-        ..Note::default()
+        ..WriteIntent::default()
     };
     let mut blocked = verdict(Outcome::Refused, Reason::SlowReader);
     if change.before.contains_key(AGE) && !change.after.contains_key(AGE) {

@@ -8,8 +8,8 @@ const LIMITS: TrimLimits = TrimLimits {
 };
 
 /// Offsets 10 to 99, young from 60 on.
-fn log(read_to: i64) -> TrimFacts {
-    TrimFacts {
+fn log(read_to: i64) -> TrimmableLog {
+    TrimmableLog {
         read_to,
         log_start: 10,
         high_watermark: 100,
@@ -42,7 +42,7 @@ fn the_lesser_of_position_and_floor_goes_without_a_fetch_where_the_floor_is_less
         (60, TrimStep::DeleteBelow(60)),
         (100, TrimStep::DeleteBelow(60)),
     ] {
-        assert_eq!(log(read_to).decide(LIMITS), step, "{read_to}");
+        assert_eq!(log(read_to).next_step(LIMITS), step, "{read_to}");
     }
 }
 
@@ -56,28 +56,32 @@ fn the_next_batch_must_outlast_the_headroom() {
         (Some(NextBatch::Unknown), shields),
         (Some(NextBatch::Nothing), TrimStep::DeleteBelow(25)),
     ] {
-        assert_eq!(TrimFacts { next, ..log(25) }.decide(LIMITS), step, "{next:?}");
+        assert_eq!(
+            TrimmableLog { next, ..log(25) }.next_step(LIMITS),
+            step,
+            "{next:?}"
+        );
     }
     let unlimited = TrimLimits {
         kept_from_ms: None,
         ..LIMITS
     };
-    assert_eq!(log(25).decide(unlimited), TrimStep::DeleteBelow(25));
+    assert_eq!(log(25).next_step(unlimited), TrimStep::DeleteBelow(25));
 }
 
 #[test]
 fn no_young_record_counts_only_with_an_old_largest_timestamp() {
     let unknown = TrimStep::LeaveAlone(TrimStall::AgeUnknown);
-    let facts = |largest_ms| TrimFacts {
+    let facts = |largest_ms| TrimmableLog {
         first_young: None,
         largest_ms,
         ..log(100)
     };
-    assert_eq!(facts(Some(999)).decide(LIMITS), TrimStep::DeleteBelow(100));
-    assert_eq!(facts(Some(1_000)).decide(LIMITS), unknown);
-    assert_eq!(facts(None).decide(LIMITS), unknown);
+    assert_eq!(facts(Some(999)).next_step(LIMITS), TrimStep::DeleteBelow(100));
+    assert_eq!(facts(Some(1_000)).next_step(LIMITS), unknown);
+    assert_eq!(facts(None).next_step(LIMITS), unknown);
     assert_eq!(
-        facts(Some(999)).decide(TrimLimits {
+        facts(Some(999)).next_step(TrimLimits {
             tiered: true,
             ..LIMITS
         }),
@@ -87,24 +91,24 @@ fn no_young_record_counts_only_with_an_old_largest_timestamp() {
 
 #[test]
 fn an_open_transaction_stays() {
-    let facts = TrimFacts {
+    let facts = TrimmableLog {
         last_stable: 40,
         next: next(900),
         ..log(100)
     };
-    assert_eq!(facts.decide(LIMITS), TrimStep::DeleteBelow(40));
+    assert_eq!(facts.next_step(LIMITS), TrimStep::DeleteBelow(40));
 }
 
 #[test]
 fn records_without_a_timestamp_go_once_they_have_been_seen_for_long_enough() {
     for first_young in [log(100).first_young, None] {
-        let facts = |seen_to| TrimFacts {
+        let facts = |seen_to| TrimmableLog {
             first_young,
             seen_to: Some(seen_to),
             ..log(100)
         };
-        assert_eq!(facts(0).decide(LIMITS), TrimStep::Nothing);
-        assert_eq!(facts(30).decide(LIMITS), TrimStep::DeleteBelow(30));
+        assert_eq!(facts(0).next_step(LIMITS), TrimStep::Nothing);
+        assert_eq!(facts(30).next_step(LIMITS), TrimStep::DeleteBelow(30));
     }
 }
 
@@ -119,7 +123,7 @@ fn without_the_next_batch_a_record_that_outlasts_the_headroom_stays() {
     ] {
         let milestone = Some(Milestone { offset, timestamp_ms });
         assert_eq!(
-            TrimFacts { milestone, ..log(25) }.decide(LIMITS),
+            TrimmableLog { milestone, ..log(25) }.next_step(LIMITS),
             step,
             "{milestone:?}"
         );

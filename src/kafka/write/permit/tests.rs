@@ -42,12 +42,12 @@ fn a_decision_permits_nothing_else_and_nothing_on_another_topic() {
     }
 }
 
-fn change(before: &str, after: &str) -> Note {
+fn change(before: &str, after: &str) -> WriteIntent {
     let overrides = |ms: &str| Overrides::from([("retention.ms".to_owned(), ms.to_owned())]);
-    Note {
+    WriteIntent {
         before: overrides(before),
         after: overrides(after),
-        ..Note::default()
+        ..WriteIntent::default()
     }
 }
 
@@ -119,7 +119,7 @@ fn no_lowering_passes_for_a_raise_or_a_restoration() {
     let (lowering, raise) = (change("7", "1"), change("1", "7"));
     assert!(Permit::raise(topic, &lowering, now).is_none());
     assert!(Permit::raise(topic, &raise, now).is_some());
-    let edits_of = |change: &Note| edits(&change.before, &change.after);
+    let edits_of = |change: &WriteIntent| edits(&change.before, &change.after);
     assert!(Permit::restore(topic, &lowering, edits_of(&lowering), now).is_none());
     assert!(Permit::restore(topic, &lowering, edits_of(&raise), now).is_some());
 }
@@ -146,7 +146,7 @@ fn what_is_so_at_the_last_moment_stops_the_writes_of_the_table() {
             ..calm.clone()
         },
         WriteConditions {
-            rival: why(),
+            competitor: why(),
             ..calm.clone()
         },
         WriteConditions::default(),
@@ -154,12 +154,12 @@ fn what_is_so_at_the_last_moment_stops_the_writes_of_the_table() {
     ];
     let alter = |alteration| Write::Alter(alteration, Vec::new());
     for (write, expected) in [
-        (alter(Alteration::Restore), "++++++"),
-        (alter(Alteration::Raise), "-+++++"),
-        (alter(Alteration::Repair), "--++++"),
+        (alter(AlterKind::Restore), "++++++"),
+        (alter(AlterKind::Raise), "-+++++"),
+        (alter(AlterKind::Repair), "--++++"),
         (Write::AddPartitions(2), "-+--++"),
         (Write::DeleteTopic, "---+++"),
-        (alter(Alteration::Lower), "----++"),
+        (alter(AlterKind::Lower), "----++"),
         (Write::Trim(BTreeMap::new(), declared.into()), "-----+"),
     ] {
         let permit = Permit::new(&"orders".into(), write, "", Instant::now());

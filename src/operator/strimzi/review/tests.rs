@@ -87,7 +87,7 @@ fn a_verdict_holds_denies_or_ends_a_hold() {
         ),
         (&unpaused, &safe, StrimziEffect::Deny, ReviewOutcome::Allow),
     ] {
-        assert_eq!(update(&old, new).decide(verdict, effect), expected);
+        assert_eq!(update(&old, new).outcome_of(verdict, effect), expected);
     }
 }
 

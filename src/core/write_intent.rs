@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 /// cluster is altered.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Note {
+#[schemars(rename = "Note")]
+pub struct WriteIntent {
     /// Identifies the change.
     pub request_id: String,
     /// When the note was stored, in ms since 1970.

@@ -218,7 +218,7 @@ impl Model {
         let part = Proposed::Rules(Self::rules(&self.record.layers));
         let part_in_force = (is_paused && self.record.before.is_some()).then(|| self.evaluate(part, &policy));
         let movers = Movers::default();
-        let transition = decide(
+        let transition = transition(
             change,
             &ChangeFacts {
                 record: &self.record,

@@ -181,7 +181,7 @@ impl Transition {
     }
 }
 
-pub(crate) fn decide(change: Change, facts: &ChangeFacts<'_>) -> Transition {
+pub(crate) fn transition(change: Change, facts: &ChangeFacts<'_>) -> Transition {
     let mut transition = match change {
         Change::Declare(declaration) => declare(*declaration, facts),
         Change::Alter(layers) => alter(layers, facts),
