@@ -8,7 +8,7 @@ use tidemark_core::contract::{
 use tidemark_core::decision::Fate;
 use tidemark_core::decision::{Action, Alteration, Facts, TableLoss, decide};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{TableChange, check_readers};
+use tidemark_core::retention::TableChange;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, CurrentTopic, DeclaredPolicies, Review, SpecFacts, StorageKind};
 use tidemark_log::fs::checkpoints::format_id;
@@ -173,9 +173,9 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         error: PlanError,
     ) -> Result<Verdict, PlanError> {
         let doubt = error.doubt().ok_or(error)?;
-        let losses = check_readers(&[], &[], policy, &mut |_, _| None).on(topic);
         let id = self.state.metadata(topic).map(|found| format_id(found.id));
-        let mut facts = Facts::new(id.unwrap_or_default(), action, policy, losses);
+        let mut facts = Facts::without_readers(topic, action, policy);
+        facts.topic_id = id.unwrap_or_default();
         facts.doubts.push(doubt);
         Ok(verdict_on(&decide(facts), self.state))
     }

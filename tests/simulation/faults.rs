@@ -97,6 +97,26 @@ fn a_frozen_broker_shows_in_the_metrics_before_its_requests_time_out() {
 }
 
 #[test]
+fn while_readers_may_be_missing_nothing_is_trimmed_or_deleted() {
+    play(UNTRIMMED, async |simulation| {
+        commit(simulation, "billing", 10);
+        simulation.world().cluster.set_health(1, Health::Lagging);
+        simulation.world().cluster.elect_coordinator(0, 0);
+        simulation.world().connect_to(2);
+        simulation.declare(TRIMMED);
+        simulation.wait(120).await;
+        assert_eq!(simulation.condition("TrimActive").unwrap().0, "ReadersIncomplete");
+        simulation.delete(ORDERS);
+        simulation.wait(120).await;
+        assert_eq!(simulation.condition("Ready").unwrap().0, "ReadersIncomplete");
+        assert_eq!(
+            (simulation.log_start(0), simulation.retention_days()),
+            (0, Some(50))
+        );
+    });
+}
+
+#[test]
 fn while_brokers_disagree_nothing_is_lowered_and_a_raise_goes_in() {
     play(UNTRIMMED, async |simulation| {
         commit(simulation, "billing", 10);

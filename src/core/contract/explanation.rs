@@ -68,13 +68,6 @@ pub enum Attention {
 }
 
 impl Verdict {
-    /// Blocks the change: outcome, reason and words change together.
-    pub fn refuse(&mut self, reason: Reason, finding: impl Into<String>) {
-        (self.verdict, self.reason) = (Outcome::Refused, reason);
-        self.closest_reader = None;
-        self.restate(finding);
-    }
-
     /// Replaces all its words but the warnings.
     pub fn restate(&mut self, finding: impl Into<String>) {
         self.explanation = Explanation {

@@ -3,6 +3,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{NotApplied, Outcome, SettingChange, Verdict};
 use super::{ReadersPolicy, WhenNone};
+use crate::decision::{Action, Alteration, Doubt, Facts, decide};
 use crate::keys::effects::{is_deciding, keeps_as_long};
 use crate::retention::matches;
 
@@ -81,7 +82,7 @@ impl FollowedRules {
     }
 
     /// Blocks a plan that deletes records sooner while it is unknown what protects them.
-    pub fn block_in_doubt(&self, verdict: &mut Verdict) {
+    pub fn block_in_doubt(&self, topic: &str, verdict: &mut Verdict) {
         let shortens = |change: &SettingChange| {
             is_deciding(&change.key) && !keeps_as_long(&change.key, Some(&change.from), Some(&change.to))
         };
@@ -89,9 +90,22 @@ impl FollowedRules {
             && verdict.verdict != Outcome::Refused
             && (verdict.trim.is_some() || verdict.changes.iter().any(shortens))
         {
+            let changes = std::mem::take(&mut verdict.changes);
+            let action = match &verdict.trim {
+                Some(trim) => Action::Trim(trim.policy(), Default::default()),
+                None => Action::Alter(Alteration {
+                    changes: changes.clone(),
+                    lowers: true,
+                    ..Alteration::default()
+                }),
+            };
+            let mut facts = Facts::without_readers(topic, action, &ReadersPolicy::default());
+            facts
+                .doubts
+                .push(Doubt::Because(doubt.reason, doubt.message.clone()));
             *verdict = Verdict {
-                changes: std::mem::take(&mut verdict.changes),
-                ..Verdict::of(Outcome::Refused, doubt.reason, doubt.message.clone())
+                changes,
+                ..decide(facts).verdict()
             };
         }
     }

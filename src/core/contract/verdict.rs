@@ -512,16 +512,6 @@ impl Verdict {
             lowering: None,
         }
     }
-
-    /// With changes that need no check, such as more partitions.
-    #[must_use]
-    pub fn with_changes(mut self, changes: Vec<SettingChange>) -> Self {
-        if self.verdict == Outcome::Unchanged && !changes.is_empty() {
-            self.verdict = Outcome::Applied;
-        }
-        self.changes.extend(changes);
-        self
-    }
 }
 
 /// Why the desired state, or a part of it, is not applied.

@@ -6,10 +6,10 @@ use crate::contract::{
     ClosestReader, Explanation, MOST_READERS_LISTED, ReaderKind, ReaderTotal, ReadersPolicy, SafeLimit,
     SettingChange, TrimPolicy,
 };
-use crate::keys::effects::{KeyEffect, effect};
+use crate::keys::effects::{KeyEffect, effect, is_deciding};
 use crate::min_age::MinAgeBreach;
 use crate::reason::Reason;
-use crate::retention::GuardVerdict;
+use crate::retention::{GuardVerdict, check_readers};
 use crate::settings::{CleanupPolicy, Overrides};
 
 /// All that is known about one action on one topic.
@@ -59,6 +59,29 @@ pub struct Alteration {
     pub lowers: bool,
     /// Whether it is in force, and checked afterwards.
     pub is_made: bool,
+}
+
+impl Alteration {
+    /// A lowering of which only the overrides are known.
+    pub fn of_overrides(before: &Overrides, after: &Overrides) -> Self {
+        let edits = edits(before, after);
+        let change = |key: &String| {
+            let [from, to] =
+                [before, after].map(|all| all.get(key).map_or("default", String::as_str).to_owned());
+            SettingChange {
+                key: key.clone(),
+                partition: None,
+                from,
+                to,
+            }
+        };
+        Self {
+            changes: edits.keys().filter(|key| is_deciding(key)).map(change).collect(),
+            edits,
+            lowers: true,
+            ..Self::default()
+        }
+    }
 }
 
 /// What is known of the records and the settings of the topic.
@@ -176,6 +199,12 @@ impl Facts {
             unchecked: Vec::new(),
             way_around: None,
         }
+    }
+
+    /// The facts of an action whose readers were not read. A decision on them can block it, and gives no permit.
+    pub fn without_readers(topic: &str, action: Action, policy: &ReadersPolicy) -> Self {
+        let losses = check_readers(&[], &[], policy, &mut |_, _| None).on(topic);
+        Self::new(String::new(), action, policy, losses)
     }
 
     /// The action, if it changes settings.

@@ -1,5 +1,5 @@
 //! What becomes of a change after it was decided on, which only the storage that makes it finds out.
-use crate::contract::{Outcome, Verdict};
+use crate::contract::{Outcome, SettingChange, Verdict};
 use crate::reason::Reason;
 
 /// How a change has ended otherwise than its decision alone would say. None of these lets a blocked change through.
@@ -16,6 +16,47 @@ pub enum Fate<'a> {
 }
 
 impl Verdict {
+    /// Blocks the change: outcome, reason and words change together.
+    pub fn refuse(&mut self, reason: Reason, finding: impl Into<String>) {
+        (self.verdict, self.reason) = (Outcome::Refused, reason);
+        self.closest_reader = None;
+        self.restate(finding);
+    }
+
+    /// With changes that need no check, such as more partitions.
+    #[must_use]
+    pub fn with_changes(mut self, changes: Vec<SettingChange>) -> Self {
+        if self.verdict == Outcome::Unchanged && !changes.is_empty() {
+            self.verdict = Outcome::Applied;
+        }
+        self.changes.extend(changes);
+        self
+    }
+
+    /// A Kafka client cannot wait for a reader: a clamp is a refusal to it, and nothing becomes pending.
+    pub fn refuse_client(&mut self) {
+        (self.verdict, self.pending) = (Outcome::Refused, false);
+    }
+
+    /// The settings were as declared. `other` is what else has changed, in words.
+    pub fn keep_settings(&mut self, other: Option<&String>) {
+        self.verdict = other.map_or(Outcome::Unchanged, |_| Outcome::Applied);
+        if let Some(message) = other {
+            self.restate(message);
+        }
+    }
+
+    /// Another operator applies the change, so what only Tidemark could not do is a warning.
+    pub fn leave_to_others(&mut self, deletes_nothing: bool) {
+        let is_of_part = self.not_applied.iter().any(|part| part.reason == self.reason);
+        if self.verdict == Outcome::Refused
+            && (is_of_part || (self.reason == Reason::Unsupported && deletes_nothing))
+        {
+            self.warnings.insert(0, self.parts().finding);
+            self.verdict = Outcome::Applied;
+        }
+    }
+
     /// Puts what became of the change before the words of its decision.
     pub fn meet(&mut self, fate: Fate<'_>) {
         let clamped = (Outcome::Clamped, Reason::Clamped);

@@ -8,15 +8,18 @@ mod fate;
 mod finding;
 mod released;
 mod trim;
+mod warning;
 mod words;
 
 pub use checks::Rule;
 pub use checks::min_age_weakened::shorter_min_age;
+pub(crate) use checks::readers::rule_on_losses;
 pub use facts::{
     Action, Alteration, Doubt, Edits, Facts, LogFacts, ReaderFacts, TableLoss, Unchecked, UnreadBytes, edits,
 };
 pub use fate::Fate;
 pub use trim::{PartitionCut, TrimFacts};
+pub use warning::WarningKind;
 pub use words::{NOT_ATOMIC, WITHOUT_COMMITS, deciding_in_words};
 
 use self::finding::Findings;

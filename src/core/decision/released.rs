@@ -55,7 +55,7 @@ impl Verdict {
         }
     }
 
-    fn overrule(&mut self, finding: &Finding) {
+    pub(super) fn overrule(&mut self, finding: &Finding) {
         self.warnings.clear();
         self.not_checked.clear();
         self.closest_reader = None;

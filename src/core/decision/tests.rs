@@ -137,7 +137,10 @@ fn row(rule: Rule) -> (fn(&mut Scene), [Cell; 3]) {
         Rule::Readers => (|scene| scene.position = 99, [Blocks(Reason::SlowReader); 3]),
         Rule::Clock => (
             |scene| {
-                scene.policy.min_age_ms = Some(DAY_MS);
+                scene.policy.declared.push(crate::contract::DeclaredReader {
+                    name: "job".to_owned(),
+                    behind_at_most_ms: DAY_MS,
+                });
                 scene.found = |facts| facts.doubts.push(Doubt::Clock);
             },
             [Blocks(Reason::ClockInDoubt); 3],
@@ -275,4 +278,15 @@ fn steep_lowerings_seconds_and_state_have_their_bounds() {
     assert!(warnings("orders", 604_800).contains("10m 4s; did you mean seconds?"));
     assert!(!warnings("orders", 90_000).contains("seconds"));
     assert!(warnings("orders.DLT", 20 * DAY_MS).contains("dead letters"));
+}
+
+#[test]
+fn under_min_age_a_clock_in_doubt_blocks_all_but_a_lower_limit_by_age() {
+    let blocked_by = KINDS.map(|kind| {
+        let mut scene = calm(kind);
+        scene.policy.min_age_ms = Some(DAY_MS);
+        scene.found = |facts| facts.doubts.push(Doubt::Clock);
+        scene.decide().blocked_by()
+    });
+    assert_eq!(blocked_by, [None, Some(Rule::Clock), Some(Rule::Clock)]);
 }

@@ -1,8 +1,8 @@
 //! From a decision to its verdict: the figures, and the sentences of the rules in one order.
 use super::facts::deciding;
 use super::finding::Finding;
-use super::{Action, Decision, Facts, Rule, Unchecked};
-use crate::contract::{Explanation, MOST_READERS_LISTED, ReaderTotal, SettingChange, Verdict};
+use super::{Action, Decision, Facts, Rule, Unchecked, WarningKind};
+use crate::contract::{Explanation, MOST_READERS_LISTED, Outcome, ReaderTotal, SettingChange, Verdict};
 use crate::keys::effects::LIMIT_KEYS;
 use crate::reason::Reason;
 use crate::telemetry::text;
@@ -59,6 +59,17 @@ impl Decision {
         }
     }
 
+    /// Has the verdict on an action that went in name the loss that this decision accepts, unless it names another.
+    pub fn add_accepted_loss_to(&self, verdict: &mut Verdict) {
+        let is_silent = verdict.verdict != Outcome::Refused && verdict.reason != Reason::LossAccepted;
+        if let Some(finding) = self.findings.iter().next()
+            && is_silent
+            && self.reason() == Reason::LossAccepted
+        {
+            verdict.overrule(finding);
+        }
+    }
+
     fn ignored_losses(&self) -> Vec<ReaderTotal> {
         let totals = self.facts.readers.losses.ignored_losses.totals().into_iter();
         totals.take(MOST_READERS_LISTED).cloned().collect()
@@ -84,7 +95,7 @@ impl Decision {
 impl Verdict {
     /// Whether a warning says no more than `ignored_losses` does.
     pub fn is_about_ignored(&self, warning: &str) -> bool {
-        !self.ignored_losses.is_empty() && warning.starts_with(super::checks::ignored::LEAD)
+        !self.ignored_losses.is_empty() && WarningKind::of(warning) == WarningKind::IgnoredLoss
     }
 }
 

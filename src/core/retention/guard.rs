@@ -20,9 +20,7 @@ use super::losses::{AtRisk, LastSeen, Losses, Worst};
 use super::projected_partition::{ProjectedPartition, Proposed, ReleaseConditions, ShortStop};
 use super::readers::{Counted, CountedPosition, PositionState, Reader, Reading, Unknown, has_known_reader};
 use super::rules::Rules;
-use crate::contract::{
-    IgnoredReader, LoweringEffect, OnLoss, PartitionVerdict, ReaderKind, ReadersPolicy, WhenNone,
-};
+use crate::contract::{IgnoredReader, LoweringEffect, PartitionVerdict, ReaderKind, ReadersPolicy, WhenNone};
 use crate::reason::Reason;
 
 /// Answers, for a partition, the offset of the last data record within a range of offsets that is not empty;
@@ -129,7 +127,8 @@ pub fn check_readers(
         without_readers,
         can_clamp,
     } = find_blockers(projections, &slowest, &counted, policy, last_data);
-    let (decision, reason) = decide(policy, &losses, any_unknown, without_readers, can_clamp);
+    let (decision, reason) =
+        crate::decision::rule_on_losses(policy, &losses, any_unknown, without_readers, can_clamp);
     let worst = worst.into_list();
     let deciding = worst.first().map(|risk| risk.partition);
     let change = projections
@@ -465,55 +464,10 @@ fn at_risk(
     })
 }
 
-fn decide(
-    policy: &ReadersPolicy,
-    losses: &Losses,
-    any_unknown: bool,
-    without_readers: bool,
-    can_clamp: bool,
-) -> (Decision, Reason) {
-    let refuses_none = without_readers && policy.when_none == WhenNone::Refuse;
-    // The reason of a change that awaits a reader stays, whoever looks at the topic meanwhile.
-    if refuses_none && (losses.is_empty() || policy.on_loss == OnLoss::Allow || policy.awaits_reader()) {
-        return (Decision::Refuse, Reason::NoReadersKnown);
-    }
-    if losses.is_empty() {
-        let reason = if without_readers {
-            Reason::NoReadersKnown
-        } else {
-            Reason::Applied
-        };
-        return (Decision::Apply, reason);
-    }
-    match policy.on_loss {
-        OnLoss::Allow => (Decision::Apply, Reason::LossAccepted),
-        OnLoss::Clamp if can_clamp && !refuses_none => (Decision::Clamp, Reason::Clamped),
-        OnLoss::Clamp | OnLoss::Refuse => (Decision::Refuse, refusal(any_unknown)),
-    }
-}
-
-/// An unknown position needs a user, a slow reader may catch up by itself: so the former is the reason
-/// reported.
-fn refusal(any_unknown: bool) -> Reason {
-    if any_unknown {
-        Reason::ReaderUnknown
-    } else {
-        Reason::SlowReader
-    }
-}
-
 impl GuardVerdict {
     /// The same, with the name of the topic for its messages.
     pub fn on(mut self, topic: &str) -> Self {
         topic.clone_into(&mut self.topic);
-        self
-    }
-
-    /// The same with a refusal in place of a clamp, for where the safe part of the change is unknown.
-    pub fn without_clamp(mut self) -> Self {
-        if self.decision == Decision::Clamp {
-            (self.decision, self.reason) = (Decision::Refuse, refusal(self.any_unknown));
-        }
         self
     }
 }

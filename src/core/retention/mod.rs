@@ -54,6 +54,7 @@ pub use readers::{
 pub use rules::{Rules, is_for_ever, is_lower};
 pub use size_limit::check_size_limit;
 pub use table::{ALLOW_LOSS, KeyRetention, TableChange};
+pub(crate) use vanished::OFFSETS_EXPIRE;
 pub use vanished::{
     LastPosition, VanishCause, VanishedGroup, expiry_warning, is_expiry_warning, possible_expiry_warning,
     released_by_absence,

@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::CountedReader;
 use crate::contract::Verdict;
+use crate::decision::WarningKind;
 use crate::telemetry::text;
 use crate::trim::list_readers;
 use crate::units::show_duration_ms;
@@ -79,15 +80,15 @@ pub fn possible_expiry_warning(group: &str, offsets_retention_ms: i64) -> String
 
 /// Whether a warning is one of those two.
 pub fn is_expiry_warning(warning: &str) -> bool {
-    warning.contains(EXPIRES)
+    WarningKind::of(warning) == WarningKind::OffsetsExpire
 }
 
-const EXPIRES: &str =
+pub(crate) const OFFSETS_EXPIRE: &str =
     "after that (offsets.retention.minutes); its consumers then fall back to auto.offset.reset";
 
 fn expiry_after(group: &str, stop: &str, offsets_retention_ms: i64) -> String {
     format!(
-        "group {} {stop} its offsets expire {} {EXPIRES}",
+        "group {} {stop} its offsets expire {} {OFFSETS_EXPIRE}",
         text::name(group),
         show_duration_ms(offsets_retention_ms)
     )

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::findings::ABANDONED_AFTER_MS;
 use super::{PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits, TopicSurvey};
 use crate::contract::Verdict;
+use crate::decision::WarningKind;
 use crate::reason::Reason;
 use crate::retention::{is_for_ever, is_lasting_reader, matches};
 use crate::spec_rules::has_gaps;
@@ -214,7 +215,10 @@ impl Verdict {
         let advised_ms = round_retention_ms(lowest.value.saturating_add(away_ms));
         let for_ever = Some((limit_ms >= 0).then_some(limit_ms)).filter(|ms| is_for_ever(*ms));
         let is_state = looks_like_state(topic, has_gaps(self), for_ever).is_some()
-            || self.warnings.iter().any(|warning| warning == TABLE_WARNING);
+            || self
+                .warnings
+                .iter()
+                .any(|warning| WarningKind::of(warning) == WarningKind::RestoresTable);
         (!is_state && self.partitions_without_reader == 0 && advised_ms < limit_ms).then_some(advised_ms)
     }
 }

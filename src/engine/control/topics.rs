@@ -89,7 +89,7 @@ pub(super) async fn plan(
         let rules = backend.rules.lock().clone();
         desired.readers = rules.policy(&topic, desired.readers);
         let mut verdict = backend.guard.plan(&topic, &desired, query)?;
-        rules.block_in_doubt(&mut verdict);
+        rules.block_in_doubt(&topic, &mut verdict);
         Ok(verdict)
     })
     .await

@@ -150,10 +150,8 @@ impl Transition {
         }
     }
 
-    /// A Kafka client cannot wait for a reader: a clamp is a refusal to it, and nothing becomes pending.
     fn refused(mut verdict: Verdict) -> Self {
-        verdict.verdict = Outcome::Refused;
-        verdict.pending = false;
+        verdict.refuse_client();
         Self::unchanged(verdict)
     }
 
@@ -310,11 +308,7 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     let access_changed = (record.access != facts.record.access)
         .then(|| format!("{}: access: {}", record.name, access::summary(&record.access)));
     if !is_pending && !is_applied {
-        verdict.verdict = Outcome::Unchanged;
-        if let Some(message) = trim_changed.as_ref().or(access_changed.as_ref()) {
-            verdict.verdict = Outcome::Applied;
-            verdict.restate(message);
-        }
+        verdict.keep_settings(trim_changed.as_ref().or(access_changed.as_ref()));
     }
     let pending = match (facts.pending, is_pending) {
         (None, false) => PendingUpdate::Keep,

@@ -7,7 +7,6 @@ use tidemark_core::decision::{Action, Alteration, Edits, Facts};
 use tidemark_core::keys;
 use tidemark_core::keys::InvalidValue;
 use tidemark_core::keys::effects::is_deciding;
-use tidemark_core::retention::check_readers;
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::ConfigEdit;
@@ -123,8 +122,7 @@ impl SettingsChange {
             changes: self.changes.clone(),
             ..Alteration::default()
         };
-        let losses = check_readers(&[], &[], policy, &mut |_, _| None).on(topic);
-        let mut facts = Facts::new(String::new(), Action::Alter(alteration), policy, losses);
+        let mut facts = Facts::without_readers(topic, Action::Alter(alteration), policy);
         facts.logs.cleanup = self.cleanup();
         facts
     }

@@ -1,8 +1,8 @@
 //! Changes the settings of a topic: observes, has [`decide_change`] decide, and acts.
 use std::sync::Arc;
 
-use tidemark_core::contract::{EventKind, OnLoss, Outcome, ProblemCode, ReadersPolicy, Verdict};
-use tidemark_core::decision::{self, Facts, Fate, decide};
+use tidemark_core::contract::{EventKind, Outcome, ProblemCode, ReadersPolicy, Verdict};
+use tidemark_core::decision::{self, Action, Alteration, Facts, Fate, TableLoss, decide};
 use tidemark_core::keys::effects::{effect, only_raises};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{TableChange, counted_readers, released_by_absence};
@@ -34,7 +34,7 @@ use crate::event_facts::{EventFacts, TopicEvent};
 use crate::topic::change::Wanted;
 use crate::topic::record::TopicRecord;
 use crate::topic::state::TopicState;
-use crate::trim::compacted::{TableEdit, guard_compacted_data};
+use crate::trim::compacted::TableEdit;
 use crate::write::Sender;
 use crate::write::permit::Permit;
 use crate::{CheckedChange, ClusterState, PlanError, check, lost_since};
@@ -207,16 +207,21 @@ impl Changes<'_> {
             managed.remembered.was_compacted = true;
             self.cluster.topics().store(topic, managed).await?;
         }
-        let limits_table = table == Some(TableChange::FirstLimit);
-        let mut verdict = if limits_table && managed.readers.on_loss != OnLoss::Allow {
-            Verdict::of(Outcome::Refused, Reason::CompactedData, String::new())
+        let of_table = (table == Some(TableChange::FirstLimit)).then(|| {
+            let action = Action::Alter(Alteration::of_overrides(&intent.before, &intent.after));
+            let mut facts = Facts::without_readers(topic, action, &managed.readers);
+            facts.logs.table_loss = Some(TableLoss::AfterCompaction);
+            Box::new(decide(facts))
+        });
+        let mut verdict = if let Some(blocked) = of_table.as_ref().filter(|decision| !decision.is_allowed()) {
+            blocked.verdict()
         } else if let (ChangeAction::Alter, Some(permit)) = (action, raise) {
             Box::pin(self.raise(managed, &intent, permit)).await?
         } else {
             Box::pin(self.act(topic, managed, (&intent, read_at), action, run)).await?
         };
-        if limits_table {
-            guard_compacted_data(&mut verdict, topic, managed.readers.on_loss);
+        if let Some(decision) = of_table {
+            decision.add_accepted_loss_to(&mut verdict);
         }
         if let (Some(table), Outcome::Applied | Outcome::Unchanged) = (table, verdict.verdict) {
             managed.remembered.was_compacted = table == TableChange::Uncompacted;

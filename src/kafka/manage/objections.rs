@@ -1,14 +1,12 @@
 //! What stops a lowering that the guard allows: the check has gone by a declaration or a clock that is out of date.
 use tidemark_core::contract::{NotApplied, Outcome, Owner, PendingChange, ReadersPolicy, Verdict};
-use tidemark_core::decision::Doubt;
+use tidemark_core::decision::{Action, Alteration, Doubt, Facts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::write_intent::WriteIntent;
 
 use super::cluster::Cluster;
 use super::lifetimes::LifetimeMemory;
-use crate::check::prover::RETENTION_MS;
-use crate::edits::edits;
 use crate::topic::record::TopicRecord;
 use crate::trim::TrustedPeriod;
 use crate::write::Authority;
@@ -20,9 +18,7 @@ pub(super) struct LoweringBasis<'a> {
     lifetimes: &'a LifetimeMemory,
     owner: Option<Owner>,
     readers: ReadersPolicy,
-    /// Whether a clock that is ahead could let it pass. For `retention.ms` alone, such a clock only blocks more,
-    /// unless it also moves a declared reader ahead.
-    needs_clock: bool,
+    change: &'a WriteIntent,
     began_in: Option<TrustedPeriod>,
 }
 
@@ -31,35 +27,38 @@ impl<'a> LoweringBasis<'a> {
         cluster: &'a Cluster,
         lifetimes: &'a LifetimeMemory,
         managed: &TopicRecord,
-        change: &WriteIntent,
+        change: &'a WriteIntent,
     ) -> Self {
-        let edits = edits(&change.before, &change.after);
         Self {
             cluster,
             lifetimes,
             owner: managed.owner().cloned(),
             readers: managed.readers.clone(),
             began_in: lifetimes.trimmer.trusted_period(cluster.clock()),
-            needs_clock: !managed.readers.declared.is_empty()
-                || (managed.readers.goes_by_age() && edits.iter().any(|edit| edit.name != RETENTION_MS)),
+            change,
         }
     }
 
     /// Why the lowering must not go in now.
     pub fn objection(&self) -> Option<NotApplied> {
+        let mut doubts = Vec::new();
         if self
             .owner
             .as_ref()
             .is_some_and(|owner| !self.lifetimes.declares(owner, &self.readers))
         {
             let why = "its Topic has not been applied as it is now, or is being deleted";
-            return Some(NotApplied::new(Reason::Progressing, why));
+            doubts.push(Doubt::Because(Reason::Progressing, why.to_owned()));
         }
-        let is_in_doubt = || {
-            let now = self.lifetimes.trimmer.trusted_period(self.cluster.clock());
-            now.is_none() || now != self.began_in
-        };
-        (self.needs_clock && is_in_doubt()).then(|| NotApplied::new(Reason::ClockInDoubt, Doubt::OF_CLOCK))
+        let period = self.lifetimes.trimmer.trusted_period(self.cluster.clock());
+        doubts.extend((period.is_none() || period != self.began_in).then_some(Doubt::Clock));
+        let action = Action::Alter(Alteration::of_overrides(&self.change.before, &self.change.after));
+        let decision = decide(Facts {
+            doubts,
+            ..Facts::without_readers("", action, &self.readers)
+        });
+        (!decision.is_allowed())
+            .then(|| NotApplied::new(decision.reason(), decision.verdict().explanation.cause))
     }
 }
 

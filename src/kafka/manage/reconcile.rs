@@ -110,7 +110,7 @@ impl Manager {
         }
         let mut verdict = Box::pin(planner.plan(topic, &managed.stored(), &desired)).await?;
         if let Some(rules) = &rules {
-            rules.block_in_doubt(&mut verdict);
+            rules.block_in_doubt(topic, &mut verdict);
         }
         Ok(verdict)
     }

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tidemark_core::contract::EventKind;
-use tidemark_core::decision::decide;
+use tidemark_core::decision::{Doubt, decide};
 use tidemark_core::telemetry::clock::millis;
 use tokio::time::Instant;
 
@@ -48,7 +48,10 @@ impl TrimController<'_> {
                     && managed.last_applied_ms == polled_applied_ms
                     && !is_altered,
             };
-            match Permit::trim(&decide(declared.facts(&now.state, &topic, &below)), &evidence) {
+            let mut facts = declared.facts(&now.state, &topic, &below);
+            let clock_doubt = self.memory.trimmer.clock_doubted_until_ms(self.cluster.clock());
+            facts.doubts.extend(clock_doubt.map(|_| Doubt::Clock));
+            match Permit::trim(&decide(facts), &evidence) {
                 Ok(permit) => permits.push(permit),
                 Err(why) => tracing::debug!(%topic, why = why.message, "a round of trim is put off"),
             }

@@ -2,9 +2,6 @@
 //! longer compacted does not show that it was.
 use std::sync::Arc;
 
-use tidemark_core::contract::{OnLoss, Outcome, Verdict};
-use tidemark_core::decision::TableLoss;
-use tidemark_core::reason::Reason;
 use tidemark_core::retention::TableChange;
 use tidemark_protocol::admin::ConfigEdit;
 
@@ -66,14 +63,5 @@ impl TableEdit<'_> {
             }
         }
         Ok(found)
-    }
-}
-
-/// Blocks the first limit or trim of a table, or names its loss where that is allowed.
-pub fn guard_compacted_data(verdict: &mut Verdict, topic: &str, on_loss: OnLoss) {
-    let loss = TableLoss::AfterCompaction.clause();
-    let is_allowed = on_loss == OnLoss::Allow;
-    if !is_allowed || (verdict.verdict != Outcome::Refused && verdict.reason != Reason::LossAccepted) {
-        verdict.deletes_table(&format!("{topic}: the change is"), loss, is_allowed);
     }
 }

@@ -129,15 +129,7 @@ pub(crate) fn unless_harmless(mut verdict: Verdict, is_new_topic: bool) -> Verdi
     };
     let raises =
         !verdict.changes.is_empty() && only_raises(&settings(|one| &one.from), &settings(|one| &one.to));
-    let is_harmless = verdict
-        .not_applied
-        .iter()
-        .any(|part| part.reason == verdict.reason)
-        || (verdict.reason == Reason::Unsupported && (is_new_topic || raises));
-    if verdict.verdict == Outcome::Refused && is_harmless {
-        verdict.warnings.insert(0, verdict.parts().finding);
-        verdict.verdict = Outcome::Applied;
-    }
+    verdict.leave_to_others(is_new_topic || raises);
     verdict
 }
 

@@ -19,8 +19,8 @@ pub struct Case {
 /// The cells that apply, on topics whose names begin with `path`.
 pub fn cases(path: &str) -> Vec<Case> {
     let mut cases = Vec::new();
-    for &rule in Rule::ALL {
-        let (scene, cells) = row(rule);
+    let rows = Rule::ALL.iter().map(|rule| (*rule, row(*rule)));
+    for (rule, (scene, cells)) in rows.chain([(Rule::Readers, super::table::absent_reader())]) {
         for (action, cell) in [Action::Alter, Action::Trim, Action::Delete]
             .into_iter()
             .zip(cells)

@@ -69,10 +69,7 @@ pub fn row(rule: Rule) -> (Scene, [Cell; 3]) {
             Scene { min_age_ms: Some(3 * DAY), ..calm },
             [Blocks("below minAge 3d"), Blocks("at least minAge"), Blocks("younger than minAge 3d")],
         ),
-        Rule::Unknown => (
-            Scene { readers: json!({"required": ["absent"]}), ..calm },
-            [Blocks("absent"), Blocks("absent"), Blocks("absent")],
-        ),
+        Rule::Unknown => (calm, [ShownBy("tests/simulation/faults.rs"); 3]),
         Rule::Table => (
             Scene { config: json!({"cleanup.policy": "compact"}), ..setting("cleanup.policy", json!("delete")) },
             [Blocks("the latest value"), Blocks("the keys of a table"), NotApplicable("whoever deletes a table means all of its keys")],
@@ -115,4 +112,14 @@ pub fn row(rule: Rule) -> (Scene, [Cell; 3]) {
         ),
         Rule::NoEffect => (setting("delete.retention.ms", json!(2 * DAY)), of_limits(Warns("has no effect"))),
     }
+}
+
+/// A second row of [`Rule::Readers`]: a required group has no position.
+pub fn absent_reader() -> (Scene, [Cell; 3]) {
+    let scene = Scene {
+        suffix: "-required",
+        readers: json!({"required": ["absent"]}),
+        ..Scene::default()
+    };
+    (scene, [Cell::Blocks("absent"); 3])
 }

@@ -3,9 +3,9 @@
 use tidemark_core::contract::{
     ClosestReader, Explanation, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict,
 };
+use tidemark_core::decision::WarningKind;
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::is_expiry_warning;
-use tidemark_core::spec_rules::{UNBOUNDED_TRIM, broken_max_age, has_gaps};
+use tidemark_core::spec_rules::{broken_max_age, has_gaps};
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 
@@ -70,11 +70,13 @@ pub(super) fn for_verbose(one: &Planned, layout: Layout) -> Vec<String> {
         .filter(|reader| !reader.is_endangered);
     let mut sentences = Vec::from_iter(closest.map(ClosestReader::sentence));
     if one.written_in == WrittenIn::Flags {
-        // A command leaves neither a pending change, which expired offsets could let in, nor a trim.
-        let lasting = verdict
-            .warnings
-            .iter()
-            .filter(|warning| is_expiry_warning(warning) || *warning == UNBOUNDED_TRIM);
+        // A command leaves neither a pending change nor a trim.
+        let lasting = verdict.warnings.iter().filter(|warning| {
+            matches!(
+                WarningKind::of(warning),
+                WarningKind::OffsetsExpire | WarningKind::UnboundedTrim
+            )
+        });
         sentences.extend(lasting.map(|warning| format!("Warning: {warning}")));
         // It is the last resort, where the verdict names other ways out.
         let steps = verdict.parts().next_steps.into_iter();

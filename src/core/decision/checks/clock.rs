@@ -1,15 +1,23 @@
 //! A clock that is ahead makes records look older than they are.
 use crate::decision::finding::{Finding, Findings};
-use crate::decision::{Doubt, Facts};
+use crate::decision::{Action, Doubt, Facts};
 use crate::reason::Reason;
 
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
-    (facts.doubts.contains(&Doubt::Clock) && facts.policy.goes_by_age())
+    let needs_clock = match &facts.action {
+        Action::Trim(..) => true,
+        // For this limit alone, such a clock only blocks more, unless it also moves a declared reader ahead.
+        Action::Alter(change) if change.edits.keys().eq(["retention.ms"]) => {
+            !facts.policy.declared.is_empty()
+        }
+        _ => facts.policy.goes_by_age(),
+    };
+    (facts.doubts.contains(&Doubt::Clock) && needs_clock)
         .then(|| Finding::blocks(Reason::ClockInDoubt, &facts.subject(), Doubt::OF_CLOCK))
 }
 
 impl Doubt {
     /// Why [`Doubt::Clock`] blocks an action, as a clause.
-    pub const OF_CLOCK: &str = "the wall clock jumped ahead, so it is unknown which records minAge or a declared reader \
+    const OF_CLOCK: &str = "the wall clock jumped ahead, so it is unknown which records minAge or a declared reader \
                                 keeps; the check goes on when the clock is back or confirmed, or after an hour";
 }

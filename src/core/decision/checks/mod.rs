@@ -7,7 +7,7 @@ pub(super) mod min_age;
 pub(super) mod min_age_weakened;
 mod no_effect;
 pub(super) mod raise_kept;
-mod readers;
+pub(super) mod readers;
 pub(super) mod seconds;
 mod size_limit;
 mod size_under_min_age;

@@ -1,10 +1,10 @@
 //! No record goes that a counted reader has not read, unless `onLoss` accepts that.
-use crate::contract::Outcome;
+use crate::contract::{OnLoss, Outcome, ReadersPolicy, WhenNone};
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::{Alteration, Facts, Unchecked};
 use crate::keys::effects::effect;
 use crate::reason::Reason;
-use crate::retention::{AtRisk, Decision};
+use crate::retention::{AtRisk, Decision, GuardVerdict, Losses};
 
 pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
     let losses = &facts.readers.losses;
@@ -68,5 +68,53 @@ fn without_lowering(facts: &Facts, alteration: &Alteration) -> Option<String> {
         ))
     } else {
         None
+    }
+}
+
+/// The rule itself. Releases have put its result into [`GuardVerdict`], and the engine needs it to compute a clamp.
+pub(crate) fn rule_on_losses(
+    policy: &ReadersPolicy,
+    losses: &Losses,
+    any_unknown: bool,
+    without_readers: bool,
+    can_clamp: bool,
+) -> (Decision, Reason) {
+    let refuses_none = without_readers && policy.when_none == WhenNone::Refuse;
+    // The reason of a change that awaits a reader stays, whoever looks at the topic meanwhile.
+    if refuses_none && (losses.is_empty() || policy.on_loss == OnLoss::Allow || policy.awaits_reader()) {
+        return (Decision::Refuse, Reason::NoReadersKnown);
+    }
+    if losses.is_empty() {
+        let reason = if without_readers {
+            Reason::NoReadersKnown
+        } else {
+            Reason::Applied
+        };
+        return (Decision::Apply, reason);
+    }
+    match policy.on_loss {
+        OnLoss::Allow => (Decision::Apply, Reason::LossAccepted),
+        OnLoss::Clamp if can_clamp && !refuses_none => (Decision::Clamp, Reason::Clamped),
+        OnLoss::Clamp | OnLoss::Refuse => (Decision::Refuse, refusal(any_unknown)),
+    }
+}
+
+/// An unknown position needs a user, a slow reader may catch up by itself: so the former is the reason
+/// reported.
+fn refusal(any_unknown: bool) -> Reason {
+    if any_unknown {
+        Reason::ReaderUnknown
+    } else {
+        Reason::SlowReader
+    }
+}
+
+impl GuardVerdict {
+    /// The same with a refusal in place of a clamp, for where the safe part of the change is unknown.
+    pub fn without_clamp(mut self) -> Self {
+        if self.decision == Decision::Clamp {
+            (self.decision, self.reason) = (Decision::Refuse, refusal(self.any_unknown));
+        }
+        self
     }
 }
