@@ -27,8 +27,8 @@ use crate::topic::record::TopicRecord;
 use crate::write::permit::Permit;
 use crate::{CheckedChange, PlanError};
 
-/// How long a repair waits for a check whose fetches a quota holds up. A lowering that cannot be checked is set back.
-const QUOTA_PATIENCE: Duration = Duration::from_secs(5);
+/// How long a repair waits for the store, or for a check whose fetches a quota holds up. It then goes on without.
+const REPAIR_PATIENCE: Duration = Duration::from_secs(5);
 
 const MAX_NAMED_TOPICS: usize = 20;
 
@@ -209,6 +209,15 @@ impl Drift<'_> {
         Ok(())
     }
 
+    /// A pin that a later process does not know as its own would stay for ever. That costs only disk space, so it is
+    /// sent also if this fails.
+    async fn store_pins(&self, topic: &str, managed: &TopicRecord, pins: &[ConfigEdit]) {
+        let mut pinned = managed.clone();
+        pinned.owned_keys.extend(pins.iter().map(|pin| pin.name.clone()));
+        let _stored =
+            tokio::time::timeout(REPAIR_PATIENCE, self.cluster.topics().store(topic, &pinned)).await;
+    }
+
     /// Says in one line which topics a lowered default has reached behind a reader since the last call.
     pub fn report_lowered_defaults(&self) {
         let mut lowered: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -282,6 +291,9 @@ impl Drift<'_> {
         let altered = match (action, repair) {
             (RepairAction::Nothing, _) => return Ok(None),
             (RepairAction::Restore, Some((permit, restored))) => {
+                if change.is_default {
+                    self.store_pins(topic, managed, permit.edits()).await;
+                }
                 self.cluster.alter(permit).await.map(|()| Some(restored))
             }
             _ => Ok(None),
@@ -332,7 +344,7 @@ impl Drift<'_> {
         let checked = changing.check(checks, CheckedChange::Made(undo), managed);
         let held_up = async {
             loop {
-                tokio::time::sleep(QUOTA_PATIENCE).await;
+                tokio::time::sleep(REPAIR_PATIENCE).await;
                 if let Some(quota) = changing.client.fetch_quota() {
                     return Err(quota.into());
                 }

@@ -65,11 +65,11 @@ use self::queue::LoweringQueue;
 use self::reader_events::ReaderEvents;
 pub use self::storage::ClusterStorage;
 use self::topics::Topics;
+use crate::ClusterState;
 use crate::apply::batching_client::BatchingClient;
 use crate::client::{ClusterClient, TopicMetadata};
 pub use crate::topic::reported::LifetimeReport;
 use crate::topic::store::ManagedTopics;
-use crate::{ClusterState, EventListener};
 
 /// The managed topics of one cluster: what all jobs share, and what each remembers.
 #[derive(Debug)]
