@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use tidemark_core::contract::EngineEvent;
+use tidemark_core::contract::EventKind;
 use tidemark_core::telemetry::clock::{Clock, Uptime};
 use tidemark_kafka::apply::managed::{DurableTopics, ManagedTopic, NotDurable};
 use tidemark_kafka::{EventFacts, EventListener};
@@ -13,6 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::client::SimulatedClient;
 use crate::cluster::{BEGIN_MS, TOPICS, topic_named};
+use crate::ledger::Reporter;
 use crate::log::DAY_MS;
 use crate::spec::Terms;
 use crate::world::Shared;
@@ -145,6 +147,25 @@ impl Clock for Host {
     }
 }
 
+impl crate::World {
+    /// Has the ledger check an event of a process. Returns the number of debts that it pays.
+    pub fn judge(
+        &mut self,
+        process: usize,
+        topic: usize,
+        kind: EventKind,
+        facts: &EventFacts,
+    ) -> Result<usize, crate::Violation> {
+        let (young_from_ms, now_ms) = (BEGIN_MS - self.longest_min_age_days * DAY_MS, self.now_ms());
+        let reporter = Reporter {
+            process,
+            outdated_group: self.outdated_group,
+            young_from_ms,
+        };
+        self.ledgers[topic].event(kind, facts, reporter, now_ms)
+    }
+}
+
 impl EventListener for Host {
     fn emitted(&self, event: &EngineEvent, facts: &EventFacts) {
         let world = &mut *self.world.lock();
@@ -155,8 +176,7 @@ impl EventListener for Host {
         let Some(topic) = topic_named(&event.topic) else {
             return;
         };
-        let (young_from_ms, now_ms) = (BEGIN_MS - world.longest_min_age_days * DAY_MS, world.now_ms());
-        let paid = world.ledgers[topic].event(event.kind, facts, young_from_ms, now_ms);
+        let paid = world.judge(self.number, topic, event.kind, facts);
         let counted = paid.map(|paid| world.totals.losses_reported += paid as u64);
         world.check(topic, counted);
     }

@@ -1,8 +1,10 @@
 //! Settings that other clients change, and records that they delete.
-use tidemark_core::contract::EventKind;
+use tidemark_core::contract::{EventKind, ReaderKind};
+use tidemark_core::survey::ReaderLoss;
+use tidemark_kafka::EventFacts;
 use tidemark_simulation::cluster::ORDERS;
 use tidemark_simulation::log::{DAY_MS, RETENTION_BYTES, RETENTION_MS};
-use tidemark_simulation::{Simulation, Spec};
+use tidemark_simulation::{Moment, Simulation, Spec};
 
 use crate::ten_days::{
     HOUR_MS, MONTH, assert_ready, commit, declare, fill, metric, observe, play, setting, skip,
@@ -115,6 +117,19 @@ fn the_raise_that_is_advised_keeps_records_that_are_older_than_the_limit() {
 }
 
 #[test]
+fn a_pin_is_stored_before_it_is_sent() {
+    play(0, async |simulation| {
+        simulation.world().cluster.set_default_retention_bytes(1);
+        simulation
+            .until(Moment::Write, std::time::Duration::from_secs(60))
+            .await;
+        assert_eq!(setting(simulation, RETENTION_BYTES), None);
+        let stored = simulation.world().stored[ORDERS].clone().unwrap();
+        assert!(stored.owned_keys.contains(RETENTION_BYTES));
+    });
+}
+
+#[test]
 fn a_default_that_is_lowered_while_tidemark_is_down_is_pinned_and_reported_once() {
     play(0, async |simulation| {
         simulation.kill();
@@ -134,5 +149,31 @@ fn a_default_that_is_lowered_while_tidemark_is_down_is_pinned_and_reported_once(
             matches!(&events[..], [only] if only.contains("by a default of the cluster")),
             "{events:?}"
         );
+    });
+}
+
+#[test]
+fn the_ledger_rejects_a_loss_of_records_that_had_been_read() {
+    play(0, async |simulation| {
+        commit(simulation, "billing", 4);
+        simulation.wait(40).await;
+        let world = &mut *simulation.world();
+        world.purge(0, 6);
+        for certain in [false, true] {
+            let are_possible = [0..6, 4..6, 4..7].map(|offsets| {
+                let loss = ReaderLoss {
+                    topic: "orders".to_owned(),
+                    partition: 0,
+                    kind: ReaderKind::Group,
+                    reader: "billing".to_owned(),
+                    offsets,
+                    certain,
+                };
+                world
+                    .judge(0, ORDERS, EventKind::RecordsLost, &EventFacts::Losses(vec![loss]))
+                    .is_ok()
+            });
+            assert_eq!(are_possible, [false, true, false]);
+        }
     });
 }

@@ -20,6 +20,7 @@ pub(crate) use self::alterations::Overtaken;
 pub(crate) use self::deletions::Trim;
 pub(crate) use self::positions::CompletePoll;
 use self::positions::Positions;
+pub use self::reports::Reporter;
 use self::reports::Reports;
 use crate::cluster::{Commit, PARTITIONS};
 use crate::log::{Limits, Log, Record};
@@ -270,7 +271,7 @@ impl Ledger {
         self.positions
             .iter_mut()
             .for_each(|positions| positions.stir(group, now_ms));
-        self.reports.commit(group, partition, offset);
+        self.reports.commit(group, partition, offset, now_ms);
     }
 
     /// `group` reads a partition without a commit, so from the `first` offset and serial number of its log.

@@ -50,15 +50,27 @@ struct Poll {
     min_age_ms: Option<i64>,
 }
 
+/// The process that emits an event, and what it may believe.
+#[derive(Debug, Clone, Copy)]
+pub struct Reporter {
+    pub process: usize,
+    /// The group whose commits have outdated leader epochs, and so may look truncated.
+    pub outdated_group: Option<&'static str>,
+    /// Records from this time on may have been younger than a `minAge`.
+    pub young_from_ms: i64,
+}
+
 #[derive(Debug, Default)]
 pub struct Reports {
     debts: Vec<Debt>,
     polled: Option<Poll>,
+    /// Every complete poll so far.
+    polls: Vec<Poll>,
     /// When a purge was last reported: one that readers had passed, and one below `minAge`.
     passed_ms: i64,
     young_ms: i64,
-    /// By partition, the least offset that each group has ever committed, and the highest log start.
-    least_commits: [BTreeMap<Arc<str>, i64>; PARTITIONS],
+    /// By partition, the time and the offset of each commit of each group, and the highest log start.
+    commits: [BTreeMap<Arc<str>, Vec<(i64, i64)>>; PARTITIONS],
     highest_starts: [i64; PARTITIONS],
     /// By partition, the newest timestamp of a record that is gone.
     newest_deleted_ms: [i64; PARTITIONS],
@@ -114,11 +126,11 @@ impl Reports {
         });
     }
 
-    pub(super) fn commit(&mut self, group: &Arc<str>, partition: usize, offset: i64) {
-        let least = self.least_commits[partition]
+    pub(super) fn commit(&mut self, group: &Arc<str>, partition: usize, offset: i64, now_ms: i64) {
+        self.commits[partition]
             .entry(Arc::clone(group))
-            .or_insert(offset);
-        *least = offset.min(*least);
+            .or_default()
+            .push((now_ms, offset));
         self.pass(group, |number| number == partition);
     }
 
@@ -130,9 +142,6 @@ impl Reports {
     /// An unclean election gives the offsets of a log to other records.
     pub(super) fn cut(&mut self, partition: usize, now_ms: i64) {
         self.debts.retain(|debt| debt.partition != partition);
-        self.least_commits[partition]
-            .values_mut()
-            .for_each(|least| *least = 0);
         (self.cut_ms[partition], self.newest_deleted_ms[partition]) = (now_ms, now_ms);
     }
 
@@ -206,21 +215,36 @@ impl Reports {
         (self.has_lost_a_topic, self.polled) = (true, None);
     }
 
-    /// A poll reads positions before logs, so a group may have read on since it was seen behind.
-    fn may_have_lost(&self, loss: &ReaderLoss) -> bool {
-        let partition = loss.partition as usize;
-        let least = self.least_commits[partition].get(loss.reader.as_str());
-        let was_behind = least.is_some_and(|least| *least <= loss.offsets.start);
-        loss.reader != TAIL
+    /// A loss is possible only if the group has been at or below its first offset since the last complete poll of the
+    /// reporter before `before_ms`. A poll reads positions before logs, so the group may have read on meanwhile.
+    fn may_have_lost(&self, loss: &ReaderLoss, reporter: Reporter, before_ms: i64) -> bool {
+        let (partition, group) = (loss.partition as usize, loss.reader.as_str());
+        let is_earlier = |poll: &&Poll| poll.process == reporter.process && poll.began_ms < before_ms;
+        let since_ms = self
+            .polls
+            .iter()
+            .rfind(is_earlier)
+            .map_or(0, |poll| poll.began_ms);
+        let commits = self.commits[partition].get(group).map_or(&[][..], Vec::as_slice);
+        let earlier = commits.partition_point(|(at_ms, _)| *at_ms < since_ms);
+        let was_behind = commits[earlier.saturating_sub(1)..]
+            .iter()
+            .any(|(_, offset)| *offset <= loss.offsets.start);
+        // Then an earlier commit or the log start stands in for its position.
+        let was_unknown = earlier == 0
+            || self.removed.contains(group)
+            || self.cut_ms[partition] > 0
+            || reporter.outdated_group == Some(group);
+        group != TAIL
             && loss.offsets.end <= self.highest_starts[partition]
-            && (was_behind || !loss.certain)
+            && (was_behind || (was_unknown && !loss.certain))
     }
 
-    fn is_true(&self, kind: EventKind, facts: &EventFacts, young_from_ms: i64) -> bool {
+    fn is_true(&self, kind: EventKind, facts: &EventFacts, reporter: Reporter, now_ms: i64) -> bool {
         let has_committed = |group: &String| {
-            self.least_commits
+            self.commits
                 .iter()
-                .any(|least| least.contains_key(group.as_str()))
+                .any(|commits| commits.contains_key(group.as_str()))
         };
         match (kind, facts) {
             (EventKind::HeadroomLow, EventFacts::Readers(groups)) => groups.iter().all(|group| group != TAIL),
@@ -231,7 +255,15 @@ impl Reports {
                 groups.iter().all(has_committed) && self.highest_starts != [0; PARTITIONS]
             }
             (EventKind::RecordsLost | EventKind::TopicChanged, EventFacts::Losses(losses)) => {
-                losses.iter().all(|loss| self.may_have_lost(loss))
+                // Purges are summed up since their last event.
+                let before_ms = if kind == EventKind::TopicChanged {
+                    self.passed_ms
+                } else {
+                    now_ms
+                };
+                losses
+                    .iter()
+                    .all(|loss| self.may_have_lost(loss, reporter, before_ms))
             }
             (EventKind::RecordsLost, EventFacts::LossesWithTopic(_) | EventFacts::Records(_)) => {
                 self.has_lost_a_topic
@@ -240,7 +272,8 @@ impl Reports {
             (EventKind::DeletedOutside, _) => self.has_lost_a_topic,
             (EventKind::MinAgeCut, EventFacts::Records(offsets)) => {
                 let mut partitions = offsets.keys();
-                partitions.all(|partition| self.newest_deleted_ms[*partition as usize] >= young_from_ms)
+                partitions
+                    .all(|partition| self.newest_deleted_ms[*partition as usize] >= reporter.young_from_ms)
             }
             (EventKind::RecordsLost | EventKind::ReaderVanished | EventKind::DeletedBehindReader, _) => false,
             _ => true,
@@ -310,19 +343,18 @@ impl Ledger {
         self.reports.excuse_young();
     }
 
-    /// Tidemark emits an event. Records from `young_from_ms` on may have been younger than a `minAge`. Returns the
-    /// number of debts that this pays.
+    /// Tidemark emits an event. Returns the number of debts that this pays.
     pub fn event(
         &mut self,
         kind: EventKind,
         facts: &EventFacts,
-        young_from_ms: i64,
+        reporter: Reporter,
         now_ms: i64,
     ) -> Result<usize, super::Violation> {
         let reports = &mut self.reports;
         // A Topic can be deleted before any manager has read its last edit.
         reports.may_accept |= self.deletions.iter().any(|(terms, _)| terms.accepts_loss());
-        if !reports.is_true(kind, facts, young_from_ms) {
+        if !reports.is_true(kind, facts, reporter, now_ms) {
             return Err(Breach::FalseReport.because(format_args!("{kind:?} of {facts:?}")));
         }
         match (kind, facts) {
@@ -356,6 +388,7 @@ impl Ledger {
             process,
             min_age_ms,
         });
+        reports.polls.extend(reports.polled);
         if before.is_none_or(|before| began_ms - before.began_ms > WATCHED_MS) {
             reports.debts.retain(|debt| debt.owed != Owed::Young);
         }
