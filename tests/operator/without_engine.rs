@@ -1,5 +1,6 @@
 //! Two operators without an engine, on a real API server and a real Kafka broker. The API server asks the one
 //! that starts as the standby.
+use axum::http::Method;
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::apply::change::overrides;
@@ -14,6 +15,8 @@ use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, event, gone, kubectl, 
 use crate::support::documentation::overlay;
 use crate::support::kafka::{Kafka, NODE_ID};
 use crate::support::kube::KubeApi;
+use crate::support::operator::fleet;
+use crate::support::operator::proxy::{Fault, Proxy};
 use crate::support::ports::free_port;
 use crate::support::shell::ends_with;
 use crate::support::tidemark::{request, tidemark};
@@ -189,6 +192,29 @@ fn one_leads_all_answer_and_a_change_outlives_its_leader() {
     assert_eq!(broker.retention().as_deref(), Some(DAY));
     one_edit_manages_and_adds_a_reader(kube, &broker);
     standby.stop();
+    many_topics_are_recorded_a_few_at_a_time_and_without_conflicts(kube);
+}
+
+fn many_topics_are_recorded_a_few_at_a_time_and_without_conflicts(kube: &KubeApi) {
+    let mut proxy = Proxy::start(kube, &kube.kubeconfig_of_service_account(NAMESPACE, "tidemark"));
+    let operator = Operator::start_with(kube, "off", proxy.kubeconfig(kube), "third", &[]);
+    let requests = |kind: &str, result: &str| {
+        operator.metric(&format!(
+            "tidemark_operator_api_requests_total{{request=\"{kind}\",result=\"{result}\"}}"
+        ))
+    };
+    proxy.fail(Method::PATCH, "/topics/topic-", Fault::Hold, usize::MAX);
+    fleet::create_with(kube, 0..30, "clusterRef: {name: prod}");
+    until("the first writes", TIMEOUT, || proxy.hits() >= 16);
+    let renewals = requests("lease", "ok");
+    until("a renewal", TIMEOUT, || requests("lease", "ok") > renewals + 2.0);
+    assert_eq!(proxy.hits(), 16);
+    proxy.heal();
+    for number in 0..30 {
+        ready(kube, &format!("topic-{number}"), "True/Applied");
+    }
+    // A poll may store what it remembers of a topic at the very moment.
+    assert!(requests("status", "error") < 15.0);
 }
 
 /// The lowering that waits in mode Observe is checked against the reader that comes with mode Manage.

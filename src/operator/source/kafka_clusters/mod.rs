@@ -39,6 +39,7 @@ use tokio_util::task::AbortOnDropHandle;
 use self::holds::HoldReleaser;
 pub use self::lookup::ClusterLookup;
 pub use self::one_owner::Claim;
+pub use self::records::RecordWrites;
 pub use self::same_brokers::{Declaration, WatchedResources};
 pub use self::served_cluster::ServedCluster;
 use self::worker::{Worker, every_topic};
@@ -83,6 +84,7 @@ pub struct Shared {
     pub leadership: Leadership,
     /// The resources of all clusters.
     pub watched: WatchedResources,
+    pub record_writes: Arc<RecordWrites>,
 }
 
 /// What a worker does with its cluster.

@@ -2,16 +2,19 @@
 //!
 //! These fields have a writer of their own: a reconciliation applies the rest of a status and never touches
 //! them.
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use kube::api::{Api, Patch, PatchParams};
+use kube::api::{Api, ObjectMeta, Patch, PatchParams};
 use kube::{Client, Resource};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tidemark_core::contract::Owner;
 use tidemark_kafka::Leadership;
 use tidemark_kafka::apply::managed::{DurableTopics, ManagedTopic, NotDurable};
+use tokio::sync::Semaphore;
 
 use super::pending_deletions;
 use super::status_writer::StatusWriter;
@@ -20,6 +23,47 @@ use crate::resource::bounded::{Bounded, Readable};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
 use crate::source::writes::MANAGER;
+
+/// A wave of lowerings stores 200 records at once, and the renewal of the lease would wait behind them all.
+const MAX_CONCURRENT_WRITES: usize = 16;
+
+/// What the writes of the records of all clusters share.
+#[derive(Debug)]
+pub struct RecordWrites {
+    permits: Semaphore,
+    /// By uid, the version that the last write has given a resource.
+    versions: Mutex<HashMap<String, u128>>,
+}
+
+impl Default for RecordWrites {
+    fn default() -> Self {
+        Self {
+            permits: Semaphore::new(MAX_CONCURRENT_WRITES),
+            versions: Mutex::default(),
+        }
+    }
+}
+
+impl RecordWrites {
+    /// Gives a Topic the version of the last write, if that is later. A write of its status then has no conflict.
+    pub fn catch_up(&self, metadata: &mut ObjectMeta) {
+        let written = metadata
+            .uid
+            .as_ref()
+            .and_then(|uid| self.versions.lock().remove(uid));
+        if written > version(metadata) {
+            metadata.resource_version = written.map(|version| version.to_string());
+        }
+    }
+
+    pub fn retain(&self, exists: impl Fn(&str) -> bool) {
+        self.versions.lock().retain(|uid, _| exists(uid));
+    }
+}
+
+fn version(metadata: &ObjectMeta) -> Option<u128> {
+    metadata.resource_version.as_ref()?.parse().ok()
+}
 
 /// The statuses of one KafkaCluster and its Topics.
 pub(super) struct StatusRecords {
@@ -33,6 +77,7 @@ pub(super) struct StatusRecords {
     pub leadership: Leadership,
     /// It has the pending deletions, whose Topics are gone.
     pub status: Arc<StatusWriter>,
+    pub writes: Arc<RecordWrites>,
 }
 
 impl std::fmt::Debug for StatusRecords {
@@ -54,6 +99,7 @@ impl StatusRecords {
             + std::fmt::Debug
             + Readable,
     {
+        let _permit = self.writes.permits.acquire().await;
         if self.leadership.held_until().is_none() {
             return Err(NotDurable("this process no longer holds the lease".to_owned()));
         }
@@ -74,7 +120,11 @@ impl StatusRecords {
             .await;
         self.metrics.request("record", patched.is_ok());
         match patched {
-            Ok(_) => Ok(true),
+            Ok(patched) => {
+                let written = version(patched.meta()).map(|version| (resource.uid.clone(), version));
+                self.writes.versions.lock().extend(written);
+                Ok(true)
+            }
             Err(kube::Error::Api(answer)) if answer.code == 404 => Ok(false),
             Err(error) => match api.get_opt(&resource.name).await {
                 // Another resource has its name.

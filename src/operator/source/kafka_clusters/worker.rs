@@ -451,6 +451,7 @@ impl Worker {
             metrics: self.shared.metrics.clone(),
             leadership: self.shared.leadership.clone(),
             status: Arc::clone(&self.status),
+            writes: Arc::clone(&self.shared.record_writes),
         };
         let topics = ManagedTopics::new(Box::new(records), known);
         let metrics = ClusterMetrics::new(&self.name(), client.traffic());

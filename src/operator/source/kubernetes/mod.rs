@@ -46,7 +46,7 @@ use self::listen::{listen, listen_to_clusters, wake_blocked};
 pub use self::settings::ClusterSettings;
 use self::topic_index::TopicIndex;
 use super::finalizers::{self, FinalizerState};
-use super::kafka_clusters::{Claim, KafkaClusters, Place, ServedCluster, Shared, WorkerRole};
+use super::kafka_clusters::{Claim, KafkaClusters, Place, RecordWrites, ServedCluster, Shared, WorkerRole};
 use super::publisher::EventPublisher;
 use super::writes;
 use crate::backend::storage::{NoStorage, Storage};
@@ -75,6 +75,7 @@ struct Context<S> {
     events: EventPublisher,
     metrics: OperatorMetrics,
     last_writes: LastWrites,
+    record_writes: Arc<RecordWrites>,
     /// The uids of the Topics that had their finalizer, and from which nobody has removed it on purpose.
     with_finalizer: Mutex<HashSet<String>>,
     wake: UnboundedSender<ObjectRef<Topic>>,
@@ -101,6 +102,7 @@ impl<S: Storage> Context<S> {
             reconciler: Reconciler::new(storage, Arc::clone(&clock)),
             clock,
             permits: Semaphore::new(settings.concurrency.into()),
+            record_writes: Arc::clone(&shared.record_writes),
             clusters: settings.clusters.begin(shared),
             topics: OnceLock::new(),
             index: TopicIndex::default(),
@@ -465,6 +467,7 @@ async fn reconcile_topic<S: Storage, T: Storage>(
     context.limit_figures(&latest.topic, &mut reconciliation);
     if let Some(status) = reconciliation.status.take() {
         let reported = status.reported();
+        context.record_writes.catch_up(&mut latest.topic.metadata);
         if let Some(version) = writes::topic_status(&api, &latest.topic, &reported, &context.metrics).await? {
             latest.written_at = Some(Instant::now());
             latest.topic.metadata.resource_version = Some(version);
@@ -508,6 +511,7 @@ fn count_once<S>(stores: &[Store<Topic>], context: &Context<S>) {
         .iter()
         .filter_map(|topic| topic.metadata.uid.as_deref())
         .collect();
+    context.record_writes.retain(|uid| uids.contains(uid));
     context.last_writes.retain(|uid| uids.contains(uid));
     context
         .with_finalizer

@@ -83,6 +83,7 @@ impl ClusterSettings {
             role,
             leadership: self.clusters.leadership.clone(),
             watched: WatchedResources::default(),
+            record_writes: Arc::default(),
         }
     }
 
