@@ -10,7 +10,7 @@ use crate::positions::UncommittedReader;
 pub const MOST_STORED_POSITIONS: usize = 1_000;
 
 /// What is remembered of a topic of a Kafka cluster over a restart.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Remembered {
     /// The declared settings that decide what is deleted, as they were last applied.
@@ -93,7 +93,7 @@ impl Remembered {
 }
 
 /// The times that are known of one group.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupTimes {
     /// The id of the group.
@@ -107,7 +107,7 @@ pub struct GroupTimes {
 }
 
 /// Between which offsets some groups were. A partition that the lists lack has no bounds.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PositionBounds {
     /// What has become of their commits.
@@ -126,7 +126,7 @@ pub struct PositionBounds {
 }
 
 /// The partitions on which a group had committed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupPartitions {
     /// The id of the group.
@@ -136,7 +136,7 @@ pub struct GroupPartitions {
 }
 
 /// The ends of the logs of a topic at one moment.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LogEnds {
     /// The moment, ms since 1970.
@@ -146,7 +146,7 @@ pub struct LogEnds {
 }
 
 /// A group on one partition.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RememberedPosition {
     /// The id of the group.
@@ -165,7 +165,7 @@ pub struct RememberedPosition {
 }
 
 /// What has become of a commit.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename = "Standing")]
 pub enum CommitState {
     // The cluster has it.

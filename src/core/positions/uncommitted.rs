@@ -20,7 +20,7 @@ const MAX_READERS: usize = 100;
 pub struct UncommittedReaders(pub Vec<UncommittedReader>);
 
 /// A reader without a commit that has blocked a change.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct UncommittedReader {
     /// The kind of the reader, such as Group or Mirror.
@@ -33,7 +33,7 @@ pub struct UncommittedReader {
 }
 
 /// Where a reader without a commit was last seen on one partition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct UncommittedPosition {
     /// The number of the partition.

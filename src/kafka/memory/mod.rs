@@ -6,6 +6,7 @@ pub(crate) mod purges;
 pub(crate) mod sent;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
@@ -59,8 +60,8 @@ pub struct TopicMemory {
     arrivals: Arrivals,
     /// Whether what was stored of it is in here.
     is_recalled: bool,
-    /// What was last seen to be stored, and since when, ms.
-    stored: Option<(Remembered, i64)>,
+    /// The hash of what was last seen to be stored, and since when, ms.
+    stored: Option<(u64, i64)>,
     offsets_retention_ms: Option<i64>,
 }
 
@@ -417,12 +418,13 @@ impl TopicMemory {
         let topic_id = (!is_empty).then(|| self.topic_id.clone());
         // What an earlier process has stored is no older than the last sighting in it.
         let sightings = stored.group_times.iter().filter_map(|times| times.last_seen_ms);
-        let stored_ms = match &self.stored {
-            Some((seen, since_ms)) if seen == stored => *since_ms,
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(stored);
+        let stored_ms = match self.stored {
+            Some((seen, since_ms)) if seen == hash => since_ms,
             Some(_) => now_ms,
             None => sightings.max().unwrap_or(i64::MIN),
         };
-        self.stored = Some((stored.clone(), stored_ms));
+        self.stored = Some((hash, stored_ms));
         // A group that was reset to an earlier offset has more to lose than is stored.
         let keeps_enough = topic_id == stored.topic_id
             && log_ends.is_empty() == stored.log_ends.is_empty()

@@ -1,4 +1,5 @@
 use super::*;
+use crate::contract::OnLoss;
 use crate::contract::Outcome;
 use crate::retention::readers::PositionState;
 use crate::retention::test_profile::{AT_ONCE, DAY, NOW, ten_days};
