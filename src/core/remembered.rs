@@ -143,6 +143,9 @@ pub struct LogEnds {
     pub at_ms: i64,
     /// The high watermark of each partition.
     pub offsets: Vec<i64>,
+    /// The leader epoch of each partition, or -1.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub epochs: Vec<i32>,
 }
 
 /// A group on one partition.

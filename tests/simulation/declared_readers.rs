@@ -43,6 +43,23 @@ fn a_backfill_into_an_idle_topic_is_unread_although_a_new_record_follows() {
 }
 
 #[test]
+fn a_backfill_is_unread_at_the_offsets_that_an_unclean_election_has_freed() {
+    play(behind(90_000, UNTRIMMED), async |simulation| {
+        simulation.wait(200).await;
+        let end = simulation.world().cluster.logs[0][0].end();
+        simulation.world().cut(0, 3, &["billing".into()]);
+        simulation.world().produce(0, end as usize - 3, 20);
+        simulation.world().produce(0, 1, 0);
+        commit(simulation, "billing", end + 1);
+        simulation.wait(11).await;
+        simulation.restart();
+        assert_blocked(simulation, 90_000, "SlowReader").await;
+        simulation.wait(90).await;
+        assert_eq!(simulation.retention_days(), Some(10));
+    });
+}
+
+#[test]
 fn a_raised_delay_makes_an_earlier_backfill_unread() {
     play(behind(30_000, UNTRIMMED), async |simulation| {
         simulation.world().produce(0, 5, 20);

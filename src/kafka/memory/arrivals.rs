@@ -25,9 +25,22 @@ impl Arrivals {
         let steps = (MOST_OFFSETS / now.offsets.len().max(1)).clamp(1, STEPS);
         self.thin_out(now.at_ms, longest_ms, steps / 2);
         let step_ms = longest_ms / i64::try_from(steps).unwrap_or(1);
-        let is_due = |last: &LogEnds| last.offsets != now.offsets && now.at_ms - last.at_ms >= step_ms;
+        let is_due = |last: &LogEnds| {
+            (&last.offsets, &last.epochs) != (&now.offsets, &now.epochs) && now.at_ms - last.at_ms >= step_ms
+        };
         if self.0.last().is_none_or(is_due) {
             self.0.push(now);
+        }
+    }
+
+    /// The offsets of a partition from `end` on may have other records now.
+    pub fn cut(&mut self, partition: i32, end: i64) {
+        for then in self
+            .0
+            .iter_mut()
+            .filter_map(|ends| ends.offsets.get_mut(usize::try_from(partition).ok()?))
+        {
+            *then = end.min(*then);
         }
     }
 
@@ -60,6 +73,15 @@ impl Arrivals {
             .map_or(stamped, |end| end.min(stamped))
     }
 
+    /// The leader epoch of the end that [`Self::position`] goes by. What lies beyond that epoch has arrived later.
+    pub fn epoch(&self, partition: i32, since_ms: i64) -> Option<i32> {
+        let ends = self.0.get(self.count_until(since_ms).saturating_sub(1))?;
+        ends.epochs
+            .get(usize::try_from(partition).ok()?)
+            .copied()
+            .filter(|epoch| *epoch >= 0)
+    }
+
     fn count_until(&self, at_ms: i64) -> usize {
         self.0.partition_point(|ends| ends.at_ms <= at_ms)
     }
@@ -87,7 +109,14 @@ mod tests {
         let mut arrivals = Arrivals::default();
         for hour in 0..=hours {
             let (at_ms, offsets) = (hour * HOUR, vec![100 + 10 * hour]);
-            arrivals.observe(LogEnds { at_ms, offsets }, 48 * HOUR);
+            arrivals.observe(
+                LogEnds {
+                    at_ms,
+                    offsets,
+                    epochs: vec![0],
+                },
+                48 * HOUR,
+            );
         }
         arrivals
     }
@@ -121,11 +150,14 @@ mod tests {
             LogEnds {
                 at_ms: 6 * HOUR,
                 offsets: vec![80],
+                epochs: vec![1],
             },
             48 * HOUR,
         );
         assert_eq!(arrivals.position(0, HOUR, 150), 80);
         assert_eq!(arrivals.arrived_by(0, HOUR), 80);
+        arrivals.cut(0, 70);
+        assert_eq!(arrivals.arrived_by(0, HOUR), 70);
     }
 
     #[test]

@@ -210,6 +210,11 @@ impl TopicMemory {
             let ends = LogEnds {
                 at_ms: poll.ended_ms,
                 offsets: logs.iter().map(|(_, log)| log.high_watermark).collect(),
+                epochs: state
+                    .metadata(topic)
+                    .into_iter()
+                    .flat_map(|found| found.partitions.values().map(|one| one.leader_epoch))
+                    .collect(),
             };
             let delays = policy.declared.iter().map(|reader| reader.behind_at_most_ms);
             match delays.max().filter(|longest_ms| *longest_ms >= 0) {

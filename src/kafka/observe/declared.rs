@@ -7,6 +7,7 @@ use tidemark_core::retention::{Position, PositionState, Reader};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::state::ClusterState;
+use super::truncation::is_unsupported;
 use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 
 /// Declared readers by topic.
@@ -50,6 +51,7 @@ pub async fn declared_readers(
         });
         let asked = asked.collect();
         let mut found = first_since(client, state, &asked).await;
+        let mut cuts = cuts_since(client, state, &asked).await;
         for (topic, reader) in here() {
             let arrivals = state.groups.arrivals.get(topic).cloned().unwrap_or_default();
             let positions = partitions(state, topic).map(|partition| {
@@ -63,6 +65,10 @@ pub async fn declared_readers(
                 let position = listed.map_or(log.high_watermark, |offset| offset.min(log.high_watermark));
                 let since_ms = reader.unread_since_ms(now_ms).unwrap_or(i64::MIN);
                 let position = arrivals.position(partition.partition, since_ms, position);
+                let position = cuts
+                    .remove(&partition)
+                    .transpose()?
+                    .map_or(position, |end| position.min(end.unwrap_or(0)));
                 Ok(Position::from(PositionState::At(position.max(log.log_start))))
             });
             let positions: Result<Vec<Position>, ClusterError> = positions.collect();
@@ -81,6 +87,33 @@ pub async fn declared_readers(
         }
     }
     readers
+}
+
+/// For each partition that has had an election since its time, where the former epoch ends. An unclean one gives
+/// offsets that had arrived long ago to new records.
+async fn cuts_since(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    times: &BTreeMap<TopicPartition, i64>,
+) -> Answers<TopicPartition, Option<i64>> {
+    let former = BTreeMap::from_iter(times.iter().filter_map(|(key, since_ms)| {
+        let epoch = state
+            .groups
+            .arrivals
+            .get(&key.topic)?
+            .epoch(key.partition, *since_ms)?;
+        let has_records = state
+            .offsets(&key.topic, key.partition)
+            .is_some_and(|log| !log.is_empty());
+        (has_records && epoch < state.metadata(&key.topic)?.term(key.partition)?.epoch)
+            .then(|| (key.clone(), epoch))
+    }));
+    if former.is_empty() {
+        return Answers::new();
+    }
+    let mut ends = client.epoch_ends(&former).await;
+    ends.retain(|_, end| !end.as_ref().is_err_and(is_unsupported));
+    ends
 }
 
 /// The first offset of each partition that may be stamped at or after its time, ms; `None` where all are

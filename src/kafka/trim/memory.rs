@@ -129,6 +129,7 @@ impl TrimMemory {
 
     /// The offsets of a partition from `end` on may have other records now, which no earlier position has passed.
     pub fn cut(&mut self, partition: i32, end: i64, now: TrimTime) {
+        self.arrivals.cut(partition, end);
         if let Some(memory) = self
             .partitions
             .get_mut(&partition)
@@ -164,6 +165,7 @@ impl TrimMemory {
         if let Some(offsets) = ends {
             self.arrivals.observe(
                 LogEnds {
+                    epochs: Vec::new(),
                     at_ms: now.monotonic_ms,
                     offsets,
                 },
