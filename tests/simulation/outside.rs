@@ -177,3 +177,21 @@ fn the_ledger_rejects_a_loss_of_records_that_had_been_read() {
         }
     });
 }
+
+#[test]
+fn a_group_that_reads_to_the_end_and_is_deleted_between_two_polls_has_no_certain_loss() {
+    play(0, async |simulation| {
+        commit(simulation, "billing", 4);
+        simulation.wait(10).await;
+        commit(simulation, "billing", 10);
+        simulation.world().remove_groups(&["billing".into()], false);
+        simulation.wait(20).await;
+        simulation.world().purge(0, 10);
+        simulation.wait(20).await;
+        let events = simulation.events(EventKind::RecordsLost);
+        assert!(
+            matches!(&events[..], [only] if only.contains("may not have read")),
+            "{events:?}"
+        );
+    });
+}

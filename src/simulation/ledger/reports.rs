@@ -220,21 +220,21 @@ impl Reports {
     fn may_have_lost(&self, loss: &ReaderLoss, reporter: Reporter, before_ms: i64) -> bool {
         let (partition, group) = (loss.partition as usize, loss.reader.as_str());
         let is_earlier = |poll: &&Poll| poll.process == reporter.process && poll.began_ms < before_ms;
-        let since_ms = self
+        // 1. A poll sees a stopped group. 2. It commits and is deleted. 3. The next poll cannot tell that from an expiry.
+        let last_seen = self
             .polls
             .iter()
             .rfind(is_earlier)
-            .map_or(0, |poll| poll.began_ms);
+            .filter(|_| !self.removed.contains(group));
+        let since_ms = last_seen.map_or(0, |poll| poll.began_ms);
         let commits = self.commits[partition].get(group).map_or(&[][..], Vec::as_slice);
         let earlier = commits.partition_point(|(at_ms, _)| *at_ms < since_ms);
         let was_behind = commits[earlier.saturating_sub(1)..]
             .iter()
             .any(|(_, offset)| *offset <= loss.offsets.start);
         // Then an earlier commit or the log start stands in for its position.
-        let was_unknown = earlier == 0
-            || self.removed.contains(group)
-            || self.cut_ms[partition] > 0
-            || reporter.outdated_group == Some(group);
+        let was_unknown =
+            earlier == 0 || self.cut_ms[partition] > 0 || reporter.outdated_group == Some(group);
         group != TAIL
             && loss.offsets.end <= self.highest_starts[partition]
             && (was_behind || (was_unknown && !loss.certain))

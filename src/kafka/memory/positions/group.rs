@@ -134,7 +134,13 @@ impl GroupMemory {
                     .and_then(Sighting::from_commit)
                     .map_or(missing, |(seen, _)| seen),
             };
-            let stepped = step(self.positions.remove(&partition), seen, log, poll.reading);
+            let mut stepped = step(self.positions.remove(&partition), seen, log, poll.reading);
+            // A group that was deleted may have read to the end since the poll before.
+            if let (Some(KnownPosition::Released { is_certain, .. }), Some(_)) =
+                (&mut stepped.position, stepped.vanished_at)
+            {
+                *is_certain = false;
+            }
             self.positions
                 .extend(stepped.position.map(|position| (partition, position)));
             news.lost.extend(
