@@ -21,16 +21,15 @@ use kube::ResourceExt as _;
 use serde::Deserialize;
 use serde_json::json;
 use tidemark_operator::resource::topic::Topic;
+use tidemark_testkit as support;
+use tidemark_testkit::operator::fleet;
+use tidemark_testkit::operator::running;
 
 use crate::running::{NAMESPACE, Operator};
 use crate::support::kafka::Kafka;
 use crate::support::kube::KubeApi;
 use crate::support::operator::strimzi::{Strimzi, kafka_topic};
 use crate::support::tidemark::Tidemark;
-
-use tidemark_testkit as support;
-use tidemark_testkit::operator::fleet;
-use tidemark_testkit::operator::running;
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -194,7 +193,7 @@ fn costs(sizes: &[usize]) {
     }
 }
 
-/// Topics of one partition on a KafkaCluster: settled, and after all have reported that its broker is down.
+/// Topics of one partition on a KafkaCluster: settled, lowered, and after all have reported that its broker is down.
 fn kafka(topics: usize) {
     let (kube, mut kafka) = (KubeApi::start(), Kafka::start(&[]));
     running::install(&kube);

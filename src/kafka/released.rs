@@ -11,6 +11,7 @@ use tidemark_core::contract::{
 };
 use tidemark_core::decision::Fate;
 use tidemark_core::reason::Reason;
+use tidemark_core::retention::is_lower;
 use tidemark_core::settings::Overrides;
 use tidemark_core::survey::{
     OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits, Survey, TopicSurvey,
@@ -27,7 +28,6 @@ use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
 use crate::outside::lowered_defaults;
 use crate::survey::{SurveyDepth, SurveyRequest, Surveyor};
-use tidemark_core::retention::is_lower;
 
 /// The settings that decide what is deleted by age and size.
 pub const DELETING_KEYS: [&str; 9] = [
@@ -274,7 +274,7 @@ impl ClusterMetrics {
     /// A poll found these readers.
     pub fn polled(&self, state: &ClusterState, readers: Vec<ReaderLag>) {
         let mut survey = as_survey(state, readers);
-        survey.losses = self.losses.lock().observe(&survey);
+        survey.losses = self.polled.lock().losses.observe(&survey);
         // Without a time and the age of a record, a loss cannot be told from a client's deletion.
         survey.losses.retain(|loss| loss.certain);
         self.surveyed(survey, &Default::default());

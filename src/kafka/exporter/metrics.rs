@@ -37,13 +37,11 @@ pub struct ClusterMetrics {
     cluster: String,
     traffic: Arc<Traffic>,
     verdicts: Arc<VerdictCounts>,
-    polled: Mutex<PolledFigures>,
-    /// For [`ClusterMetrics::polled`], whose callers track no losses.
-    pub(crate) losses: Mutex<LossTracker>,
+    pub(crate) polled: Mutex<PolledFigures>,
 }
 
 #[derive(Debug, Default)]
-struct PolledFigures {
+pub(crate) struct PolledFigures {
     is_up: bool,
     is_complete: bool,
     /// When the poll began that is under way.
@@ -59,6 +57,8 @@ struct PolledFigures {
     deleted_outside: u64,
     lifetimes: Vec<LifetimeFigures>,
     holds: Vec<HeldTopic>,
+    /// For [`ClusterMetrics::polled`], whose callers track no losses.
+    pub(crate) losses: LossTracker,
 }
 
 impl PolledFigures {

@@ -154,12 +154,8 @@ impl Cluster {
         if !self.mode.manages() {
             return None;
         }
-        if let Some(name) = self.declared().kafka_topics.lock().get(topic) {
-            return Some(CompetingWriter::KafkaTopic(name.clone()));
-        }
         let now_ms = self.now_ms();
-        self.states()
-            .read(topic, |state| state.settings.as_ref()?.competitor(now_ms))
+        self.states().read(topic, |state| state.competitor(now_ms))
     }
 
     pub fn emit(&self, kind: EventKind, topic: &str, managed: &TopicRecord, message: String) {

@@ -97,7 +97,6 @@ pub(super) type PolledTopics = BTreeMap<String, Arc<TopicRecord>>;
 pub(super) struct DeclaredTopics {
     pub managed: ManagedTopics,
     pub watched: Mutex<WatchedTopics>,
-    pub kafka_topics: Mutex<BTreeMap<String, String>>,
     pub undeclared: Undeclared,
     /// What is added to the readers of an undeclared topic.
     pub rules: Mutex<FollowedRules>,
@@ -108,7 +107,6 @@ impl DeclaredTopics {
         Self {
             managed,
             watched: Mutex::default(),
-            kafka_topics: Mutex::default(),
             undeclared: Undeclared::Hidden,
             rules: Mutex::default(),
         }

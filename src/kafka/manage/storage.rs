@@ -157,7 +157,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// Replaces [`Declarations::kafka_topics`] alone.
     pub fn set_kafka_topics(&self, by_topic: BTreeMap<String, String>) {
-        *self.manager.cluster.declared().kafka_topics.lock() = by_topic;
+        let mut states = self.manager.cluster.states().lock();
+        states.values_mut().for_each(|state| state.kafka_topic = None);
+        for (topic, resource) in by_topic {
+            states.entry(topic).or_default().kafka_topic = Some(resource);
+        }
     }
 
     /// Whether changes are made from now on, or only checked: a change back to `Observe` waits for nothing else.

@@ -2,7 +2,6 @@
 //! costs as many requests for one topic as for all.
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -66,14 +65,20 @@ pub(crate) struct Observer<S> {
     pub verdicts: Arc<VerdictCounts>,
     states: TopicStates,
     last: tokio::sync::Mutex<Option<TimedPoll>>,
-    /// The settings from the last poll that was answered.
-    settings: Mutex<Arc<ClusterSettings>>,
-    /// When topics were last changed.
-    changed: Mutex<HashMap<Arc<str>, Instant>>,
-    wide_until: Mutex<Option<Instant>>,
+    between: Mutex<BetweenPolls>,
     lookups: Batcher<Arc<str>, StateOrError>,
+}
+
+/// What is read and changed without waiting for a poll.
+#[derive(Debug, Default)]
+struct BetweenPolls {
+    /// The settings from the last poll that was answered.
+    settings: Arc<ClusterSettings>,
+    /// When topics were last changed.
+    changed: HashMap<Arc<str>, Instant>,
+    wide_until: Option<Instant>,
     /// Lookups of topics that exist and are not polled, since the last poll.
-    misses: AtomicUsize,
+    misses: usize,
 }
 
 #[derive(Debug)]
@@ -112,11 +117,8 @@ impl<S: PollScope> Observer<S> {
             scope,
             verdicts: Arc::default(),
             last: tokio::sync::Mutex::default(),
-            settings: Mutex::default(),
-            changed: Mutex::default(),
-            wide_until: Mutex::default(),
+            between: Mutex::default(),
             lookups: Batcher::default(),
-            misses: AtomicUsize::new(0),
         }
     }
 
@@ -136,7 +138,7 @@ impl<S: PollScope> Observer<S> {
 
     /// The same with every topic but the internal ones.
     pub async fn recent_of_all(&self) -> Result<Snapshot, StorageError> {
-        *self.wide_until.lock() = Some(Instant::now() + WIDE_FOR);
+        self.between.lock().wide_until = Some(Instant::now() + WIDE_FOR);
         let mut last = self.last.lock().await;
         match last.as_ref().filter(|poll| poll.is_recent()) {
             Some(poll) if poll.is_wide || poll.snapshot.is_err() => poll.snapshot.clone(),
@@ -149,14 +151,19 @@ impl<S: PollScope> Observer<S> {
         let mut last = self.last.lock().await;
         match last.as_ref().filter(|poll| poll.is_recent()) {
             None => return Ok(self.replace(&mut last, Also::Topic(topic)).await?.state),
-            Some(poll) if !poll.is_wide && self.misses.load(Ordering::Relaxed) >= MAX_LOOKUPS => {
+            Some(poll) if !poll.is_wide && self.between.lock().misses >= MAX_LOOKUPS => {
                 self.replace(&mut last, Also::AllTopics).await?;
             }
             Some(_) => {}
         }
         if let Some(poll) = &*last {
             let state = &poll.snapshot.as_ref().map_err(Clone::clone)?.state;
-            let is_current = self.changed.lock().get(topic).is_none_or(|at| *at < poll.began);
+            let is_current = self
+                .between
+                .lock()
+                .changed
+                .get(topic)
+                .is_none_or(|at| *at < poll.began);
             let has_readers =
                 state.declared.contains_key(topic) || self.scope.declared_readers(topic).is_empty();
             if is_current && has_readers && state.metadata(topic).is_some() {
@@ -168,8 +175,8 @@ impl<S: PollScope> Observer<S> {
             .lookups
             .call(Arc::clone(topic), |topics| self.look_up(topics));
         let state = lookup.await?;
-        if state.metadata(topic).is_some() && !self.changed.lock().contains_key(topic) {
-            self.misses.fetch_add(1, Ordering::Relaxed);
+        if state.metadata(topic).is_some() && !self.between.lock().changed.contains_key(topic) {
+            self.between.lock().misses += 1;
         }
         Ok(state)
     }
@@ -182,31 +189,34 @@ impl<S: PollScope> Observer<S> {
 
     /// What was found of this topic so far is not used again.
     pub fn outdate(&self, topic: &Arc<str>) {
-        self.changed.lock().insert(Arc::clone(topic), Instant::now());
+        self.between
+            .lock()
+            .changed
+            .insert(Arc::clone(topic), Instant::now());
     }
 
     /// The settings as of the last poll that was answered; none before the first.
     pub fn settings(&self) -> Arc<ClusterSettings> {
-        Arc::clone(&self.settings.lock())
+        Arc::clone(&self.between.lock().settings)
     }
 
     /// `state` with the settings as they are now.
     pub async fn with_settings(&self, state: Arc<ClusterState>) -> Result<Snapshot, StorageError> {
         let keys = self.scope.declared_keys();
         let snapshot = Snapshot::read(&self.client, state, &keys, &self.settings()).await?;
-        *self.settings.lock() = Arc::clone(&snapshot.settings);
+        self.between.lock().settings = Arc::clone(&snapshot.settings);
         Ok(snapshot)
     }
 
     async fn replace(&self, last: &mut Option<TimedPoll>, also: Also<'_>) -> Result<Snapshot, StorageError> {
         // First, so that two polls are never in memory together.
         *last = None;
-        self.changed.lock().clear();
-        self.misses.store(0, Ordering::Relaxed);
+        self.between.lock().changed.clear();
+        self.between.lock().misses = 0;
         let began = Instant::now();
         let is_wide = matches!(also, Also::AllTopics)
             || self.scope.is_wide()
-            || self.wide_until.lock().is_some_and(|until| began < until);
+            || self.between.lock().wide_until.is_some_and(|until| began < until);
         let mut declared = self.scope.topics();
         if let Also::Topic(topic) = also {
             declared.entry(Arc::clone(topic)).or_default();

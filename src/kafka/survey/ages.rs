@@ -57,7 +57,7 @@ impl Surveyor {
             SurveyPace::Request => FetchLimit::brief(client),
             SurveyPace::Poll => {
                 // A batch that was larger than the rest of one poll is paid for by the next ones.
-                let left = *self.poll_bytes_left.lock();
+                let left = self.memory.lock().poll_bytes_left;
                 FetchLimit::brief(client)
                     .of_bytes(left.map_or(FIRST_POLL_BYTES, |left| left.min(0) + POLL_BYTES))
             }
@@ -75,7 +75,7 @@ impl Surveyor {
         policies: &[ReadersPolicy],
     ) -> Option<String> {
         let client = limit.client;
-        let mut known = NextRecords::clone(&self.next_records.lock());
+        let mut known = NextRecords::clone(&self.memory.lock().next_records);
         known.follow(state);
         let compacted = survey.topics.iter().filter(|topic| topic.compacted);
         known.follow_compaction(compacted.map(|topic| topic.name.as_str()), survey.at_ms);
@@ -95,10 +95,10 @@ impl Surveyor {
             add_next_records(topic, &known, survey.at_ms);
         }
         let known = {
-            let mut last = self.next_records.lock();
-            known.add_compacted(&last);
+            let last = &mut self.memory.lock().next_records;
+            known.add_compacted(last);
             *last = Arc::new(known);
-            Arc::clone(&last)
+            Arc::clone(last)
         };
         if let Some(memory) = client.memory() {
             *memory.next_records.lock() = Arc::clone(&known);

@@ -111,12 +111,17 @@ impl SurveyRequest {
 #[derive(Debug, Default)]
 pub struct Surveyor {
     progress: SurveyProgress,
-    next_records: Mutex<Arc<NextRecords>>,
-    /// What the last poll has left of its bytes.
-    poll_bytes_left: Mutex<Option<i64>>,
-    stopped: Mutex<StoppedGroups>,
+    memory: Mutex<SurveyMemory>,
     /// Read once, when they first matter.
     assumptions: OnceCell<Vec<Assumption>>,
+}
+
+#[derive(Debug, Default)]
+struct SurveyMemory {
+    next_records: Arc<NextRecords>,
+    /// What the last poll has left of its bytes.
+    poll_bytes_left: Option<i64>,
+    stopped: StoppedGroups,
 }
 
 impl Surveyor {
@@ -127,7 +132,7 @@ impl Surveyor {
 
     /// Notes that a topic was compacted, for a time that no survey may have seen.
     pub(crate) fn note_compaction(&self, topic: &str, now_ms: i64) {
-        Arc::make_mut(&mut self.next_records.lock()).follow_compaction([topic], now_ms);
+        Arc::make_mut(&mut self.memory.lock().next_records).follow_compaction([topic], now_ms);
     }
 
     /// Polls the cluster and surveys the topics of `request`, or all but the internal ones, at the time of `clock`.
@@ -253,7 +258,7 @@ impl Surveyor {
         ))
         .await;
         if request.pace == SurveyPace::Poll {
-            *self.poll_bytes_left.lock() = Some(limit.bytes_left());
+            self.memory.lock().poll_bytes_left = Some(limit.bytes_left());
         }
         self.add_headroom(client, state, &limits, &mut survey, &mut sizes)
             .await;
@@ -271,8 +276,9 @@ impl Surveyor {
                 survey.problems.push(problem);
             }
         }
-        self.stopped
+        self.memory
             .lock()
+            .stopped
             .mark_expiring(now, &mut survey, commit_expected_ms);
         if request.depth >= SurveyDepth::Topics {
             self.add_safe_values(client, state, &limits, request.depth, &mut survey, policies)

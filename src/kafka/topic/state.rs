@@ -7,7 +7,7 @@ use tidemark_core::contract::Verdict;
 
 use super::record::TopicRecord;
 use super::reported::{LifetimeReport, PollSummary};
-use super::settings::SettingsHistory;
+use super::settings::{CompetingWriter, SettingsHistory};
 use crate::ages::TopicAges;
 use crate::memory::TopicMemory;
 use crate::memory::purges::TopicPurges;
@@ -20,6 +20,8 @@ pub(crate) struct TopicState {
     pub record: Option<Arc<TopicRecord>>,
     /// Held while its settings or its record are changed, and while it is trimmed.
     turn: Weak<tokio::sync::Mutex<()>>,
+    /// `namespace/name` of the KafkaTopic by which Strimzi manages it.
+    pub kafka_topic: Option<String>,
     pub settings: Option<Box<SettingsHistory>>,
     pub readers: Option<Box<TopicMemory>>,
     /// The readers and arrival times from earlier polls, which are added to every new poll.
@@ -42,9 +44,14 @@ impl TopicState {
         self.trim.iter_mut().for_each(|trim| trim.make_due());
     }
 
+    pub fn competitor(&self, now_ms: i64) -> Option<CompetingWriter> {
+        let of_strimzi = self.kafka_topic.clone().map(CompetingWriter::KafkaTopic);
+        of_strimzi.or_else(|| self.settings.as_ref()?.competitor(now_ms))
+    }
+
     fn is_vacant(&self) -> bool {
         matches!(self, Self {
-            record: None, settings: None, readers: None, noted: None, ages: None, trim: None, purges: None,
+            record: None, kafka_topic: None, settings: None, readers: None, noted: None, ages: None, trim: None, purges: None,
             last_poll: None, lifetimes: None, verdict: None, turn,
         } if turn.strong_count() == 0)
     }
