@@ -28,7 +28,6 @@ use crate::apply::rollback::describe_losses;
 use crate::apply::steps::{Apply, ApplyOutcome};
 use crate::check::settings::SettingsChange;
 use crate::check::tightening::Tightening;
-use crate::client::ClusterClient;
 use crate::edits::{config_edits, edits, restore};
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::topic::change::Wanted;

@@ -9,15 +9,14 @@ use tidemark_core::contract::{
     ReaderList, ReaderOverview, ReaderOverviews, ReaderQuery, SafeLimit, SegmentList, SegmentQuery,
     TopicFigures, TopicList, TopicOverview, TopicOverviews, TopicQuery, Verdict,
 };
+use tidemark_core::storage::StorageError;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, TopicDeclaration};
-use tidemark_core::storage::{Storage as _, StorageError};
 use tidemark_core::survey::{ReaderSurvey, Survey, SurveyPage, SurveyQuery, TopicSurvey};
 use tokio::sync::Mutex;
 
 use super::Manager;
 use super::declarations::PolledTopics;
 use super::objections::held_back;
-use crate::client::ClusterClient;
 use crate::observe::observed::observed;
 use crate::observe::snapshot::Snapshot;
 use crate::planned::TopicPlanner;

@@ -16,7 +16,6 @@ use super::remember::PositionMemory;
 use crate::ClusterState;
 use crate::ages::{AgeWatch, DeclaredMaxAge};
 use crate::check::prover::RETENTION_MS;
-use crate::client::ClusterClient;
 use crate::exporter::lifetimes::LifetimeFigures;
 use crate::memory::TopicMemory;
 use crate::observe::settings::ClusterSettings;

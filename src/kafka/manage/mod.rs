@@ -67,7 +67,7 @@ pub use self::storage::ClusterStorage;
 use self::topics::Topics;
 use crate::ClusterState;
 use crate::apply::batching_client::BatchingClient;
-use crate::client::{ClusterClient, TopicMetadata};
+use crate::client::TopicMetadata;
 pub use crate::topic::reported::LifetimeReport;
 use crate::topic::store::ManagedTopics;
 

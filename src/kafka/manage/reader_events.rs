@@ -15,7 +15,6 @@ use tidemark_core::units::about_duration_ms;
 
 use super::declarations::PolledTopics;
 use super::lifetimes::TrimController;
-use crate::client::ClusterClient;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::exporter::metrics::MOST_FETCHES;
 use crate::memory::purges::observe_purges;

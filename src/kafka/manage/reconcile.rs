@@ -7,14 +7,13 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_core::storage::{DRIFT_REQUEST, Storage, StorageError};
+use tidemark_core::storage::{DRIFT_REQUEST, StorageError};
 use tidemark_log::fs::checkpoints::format_id;
 use tokio::sync::broadcast;
 
 use super::changes::LoweringRun;
 use super::decide::DeclaredSettings;
 use super::{Manager, known_topic};
-use crate::client::ClusterClient;
 use crate::observe::observed::observed;
 use crate::planned::{TopicPlanner, review};
 use crate::topic::change::Wanted;

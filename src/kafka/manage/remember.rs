@@ -12,7 +12,6 @@ use super::declarations::PolledTopics;
 use super::lifetimes::{PollStart, TrimController};
 use crate::ClusterState;
 use crate::ages::LifetimeSettings;
-use crate::client::ClusterClient;
 use crate::memory::{PolledTopic, TopicMemory, TopicNews};
 use crate::observe::agreement::confirm_missing;
 use crate::observe::observer::PollScope as _;

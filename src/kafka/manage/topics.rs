@@ -19,7 +19,7 @@ use super::declarations::PolledTopics;
 use super::known_topic;
 use super::lifetimes::LifetimeMemory;
 use crate::check::plan::{gather, verdict_on};
-use crate::client::{ClusterClient, TopicMetadata};
+use crate::client::TopicMetadata;
 use crate::topic::record::TopicRecord;
 use crate::topic::settings::CompetingWriter;
 use crate::write::Authority as _;

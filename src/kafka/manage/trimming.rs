@@ -10,7 +10,6 @@ use tokio::time::Instant;
 use super::declarations::PolledTopics;
 use super::lifetimes::{PollStart, TrimController};
 use crate::ClusterState;
-use crate::client::ClusterClient;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::observe::snapshot::Snapshot;
 use crate::write::permit::{Permit, TrimEvidence, WriteConditions};

@@ -17,7 +17,6 @@ use super::state::ClusterState;
 use super::verdict_counts::VerdictCounts;
 use crate::apply::batching_client::BatchingClient;
 use crate::batcher::Batcher;
-use crate::client::ClusterClient;
 use crate::topic::state::TopicStates;
 
 /// How often a cluster is polled by default, and how old a poll may be for a status.

@@ -2,7 +2,6 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use futures::FutureExt as _;
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{
     ChangeHistory, DeletionPolicy, Owner, PendingChange, ReadersPolicy, TrimPolicy,

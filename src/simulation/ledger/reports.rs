@@ -18,6 +18,9 @@ const STAYS_YOUNG_MS: i64 = 300_000;
 /// It need not be if the next complete poll comes this much later.
 const WATCHED_MS: i64 = 200_000;
 
+/// By group, the time and the offset of each commit.
+type Commits = BTreeMap<Arc<str>, Vec<(i64, i64)>>;
+
 /// What an event has to say.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Owed {
@@ -69,8 +72,8 @@ pub struct Reports {
     /// When a purge was last reported: one that readers had passed, and one below `minAge`.
     passed_ms: i64,
     young_ms: i64,
-    /// By partition, the time and the offset of each commit of each group, and the highest log start.
-    commits: [BTreeMap<Arc<str>, Vec<(i64, i64)>>; PARTITIONS],
+    /// By partition, the commits and the highest log start.
+    commits: [Commits; PARTITIONS],
     highest_starts: [i64; PARTITIONS],
     /// By partition, the newest timestamp of a record that is gone.
     newest_deleted_ms: [i64; PARTITIONS],
