@@ -2187,6 +2187,12 @@ spec:
                           description: The moment, ms since 1970.
                           format: int64
                           type: integer
+                        epochs:
+                          description: The leader epoch of each partition, or -1.
+                          items:
+                            format: int32
+                            type: integer
+                          type: array
                         offsets:
                           description: The high watermark of each partition.
                           items:
