@@ -143,6 +143,16 @@ fn accepts_as_much(fact: &str, recorded: &str) -> bool {
             (name.starts_with("min") && now <= before) || (name.starts_with("max") && now >= before);
         Some(name == name_before && is_wider)
     };
+    // A limit reserves nothing, so a pod that ran under a lower one is scheduled as before. The upgrade page names quotas.
+    let limit = |fact: &str| {
+        fact.strip_prefix("chart value .operator.resources.limits.memory = \"")?
+            .strip_suffix("Mi\"")?
+            .parse::<u32>()
+            .ok()
+    };
+    if let Some((now, before)) = limit(fact).zip(limit(recorded)) {
+        return now >= before;
+    }
     [" bounds [", " requires ["].into_iter().any(|kind| {
         listed(fact, kind)
             .zip(listed(recorded, kind))

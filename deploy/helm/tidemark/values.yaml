@@ -68,7 +68,7 @@ operator:
   extraVolumeMounts: []
   resources:
     requests: {cpu: 10m, memory: 32Mi}
-    limits: {memory: 256Mi}
+    limits: {memory: 512Mi}
 
 # The operator's account.
 serviceAccount:
