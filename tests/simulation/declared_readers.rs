@@ -60,6 +60,23 @@ fn a_backfill_is_unread_at_the_offsets_that_an_unclean_election_has_freed() {
 }
 
 #[test]
+fn a_backfill_that_arrived_while_the_clock_was_ahead_stays_unread() {
+    play(UNTRIMMED, async |simulation| {
+        simulation.world().set_clock_ahead(30 * DAY_MS);
+        simulation.declare(behind(90_000, UNTRIMMED));
+        simulation.wait(21).await;
+        simulation.world().produce(0, 5, 20);
+        simulation.world().produce(0, 1, 0);
+        simulation.wait(11).await;
+        simulation.world().set_clock_ahead(0);
+        simulation.wait(11).await;
+        assert_blocked(simulation, 90_000, "SlowReader").await;
+        simulation.wait(100).await;
+        assert_eq!(simulation.retention_days(), Some(10));
+    });
+}
+
+#[test]
 fn a_raised_delay_makes_an_earlier_backfill_unread() {
     play(behind(30_000, UNTRIMMED), async |simulation| {
         simulation.world().produce(0, 5, 20);

@@ -16,8 +16,8 @@ impl Arrivals {
     /// Notes the ends of a poll, and thins out those from more than `longest_ms` ago.
     pub fn observe(&mut self, now: LogEnds, longest_ms: i64) {
         // A log that has shrunk has other records at those offsets, and a clock may have been set back.
-        self.0.retain(|earlier| earlier.at_ms <= now.at_ms);
         for earlier in &mut self.0 {
+            earlier.at_ms = earlier.at_ms.min(now.at_ms);
             for (then, now) in earlier.offsets.iter_mut().zip(&now.offsets) {
                 *then = (*then).min(*now);
             }
