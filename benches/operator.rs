@@ -207,8 +207,8 @@ fn kafka(topics: usize) {
         "spec": {"bootstrapServers": [kafka.bootstrap()], "mode": "Manage"}});
     kube.apply(&cluster.to_string());
     fleet::create_with(&kube, 0..topics, "clusterRef: {name: prod}");
-    let operator = Operator::start(&kube, "off");
-    let when_all_are = |ready: &str, reason: &str| {
+    let mut operator = Operator::start(&kube, "off");
+    let when_all_are = |operator: &Operator, ready: &str, reason: &str| {
         let series = format!("tidemark_operator_topics{{ready=\"{ready}\",reason=\"{reason}\"}}");
         support::wait::until(&series, fleet::FLEET_TIMEOUT, || {
             // A scrape of so many topics is no small work.
@@ -217,10 +217,27 @@ fn kafka(topics: usize) {
         });
         println!(
             "{topics} Topics on a KafkaCluster, {reason}: {}",
-            fleet::Memory::measure(&operator)
+            fleet::Memory::measure(operator)
         );
     };
-    when_all_are("True", "Applied");
+    when_all_are(&operator, "True", "Applied");
+    // The edits wait for the next process, which lowers all at once.
+    operator.stop();
+    let spec = "{clusterRef: {name: prod}, config: {retention.ms: 5d, retention.bytes: 1Gi}}";
+    let lowered = Vec::from_iter(names.iter().map(|name| running::manifest(name, spec))).join("---\n");
+    kube.kubectl(["apply", "--server-side", "--force-conflicts", "-f", "-"])
+        .run_with(lowered.as_bytes());
+    operator.start_again();
+    support::wait::until("the lowerings", fleet::FLEET_TIMEOUT, || {
+        std::thread::sleep(Duration::from_secs(30));
+        let table = running::kubectl(&kube, ["get", "topics"]).run();
+        table.matches(" 5d ").count() == topics
+    });
+    print!(
+        "lowered, with {} leases lost: ",
+        operator.log().matches("lease expired").count()
+    );
+    when_all_are(&operator, "True", "Applied");
     kafka.kill();
-    when_all_are("Unknown", "ClusterUnreachable");
+    when_all_are(&operator, "Unknown", "ClusterUnreachable");
 }
