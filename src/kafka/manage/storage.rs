@@ -230,7 +230,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         self.manager.lifetimes.last_report(topic)
     }
 
-    /// What is to be stored of a watched topic now, if that differs from [`WatchedTopics::remembered`].
+    /// What is to be stored of a watched topic now, if that differs from what is stored.
     pub fn to_remember(&self, topic: &str) -> Option<Remembered> {
         let managed = self.manager.cluster.declared().get(topic);
         if managed.owner().is_some() {

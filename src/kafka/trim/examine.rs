@@ -1,4 +1,4 @@
-//! Reads what [`TrimmableLog::decide`] needs of many partitions, in requests for each broker.
+//! Reads what the decision to trim needs of many partitions, in requests for each broker.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
