@@ -63,7 +63,7 @@ pub struct Alteration {
 
 impl Alteration {
     /// A lowering of which only the overrides are known.
-    pub fn of_overrides(before: &Overrides, after: &Overrides) -> Self {
+    pub fn between(before: &Overrides, after: &Overrides) -> Self {
         let edits = edits(before, after);
         let change = |key: &String| {
             let [from, to] =

@@ -13,7 +13,7 @@ pub enum WarningKind {
 }
 
 impl WarningKind {
-    pub fn of(warning: &str) -> Self {
+    pub fn from_text(warning: &str) -> Self {
         match warning {
             TABLE_WARNING => Self::RestoresTable,
             UNBOUNDED_TRIM => Self::UnboundedTrim,

@@ -95,7 +95,7 @@ impl Decision {
 impl Verdict {
     /// Whether a warning says no more than `ignored_losses` does.
     pub fn is_about_ignored(&self, warning: &str) -> bool {
-        !self.ignored_losses.is_empty() && WarningKind::of(warning) == WarningKind::IgnoredLoss
+        !self.ignored_losses.is_empty() && WarningKind::from_text(warning) == WarningKind::IgnoredLoss
     }
 }
 

@@ -80,7 +80,7 @@ pub fn possible_expiry_warning(group: &str, offsets_retention_ms: i64) -> String
 
 /// Whether a warning is one of those two.
 pub fn is_expiry_warning(warning: &str) -> bool {
-    WarningKind::of(warning) == WarningKind::OffsetsExpire
+    WarningKind::from_text(warning) == WarningKind::OffsetsExpire
 }
 
 pub(crate) const OFFSETS_EXPIRE: &str =

@@ -218,7 +218,7 @@ impl Verdict {
             || self
                 .warnings
                 .iter()
-                .any(|warning| WarningKind::of(warning) == WarningKind::RestoresTable);
+                .any(|warning| WarningKind::from_text(warning) == WarningKind::RestoresTable);
         (!is_state && self.partitions_without_reader == 0 && advised_ms < limit_ms).then_some(advised_ms)
     }
 }

@@ -14,7 +14,6 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::{Clock, millis};
 use tidemark_core::telemetry::text;
 use tidemark_protocol::error_code::ErrorCode;
-use uuid::Uuid;
 
 use crate::check::next_batches::next_batches;
 use crate::check::unread::NextBatch;
@@ -44,7 +43,6 @@ pub struct AgeWatch(pub(crate) TopicStates);
 
 #[derive(Debug)]
 pub(crate) struct TopicAges {
-    id: Uuid,
     /// Whether the largest timestamps were read too.
     has_max_age: bool,
     /// By the wall clock. Ages count from then: retention may have taken the records since.
@@ -67,7 +65,7 @@ impl AgeWatch {
         clock: &dyn Clock,
     ) {
         self.0
-            .update_all(|topic, state| _ = state.ages.take_if(|_| !topics.contains_key(topic)));
+            .update_all(|topic, state| _ = state.observed.ages.take_if(|_| !topics.contains_key(topic)));
         let mut due = topics.clone();
         due.retain(|topic, has_max_age| self.is_due(&now.state, topic, *has_max_age, clock));
         let settings = due
@@ -104,8 +102,9 @@ impl AgeWatch {
             return false;
         };
         let now_ms = millis(clock.monotonic());
-        self.reading(topic).is_none_or(|known| {
-            known.id != metadata.id || known.has_max_age != has_max_age || known.due_ms <= now_ms
+        self.0.update(topic, |state| {
+            let known = state.follow_id(metadata.id).ages.as_ref();
+            known.is_none_or(|known| known.has_max_age != has_max_age || known.due_ms <= now_ms)
         })
     }
 
@@ -128,7 +127,6 @@ impl AgeWatch {
                 continue;
             };
             let mut ages = TopicAges {
-                id: metadata.id,
                 has_max_age: due.get(&topic) == Some(&true),
                 read_ms,
                 due_ms: now_ms,
@@ -146,12 +144,14 @@ impl AgeWatch {
             ages.due_ms = now_ms.saturating_add(ages.interval_ms());
             // No age depends on them, and they would be kept for every topic.
             ages.settings.iter_mut().for_each(|known| known.sizes.clear());
-            self.0.update(&topic, |state| state.ages = Some(ages.into()));
+            self.0.update(&topic, |state| {
+                state.follow_id(metadata.id).ages = Some(ages.into())
+            });
         }
     }
 
     fn reading(&self, topic: &str) -> Option<MappedMutexGuard<'_, TopicAges>> {
-        self.0.part(topic, |state| &mut state.ages)
+        self.0.part(topic, |state| state.observed.ages.as_deref_mut())
     }
 
     /// Each partition that has a record with a timestamp, with that of its first one, ms.

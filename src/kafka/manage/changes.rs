@@ -18,11 +18,8 @@ use super::decide::{
     ChangeAction, DeclaredChange, DeclaredSettings, decide_change, history, is_clamped, recognise_clamp,
     settle,
 };
-use super::describe;
-use super::drift::Drift;
-use super::lifetimes::LifetimeMemory;
 use super::objections::LoweringBasis;
-use super::queue::LoweringQueue;
+use super::{Manager, describe};
 use crate::apply::change::Changed;
 use crate::apply::rollback::describe_losses;
 use crate::apply::steps::{Apply, ApplyOutcome};
@@ -54,13 +51,6 @@ pub(super) enum LoweringRun<'a> {
     UnlessBlocked(&'a ClusterState),
 }
 
-/// Changes the settings of topics.
-pub(super) struct Changes<'a> {
-    pub cluster: &'a Cluster,
-    pub queue: &'a LoweringQueue,
-    pub lifetimes: &'a LifetimeMemory,
-}
-
 impl Cluster {
     /// Says so if a change or deletion goes on because a reader that had `blocked` it counts no more.
     pub(super) fn report_absent(
@@ -78,7 +68,7 @@ impl Cluster {
     }
 }
 
-impl Changes<'_> {
+impl Manager {
     /// Ends a change that was interrupted, then tries the pending one, and has the Topic reconciled.
     /// `retried_at` is the poll that asks for it; without one, it is the edit that an apply has queued.
     pub(super) async fn resume(&self, topic: &str, retried_at: Option<&ClusterState>) {
@@ -161,13 +151,9 @@ impl Changes<'_> {
         declared: DeclaredSettings<'_>,
         run: LoweringRun<'_>,
     ) -> Result<(Verdict, Option<EventKind>), StorageError> {
-        self.lifetimes.positions.publish(topic, managed);
+        self.cluster.publish_readers(topic, managed);
         let read_at = Instant::now();
-        let before = Drift {
-            cluster: self.cluster,
-        }
-        .check_overrides(topic, managed)
-        .await?;
+        let before = self.cluster.check_overrides(topic, managed).await?;
         // A single change is not about the keys that it leaves out.
         if managed.owner().is_some() && recognise_clamp(managed, &before, declared.config) {
             let message = format!(
@@ -207,7 +193,7 @@ impl Changes<'_> {
             self.cluster.topics().store(topic, managed).await?;
         }
         let of_table = (table == Some(TableChange::FirstLimit)).then(|| {
-            let action = Action::Alter(Alteration::of_overrides(&intent.before, &intent.after));
+            let action = Action::Alter(Alteration::between(&intent.before, &intent.after));
             let mut facts = Facts::without_readers(topic, action, &managed.readers);
             facts.logs.table_loss = Some(TableLoss::AfterCompaction);
             Box::new(decide(facts))
@@ -215,7 +201,7 @@ impl Changes<'_> {
         let mut verdict = if let Some(blocked) = of_table.as_ref().filter(|decision| !decision.is_allowed()) {
             blocked.verdict()
         } else if let (ChangeAction::Alter, Some(permit)) = (action, raise) {
-            Box::pin(self.raise(managed, &intent, permit)).await?
+            Box::pin(self.send_raise(managed, &intent, permit)).await?
         } else {
             Box::pin(self.act(topic, managed, (&intent, read_at), action, run)).await?
         };
@@ -225,12 +211,7 @@ impl Changes<'_> {
         if let (Some(table), Outcome::Applied | Outcome::Unchanged) = (table, verdict.verdict) {
             managed.remembered.was_compacted = table == TableChange::Uncompacted;
         }
-        Box::pin(
-            self.lifetimes
-                .on(self.cluster)
-                .remember_blockers(topic, managed, &verdict),
-        )
-        .await;
+        Box::pin(self.trim_controller().remember_blockers(topic, managed, &verdict)).await;
         let blocked = managed.change.pending().map(|pending| pending.verdict.clone());
         let event = settle(managed, declared, &mut verdict, self.cluster.now_ms());
         self.cluster.topics().store(topic, managed).await?;
@@ -314,7 +295,7 @@ impl Changes<'_> {
                         after,
                         ..intent.clone()
                     };
-                    self.raise(managed, &raised, permit).await?;
+                    self.send_raise(managed, &raised, permit).await?;
                     // A declared value that has replaced a clamp stays when the clamp ends.
                     if let Some(clamped) = &mut managed.change.clamp {
                         for edit in edits(&raised.before, &raised.after) {
@@ -342,7 +323,7 @@ impl Changes<'_> {
     }
 
     /// Applies a change that deletes nothing sooner.
-    pub(super) async fn raise(
+    pub(super) async fn send_raise(
         &self,
         managed: &mut TopicRecord,
         intent: &WriteIntent,
@@ -425,7 +406,7 @@ impl Changes<'_> {
                 return Ok(verdict);
             }
         }
-        if let Some(why) = LoweringBasis::new(self.cluster, self.lifetimes, managed, intent).objection() {
+        if let Some(why) = LoweringBasis::new(&self.cluster, &self.lifetimes, managed, intent).objection() {
             let change = describe(&intent.before, &intent.after);
             let message = format!("{topic}: {change} blocked: {}", why.message);
             return Ok(Verdict::of(Outcome::Refused, why.reason, message));
@@ -463,7 +444,7 @@ impl Changes<'_> {
     ) -> Result<Changed, StorageError> {
         self.cluster.expect_overrides(topic, &intent.before);
         let sender = Sender {
-            authority: &LoweringBasis::new(self.cluster, self.lifetimes, managed, intent),
+            authority: &LoweringBasis::new(&self.cluster, &self.lifetimes, managed, intent),
             ..self.cluster.sender()?
         };
         let changed = Box::pin(self.cluster.changing(topic).run_with(

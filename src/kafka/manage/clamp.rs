@@ -10,16 +10,15 @@ use tidemark_core::units::about_duration_ms;
 use tidemark_core::write_intent::WriteIntent;
 use tokio::time::Instant;
 
-use super::changes::Changes;
 use super::decide::{ClampFacts, FormerLimits, decide_clamp};
-use super::describe;
+use super::{Manager, describe};
 use crate::ClusterState;
 use crate::check::clamp::clamp_floor;
 use crate::check::plan::mark_clamped;
 use crate::topic::change::ClampedLimits;
 use crate::topic::record::TopicRecord;
 
-impl Changes<'_> {
+impl Manager {
     /// Applies a blocked lowering as far as readers allow. Limits are lowered as readers advance, and raised
     /// for one that does not: what is unread is always kept for the headroom and for the reserve.
     pub(super) async fn clamp(
@@ -155,7 +154,7 @@ impl Changes<'_> {
                 .permit_raise(&step, Instant::now())
                 .await?
             {
-                Some(permit) => self.raise(managed, &step, permit).await?,
+                Some(permit) => self.send_raise(managed, &step, permit).await?,
                 None => self.lower(topic, managed, &step, Some(state)).await?,
             };
             if verdict.verdict != Outcome::Refused {

@@ -90,6 +90,10 @@ impl Cluster {
         self.settings(topic, |history| history.expect(overrides));
     }
 
+    pub fn publish_readers(&self, topic: &str, record: &TopicRecord) {
+        self.states().update(topic, |state| state.publish_readers(record));
+    }
+
     pub fn is_paused(&self, topic: &str) -> bool {
         self.settings(topic, |history| history.paused)
     }

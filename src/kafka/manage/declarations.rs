@@ -127,6 +127,11 @@ impl DeclaredTopics {
         managed
     }
 
+    pub fn annotated(&self, topic: &str) -> AnnotatedTopic {
+        let watched = self.watched.lock();
+        watched.annotated.get(topic).cloned().unwrap_or_default()
+    }
+
     /// The managed topics, and the watched ones as topics without an owner.
     pub fn all(&self) -> PolledTopics {
         let mut topics = self.managed.records();

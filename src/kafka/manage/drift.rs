@@ -62,24 +62,20 @@ struct OutsideVerdict {
     doubt: Option<String>,
 }
 
-/// Checks what others have changed, reports it, and sets it back.
-pub(super) struct Drift<'a> {
-    pub cluster: &'a Cluster,
-}
-
-impl Drift<'_> {
+impl Cluster {
     /// Whether a poll shows a change by others that is to be checked. Otherwise later polls are compared with it.
-    pub fn is_shown_by(&self, now: &Snapshot, topic: &Arc<str>, managed: &TopicRecord) -> bool {
+    pub fn has_drift(&self, now: &Snapshot, topic: &Arc<str>, managed: &TopicRecord) -> bool {
         let Ok(settings) = now.settings.for_topic(topic) else {
             return false;
         };
-        self.cluster.settings(topic, |history| {
-            if let (None, Some(metadata)) = (managed.owner(), now.state.metadata(topic)) {
-                history.follow_id(metadata.id);
+        self.states().update(topic, |state| {
+            if let Some(metadata) = now.state.metadata(topic) {
+                state.follow_id(metadata.id);
             }
+            let history = state.settings.get_or_insert_default();
             history.learn_defaults(settings, &managed.remembered.defaults);
             let present = settings.overrides();
-            let expected = history.expected(|| managed.as_left(&present));
+            let expected = history.expected(managed, &present);
             if !undo_of_drift(&expected, &present, managed).is_empty()
                 || history.lowered_defaults(settings).is_some()
             {
@@ -99,26 +95,19 @@ impl Drift<'_> {
         managed: &TopicRecord,
     ) -> Result<Overrides, StorageError> {
         let read_at = Instant::now();
-        let mut present = self.cluster.newest_overrides(topic).await?;
-        let expected = self
-            .cluster
-            .settings(topic, |history| history.expected(|| managed.as_left(&present)));
+        let mut present = self.newest_overrides(topic).await?;
+        let expected = self.settings(topic, |history| {
+            history.expected(managed, &present.clone().into())
+        });
         let undo = undo_of_drift(&expected, &present, managed);
-        let admitted = self
-            .cluster
-            .declared()
-            .watched
-            .lock()
-            .admitted
-            .get(&**topic)
-            .cloned();
+        let admitted = self.declared().watched.lock().admitted.get(&**topic).cloned();
         if let Some(admitted) = admitted.filter(|_| managed.owner().is_none() && !undo.is_empty()) {
             if undo_of_drift(&admitted, &present, managed).is_empty() {
-                self.cluster.expect_overrides(topic, &present);
+                self.expect_overrides(topic, &present);
                 return Ok(present);
             }
             // Its resource may have been edited since it was read for this poll.
-            if self.cluster.settings(topic, |history| history.postpone()) {
+            if self.settings(topic, |history| history.postpone()) {
                 return Ok(present);
             }
         }
@@ -129,7 +118,7 @@ impl Drift<'_> {
                 overrides.retain(|key, _| undo.iter().any(|edit| edit.name == *key));
                 overrides
             };
-            let is_late = self.cluster.writer.as_ref().is_some_and(|writer| {
+            let is_late = self.writer.as_ref().is_some_and(|writer| {
                 let sent = writer.sent.lock();
                 undo.iter()
                     .all(|edit| sent.may_have_set(topic, &edit.name, &present))
@@ -156,10 +145,10 @@ impl Drift<'_> {
             }
         }
         if is_flip && self.repairs(topic, managed) {
-            let now_ms = self.cluster.now_ms();
-            self.cluster.settings(topic, |history| history.flipped(now_ms));
+            let now_ms = self.now_ms();
+            self.settings(topic, |history| history.flipped(now_ms));
         }
-        self.cluster.expect_overrides(topic, &present);
+        self.expect_overrides(topic, &present);
         Ok(present)
     }
 
@@ -176,10 +165,7 @@ impl Drift<'_> {
         present: &Overrides,
     ) -> Result<(), StorageError> {
         let settings = polled.with_overrides(&Arc::new(present.clone()));
-        let Some(lowered) = self
-            .cluster
-            .settings(topic, |history| history.lowered_defaults(&settings))
-        else {
+        let Some(lowered) = self.settings(topic, |history| history.lowered_defaults(&settings)) else {
             return Ok(());
         };
         let description = format!(
@@ -197,14 +183,13 @@ impl Drift<'_> {
             is_default: true,
         };
         let pinned = Box::pin(self.check_outside(topic, managed, &change)).await?;
-        self.cluster
-            .settings(topic, |history| history.defaults = Some(settings));
+        self.settings(topic, |history| history.defaults = Some(settings));
         if let Some(pinned) = pinned {
-            self.cluster.expect_overrides(topic, &pinned);
+            self.expect_overrides(topic, &pinned);
             let pins = edits(present, &pinned).into_iter().map(|edit| edit.name);
             managed.owned_keys.extend(pins);
-            self.cluster.topics().store(topic, managed).await?;
-            self.cluster.wake(topic, managed);
+            self.topics().store(topic, managed).await?;
+            self.wake(topic, managed);
         }
         Ok(())
     }
@@ -214,14 +199,13 @@ impl Drift<'_> {
     async fn store_pins(&self, topic: &str, managed: &TopicRecord, pins: &[ConfigEdit]) {
         let mut pinned = managed.clone();
         pinned.owned_keys.extend(pins.iter().map(|pin| pin.name.clone()));
-        let _stored =
-            tokio::time::timeout(REPAIR_PATIENCE, self.cluster.topics().store(topic, &pinned)).await;
+        let _stored = tokio::time::timeout(REPAIR_PATIENCE, self.topics().store(topic, &pinned)).await;
     }
 
     /// Says in one line which topics a lowered default has reached behind a reader since the last call.
     pub fn report_lowered_defaults(&self) {
         let mut lowered: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        self.cluster.states().update_all(|topic, state| {
+        self.states().update_all(|topic, state| {
             if let Some(description) = state
                 .settings
                 .as_mut()
@@ -243,8 +227,8 @@ impl Drift<'_> {
     }
 
     fn repairs(&self, topic: &str, managed: &TopicRecord) -> bool {
-        let is_paused = managed.paused || self.cluster.is_paused(topic);
-        self.cluster.mode.manages() && managed.lifecycle.guarded_for().is_some() && !is_paused
+        let is_paused = managed.paused || self.is_paused(topic);
+        self.mode.manages() && managed.lifecycle.guarded_for().is_some() && !is_paused
     }
 
     /// Checks a change by others as if it were ours, and reports a lowering. Returns the overrides if they were
@@ -255,7 +239,7 @@ impl Drift<'_> {
         managed: &TopicRecord,
         change: &OutsideChange<'_>,
     ) -> Result<Option<Overrides>, StorageError> {
-        let changing = self.cluster.changing(topic);
+        let changing = self.changing(topic);
         let present = change.present;
         let undo = undo_of_drift(change.former, present, managed);
         let settings = changing.settings().await?;
@@ -280,7 +264,7 @@ impl Drift<'_> {
             // With the default of that broker, the next poll can set it back.
             return Err(error.clone().into());
         }
-        let verdict = self.verdict(topic, managed, &undo).await;
+        let verdict = self.outside_verdict(topic, managed, &undo).await;
         let has_cost = lowers && verdict.losses.is_some() && managed.readers.on_loss != OnLoss::Allow;
         let action = decide_repair(OutsideFacts {
             lowers,
@@ -294,7 +278,7 @@ impl Drift<'_> {
                 if change.is_default {
                     self.store_pins(topic, managed, permit.edits()).await;
                 }
-                self.cluster.alter(permit).await.map(|()| Some(restored))
+                self.alter(permit).await.map(|()| Some(restored))
             }
             _ => Ok(None),
         };
@@ -322,25 +306,28 @@ impl Drift<'_> {
             message = format!("{message}. {why}");
         }
         let is_safe = action == RepairAction::Count && verdict.losses.is_none() && verdict.doubt.is_none();
-        self.cluster.metrics.count_lowering(topic, is_safe);
-        self.cluster.emit(kind, topic, managed, message);
+        self.metrics.count_lowering(topic, is_safe);
+        self.emit(kind, topic, managed, message);
         if change.is_default && kind == EventKind::LoweredBehindReader {
-            self.cluster.settings(topic, |history| {
+            self.settings(topic, |history| {
                 history.unreported_default = Some(change.description.clone())
             });
         }
         if compacts {
-            self.cluster
-                .surveyor
-                .note_compaction(topic, self.cluster.now_ms());
+            self.surveyor.note_compaction(topic, self.now_ms());
         }
         Ok(altered?)
     }
 
     /// A retention pass may have come before the poll, so what is gone since the poll before counts too.
-    async fn verdict(&self, topic: &Arc<str>, managed: &TopicRecord, undo: &[ConfigEdit]) -> OutsideVerdict {
-        let checks = &self.cluster.checks;
-        let changing = self.cluster.changing(topic);
+    async fn outside_verdict(
+        &self,
+        topic: &Arc<str>,
+        managed: &TopicRecord,
+        undo: &[ConfigEdit],
+    ) -> OutsideVerdict {
+        let checks = &self.checks;
+        let changing = self.changing(topic);
         let checked = changing.check(checks, CheckedChange::Made(undo), managed);
         let held_up = async {
             loop {
@@ -357,11 +344,10 @@ impl Drift<'_> {
         };
         match checked {
             Ok((verdict, state)) => {
-                let before = self.cluster.settings(topic, |history| history.log_starts.clone());
+                let before = self.settings(topic, |history| history.log_starts.clone());
                 let lost = before.overtaken(&state, topic, &managed.readers);
                 let log_starts = LogStarts::for_topic(&state, topic, &managed.readers);
-                self.cluster
-                    .settings(topic, |history| history.accept_log_starts(log_starts));
+                self.settings(topic, |history| history.accept_log_starts(log_starts));
                 let doubt = match before.passed(&state, topic) {
                     Some(group) => Some(format!(
                         "group {} has either read or skipped the records that were deleted since the poll before",

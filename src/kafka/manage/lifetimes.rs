@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::cluster::Cluster;
 use super::declarations::PolledTopics;
-use super::remember::PositionMemory;
+use super::remember::UnsurveyedLosses;
 use crate::ClusterState;
 use crate::ages::{AgeWatch, DeclaredMaxAge};
 use crate::check::prover::RETENTION_MS;
@@ -38,7 +38,8 @@ struct ConfirmedTopic {
 #[derive(Debug, Default)]
 pub(super) struct LifetimeMemory {
     pub trimmer: Trimmer,
-    pub positions: PositionMemory,
+    /// What has gone since the last survey.
+    pub unsurveyed: Mutex<UnsurveyedLosses>,
     pub sums: Mutex<TrimSums>,
     ages: AgeWatch,
     /// By uid, the Topics that were valid at their last reconciliation. What is stored of a topic is not enough to
@@ -50,17 +51,10 @@ pub(super) struct LifetimeMemory {
 }
 
 impl LifetimeMemory {
-    pub fn on<'a>(&'a self, cluster: &'a Cluster) -> TrimController<'a> {
-        TrimController {
-            cluster,
-            memory: self,
-        }
-    }
-
     pub fn new(states: &TopicStates) -> Self {
         Self {
             trimmer: Trimmer::new(states.clone()),
-            positions: PositionMemory::new(states.clone()),
+
             ages: AgeWatch(states.clone()),
             states: states.clone(),
             ..Self::default()
@@ -182,13 +176,7 @@ impl TrimController<'_> {
     pub fn has_trim(&self, topic: &str, managed: &TopicRecord) -> bool {
         match managed.owner() {
             Some(_) => managed.trim.is_some(),
-            None => {
-                let watched = self.cluster.declared().watched.lock();
-                watched
-                    .annotated
-                    .get(topic)
-                    .is_some_and(|annotated| annotated.trim.is_some())
-            }
+            None => self.cluster.declared().annotated(topic).trim.is_some(),
         }
     }
 
@@ -197,20 +185,16 @@ impl TrimController<'_> {
         let trims = self.has_trim(topic, managed);
         let doubt = self.memory.trimmer.clock_doubted_until_ms(self.cluster.clock());
         let stored = &managed.remembered;
-        let due = self
-            .memory
-            .positions
-            .due(topic, stored, &managed.readers, trims, self.cluster.now_ms())?;
         let is_declared = managed.owner().is_some()
             && managed.deletion.pending.is_none()
             && self.memory.is_declared(managed);
-        let id = |known: &TopicMemory| known.topic_id().filter(|_| is_declared).map(str::to_owned);
-        let polled_id = self.memory.positions.read(topic, stored, &managed.readers, id);
-        let has_topic = managed.lifecycle.guarded_for().is_some();
-        let accepted = self
-            .memory
-            .states
-            .read(topic, |state| state.settings.as_ref()?.defaults.clone());
+        let (has_topic, now_ms) = (managed.lifecycle.guarded_for().is_some(), self.cluster.now_ms());
+        let (due, polled_id, accepted) = self.memory.states.update(topic, |state| {
+            let known = state.readers.as_mut().filter(|known| known.is_recalled())?;
+            let id = known.topic_id().filter(|_| is_declared).map(str::to_owned);
+            let accepted = state.settings.as_ref().and_then(|known| known.defaults.clone());
+            Some((known.due(stored, &managed.readers, trims, now_ms), id, accepted))
+        })?;
         let defaults = match accepted {
             None => stored.defaults.clone(),
             // Each write of a KafkaTopic wakes Strimzi and GitOps tools, so one with its own limit gets none.
@@ -259,15 +243,7 @@ impl TrimController<'_> {
     fn declared_max_age(&self, topic: &str, managed: &TopicRecord) -> Option<i64> {
         match managed.owner() {
             Some(_) => managed.max_age_ms,
-            None => {
-                self.cluster
-                    .declared()
-                    .watched
-                    .lock()
-                    .annotated
-                    .get(topic)?
-                    .max_age_ms
-            }
+            None => self.cluster.declared().annotated(topic).max_age_ms,
         }
     }
 
@@ -298,10 +274,9 @@ impl TrimController<'_> {
         let (policy, now_ms) = (&declared.readers, self.cluster.now_ms());
         let arrived = |known: &TopicMemory| known.arrived(policy, now_ms);
         Some(TrimmedTopic {
-            arrived: self
-                .memory
-                .positions
-                .read(topic, &managed.remembered, policy, arrived),
+            arrived: self.memory.states.read(topic, |state| {
+                state.with_readers(&managed.remembered, policy, arrived)
+            }),
             obstacle: observes.or(declared.obstacle),
             ..declared
         })
@@ -386,7 +361,7 @@ impl TrimController<'_> {
         if let Some((polled, is_stale)) = self
             .memory
             .states
-            .part(&topic, |state| &mut state.lifetimes)
+            .part(&topic, |state| state.lifetimes.as_deref_mut())
             .as_deref_mut()
         {
             *is_stale |= report.differs_from(polled);

@@ -55,7 +55,6 @@ use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_protocol::error_code::ErrorCode;
 
-use self::changes::Changes;
 use self::cluster::Cluster;
 pub use self::declarations::{AnnotatedTopic, Declarations, WatchedTopics};
 pub use self::exporter::Exporter;
@@ -64,7 +63,6 @@ use self::lifetimes::{LifetimeMemory, TrimController};
 use self::queue::LoweringQueue;
 use self::reader_events::ReaderEvents;
 pub use self::storage::ClusterStorage;
-use self::topics::Topics;
 use crate::ClusterState;
 use crate::apply::batching_client::BatchingClient;
 use crate::client::TopicMetadata;
@@ -101,21 +99,6 @@ impl Manager {
 
     fn topics(&self) -> &ManagedTopics {
         self.cluster.topics()
-    }
-
-    fn changes(&self) -> Changes<'_> {
-        Changes {
-            cluster: &self.cluster,
-            queue: &self.queue,
-            lifetimes: &self.lifetimes,
-        }
-    }
-
-    fn existence(&self) -> Topics<'_> {
-        Topics {
-            cluster: &self.cluster,
-            lifetimes: &self.lifetimes,
-        }
     }
 
     fn trim_controller(&self) -> TrimController<'_> {

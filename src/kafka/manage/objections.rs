@@ -52,7 +52,7 @@ impl<'a> LoweringBasis<'a> {
         }
         let period = self.lifetimes.trimmer.trusted_period(self.cluster.clock());
         doubts.extend((period.is_none() || period != self.began_in).then_some(Doubt::Clock));
-        let action = Action::Alter(Alteration::of_overrides(&self.change.before, &self.change.after));
+        let action = Action::Alter(Alteration::between(&self.change.before, &self.change.after));
         let decision = decide(Facts {
             doubts,
             ..Facts::without_readers("", action, &self.readers)

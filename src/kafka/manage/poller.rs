@@ -10,7 +10,6 @@ use tidemark_core::storage::StorageError;
 
 use super::Manager;
 use super::declarations::PolledTopics;
-use super::drift::Drift;
 use super::queue::MAX_CONCURRENT_CHANGES;
 use crate::ClusterState;
 use crate::client::{ClusterClient, TopicMetadata};
@@ -28,8 +27,7 @@ impl Manager {
         let now = Box::pin(self.snapshot()).await?;
         let topics = self.cluster.declared().polled(&now.state);
         for (topic, managed) in &topics {
-            self.drift()
-                .is_shown_by(&now, &Arc::from(topic.as_str()), managed);
+            self.cluster.has_drift(&now, &Arc::from(topic.as_str()), managed);
         }
         Box::pin(self.trim_controller().remember(&topics, &now, &start)).await;
         Box::pin(
@@ -72,7 +70,7 @@ impl Manager {
         }
         let mut now = polled.inspect_err(|_| self.cluster.metrics.poll_failed())?;
         let topics = self.cluster.declared().polled(&now.state);
-        Box::pin(self.existence().end_needless_deletions(&topics, &now.state)).await;
+        Box::pin(self.end_needless_deletions(&topics, &now.state)).await;
         let has_repaired = Box::pin(self.repair_all(&topics, &now)).await;
         let lifetimes = self.trim_controller();
         Box::pin(lifetimes.remember(&topics, &now, &start)).await;
@@ -110,30 +108,22 @@ impl Manager {
     async fn poll_with_memory(&self) -> Result<Snapshot, StorageError> {
         let declared = self.cluster.declared();
         let mut topics = declared.all();
-        for topic in self.lifetimes.positions.topics() {
+        for topic in self.cluster.states().remembered() {
             topics.entry(topic).or_default();
         }
         for (topic, managed) in &topics {
-            self.lifetimes.positions.publish(topic, managed);
+            self.cluster.publish_readers(topic, managed);
         }
         drop(topics);
         self.cluster.observer.poll().await
     }
 
-    fn drift(&self) -> Drift<'_> {
-        Drift {
-            cluster: &self.cluster,
-        }
-    }
-
     /// Returns whether settings may have been altered.
     async fn repair_all(&self, topics: &PolledTopics, now: &Snapshot) -> bool {
         self.cluster.states().update_all(|topic, state| {
-            let is_owned = state
-                .record
-                .as_ref()
-                .is_some_and(|record| record.owner().is_some());
-            state.settings.take_if(|_| now.state.lacks(topic) && !is_owned);
+            if now.state.lacks(topic) {
+                state.forget_undeclared_settings();
+            }
         });
         let mut repairs = Vec::new();
         for (topic, managed) in topics {
@@ -143,7 +133,7 @@ impl Manager {
         }
         let may_alter = !repairs.is_empty() && self.cluster.mode.manages();
         side_by_side(repairs).await;
-        self.drift().report_lowered_defaults();
+        self.cluster.report_lowered_defaults();
         may_alter
     }
 
@@ -157,7 +147,7 @@ impl Manager {
         }
         if !self.cluster.declared().is_guarded(topic, managed) {
             self.cluster.states().update(topic, |state| state.settings = None);
-        } else if self.drift().is_shown_by(now, &Arc::from(topic), managed)
+        } else if self.cluster.has_drift(now, &Arc::from(topic), managed)
             || self
                 .cluster
                 .settings(topic, |history| history.reported.is_altered())
@@ -186,21 +176,20 @@ impl Manager {
     }
 
     async fn try_repair(&self, topic: &Arc<str>, now: &Snapshot) -> Result<(), StorageError> {
-        self.changes()
-            .finish_unverified(topic, &mut self.topics().record(topic))
+        self.finish_unverified(topic, &mut self.topics().record(topic))
             .await?;
         let mut managed = self.cluster.declared().get(topic);
         // Before anything else is altered, which would make what others have changed the expected settings.
         if self.cluster.declared().is_guarded(topic, &managed) {
-            let present = self.drift().check_overrides(topic, &managed).await?;
+            let present = self.cluster.check_overrides(topic, &managed).await?;
             if let Ok(polled) = now.settings.for_topic(topic) {
-                self.drift()
+                self.cluster
                     .check_defaults(topic, &mut managed, polled, &present)
                     .await?;
             }
         }
         if self.has_stale_clamp(topic, &managed) {
-            self.changes().unclamp(topic, &mut managed).await?;
+            self.unclamp(topic, &mut managed).await?;
         }
         Ok(())
     }
@@ -208,7 +197,6 @@ impl Manager {
     /// Has the Topics reconciled that differ from the last poll, and tries their pending changes again. Returns
     /// whether any was tried here, for want of a queue.
     async fn resume_all(&self, topics: &PolledTopics, now: &Snapshot) -> bool {
-        let changes = self.changes();
         let mut resumed = Vec::new();
         for (topic, managed) in topics {
             if self.queue.has(topic) {
@@ -234,7 +222,7 @@ impl Manager {
                     managed.change.clamp.is_some(),
                 );
             } else if is_due {
-                resumed.push(changes.resume(topic, Some(&now.state)));
+                resumed.push(self.resume(topic, Some(&now.state)));
             } else if !is_same {
                 self.cluster.wake(topic, managed);
             }

@@ -110,7 +110,7 @@ impl Manager {
     }
 
     async fn run_queued(&self, topic: String, retried_at: RetriedAt) {
-        self.changes().resume(&topic, retried_at.as_deref()).await;
+        self.resume(&topic, retried_at.as_deref()).await;
         self.queue.topics.lock().running.remove(&topic);
     }
 }

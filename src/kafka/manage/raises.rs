@@ -6,21 +6,16 @@ use tidemark_core::storage::StorageError;
 use tidemark_core::write_intent::WriteIntent;
 use tokio::time::Instant;
 
-use super::changes::Changes;
-use super::drift::Drift;
-use super::known_topic;
+use super::{Manager, known_topic};
 use crate::edits::{CLEANUP_POLICY, edits, restore};
 use crate::topic::settings::CompetingWriter;
 
-impl Changes<'_> {
+impl Manager {
     /// Ends a clamp, which cannot follow its readers now, and applies the declared limits that keep records longer.
     /// Returns whether settings may have changed.
-    pub(super) async fn raise_only(
-        &self,
-        topic: &Arc<str>,
-        desired: &DesiredTopic,
-    ) -> Result<bool, StorageError> {
-        let cluster = self.cluster;
+    pub(super) async fn raise(&self, topic: &str, desired: &DesiredTopic) -> Result<bool, StorageError> {
+        let (_lock, topic) = (self.cluster.lock(topic).await, &Arc::from(topic));
+        let cluster = &self.cluster;
         let mut managed = cluster.topics().record(topic);
         let state = cluster.observer.state_with(topic).await?;
         cluster.mode.identify(cluster.client(), &state).await?;
@@ -32,7 +27,7 @@ impl Changes<'_> {
         }
         self.finish_unverified(topic, &mut managed).await?;
         // An alteration would make what others have changed the expected settings.
-        Drift { cluster }.check_overrides(topic, &managed).await?;
+        cluster.check_overrides(topic, &managed).await?;
         let was_clamped = managed.change.clamp.is_some();
         self.unclamp(topic, &mut managed).await?;
         let read_at = Instant::now();
@@ -48,7 +43,7 @@ impl Changes<'_> {
             return Ok(was_clamped);
         };
         let raised = WriteIntent { after, ..declared };
-        let verdict = self.raise(&mut managed, &raised, permit).await?;
+        let verdict = self.send_raise(&mut managed, &raised, permit).await?;
         for edit in edits(&raised.before, &raised.after) {
             restore(&mut managed.remembered.applied, &raised.after, &edit.name);
             managed.owned_keys.insert(edit.name);

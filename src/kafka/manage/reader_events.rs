@@ -86,7 +86,7 @@ impl ReaderEvents {
     /// Updates the figures of the readers that count, and reports their losses, a low headroom, and those that are gone.
     pub async fn measure(&mut self, lifetimes: &TrimController<'_>, topics: &PolledTopics, now: &Snapshot) {
         let cluster = lifetimes.cluster;
-        let unsurveyed = lifetimes.memory.positions.take_unsurveyed();
+        let unsurveyed = lifetimes.take_unsurveyed();
         if !cluster.is_measured {
             return;
         }

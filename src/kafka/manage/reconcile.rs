@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tidemark_core::contract::{
-    DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, Outcome, OwnedTopic, PendingChange, Verdict,
+    DesiredTopic, EngineEvent, ObservedTopic, Outcome, OwnedTopic, PendingChange, Verdict,
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
@@ -31,9 +31,9 @@ impl Manager {
         exists: bool,
     ) -> Result<(), StorageError> {
         if exists {
-            self.changes().finish_unverified(topic, managed).await?;
+            self.finish_unverified(topic, managed).await?;
             if managed.lifecycle.former_owner().is_some() {
-                self.changes().unclamp(topic, managed).await?;
+                self.unclamp(topic, managed).await?;
             }
         }
         managed.declare(desired, exists);
@@ -136,9 +136,8 @@ impl Manager {
         self.cluster.settings(topic, |history| {
             history.learn_defaults(&defaults, &managed.remembered.defaults)
         });
-        let topics = self.existence();
         let Some(metadata) = metadata else {
-            return Box::pin(topics.create(topic, &mut managed, desired)).await;
+            return Box::pin(self.create(topic, &mut managed, desired)).await;
         };
         if desired.paused {
             self.cluster.topics().store(topic, &managed).await?;
@@ -155,7 +154,7 @@ impl Manager {
             replaced.change.wanted = Wanted::Nothing;
             self.cluster.topics().store(topic, &replaced).await?;
         }
-        let not_added = topics.add_partitions(topic, metadata, review.partitions).await?;
+        let not_added = self.add_partitions(topic, metadata, review.partitions).await?;
         let run = match &repeated {
             _ if !self.queue.is_served() => LoweringRun::Now,
             Some(pending) => LoweringRun::Pending(&pending.verdict),
@@ -167,8 +166,7 @@ impl Manager {
             config: &desired.config,
             request_id: &desired.request_id,
         };
-        let (mut verdict, event) =
-            Box::pin(self.changes().change(topic, &mut managed, declared, run)).await?;
+        let (mut verdict, event) = Box::pin(self.change(topic, &mut managed, declared, run)).await?;
         if let Some(kind) = event {
             self.cluster.emit(kind, topic, &managed, verdict.message.clone());
         }
@@ -178,18 +176,8 @@ impl Manager {
         Ok(verdict)
     }
 
-    pub async fn raise(&self, topic: &str, desired: &DesiredTopic) -> Result<bool, StorageError> {
-        let _lock = self.cluster.lock(topic).await;
-        Box::pin(self.changes().raise_only(&Arc::from(topic), desired)).await
-    }
-
-    pub async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
-        let _lock = self.cluster.lock(topic).await;
-        Box::pin(self.existence().delete_or_release(&Arc::from(topic), request)).await
-    }
-
     pub async fn due_deletions(&self) -> Result<Vec<OwnedTopic>, StorageError> {
-        let now_ms = self.existence().trusted_now_ms();
+        let now_ms = self.trusted_now_ms();
         let records = self.topics().records().into_iter();
         Ok(Vec::from_iter(records.filter_map(
             |(topic, record)| match record.lifecycle.clone() {

@@ -31,7 +31,7 @@ use crate::client::{ClusterClient, ClusterError};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
 use crate::topic::reported::LifetimeReport;
-use crate::topic::store::{ManagedTopics, NoRecords};
+use crate::topic::store::{ManagedTopics, NotDurable, Unstored};
 use crate::{ClusterState, EventListener, Leadership};
 
 type Events = BoxStream<'static, Result<EngineEvent, StorageError>>;
@@ -68,7 +68,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// A storage for questions alone, of the cluster with this id if that is known. It sends no write,
     /// whatever it is asked.
     pub fn read_only(client: C, cluster_id: Option<String>, clock: Arc<dyn Clock>) -> Self {
-        let mut storage = Self::new(client, ManagedTopics::new(Box::new(NoRecords), cluster_id), clock);
+        let refusing = Unstored(Err(NotDurable("this process only reads".to_owned())));
+        let mut storage = Self::new(client, ManagedTopics::new(Box::new(refusing), cluster_id), clock);
         storage.manager.cluster.writer = None;
         storage
     }
@@ -199,11 +200,9 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// Adds to a poll what the resource of a topic has `stored`, which no poll of this process may have read yet.
     pub fn recall(&self, state: &mut ClusterState, topic: &str, policy: &ReadersPolicy, stored: &Remembered) {
-        let noted = self
-            .manager
-            .lifetimes
-            .positions
-            .read(topic, stored, policy, |known| known.noted(policy));
+        let noted = self.topics().states.read(topic, |known| {
+            known.with_readers(stored, policy, |readers| readers.noted(policy))
+        });
         state.recall_topic(&Arc::from(topic), &noted, self.manager.cluster.now_ms());
     }
 

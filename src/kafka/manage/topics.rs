@@ -14,24 +14,18 @@ use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::NewTopic;
 use tokio::time::Instant;
 
-use super::cluster::Cluster;
 use super::declarations::PolledTopics;
-use super::known_topic;
-use super::lifetimes::LifetimeMemory;
+use super::{Manager, known_topic};
 use crate::check::plan::{gather, verdict_on};
 use crate::client::TopicMetadata;
+use crate::memory::DeletedBy;
 use crate::topic::record::TopicRecord;
 use crate::topic::settings::CompetingWriter;
 use crate::write::Authority as _;
 use crate::write::permit::{DeletionEvidence, DeletionObstacle, Permit};
 use crate::{CheckedChange, ClusterState};
 
-pub(super) struct Topics<'a> {
-    pub cluster: &'a Cluster,
-    pub lifetimes: &'a LifetimeMemory,
-}
-
-impl Topics<'_> {
+impl Manager {
     pub(super) async fn create(
         &self,
         topic: &Arc<str>,
@@ -105,11 +99,8 @@ impl Topics<'_> {
     }
 
     /// Deletes a topic once a delay is over and every reader has read all of it, or takes its owner off it.
-    pub(super) async fn delete_or_release(
-        &self,
-        topic: &Arc<str>,
-        request: &DeleteTopic,
-    ) -> Result<Verdict, StorageError> {
+    pub(super) async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
+        let (_lock, topic) = (self.cluster.lock(topic).await, &Arc::from(topic));
         let mut managed = self.cluster.topics().record(topic);
         let is_owner = managed
             .lifecycle
@@ -127,7 +118,7 @@ impl Topics<'_> {
         if let Some(why) = self.why_kept(topic) {
             return self.release(topic, managed, request, &why).await;
         }
-        self.lifetimes.positions.publish(topic, &managed);
+        self.cluster.publish_readers(topic, &managed);
         let checked_at = Instant::now();
         let state = self.cluster.observer.fresh_state_with(topic).await?;
         self.cluster.mode.identify(self.cluster.client(), &state).await?;
@@ -136,14 +127,12 @@ impl Topics<'_> {
         }
         let Some(metadata) = known_topic(&state, topic)? else {
             if !request.dry_run {
-                match managed.deletion.allowed_since_ms {
+                let by = match managed.deletion.allowed_since_ms {
                     // The response to our own request may have been lost.
-                    Some(_) => self.lifetimes.positions.deleted(self.cluster, topic, &managed),
-                    None => self
-                        .lifetimes
-                        .positions
-                        .ended(self.cluster, topic, &managed, None),
-                }
+                    Some(_) => DeletedBy::Tidemark,
+                    None => DeletedBy::Others,
+                };
+                self.trim_controller().end_topic(topic, &managed, by, None);
                 self.cluster.topics().remove(topic).await?;
             }
             let message = format!("there is no topic {topic}");
@@ -152,9 +141,8 @@ impl Topics<'_> {
         if is_created_anew(&managed, metadata) {
             if !request.dry_run {
                 let id = format_id(metadata.id);
-                self.lifetimes
-                    .positions
-                    .ended(self.cluster, topic, &managed, Some(&id));
+                self.trim_controller()
+                    .end_topic(topic, &managed, DeletedBy::Others, Some(&id));
                 managed.remembered.retain_positions(|_| false);
             }
             let why = ": another client has created it anew since it was last declared";
@@ -182,8 +170,7 @@ impl Topics<'_> {
             return Ok(verdict);
         }
         Box::pin(
-            self.lifetimes
-                .on(self.cluster)
+            self.trim_controller()
                 .remember_blockers(topic, &mut managed, &verdict),
         )
         .await;
@@ -220,7 +207,8 @@ impl Topics<'_> {
                 self.cluster.states().update(topic, |state| state.settings = None);
                 self.cluster.topics().remove(topic).await?;
                 self.cluster.observer.outdate(topic);
-                self.lifetimes.positions.deleted(self.cluster, topic, &managed);
+                self.trim_controller()
+                    .end_topic(topic, &managed, DeletedBy::Tidemark, None);
                 let counted = counted_readers(state.readers(topic), &readers);
                 let logs = state.logs_of(topic).into_iter();
                 let logs = logs.map(|(partition, log)| (partition, log.log_start..log.high_watermark));
@@ -263,7 +251,7 @@ impl Topics<'_> {
         }
         managed.delay_deletion(now_ms.saturating_add(delay_ms));
         // Trim has ended, so the groups that read on need no room in the record of the deletion.
-        if let Some(remembered) = self.lifetimes.on(self.cluster).to_remember(topic, &managed) {
+        if let Some(remembered) = self.trim_controller().to_remember(topic, &managed) {
             managed.remembered = remembered;
         }
         managed.remembered.declared_topic_id = Some(format_id(metadata.id));

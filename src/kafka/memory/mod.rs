@@ -20,6 +20,7 @@ use tidemark_log::fs::checkpoints::format_id;
 
 use self::arrivals::Arrivals;
 use self::positions::{GroupPartition, LastPositions, PolledPositions};
+use self::purges::TopicPurges;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::observe::noted::NotedTopic;
 use crate::survey::expiring::COMMIT_EXPECTED_MS;
@@ -58,6 +59,7 @@ pub struct TopicMemory {
     /// The number of partitions at the last poll that had every log.
     partitions: usize,
     arrivals: Arrivals,
+    purges: Option<Box<TopicPurges>>,
     /// Whether what was stored of it is in here.
     is_recalled: bool,
     /// The hash of what was last seen to be stored, and since when, ms.
@@ -135,6 +137,13 @@ pub struct TopicNews {
     pub is_deleted_outside: bool,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DeletedBy {
+    /// Its check has covered the groups that the cluster still showed.
+    Tidemark,
+    Others,
+}
+
 impl TopicMemory {
     /// As a process that has not polled yet has it.
     pub fn recalled(stored: &Remembered, policy: &ReadersPolicy) -> Self {
@@ -162,6 +171,11 @@ impl TopicMemory {
         self.is_recalled
     }
 
+    /// Whether nothing of `stored` is still to be recalled.
+    pub fn includes(&self, stored: &Remembered) -> bool {
+        self.is_recalled || stored.topic_id.is_none()
+    }
+
     /// The id that the topic had at the last poll.
     pub fn topic_id(&self) -> Option<&str> {
         Some(self.topic_id.as_str()).filter(|id| !id.is_empty())
@@ -187,8 +201,8 @@ impl TopicMemory {
         }
         let is_deleted = state.topics.contains_key(topic) && state.lacks(topic);
         if is_confirmed && (is_deleted || id.as_ref().is_some_and(|id| *id != self.topic_id)) {
-            self.end(topic, poll.policy, &mut news);
             news.is_deleted_outside = !self.topic_id.is_empty();
+            self.end(topic, poll.policy, DeletedBy::Others, &mut news);
             self.topic_id = id.clone().unwrap_or_default();
         }
         self.offsets_retention_ms = poll.offsets_retention_ms.or(self.offsets_retention_ms);
@@ -317,51 +331,36 @@ impl TopicMemory {
         }
     }
 
-    /// Another client has deleted the topic, and with it what its groups had not read.
-    pub fn end(&mut self, topic: &str, policy: &ReadersPolicy, news: &mut TopicNews) {
-        // They may have read on since the last poll.
-        (news.with_topic, news.has_ended) = (self.take_unread(topic, policy), true);
+    /// Starts over, and reports what the groups had not read of the topic. They may have read on since the last poll.
+    pub fn end(&mut self, topic: &str, policy: &ReadersPolicy, by: DeletedBy, news: &mut TopicNews) {
+        let mut former = std::mem::take(self);
+        (self.is_recalled, self.stored) = (former.is_recalled, former.stored);
+        self.offsets_retention_ms = former.offsets_retention_ms;
+        if by == DeletedBy::Tidemark {
+            Arc::make_mut(&mut former.positions).keep_gone();
+        }
+        for (key, offsets) in former.positions.unread(policy) {
+            let lost = LostOffsets {
+                offsets,
+                is_certain: false,
+            };
+            news.with_topic.push(loss(topic, key, lost));
+        }
         if let Some(unread) = describe_unread(&news.with_topic) {
-            let message = format!(
-                "{topic}: another client deleted the topic; when it was last polled, it had {unread}"
-            );
+            let message = match by {
+                DeletedBy::Tidemark => {
+                    format!("{topic}: the topic was deleted with {unread} before it vanished")
+                }
+                DeletedBy::Others => format!(
+                    "{topic}: another client deleted the topic; when it was last polled, it had {unread}"
+                ),
+            };
             news.events.push(lost_with_topic(message, &news.with_topic));
         }
-    }
-
-    /// The topic was deleted here. What the groups that had vanished have lost with it is reported.
-    pub fn deleted(mut self, topic: &str, policy: &ReadersPolicy) -> TopicNews {
-        Arc::make_mut(&mut self.positions).keep_gone();
-        let with_topic = self.take_unread(topic, policy);
-        let event = describe_unread(&with_topic).map(|unread| {
-            let message = format!("{topic}: the topic was deleted with {unread} before it vanished");
-            lost_with_topic(message, &with_topic)
-        });
-        TopicNews {
-            events: Vec::from_iter(event),
-            with_topic,
-            has_ended: true,
-            ..TopicNews::default()
+        if let Some(mut purges) = former.purges {
+            news.events.extend(purges.take_events(topic, true));
         }
-    }
-
-    /// Forgets the logs, and returns what the groups had not read of them.
-    fn take_unread(&mut self, topic: &str, policy: &ReadersPolicy) -> Vec<ReaderLoss> {
-        self.arrivals = Arrivals::default();
-        (self.partitions, self.uncommitted, self.blockers) = Default::default();
-        let unread = std::mem::take(&mut self.positions).unread(policy).into_iter();
-        unread
-            .map(|(key, offsets)| {
-                loss(
-                    topic,
-                    key,
-                    LostOffsets {
-                        offsets,
-                        is_certain: false,
-                    },
-                )
-            })
-            .collect()
+        news.has_ended = true;
     }
 
     /// The groups of which a commit is gone.

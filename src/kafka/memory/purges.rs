@@ -10,7 +10,6 @@ use tidemark_core::survey::{ReaderLoss, Survey, TopicSurvey};
 use tidemark_core::trim::{list_offsets, list_readers};
 use tidemark_core::units::{MINUTE_MS, show_duration_ms};
 use tokio::time::Instant;
-use uuid::Uuid;
 
 use crate::ClusterState;
 use crate::client::{ClusterClient, OffsetAt, Term, TopicPartition};
@@ -26,7 +25,6 @@ const STAYS_YOUNG_MS: i64 = 4 * MINUTE_MS;
 
 #[derive(Debug, Default)]
 pub(crate) struct TopicPurges {
-    topic_id: Option<Uuid>,
     min_age_ms: i64,
     /// The timestamp from which records were young at the last poll, ms.
     young_from_ms: i64,
@@ -91,21 +89,9 @@ pub async fn observe_purges(
     passed: Vec<ReaderLoss>,
 ) -> Vec<(String, TopicEvent)> {
     let (mut events, mut wanted) = (Vec::new(), BTreeMap::new());
-    let id = |name: &str| state.metadata(name).map(|metadata| metadata.id);
-    topics.update_all(|name, topic| {
-        let ended = topic
-            .purges
-            .take_if(|known| state.lacks(name) || id(name).is_some_and(|id| known.topic_id != Some(id)));
-        events.extend(
-            ended
-                .into_iter()
-                .flat_map(|mut known| known.take_events(name, true)),
-        );
-    });
-    let new = |name: &str| {
-        Box::new(TopicPurges {
-            topic_id: id(name),
-            ..TopicPurges::default()
+    let purges = |topic: &str| {
+        topics.part(topic, |state| {
+            Some(&mut **state.readers.as_mut()?.purges.get_or_insert_default())
         })
     };
     for loss in passed {
@@ -113,40 +99,36 @@ pub async fn observe_purges(
         let reader = list_readers([(loss.kind, loss.reader.as_str())].into_iter());
         let offsets = list_offsets(&BTreeMap::from([(partition, offsets.clone())]));
         tracing::info!(%topic, "records were deleted that {reader} has either read or skipped: {offsets}");
-        topics.update(topic, |known| {
-            let passed = &mut known.purges.get_or_insert_with(|| new(topic)).passed;
-            passed.add((loss.kind, loss.reader, partition), loss.offsets);
-        });
+        if let Some(mut known) = purges(topic) {
+            known
+                .passed
+                .add((loss.kind, loss.reader, partition), loss.offsets);
+        }
     }
     for topic in &survey.topics {
-        if let Some(min_age_ms) = topic.min_age_ms {
-            topics.update(&topic.name, |known| {
-                let known = known.purges.get_or_insert_with(|| new(&topic.name));
-                known.min_age_ms = min_age_ms;
-                wanted.extend(known.follow_young(state, topic, survey.at_ms));
-            });
+        if let Some(min_age_ms) = topic.min_age_ms
+            && let Some(mut known) = purges(&topic.name)
+        {
+            known.min_age_ms = min_age_ms;
+            wanted.extend(known.follow_young(state, topic, survey.at_ms));
         }
     }
     topics.update_all(|name, topic| {
-        events.extend(
-            topic
-                .purges
-                .iter_mut()
-                .flat_map(|known| known.take_events(name, false)),
-        )
+        let known = topic.readers.iter_mut().flat_map(|known| &mut known.purges);
+        let due = known.flat_map(|known| known.take_events(name, false));
+        events.extend(due.map(|event| (name.to_owned(), event)));
     });
     for (key, listed) in client.list_offsets(&wanted).await {
         if let Ok(Some(listed)) = listed
             && let Some(timestamp_ms) = listed.timestamp_ms
+            && let Some(mut known) = purges(&key.topic)
         {
             let record = YoungRecord {
                 offset: listed.offset,
                 timestamp_ms,
                 term: term(state, &key.topic, key.partition),
             };
-            topics.update(&key.topic, |known| {
-                known.purges.as_mut()?.first_young.insert(key.partition, record)
-            });
+            known.first_young.insert(key.partition, record);
         }
     }
     events
@@ -211,7 +193,7 @@ impl TopicPurges {
         wanted
     }
 
-    fn take_events(&mut self, topic: &str, is_last: bool) -> Vec<(String, TopicEvent)> {
+    pub(super) fn take_events(&mut self, topic: &str, is_last: bool) -> Vec<TopicEvent> {
         let passed = self
             .passed
             .take_due(is_last)
@@ -226,8 +208,7 @@ impl TopicPurges {
             ),
             facts: EventFacts::Records(offsets),
         });
-        let events = passed.into_iter().chain(young);
-        events.map(|event| (topic.to_owned(), event)).collect()
+        passed.into_iter().chain(young).collect()
     }
 }
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use uuid::Uuid;
 
+use super::record::TopicRecord;
 use crate::observe::newest::ReportedOverrides;
 use crate::observe::settings::SettingsByBroker;
 use crate::outside::{LogStarts, LoweredDefaults, lowered_defaults, with_stored_defaults};
@@ -52,8 +52,6 @@ pub struct SettingsHistory {
     pub log_starts: LogStarts,
     /// The change of a default that has passed a reader, in words, until the log has summed it up.
     pub unreported_default: Option<String>,
-    /// The id of a topic without an owner.
-    id: Option<Uuid>,
     /// When others changed its overrides, ms: the last [`FLIPS`] times, newest first.
     flips: Vec<i64>,
     /// While a Topic is paused, others may change what they like.
@@ -74,9 +72,15 @@ impl SettingsHistory {
         !std::mem::replace(&mut self.is_postponed, true)
     }
 
-    /// The overrides that the topic should have; those of `first` if none are known yet.
-    pub fn expected(&mut self, first: impl FnOnce() -> Overrides) -> Arc<Overrides> {
-        Arc::clone(self.expected.get_or_insert_with(|| first().into()))
+    /// The overrides that the topic should have. Until any are known, these follow from the `present` ones.
+    pub fn expected(&mut self, record: &TopicRecord, present: &Arc<Overrides>) -> Arc<Overrides> {
+        Arc::clone(
+            self.expected
+                .get_or_insert_with(|| match record.as_left(present) {
+                    left if left == **present => Arc::clone(present),
+                    left => left.into(),
+                }),
+        )
     }
 
     /// Gives the topic its first defaults: those that an earlier process has `stored`, or else those of `settings`.
@@ -96,14 +100,6 @@ impl SettingsHistory {
         if let Some(log_starts) = log_starts {
             self.log_starts = log_starts;
         }
-    }
-
-    /// Starts over with a topic that was created again: nobody has lowered its settings.
-    pub fn follow_id(&mut self, id: Uuid) {
-        if self.id.is_some_and(|known| known != id) {
-            *self = Self::default();
-        }
-        self.id = Some(id);
     }
 
     /// Others changed a setting that is set back. That is no sign of a competing writer while the brokers disagree.

@@ -3,15 +3,17 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
-use tidemark_core::contract::Verdict;
+use tidemark_core::contract::{ReadersPolicy, Verdict};
+use tidemark_core::remembered::Remembered;
+use uuid::Uuid;
 
 use super::record::TopicRecord;
 use super::reported::{LifetimeReport, PollSummary};
 use super::settings::{CompetingWriter, SettingsHistory};
 use crate::ages::TopicAges;
 use crate::memory::TopicMemory;
-use crate::memory::purges::TopicPurges;
 use crate::observe::noted::NotedTopic;
+use crate::trim::TrimCounters;
 use crate::trim::memory::TrimMemory;
 
 /// All that a manager keeps of one topic. Only `record` outlasts the process.
@@ -23,12 +25,12 @@ pub(crate) struct TopicState {
     /// `namespace/name` of the KafkaTopic by which Strimzi manages it.
     pub kafka_topic: Option<String>,
     pub settings: Option<Box<SettingsHistory>>,
+    pub observed: ObservedSinceCreation,
+    /// Forgetting a reader can cost records, so this starts over only when every broker confirms a new id.
     pub readers: Option<Box<TopicMemory>>,
     /// The readers and arrival times from earlier polls, which are added to every new poll.
     pub noted: Option<Box<NotedTopic>>,
-    pub ages: Option<Box<TopicAges>>,
-    pub trim: Option<Box<TrimMemory>>,
-    pub purges: Option<Box<TopicPurges>>,
+    pub trim_counters: Option<TrimCounters>,
     /// A poll that finds anything else has the Topic reconciled.
     pub last_poll: Option<Box<PollSummary>>,
     /// What the last poll found, and whether a status may have something else.
@@ -37,11 +39,64 @@ pub(crate) struct TopicState {
     pub verdict: Option<Box<Verdict>>,
 }
 
+/// What was read of the logs of the topic with one id. Without it nothing is deleted.
+#[derive(Debug, Default)]
+pub(crate) struct ObservedSinceCreation {
+    id: Option<Uuid>,
+    pub ages: Option<Box<TopicAges>>,
+    pub trim: Option<Box<TrimMemory>>,
+}
+
 impl TopicState {
+    /// A broker shows the topic with this id. A new one replaces what was observed of the former topic.
+    pub fn follow_id(&mut self, id: Uuid) -> &mut ObservedSinceCreation {
+        if self.observed.id.is_some_and(|former| former != id) {
+            self.observed = ObservedSinceCreation::default();
+            self.forget_undeclared_settings();
+        }
+        self.observed.id = Some(id);
+        &mut self.observed
+    }
+
+    /// Returns what was observed, unless that is of a topic with another id.
+    pub fn observed_with(&mut self, id: Uuid) -> Option<&mut ObservedSinceCreation> {
+        Some(&mut self.observed).filter(|observed| observed.id == Some(id))
+    }
+
+    /// The topic has ended. The settings that a Topic declares are expected of the next one too.
+    pub fn forget_undeclared_settings(&mut self) {
+        let owner = self.record.as_deref().and_then(TopicRecord::owner);
+        self.settings.take_if(|_| owner.is_none());
+    }
+
     /// Its settings have changed, so its ages and its trim are due.
     pub fn outdate(&mut self) {
-        self.ages.iter_mut().for_each(|ages| ages.make_due());
-        self.trim.iter_mut().for_each(|trim| trim.make_due());
+        self.observed.ages.iter_mut().for_each(|ages| ages.make_due());
+        self.observed.trim.iter_mut().for_each(|trim| trim.make_due());
+    }
+
+    /// Reads the memory of its readers. Before the first poll, and on a standby, what is `stored` counts.
+    pub fn with_readers<T>(
+        &self,
+        stored: &Remembered,
+        policy: &ReadersPolicy,
+        read: impl FnOnce(&TopicMemory) -> T,
+    ) -> T {
+        match self.readers.as_ref().filter(|known| known.includes(stored)) {
+            Some(known) => read(known),
+            None => read(&TopicMemory::recalled(stored, policy)),
+        }
+    }
+
+    /// Returns `None` while what is `stored` waits for the first poll.
+    pub fn readers_mut(&mut self, stored: &Remembered) -> Option<&mut TopicMemory> {
+        Some(&mut **self.readers.get_or_insert_default()).filter(|known| known.includes(stored))
+    }
+
+    /// Has the next polls and checks completed with what is remembered of its readers.
+    pub fn publish_readers(&mut self, record: &TopicRecord) {
+        let noted = |known: &TopicMemory| Box::new(known.noted(&record.readers));
+        self.noted = Some(self.with_readers(&record.remembered, &record.readers, noted));
     }
 
     pub fn competitor(&self, now_ms: i64) -> Option<CompetingWriter> {
@@ -51,8 +106,8 @@ impl TopicState {
 
     fn is_vacant(&self) -> bool {
         matches!(self, Self {
-            record: None, kafka_topic: None, settings: None, readers: None, noted: None, ages: None, trim: None, purges: None,
-            last_poll: None, lifetimes: None, verdict: None, turn,
+            record: None, kafka_topic: None, settings: None, readers: None, noted: None, trim_counters: None, last_poll: None,
+            observed: ObservedSinceCreation { ages: None, trim: None, id: _ }, lifetimes: None, verdict: None, turn,
         } if turn.strong_count() == 0)
     }
 }
@@ -82,9 +137,16 @@ impl TopicStates {
     pub fn part<T>(
         &self,
         topic: &str,
-        part: fn(&mut TopicState) -> &mut Option<Box<T>>,
+        part: impl FnOnce(&mut TopicState) -> Option<&mut T>,
     ) -> Option<MappedMutexGuard<'_, T>> {
-        MutexGuard::try_map(self.lock(), |topics| part(topics.get_mut(topic)?).as_deref_mut()).ok()
+        MutexGuard::try_map(self.lock(), |topics| part(topics.get_mut(topic)?)).ok()
+    }
+
+    /// Returns the topics whose readers are remembered.
+    pub fn remembered(&self) -> Vec<String> {
+        let topics = self.lock();
+        let known = topics.iter().filter(|(_, state)| state.readers.is_some());
+        known.map(|(topic, _)| topic.clone()).collect()
     }
 
     /// Also drops the topics of which nothing is left.
@@ -102,5 +164,22 @@ impl TopicStates {
             state.turn = Arc::downgrade(&turn);
             turn
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_id_replaces_what_was_observed_but_forgets_no_reader() {
+        let (former, new, mut state) = (Uuid::nil(), Uuid::max(), TopicState::default());
+        state.follow_id(former);
+        (state.settings, state.readers) = (Some(Box::default()), Some(Box::default()));
+        state.follow_id(former);
+        assert!(state.settings.is_some() && state.observed_with(new).is_none());
+        state.follow_id(new);
+        assert!(state.settings.is_none() && state.observed_with(former).is_none());
+        assert!(state.readers.is_some());
     }
 }

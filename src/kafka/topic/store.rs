@@ -61,7 +61,7 @@ impl ManagedTopics {
 
     /// Returns topics that are stored nowhere, of the cluster with this id if that is known.
     pub fn in_memory(cluster_id: Option<String>) -> Self {
-        Self::new(Box::new(InMemory), cluster_id)
+        Self::new(Box::new(Unstored(Ok(()))), cluster_id)
     }
 
     /// Topics in a file, which is created if it is not there.
@@ -250,11 +250,11 @@ impl DurableTopics for Store {
     }
 }
 
-/// Stores nothing. A change stores its intent before it alters a topic, so none gets that far.
+/// Stores nothing. A change stores its intent before it alters a topic, so none gets that far if that fails.
 #[derive(Debug)]
-pub(crate) struct NoRecords;
+pub(crate) struct Unstored(pub Result<(), NotDurable>);
 
-impl DurableTopics for NoRecords {
+impl DurableTopics for Unstored {
     fn pin<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<(), NotDurable>> {
         Box::pin(async { Ok(()) })
     }
@@ -265,25 +265,6 @@ impl DurableTopics for NoRecords {
         _: Option<&'a ManagedTopic>,
         _: Option<&'a ManagedTopic>,
     ) -> BoxFuture<'a, Result<(), NotDurable>> {
-        Box::pin(async { Err(NotDurable("this process only reads".to_owned())) })
-    }
-}
-
-/// Stores nothing, and lets a change go on.
-#[derive(Debug)]
-struct InMemory;
-
-impl DurableTopics for InMemory {
-    fn pin<'a>(&'a self, _: &'a str) -> BoxFuture<'a, Result<(), NotDurable>> {
-        Box::pin(async { Ok(()) })
-    }
-
-    fn store<'a>(
-        &'a self,
-        _: &'a str,
-        _: Option<&'a ManagedTopic>,
-        _: Option<&'a ManagedTopic>,
-    ) -> BoxFuture<'a, Result<(), NotDurable>> {
-        Box::pin(async { Ok(()) })
+        Box::pin(async { self.0.clone() })
     }
 }

@@ -7,9 +7,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::remembered::LogEnds;
 use tidemark_core::telemetry::clock::{Clock, millis};
 use tidemark_core::trim::{PartitionFinding, PositionWindow, TrimObstacle, trim_state};
-use uuid::Uuid;
 
-use super::TrimCounters;
 use super::examine::ExaminedPartition;
 use super::topic::{TrimReaders, TrimmedTopic};
 use crate::ages::LifetimeSettings;
@@ -36,7 +34,7 @@ impl TrimTime {
 #[derive(Debug)]
 pub struct TrimMemory {
     /// What the rest was observed under.
-    basis: (Uuid, TrimPolicy, ReadersPolicy),
+    basis: (TrimPolicy, ReadersPolicy),
     /// As of the last round; `None` before the first.
     pub settings: Option<Result<LifetimeSettings, ClusterError>>,
     pub partitions: BTreeMap<i32, PartitionMemory>,
@@ -54,7 +52,6 @@ pub struct TrimMemory {
     pub failed_rounds: u32,
     waiting_until_ms: Option<i64>,
     last_success_ms: Option<i64>,
-    pub counters: TrimCounters,
 }
 
 #[derive(Debug, Default)]
@@ -70,9 +67,9 @@ pub struct PartitionMemory {
 }
 
 impl TrimMemory {
-    pub fn new(id: Uuid, declared: &TrimmedTopic, counters: TrimCounters) -> Self {
+    pub fn new(declared: &TrimmedTopic) -> Self {
         Self {
-            basis: (id, declared.policy, declared.readers.clone()),
+            basis: (declared.policy, declared.readers.clone()),
             settings: None,
             partitions: BTreeMap::new(),
             arrivals: Arrivals::default(),
@@ -83,17 +80,12 @@ impl TrimMemory {
             failed_rounds: 0,
             waiting_until_ms: None,
             last_success_ms: None,
-            counters,
         }
     }
 
-    pub fn id(&self) -> Uuid {
-        self.basis.0
-    }
-
-    /// Whether it is about this topic as it is declared.
-    pub fn is_about(&self, id: Uuid, declared: &TrimmedTopic) -> bool {
-        self.basis.0 == id && self.basis.1 == declared.policy && self.basis.2 == declared.readers
+    /// Whether it was observed under this declaration.
+    pub fn is_about(&self, declared: &TrimmedTopic) -> bool {
+        self.basis.0 == declared.policy && self.basis.1 == declared.readers
     }
 
     pub fn known_settings(&self) -> Option<&LifetimeSettings> {
@@ -169,7 +161,7 @@ impl TrimMemory {
                     at_ms: now.monotonic_ms,
                     offsets,
                 },
-                self.basis.1.older_than_ms,
+                self.basis.0.older_than_ms,
             );
         }
         self.polls += 1;
@@ -188,7 +180,7 @@ impl TrimMemory {
     pub fn seen_to(&self, partition: i32, now: TrimTime) -> i64 {
         self.arrivals.arrived_by(
             partition,
-            now.monotonic_ms.saturating_sub(self.basis.1.older_than_ms),
+            now.monotonic_ms.saturating_sub(self.basis.0.older_than_ms),
         )
     }
 
@@ -221,7 +213,6 @@ impl TrimMemory {
         match &failure {
             None => {
                 (self.failed_rounds, self.last_success_ms) = (0, active_at_ms.or(self.last_success_ms));
-                self.counters.healthy_at_ms = active_at_ms.unwrap_or(self.counters.healthy_at_ms);
             }
             Some((_, error)) => {
                 self.failed_rounds = self.failed_rounds.saturating_add(1);

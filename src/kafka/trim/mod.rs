@@ -136,7 +136,15 @@ impl Trimmer {
     }
 
     fn memory(&self, topic: &str) -> Option<MappedMutexGuard<'_, TrimMemory>> {
-        self.topics.part(topic, |state| &mut state.trim)
+        self.topics
+            .part(topic, |state| state.observed.trim.as_deref_mut())
+    }
+
+    /// The same, unless `state` has another topic of this name.
+    fn memory_in(&self, state: &ClusterState, topic: &str) -> Option<MappedMutexGuard<'_, TrimMemory>> {
+        let id = state.metadata(topic)?.id;
+        self.topics
+            .part(topic, |state| state.observed_with(id)?.trim.as_deref_mut())
     }
 
     /// Notes the positions of a poll that was just made, and decides on the topics that are due. It deletes
@@ -153,8 +161,11 @@ impl Trimmer {
         self.clock.lock().observe(now);
         // The doubt may end during this round, whose time is still the wrong one.
         let is_time_doubted = self.clock.lock().trusted_period().is_none();
-        self.topics
-            .update_all(|topic, state| _ = state.trim.take_if(|_| !declared.contains_key(topic)));
+        self.topics.update_all(|topic, state| {
+            if !declared.contains_key(topic) {
+                (state.observed.trim, state.trim_counters) = (None, None);
+            }
+        });
         let mut polled = Vec::new();
         let mut settings = BTreeMap::new();
         for (topic, declared) in declared {
@@ -190,6 +201,8 @@ impl Trimmer {
         let examined = examine(client, state, &candidates).await;
         self.note_examined(&mut round, &candidates, examined);
         round.confirm_retention(client, snapshot).await;
+        // A reconciliation may have found a new id meanwhile.
+        round.0.retain(|topic, _| self.memory(topic).is_some());
         for readers in &polled {
             if let (Some(round), Some(memory)) = (round.0.get_mut(readers.topic), self.memory(readers.topic))
             {
@@ -238,21 +251,16 @@ impl Trimmer {
             return false;
         };
         let is_obstructed = self.obstacle(readers).is_some();
-        self.topics
-            .update(readers.topic, |state| match state.trim.as_deref() {
-                Some(known) if known.is_about(metadata.id, readers.declared) => {
-                    known.is_due(is_obstructed, now)
-                }
-                former => {
-                    let first = TrimCounters {
-                        records: 0,
-                        healthy_at_ms: now.wall_ms,
-                    };
-                    let counters = former.map_or(first, |former| former.counters);
-                    state.trim = Some(TrimMemory::new(metadata.id, readers.declared, counters).into());
-                    true
-                }
-            })
+        self.topics.update(readers.topic, |state| {
+            state.trim_counters.get_or_insert(TrimCounters {
+                records: 0,
+                healthy_at_ms: now.wall_ms,
+            });
+            let known = &mut state.follow_id(metadata.id).trim;
+            known.take_if(|known| !known.is_about(readers.declared));
+            let known = known.get_or_insert_with(|| TrimMemory::new(readers.declared).into());
+            known.is_due(is_obstructed, now)
+        })
     }
 
     /// What stands in the way, as far as a poll shows.
@@ -320,13 +328,14 @@ impl Trimmer {
         round.retain(|topic, _| admitted.contains(topic));
         let mut trimmed: BTreeMap<Arc<str>, BTreeMap<i32, Range<i64>>> = BTreeMap::new();
         for (key, deleted) in deleted {
-            let (Some(round), Some(mut memory)) = (round.get_mut(&key.topic), self.memory(&key.topic)) else {
+            let Some(round) = round.get_mut(&key.topic) else {
                 continue;
             };
             match (deleted, round.deletions.get(&key.partition)) {
                 (Ok(()), Some(offsets)) => {
-                    memory.counters.records += offsets.end.abs_diff(offsets.start);
-                    memory.partitions.entry(key.partition).or_default().trimmed_to = offsets.end;
+                    if let Some(mut memory) = self.memory(&key.topic) {
+                        memory.partitions.entry(key.partition).or_default().trimmed_to = offsets.end;
+                    }
                     trimmed
                         .entry(key.topic)
                         .or_default()
@@ -334,11 +343,18 @@ impl Trimmer {
                 }
                 (Ok(()), None) => {}
                 (Err(WriteError::Failed(ChangeError::Cluster(error))), _) => round.fail(key.partition, error),
-                (Err(_), _) => memory.make_due(),
+                (Err(_), _) => self.outdate(&key.topic),
             }
         }
         let mut records = Vec::new();
         for (topic, round) in round {
+            if let Some(mut counters) = self.topics.part(&topic, |state| state.trim_counters.as_mut()) {
+                let offsets = trimmed.get(&topic).into_iter().flat_map(BTreeMap::values);
+                counters.records += offsets.map(|one| one.end.abs_diff(one.start)).sum::<u64>();
+                if round.is_active && round.failure.is_none() {
+                    counters.healthy_at_ms = now_ms;
+                }
+            }
             if let Some(mut memory) = self.memory(&topic) {
                 memory.end_round(round.failure, round.is_active.then_some(now_ms));
             }
@@ -389,8 +405,8 @@ impl Trimmer {
     /// The offsets that it has deleted of the topics that it trims.
     pub fn deleted_records(&self) -> u64 {
         let topics = self.topics.lock();
-        let trimmed = topics.values().flat_map(|state| &state.trim);
-        trimmed.map(|memory| memory.counters.records).sum()
+        let trimmed = topics.values().flat_map(|state| state.trim_counters);
+        trimmed.map(|counters| counters.records).sum()
     }
 
     /// The topic has a round with the next poll, for example because its settings have changed.
@@ -404,11 +420,8 @@ impl Trimmer {
     pub fn report(&self, state: &ClusterState, topic: &Arc<str>, declared: &TrimmedTopic) -> ObservedTrim {
         let readers = TrimReaders::new(state, topic, declared);
         let obstacle = self.obstacle(&readers);
-        let id = state.metadata(topic).map(|metadata| metadata.id);
-        let memory = self
-            .memory(topic)
-            .filter(|memory| id.is_some_and(|id| memory.is_about(id, declared)));
-        match memory {
+        let memory = self.memory_in(state, topic);
+        match memory.filter(|memory| memory.is_about(declared)) {
             Some(memory) => memory.report(&readers, obstacle),
             None => trim_state(declared.policy, Some(&obstacle.unwrap_or_else(not_begun)), &[]),
         }
@@ -416,7 +429,7 @@ impl Trimmer {
 
     /// `None` for a topic that was not polled with `trim`.
     pub fn counters(&self, topic: &str) -> Option<TrimCounters> {
-        Some(self.memory(topic)?.counters)
+        self.topics.read(topic, |state| state.trim_counters)
     }
 }
 

@@ -8,7 +8,6 @@ use tidemark_core::reason::Reason;
 use tidemark_core::trim::{TrimObstacle, trim_state};
 use tidemark_protocol::admin::ConfigEdit;
 
-use super::TrimCounters;
 use super::examine::{TrimCandidate, examine};
 use super::memory::TrimMemory;
 use super::topic::{TrimReaders, TrimmedTopic};
@@ -123,7 +122,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         declared: &TrimmedTopic,
         settings: Option<LifetimeSettings>,
     ) -> ObservedTrim {
-        let (Some(metadata), Some(settings)) = (self.state.metadata(topic), settings) else {
+        let (Some(_), Some(settings)) = (self.state.metadata(topic), settings) else {
             return trim_state(declared.policy, None, &[]);
         };
         // The poll has the readers that were declared before this change, if any.
@@ -150,11 +149,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 Err(error) => failure = Some((partition, error)),
             }
         }
-        let counters = TrimCounters {
-            records: 0,
-            healthy_at_ms: self.now_ms,
-        };
-        let mut memory = TrimMemory::new(metadata.id, declared, counters);
+        let mut memory = TrimMemory::new(declared);
         memory.settings = Some(Ok(settings));
         for (key, examined) in examine(self.client, self.state, &candidates).await {
             match examined {

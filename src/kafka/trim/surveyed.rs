@@ -9,10 +9,7 @@ use crate::observe::state::ClusterState;
 impl Trimmer {
     /// Completes a survey of `state`.
     pub fn complete(&self, survey: &mut Survey, state: &ClusterState, declared: &TrimmedTopics) {
-        let of_topic = |name: &str| {
-            let id = state.metadata(name)?.id;
-            self.memory(name).filter(|memory| memory.id() == id)
-        };
+        let of_topic = |name: &str| self.memory_in(state, name);
         // Trim deletes only what was read, however long ago the survey before this one was.
         survey.losses.retain(|loss| {
             let trimmed = of_topic(&loss.topic)

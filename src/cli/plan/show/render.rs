@@ -73,7 +73,7 @@ pub(super) fn for_verbose(one: &Planned, layout: Layout) -> Vec<String> {
         // A command leaves neither a pending change nor a trim.
         let lasting = verdict.warnings.iter().filter(|warning| {
             matches!(
-                WarningKind::of(warning),
+                WarningKind::from_text(warning),
                 WarningKind::OffsetsExpire | WarningKind::UnboundedTrim
             )
         });

@@ -68,7 +68,7 @@ pub struct ClusterSettings {
 #[derive(Debug, Default)]
 struct BrokerResponse {
     broker: BrokerSettings,
-    overrides: Answers<Arc<str>, Overrides>,
+    overrides: Answers<Arc<str>, Arc<Overrides>>,
 }
 
 impl ClusterSettings {
@@ -143,7 +143,7 @@ impl ClusterSettings {
             }
             settings.update(id, broker);
         }
-        let of_topic = |(topic, overrides): (Arc<str>, Result<Overrides, ClusterError>)| {
+        let of_topic = |(topic, overrides): (Arc<str>, Result<Arc<Overrides>, ClusterError>)| {
             let of_topic = overrides.map(|overrides| settings.under(state, &topic, overrides));
             (topic, of_topic)
         };
@@ -176,7 +176,12 @@ impl ClusterSettings {
     }
 
     /// What a topic of `state` has with these overrides.
-    pub fn under(&self, state: &ClusterState, topic: &str, overrides: Overrides) -> SettingsByBroker {
+    pub fn under(
+        &self,
+        state: &ClusterState,
+        topic: &str,
+        overrides: impl Into<Arc<Overrides>>,
+    ) -> SettingsByBroker {
         let replicas = match state.metadata(topic) {
             Some(metadata) => metadata.brokers(),
             None => self.answered.keys().copied().collect(),
@@ -191,7 +196,7 @@ impl ClusterSettings {
             .brokers
             .iter()
             .filter(|(id, _)| !is_known || replicas.contains(*id));
-        let overrides = Arc::new(overrides);
+        let overrides = overrides.into();
         let brokers = known.map(|(id, broker)| SettingsOnBroker {
             id: *id,
             overrides: Arc::clone(&overrides),
@@ -280,7 +285,11 @@ fn shares(state: &ClusterState, topics: &[Arc<str>], turn: usize) -> BTreeMap<i3
 
 /// Topics that inherit a default which the broker's own `share` hides. An override hides one only from a client
 /// that may not read the settings of the broker, and only for some keys.
-fn probes(broker: &BrokerSettings, share: &[Arc<str>], all: &Answers<Arc<str>, Overrides>) -> Vec<Arc<str>> {
+fn probes(
+    broker: &BrokerSettings,
+    share: &[Arc<str>],
+    all: &Answers<Arc<str>, Arc<Overrides>>,
+) -> Vec<Arc<str>> {
     let readable = || {
         all.iter()
             .filter_map(|(topic, own)| Some((topic, own.as_ref().ok()?)))
@@ -308,6 +317,13 @@ async fn read_broker(
         let of_broker = last(&mut client.settings(broker, &[ConfigResource::Broker], &keys).await?);
         response.broker = BrokerSettings::new(&of_broker, as_of_topic(&of_broker).iter());
     }
+    // A map takes half a KiB however few its keys are, and many topics have the same settings.
+    let mut distinct = BTreeSet::new();
+    let mut shared = |overrides: Overrides| {
+        let shared: Arc<Overrides> = distinct.take(&overrides).unwrap_or_else(|| overrides.into());
+        distinct.insert(Arc::clone(&shared));
+        shared
+    };
     for topics in topics.chunks(MAX_TOPICS) {
         let mut resources: Vec<_> = topics
             .iter()
@@ -319,7 +335,9 @@ async fn read_broker(
         let mut found = BrokerSettings::new(&of_broker, described.iter().flatten().flatten());
         found.defaults.append(&mut response.broker.defaults);
         response.broker = found;
-        let own = described.into_iter().map(|settings| Ok(overrides(&settings?)));
+        let own = described
+            .into_iter()
+            .map(|settings| Ok(shared(overrides(&settings?))));
         response.overrides.extend(topics.iter().cloned().zip(own));
     }
     Ok(response)

@@ -48,10 +48,10 @@ impl FallbackRisk {
         let resources = [ConfigResource::Topic(topic.to_owned()), ConfigResource::Broker];
         let mut described = client.settings(broker, &resources, &[]).await?;
         let of_broker = last(&mut described);
-        Self::of(&last(&mut described)?, of_broker)
+        Self::from_settings(&last(&mut described)?, of_broker)
     }
 
-    fn of(
+    fn from_settings(
         of_topic: &[Setting],
         of_broker: Result<Vec<Setting>, ClusterError>,
     ) -> Result<Option<Self>, ClusterError> {
@@ -144,7 +144,7 @@ mod tests {
             inherited: None,
             synonyms: Vec::new(),
         }];
-        let failing = |of_topic, code: ErrorCode| FallbackRisk::of(of_topic, Err(code.into()));
+        let failing = |of_topic, code: ErrorCode| FallbackRisk::from_settings(of_topic, Err(code.into()));
         assert!(failing(&of_topic, ErrorCode::UnknownServerError).is_err());
         assert!(matches!(
             failing(&of_topic, ErrorCode::ClusterAuthorizationFailed),
