@@ -159,7 +159,10 @@ fn the_ledger_rejects_a_loss_of_records_that_had_been_read() {
         simulation.wait(40).await;
         let world = &mut *simulation.world();
         world.purge(0, 6);
-        for certain in [false, true] {
+        for (certain, is_deleted) in [(false, false), (true, false), (false, true)] {
+            if is_deleted {
+                world.remove_groups(&["billing".into()], false);
+            }
             let are_possible = [0..6, 4..6, 4..7].map(|offsets| {
                 let loss = ReaderLoss {
                     topic: "orders".to_owned(),

@@ -285,7 +285,7 @@ impl Ledger {
         for (positions, log) in self.positions.iter_mut().zip(logs) {
             positions.remove(group, has_expired, log, now_ms);
         }
-        self.reports.remove_group(group);
+        self.reports.remove_group(group, now_ms);
     }
 
     pub fn end_trim(&mut self) {

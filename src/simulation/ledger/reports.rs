@@ -1,5 +1,5 @@
 //! Every loss has to be reported, and every report has to be true. Events count by their facts, not by their words.
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemark_core::contract::EventKind;
@@ -48,6 +48,7 @@ struct Debt {
 #[derive(Debug, Clone, Copy)]
 struct Poll {
     began_ms: i64,
+    ended_ms: i64,
     process: usize,
     /// The `minAge` of the topic, if the poll met no fault and no limit cuts into it.
     min_age_ms: Option<i64>,
@@ -77,8 +78,8 @@ pub struct Reports {
     highest_starts: [i64; PARTITIONS],
     /// By partition, the newest timestamp of a record that is gone.
     newest_deleted_ms: [i64; PARTITIONS],
-    /// The groups whose commits were ever removed.
-    removed: BTreeSet<Arc<str>>,
+    /// By group, each time at which its commits were removed.
+    removed: BTreeMap<Arc<str>, Vec<i64>>,
     /// The group that is ignored, and when that last changed.
     ignored: Option<Arc<str>>,
     ignored_ms: i64,
@@ -137,9 +138,9 @@ impl Reports {
         self.pass(group, |number| number == partition);
     }
 
-    pub(super) fn remove_group(&mut self, group: &Arc<str>) {
+    pub(super) fn remove_group(&mut self, group: &Arc<str>, now_ms: i64) {
         self.pass(group, |_| true);
-        self.removed.insert(Arc::clone(group));
+        self.removed.entry(Arc::clone(group)).or_default().push(now_ms);
     }
 
     /// An unclean election gives the offsets of a log to other records.
@@ -212,7 +213,7 @@ impl Reports {
                         now_ms,
                     );
                 }
-                self.removed.insert(Arc::clone(group));
+                self.removed.entry(Arc::clone(group)).or_default().push(now_ms);
             }
         }
         (self.has_lost_a_topic, self.polled) = (true, None);
@@ -223,14 +224,16 @@ impl Reports {
     fn may_have_lost(&self, loss: &ReaderLoss, reporter: Reporter, before_ms: i64) -> bool {
         let (partition, group) = (loss.partition as usize, loss.reader.as_str());
         let is_earlier = |poll: &&Poll| poll.process == reporter.process && poll.began_ms < before_ms;
-        // 1. A poll sees a stopped group. 2. It commits and is deleted. 3. The next poll cannot tell that from an expiry.
-        let last_seen = self
-            .polls
-            .iter()
-            .rfind(is_earlier)
-            .filter(|_| !self.removed.contains(group));
-        let since_ms = last_seen.map_or(0, |poll| poll.began_ms);
         let commits = self.commits[partition].get(group).map_or(&[][..], Vec::as_slice);
+        // A poll without the group counts for nothing:
+        // 1. A poll sees a stopped group. 2. It commits and is deleted. 3. The next poll cannot tell that from an expiry.
+        let has_group = |poll: &&Poll| {
+            let mut removals = self.removed.get(group).into_iter().flatten();
+            let commit = commits.iter().rfind(|(at_ms, _)| *at_ms < poll.began_ms);
+            commit.is_some_and(|(at_ms, _)| !removals.any(|ms| (*at_ms..=poll.ended_ms).contains(ms)))
+        };
+        let last_seen = self.polls.iter().filter(is_earlier).rfind(has_group);
+        let since_ms = last_seen.map_or(0, |poll| poll.began_ms);
         let earlier = commits.partition_point(|(at_ms, _)| *at_ms < since_ms);
         let was_behind = commits[earlier.saturating_sub(1)..]
             .iter()
@@ -251,9 +254,9 @@ impl Reports {
         };
         match (kind, facts) {
             (EventKind::HeadroomLow, EventFacts::Readers(groups)) => groups.iter().all(|group| group != TAIL),
-            (EventKind::ReaderVanished, EventFacts::Readers(groups)) => {
-                groups.iter().all(|group| self.removed.contains(group.as_str()))
-            }
+            (EventKind::ReaderVanished, EventFacts::Readers(groups)) => groups
+                .iter()
+                .all(|group| self.removed.contains_key(group.as_str())),
             (EventKind::DeletedBehindReader, EventFacts::Readers(groups)) => {
                 groups.iter().all(has_committed) && self.highest_starts != [0; PARTITIONS]
             }
@@ -388,6 +391,7 @@ impl Ledger {
         let reports = &mut self.reports;
         let before = reports.polled.replace(Poll {
             began_ms,
+            ended_ms: poll.ended_ms,
             process,
             min_age_ms,
         });
