@@ -276,7 +276,8 @@ fn pending_change(pending: &PendingChange, found: &ObservedTopic, facts: &Facts<
         detail: reader.detail.clone(),
     });
     StatusPlan {
-        since: Some(time(pending.since_ms)),
+        // Nobody knows when the conflict over a topic that was never changed began.
+        since: Some(pending.since_ms).filter(|ms| *ms > 0).map(time),
         changes,
         changes_omitted,
         partitions: partitions.collect(),

@@ -98,7 +98,11 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
                     @let verdict = topic.pending.as_ref().map(|pending| &pending.verdict).filter(|verdict| verdict.reason == reason);
                     p {
                         @if let Some(pending) = &topic.pending {
-                            strong { "Pending since " (figures::time(pending.since_ms, MOMENT)) " UTC: " }
+                            strong {
+                                "Pending"
+                                @if pending.since_ms > 0 { " since " (figures::time(pending.since_ms, MOMENT)) " UTC" }
+                                ": "
+                            }
                         }
                         (figures::explained(&topic.name, &verdict.map_or(message, |verdict| verdict.parts().finding), reason, &view.address))
                     }

@@ -148,3 +148,22 @@ async fn what_may_surprise_is_warned_of_as_long_as_it_is_declared() {
         message(&scene)
     );
 }
+
+#[tokio::test]
+async fn a_pending_change_without_a_known_beginning_is_not_dated_1970() {
+    let mut scene = Scene::new("{config: {retention.ms: 7d}}");
+    scene.settle().await;
+    scene.storage().behaviour.lock().reader_at = Some(40);
+    scene.edit("{config: {retention.ms: 1d}}");
+    scene.settle().await;
+    for topic in scene.storage().topics.lock().values_mut() {
+        topic.pending.as_mut().expect("a change").since_ms = 0;
+    }
+    scene.reconcile().await;
+    let plan = scene
+        .topic
+        .status
+        .as_ref()
+        .and_then(|status| status.plan.as_ref());
+    assert_eq!(plan.expect("a plan").since, None);
+}
