@@ -242,6 +242,16 @@ pub fn show_duration_ms(ms: i64) -> String {
     show(ms, &DURATION_UNITS[..DURATION_UNITS.len() - 1], "ms")
 }
 
+/// The limit before a change. One that a clamp has computed is truncated to minutes: `~5d 31m`.
+pub(crate) fn show_former_duration_ms(ms: i64) -> String {
+    if ms < HOUR_MS || ms % 1_000 == 0 || ms == i64::MAX {
+        return show_duration_ms(ms);
+    }
+    let parts = [ms - ms % DAY_MS, ms % DAY_MS - ms % MINUTE_MS].into_iter();
+    let parts = Vec::from_iter(parts.filter(|part| *part > 0).map(about_duration_ms));
+    format!("~{}", parts.join(" "))
+}
+
 /// A size for people: the largest binary unit that divides it exactly, else the largest decimal one, else
 /// bytes; negative is `unlimited`.
 pub fn show_bytes(bytes: i64) -> String {

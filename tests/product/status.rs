@@ -7,6 +7,7 @@ use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::snapshot::redacted;
 use crate::support::temp::TempDir;
+use crate::support::terminal::left_on_a_terminal;
 use crate::support::tidemark::{Tidemark, tidemark};
 use crate::support::wait::{TIMEOUT, eventually, until};
 
@@ -82,7 +83,7 @@ async fn a_blocked_change_names_its_reader_and_what_it_would_lose() {
     let home = TempDir::new("blocked");
     let home = home.path();
     declare(home, "orders", "{config: {retention.ms: 30d}}");
-    let mut run = Tidemark::run(home, &[]);
+    let run = Tidemark::run(home, &[]);
     await_status(home, &["orders", "True"]);
     let written = jiff::Timestamp::now() - jiff::SignedDuration::from_mins(10 * 24 * 60 + 30);
     let records = vec![ClientRecord::new(written.as_millisecond(), "an order"); 10];
@@ -91,7 +92,14 @@ async fn a_blocked_change_names_its_reader_and_what_it_would_lose() {
     client.commit("billing", "orders", 0, 3).await.unwrap();
     declare(home, "orders", "{config: {retention.ms: 1d}}");
     await_status(home, &["SlowReader"]);
-    assert_snapshot!("blocked", transcript(home, "status"));
+    (run, client)
+}
+
+#[tokio::test]
+async fn a_blocked_change_names_its_reader_and_what_it_would_lose() {
+    let home = TempDir::new("blocked");
+    let (mut run, _) = blocked_by_billing(home.path()).await;
+    assert_snapshot!("blocked", transcript(home.path(), "status"));
     assert!(run.stop().success());
 }
 
@@ -152,4 +160,34 @@ fn run_does_not_start_until_an_unreadable_status_file_is_removed() {
         folder.join("orders.yaml").exists()
     });
     assert!(run.stop().success());
+}
+
+mod needs_peers {
+    use super::*;
+
+    #[tokio::test]
+    #[ignore = "needs script"]
+    async fn a_terminal_has_the_whole_verdict_only_of_a_named_topic() {
+        let home = TempDir::new("brief");
+        let home = home.path();
+        let (_run, mut client) = blocked_by_billing(home).await;
+        // An ignored reader adds a sentence to the verdict.
+        client.commit("audit", "orders", 0, 0).await.unwrap();
+        declare(
+            home,
+            "orders",
+            "{config: {retention.ms: 2d}, readers: {ignored: [{group: audit}]}}",
+        );
+        await_status(home, &["2d blocked", "audit"]);
+        let [all, named] = ["status", "status orders"].map(|args| left_on_a_terminal(home, 200, args));
+        assert!(
+            all.contains("SIZE LIMIT") && all.contains("group billing"),
+            "{all}"
+        );
+        assert!(!all.contains("audit") && all.contains("whole verdict"), "{all}");
+        assert!(
+            named.contains("audit") && !named.contains("whole verdict"),
+            "{named}"
+        );
+    }
 }

@@ -74,13 +74,18 @@ pub struct StatusTable {
     first: Vec<Vec<String>>,
     /// The most characters of a name.
     name_room: usize,
+    /// Whether a block is shown by its first sentence only.
+    is_brief: bool,
 }
 
 impl Screen {
     /// `each` shows Topics one by one, where a format differs by that.
     pub fn new(format: StatusFormat, each: bool) -> Self {
         match format {
-            StatusFormat::Table => Self::Table(StatusTable::with_columns(|column| !column.wide)),
+            StatusFormat::Table => Self::Table(StatusTable {
+                is_brief: !each && output::columns().is_some(),
+                ..StatusTable::with_columns(|column| !column.wide)
+            }),
             StatusFormat::Wide => Self::Wide(StatusTable::with_columns(|_| true)),
             StatusFormat::Yaml => Self::Yaml,
             StatusFormat::Json if each => Self::JsonObjects,
@@ -94,7 +99,9 @@ impl Screen {
     /// A Topic cannot be written, which no known one is.
     pub fn first(&mut self, topics: &Shown) -> anyhow::Result<String> {
         Ok(match self {
-            Self::Table(table) => table.fitted_rows(topics)? + &reasons(topics) + &notes(topics),
+            Self::Table(table) => {
+                table.fitted_rows(topics)? + &reasons(topics, table.is_brief) + &notes(topics)
+            }
             Self::Wide(table) => table.used_rows(topics)?,
             Self::Yaml => topics
                 .values()
@@ -135,6 +142,7 @@ impl StatusTable {
             columns,
             first: Vec::new(),
             name_room: usize::MAX,
+            is_brief: false,
         }
     }
 
@@ -185,7 +193,11 @@ impl StatusTable {
         let printed = self.first.len();
         let mut all = self.first.clone();
         if printed == 0 {
-            let names = self.columns.iter().map(|column| column.name.to_uppercase());
+            let names = self.columns.iter().map(|column| match column.name.as_str() {
+                // Scripts know the header of kubectl.
+                "Size" if output::columns().is_some() => "SIZE LIMIT".to_owned(),
+                name => name.to_uppercase(),
+            });
             all.push(std::iter::once("NAME".to_owned()).chain(names).collect());
         }
         all.extend(rows);
@@ -208,8 +220,8 @@ impl StatusTable {
 }
 
 /// The messages of Topics that are not ready, each in a paragraph below the table.
-fn reasons(topics: &Shown) -> String {
-    let mut text = String::new();
+fn reasons(topics: &Shown, is_brief: bool) -> String {
+    let (mut text, mut is_cut) = (String::new(), false);
     for topic in topics.values() {
         let Some(ready) = topic.status.as_ref().and_then(|status| status.condition("Ready")) else {
             continue;
@@ -219,8 +231,17 @@ fn reasons(topics: &Shown) -> String {
         }
         let name = topic.metadata.name.as_deref().unwrap_or_default();
         text.push('\n');
-        let message = topic.status.as_ref().and_then(TopicStatus::whole_message);
-        text.push_str(&paragraph(&format!("{name}: "), &message.unwrap_or_default()));
+        let whole = topic
+            .status
+            .as_ref()
+            .and_then(TopicStatus::whole_message)
+            .unwrap_or_default();
+        let message = if is_brief { &ready.message } else { &whole };
+        is_cut |= *message != whole;
+        text.push_str(&paragraph(&format!("{name}: "), message));
+    }
+    if is_cut {
+        text.push_str("\nName a Topic for its whole verdict.\n");
     }
     text
 }

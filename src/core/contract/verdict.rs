@@ -13,7 +13,7 @@ use crate::keys;
 use crate::reason::Reason;
 use crate::settings::EffectiveValue;
 use crate::telemetry::text;
-use crate::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms};
+use crate::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms, show_former_duration_ms};
 
 /// The most readers at risk that a verdict lists; the rest is a count.
 pub const MOST_READERS_LISTED: usize = 10;
@@ -455,7 +455,11 @@ impl SettingChange {
             (_, ranges) if ranges.len() <= MAX_RANGES_LENGTH => format!(" of partitions {ranges}"),
             _ => format!(" of {} partitions", partitions.len()),
         };
-        format!("{}{of} {} → {}", self.key, value(&self.from), value(&self.to))
+        let from = match (self.key.as_str(), self.from.parse()) {
+            ("retention.ms", Ok(ms)) => show_former_duration_ms(ms),
+            _ => value(&self.from),
+        };
+        format!("{}{of} {from} → {}", self.key, value(&self.to))
     }
 }
 

@@ -10,7 +10,7 @@ use crate::contract::{Outcome, ReaderKind, ReaderTotal, Verdict};
 use crate::reason::Reason;
 use crate::telemetry::short_names::ShortNames;
 use crate::telemetry::text;
-use crate::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms};
+use crate::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms, show_former_duration_ms};
 
 /// Readers that a finding names.
 const MAX_NAMED: usize = 3;
@@ -401,7 +401,6 @@ fn total_sentence(total: &ReaderTotal, names: &ShortNames) -> String {
 fn changed_settings(old: &Rules, new: &Rules) -> String {
     let numbers = |rules: &Rules| {
         [
-            ("retention.ms", show_duration_ms(rules.retention_ms)),
             ("retention.bytes", show_bytes(rules.retention_bytes)),
             ("segment.ms", show_duration_ms(rules.segment_ms)),
             ("segment.bytes", show_bytes(rules.segment_bytes)),
@@ -417,6 +416,13 @@ fn changed_settings(old: &Rules, new: &Rules) -> String {
         .filter(|(old, new)| old != new)
         .map(|((key, old), (_, new))| format!("{key} {old} → {new}"))
         .collect();
+    if old.retention_ms.max(-1) != new.retention_ms.max(-1) {
+        let (from, to) = (
+            show_former_duration_ms(old.retention_ms),
+            show_duration_ms(new.retention_ms),
+        );
+        changes.insert(0, format!("retention.ms {from} → {to}"));
+    }
     match (old.delete, new.delete) {
         (false, true) => changes.push("cleanup.policy with delete".to_owned()),
         (true, false) => changes.push("cleanup.policy without delete".to_owned()),

@@ -126,3 +126,9 @@ fn a_duration_for_people_has_at_most_two_units() {
         assert_eq!(about_duration_ms(ms), shown, "{ms}");
     }
 }
+
+#[test]
+fn a_former_limit_is_shortened_only_if_nobody_would_have_written_it() {
+    let shown = [433_867_357, 5 * DAY_MS + 1, 90 * MINUTE_MS, 1_500, -1].map(show_former_duration_ms);
+    assert_eq!(shown, ["~5d 31m", "~5d", "90m", "1500ms", "unlimited"]);
+}
