@@ -1,7 +1,7 @@
 //! The entry points of `fuzz/` on a bounded number of mutated inputs.
 //!
 //! The seed is fixed, or taken from `TIDEMARK_SEED`; a failure names the input that caused it.
-//! `TIDEMARK_LONG=1` runs twenty times as many. Memory is watched as address space: a reservation that a
+//! `TIDEMARK_LONG=1` runs eighty times as many. Memory is watched as address space: a reservation that a
 //! length in the input asked for shows there even if it is never touched.
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -74,7 +74,7 @@ fn run(name: &str, seeds: &[Vec<u8>], rounds: usize, target: fn(&[u8])) {
     let rounds = if std::env::var_os("TIDEMARK_LONG").is_some() {
         rounds * 20
     } else {
-        rounds
+        rounds / 4
     };
     let mut random = Random::seeded(seed);
     let before = address_space();

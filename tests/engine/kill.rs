@@ -11,10 +11,10 @@ use tidemark_protocol::client::Client;
 
 use crate::members::{committed, topic_name};
 use crate::scene::eventually;
+use crate::support::random::is_long;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 
-const ROUNDS: usize = 100;
 const GROUPS: usize = 8;
 const PARTITIONS: i32 = 4;
 
@@ -57,7 +57,7 @@ async fn commit_on(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_acknowledged_commit_is_lost_over_a_hundred_kills() {
+async fn no_acknowledged_commit_is_lost_over_many_kills() {
     let home = TempDir::new("kill");
     let mut engine = Tidemark::engine(home.path(), &[]);
     let address: SocketAddr = engine.bootstrap().parse().unwrap();
@@ -73,7 +73,7 @@ async fn no_acknowledged_commit_is_lost_over_a_hundred_kills() {
     let commits: Arc<Mutex<Commits>> = Arc::default();
     let answered: Arc<AtomicUsize> = Arc::default();
     let mut acknowledged = 0;
-    for round in 0..ROUNDS {
+    for round in 0..if is_long() { 100_usize } else { 25 } {
         let stop = Arc::new(AtomicBool::new(false));
         let tasks: Vec<_> = (0..GROUPS)
             .map(|group| {

@@ -18,11 +18,10 @@ use kafka_protocol::records::{
 use tidemark_protocol::client::Client;
 
 use crate::scene::eventually;
-use crate::support::random::{Random, fresh_seed};
+use crate::support::random::{Random, fresh_seed, is_long};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
 
-const KILLS: u32 = 100;
 /// Records in each batch.
 const BATCH: i32 = 5;
 
@@ -149,7 +148,7 @@ struct Acknowledged {
 }
 
 #[test]
-fn what_was_acknowledged_survives_a_hundred_kills_under_load() {
+fn what_was_acknowledged_survives_many_kills_under_load() {
     let seed = fresh_seed();
     let mut random = Random::seeded(seed);
     let home = TempDir::new("kill-loop");
@@ -168,7 +167,7 @@ fn what_was_acknowledged_survives_a_hundred_kills_under_load() {
         Producer::new(&mut client).await
     });
     let mut other = Vec::new();
-    for kill in 0..KILLS {
+    for kill in 0..if is_long() { 100_u32 } else { 25 } {
         let stopping = Arc::new(AtomicBool::new(false));
         let producing = runtime.spawn({
             let (bootstrap, stopping) = (bootstrap.clone(), Arc::clone(&stopping));

@@ -6,6 +6,7 @@ use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_simulation::Setup;
 use tidemark_simulation::engine::{self, Manifest, Step};
 use tidemark_simulation::history::{self, play, play_with};
+use tidemark_testkit::random::is_long;
 
 const CRD: &str = include_str!("../../crds/topics.tidemark.dev.yaml");
 
@@ -70,12 +71,13 @@ fn undrawn(schema: &Value, path: &str, values: &[&Value]) -> Vec<String> {
 fn histories_on_kafka_draw_every_field() {
     const ENGINE_ONLY: &str = "a Kafka cluster rejects it";
     const ROLLS: &str = "it only closes segments sooner, as segment.ms and segment.bytes do";
-    let ordinary = (1..=150).map(|seed| play(Setup::traced(seed)));
+    // The recorded seeds draw every field. After a change of the model, further ones are played until all are drawn.
+    let ordinary = [1, 3, 28, 29, 78]
+        .into_iter()
+        .chain(1..=150)
+        .map(|seed| play(Setup::traced(seed)));
     // The limits of the cleaner are drawn too rarely for so few histories.
     let compacting = (1..=5).map(|seed| play_with(Setup::traced(seed), 1, &[history::Step::EditCompaction]));
-    let specs = ordinary
-        .chain(compacting)
-        .flat_map(|outcome| Vec::from_iter(outcome.declared_specs()));
     let reasons = [
         ("access", ENGINE_ONLY),
         ("partitionConfig", ENGINE_ONLY),
@@ -93,7 +95,14 @@ fn histories_on_kafka_draw_every_field() {
         ("config.segment.index.bytes", ROLLS),
         ("config.segment.jitter.ms", ROLLS),
     ];
-    assert_covers_schema(&Vec::from_iter(specs), &reasons);
+    let mut specs = Vec::new();
+    for outcome in compacting.chain(ordinary) {
+        specs.extend(outcome.declared_specs());
+        if !is_long() && compare(&specs, &reasons).is_empty() {
+            break;
+        }
+    }
+    assert_covers_schema(&specs, &reasons);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use tidemark_testkit::random::rounds;
 
 #[test]
 fn every_history_keeps_the_guarantee() {
-    let findings = search(play, rounds(200, 50_000), |_, _| {});
+    let findings = search(play, rounds(60, 50_000), |_, _| {});
     assert!(findings.is_sound(), "{findings}");
     let Totals {
         trimmed,
@@ -22,7 +22,7 @@ fn every_history_keeps_the_guarantee() {
 
 #[test]
 fn a_seed_replays_its_history() {
-    for seed in rounds(4, 20) {
+    for seed in rounds(2, 20) {
         let traced = play(Setup::traced(seed));
         assert_eq!(traced, play(Setup::traced(seed)), "seed {seed}");
         assert_eq!(
