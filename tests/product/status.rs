@@ -78,10 +78,7 @@ fn status_is_reported_for_people_and_for_scripts() {
     assert_eq!(json, yaml);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_blocked_change_names_its_reader_and_what_it_would_lose() {
-    let home = TempDir::new("blocked");
-    let home = home.path();
+async fn blocked_by_billing(home: &Path) -> (Tidemark, Client) {
     declare(home, "orders", "{config: {retention.ms: 30d}}");
     let run = Tidemark::run(home, &[]);
     await_status(home, &["orders", "True"]);
