@@ -1,8 +1,11 @@
-# Runs .ci/run on every pull request: the lints and all tiers, with real peers. It also builds and runs the binary on macOS.
+# Runs .ci/run on every pull request and push to main: the lints and all tiers, with real peers.
+# It also builds and runs the binary on macOS.
 name: CI
 
 on:
   pull_request:
+  push:
+    branches: [main]
 
 permissions:
   contents: read
@@ -28,6 +31,8 @@ jobs:
       volumes:
         # containerd cannot mount its overlays on the overlay of this container.
         - /tmp
+        # The modules of the runner's kernel, for modprobe.
+        - /lib/modules:/lib/modules:ro
         - /usr/local/lib/android:/unused/android
         - /usr/local/.ghcup:/unused/ghcup
         - /usr/share/dotnet:/unused/dotnet
@@ -59,6 +64,13 @@ jobs:
           rustup component add clippy rustfmt
           # The checkout belongs to the runner's user.
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
+
+      # In the tier `node`, pods share a bridge. Without this module, their packets to each other bypass the rules of
+      # Services and NetworkPolicies.
+      - name: Load br_netfilter
+        run: |
+          apt-get install --yes --no-install-recommends kmod
+          modprobe br_netfilter
 
       - name: Test
         run: .ci/run
