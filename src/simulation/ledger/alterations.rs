@@ -30,7 +30,7 @@ pub(super) struct CheckedEdit {
     checked_ms: i64,
 }
 
-/// A reader that was behind when a lowering came into force.
+/// A reader that was behind when a lowering came into force ("Reset during a change").
 #[derive(Debug, Clone)]
 pub struct Overtaken {
     pub group: Arc<str>,
@@ -153,6 +153,7 @@ impl Ledger {
 
     /// Whether `edits` set back the `cleanup.policy` of another client. Between `compact` and `delete` neither way is
     /// a raise, so the result is compared with the settings from before that client: it deletes nothing that they keep.
+    /// This is the exception "Restored policy".
     fn restores_policy(&self, sent: &Sent, defaults: Limits, seen: &Overrides, edits: &[ConfigEdit]) -> bool {
         let after = edited(seen, edits);
         let policy = after.get(CLEANUP_POLICY);
@@ -167,7 +168,7 @@ impl Ledger {
     }
 
     /// A rollback restores the former value, or a higher one that the topic has had since and that a lagging broker may
-    /// still report. The higher value deletes no record that the former one keeps.
+    /// still report. The higher value deletes no record that the former one keeps ("Identical raise").
     fn may_restore(&self, checked: &CheckedEdit, defaults: Limits, value: Option<&String>) -> bool {
         let (key, former) = (&checked.made.name, checked.former.as_ref());
         // Under both policies, every limit has an effect.
@@ -259,7 +260,7 @@ impl Ledger {
     }
 
     /// A reader that the next pass may cost a record, now that these `edits` are about to come into force. A value that
-    /// they overwrite unseen does not count.
+    /// they overwrite unseen does not count ("Overwritten raise").
     pub fn overtaken(
         &self,
         sent: &Sent,

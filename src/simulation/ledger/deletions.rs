@@ -52,7 +52,7 @@ impl Ledger {
     }
 
     /// Whether a trim deletes records that have taken the place of those that it was meant for, after its last lookup.
-    /// The request names no topic id and no epoch, so the guarantee excuses that.
+    /// The request names no topic id and no epoch, so the guarantee excuses that ("Late trim").
     pub fn is_late(&self, trim: &Trim, log: &Log) -> bool {
         let replaced_ms = self.ended_ms.max(self.cut_ms[trim.partition]);
         let last = log.between(0, trim.below).last();

@@ -1,7 +1,8 @@
 //! What is true of every record and reader, kept without any of Tidemark's code, and what the guarantee allows by it.
 //!
 //! Check and write are not atomic. So a write is held to what was so when its check began, and what has happened since
-//! is its only excuse. Each excuse here has its row in `docs/explanation/guarantee.md`.
+//! is its only excuse. Each excuse here is an exception in `docs/explanation/guarantee.md`, or has a name in
+//! `docs/reference/races.md`, which the comments cite in quotes.
 mod alterations;
 mod deletions;
 mod positions;
@@ -91,7 +92,7 @@ pub struct Totals {
     pub rolled_back: u64,
     pub topics_deleted: u64,
     pub losses_reported: u64,
-    /// The trims that arrived at other records than they were meant for, which the guarantee excuses.
+    /// The trims that arrived at other records than they were meant for ("Late trim").
     pub late_trims: u64,
     /// On the engine, the changes that became pending, and the steps of clamps.
     pub blocked: u64,
@@ -100,7 +101,7 @@ pub struct Totals {
     pub intended_differences: u64,
 }
 
-/// A write at the moment when it was sent.
+/// A write at the moment when it was sent. It is held to that moment, whenever it arrives ("Late lowering").
 #[derive(Debug, Clone)]
 pub(crate) struct Sent {
     pub at_ms: i64,
@@ -145,6 +146,7 @@ pub(crate) struct Ledger {
     /// Only a poll that begins after this time can start that.
     arrivals_forgotten_ms: i64,
     /// Whether a manager has removed `compact` from a table, which has had records and no limit ever since.
+    /// A removal by another client does not count ("Forgotten compaction").
     was_table: bool,
     reports: Reports,
 }
@@ -190,7 +192,7 @@ impl Sent {
     }
 
     /// The entries of a history that the check of this write may have seen. What its own process has changed since is
-    /// no excuse.
+    /// no excuse, but what another client has changed is ("Competing writer", "Overwritten raise").
     fn may_have_seen<'a, T>(
         &self,
         history: &'a [(i64, Author, T)],

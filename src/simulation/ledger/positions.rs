@@ -7,7 +7,7 @@ use crate::cluster::{Commit, OFFSETS_RETENTION_MS};
 use crate::log::{Log, Record};
 use crate::spec::Terms;
 
-/// After so many complete polls a commit is stored, or an earlier one that keeps more.
+/// After so many complete polls a commit is stored, or an earlier one that keeps more ("Unstored commit").
 const POLLS_TO_REMEMBER: usize = 2;
 /// The earlier one is replaced within this time.
 const STORE_INTERVAL_MS: i64 = OFFSETS_RETENTION_MS / 4;
@@ -20,7 +20,7 @@ pub enum Progress {
     Reads(u64),
     /// So it had when its offsets expired, and it still counts.
     Expired(u64),
-    /// It has a commit of which nobody can know that its records were replaced.
+    /// It has a commit of which nobody can know that its records were replaced ("Regrown log").
     Misled,
     Absent,
 }
@@ -68,7 +68,7 @@ impl Position {
         self.is_stored_as_idle || self.polls.len() >= POLLS_TO_REMEMBER
     }
 
-    /// No poll has seen it as it is now.
+    /// No poll has seen it as it is now ("Unobserved position").
     fn forget_polls(&mut self) {
         (
             self.polls,
