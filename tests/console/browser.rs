@@ -9,7 +9,7 @@ use crate::support::peers;
 fn a_blocked_change_is_seen_live_and_so_is_its_release() {
     let mut scene = Scene::build();
     let mut browser = Browser::start(&scene.console);
-    // The picture of the README: TIDEMARK_PICTURE=docs/how-to/console.png tests/run console
+    // The picture of the manual: TIDEMARK_PICTURE=docs/how-to/console.png tests/run console
     if let Ok(file) = std::env::var("TIDEMARK_PICTURE") {
         browser.open("/topics/orders/what-if?retention.ms=5d", json!({"scale": 1.5}));
         browser.on("find", ".live");

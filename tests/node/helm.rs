@@ -1,7 +1,10 @@
 //! The tutorial on a release of the chart, which is upgraded and rolled back while its change is blocked.
+use regex::Regex;
+
 use crate::images::{THIS, next, next_release};
-use crate::support::documentation::{script, steps};
+use crate::support::documentation::{blocks, script, steps};
 use crate::support::node::{NODE_TIMEOUT, Node};
+use crate::support::readme;
 use crate::support::shell::{KCAT_WITH_TIMEOUTS, ends_with};
 use crate::support::temp::TempDir;
 use crate::support::wait::eventually;
@@ -9,15 +12,24 @@ use crate::uninstall::data_of;
 use crate::upgrade::runs;
 use crate::{claim_uid, node_with, topic_ids, topics_are_ready};
 
-const WARNING: &str =
-    "Warning: blocked: reports would lose 6 records (partition 0); tidemark explain SlowReader";
+const TUTORIAL: &str = "tutorials/kubernetes.md";
+const DRY_RUN: &str = r#"kubectl patch topic orders --dry-run=server --type=merge \
+    -p '{"spec":{"config":{"retention.ms":"1m"}}}'"#;
 /// The address of the node, for the name in the documentation.
 const NODE: &str = "10.98.0.1";
 
 #[test]
 fn a_release_is_installed_upgraded_rolled_back_and_uninstalled() {
     let node = &node_with(&[THIS, &next()]);
-    let [install, forward, lag, dry_run, lower, catch_up] = steps("tutorials/kubernetes.md");
+    // The node stands in for kind. Commands run in the checkout, so the manifest goes elsewhere.
+    let [build, install, forward, lag, lower, catch_up, _clean_up] =
+        steps(TUTORIAL).map(|step| step.replace("orders.yaml", "~/orders.yaml"));
+    let [blocked, applied] = outputs_of_the_tutorial();
+    let name_image = build.lines().next().unwrap();
+    assert_eq!(
+        node.shell(&format!("{name_image}; echo $image")),
+        format!("tidemark:{THIS}\n")
+    );
     assert!(
         node.shell(&install)
             .contains("Kafka clients connect to 127.0.0.1:9092")
@@ -28,11 +40,14 @@ fn a_release_is_installed_upgraded_rolled_back_and_uninstalled() {
         .command("bash")
         .args(["-c", &format!("while :; do {forward} done")])
         .spawn(logs.path());
-    prints(node, "kcat -b 127.0.0.1:9092 -L", "visits");
+    prints(node, "kcat -b 127.0.0.1:9092 -L", "orders");
     node.shell(&format!("{KCAT_WITH_TIMEOUTS}\n{lag}"));
     drop(forwarding);
-    prints(node, &dry_run, WARNING);
-    assert!(node.shell(&lower).contains("SlowReader"));
+    // An apply goes through without a warning until the API server can reach the webhook.
+    prints(node, DRY_RUN, "Warning: blocked");
+    let printed = node.shell(&format!("exec 2>&1\n{lower}"));
+    assert_shows(&blocked, &printed);
+    the_readme_agrees(node, &install, &printed);
 
     let before = (claim_uid(node), topic_ids(node));
     let tree = next_release();
@@ -60,8 +75,38 @@ fn a_release_is_installed_upgraded_rolled_back_and_uninstalled() {
         catch_up.replace("127.0.0.1:9092", &outside)
     ));
     assert!(read.starts_with("5\n6\n7\n8\n9\n10\n"), "{read}");
+    assert_shows(&applied, &read);
     assert_eq!((claim_uid(node), topic_ids(node)), before);
     an_uninstall_releases_topics_and_keeps_their_data(node);
+}
+
+fn outputs_of_the_tutorial() -> [String; 2] {
+    let outputs = blocks()
+        .into_iter()
+        .filter(|block| block.page.ends_with(TUTORIAL) && block.info == "text");
+    let outputs: Vec<String> = outputs.map(|block| block.text).collect();
+    outputs.try_into().unwrap()
+}
+
+/// The README has the tutorial's Topic and output, and its installation without the loopback address.
+fn the_readme_agrees(node: &Node, install: &str, printed: &str) {
+    assert!(install.starts_with(&readme::commands::<2>("helm ").join("\n")));
+    assert_eq!(readme::blocks("yaml"), [node.shell("cat ~/orders.yaml")]);
+    assert_shows(&readme::blocks("console")[0], printed);
+}
+
+/// Each line of output that a page shows was printed, in that order. Only ages may differ.
+#[track_caller]
+fn assert_shows(shown: &str, printed: &str) {
+    let age = Regex::new(r"( +[0-9][0-9ms]*[ms])+( behind|$)").unwrap();
+    let mut lines = printed.lines().map(|line| age.replace(line, ""));
+    for expected in shown.lines().filter(|line| !line.starts_with(['$', '…'])) {
+        let expected = age.replace(expected, "");
+        assert!(
+            lines.any(|line| line == expected),
+            "{expected:?} is not in:\n{printed}"
+        );
+    }
 }
 
 fn the_console_accepts_the_token(node: &Node, forward: &str) {
@@ -74,7 +119,7 @@ fn the_console_accepts_the_token(node: &Node, forward: &str) {
         exec 3<>/dev/tcp/127.0.0.1/9099
         printf 'GET / HTTP/1.0\r\nhost: localhost\r\nauthorization: Bearer %s\r\n\r\n' "$token" >&3
         cat <&3"#;
-    prints(node, page, "href=\"/topics/visits");
+    prints(node, page, "href=\"/topics/orders");
 }
 
 fn an_uninstall_releases_topics_and_keeps_their_data(node: &Node) {

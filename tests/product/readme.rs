@@ -29,6 +29,25 @@ fn the_readme_stays_short() {
 }
 
 #[test]
+fn the_first_screen_shows_a_blocked_topic_and_both_commands() {
+    let text = readme::text();
+    let mut screen = text.lines().take(40);
+    for expected in [
+        "sidecar",
+        "kind: Topic",
+        "kubectl apply",
+        "kubectl get",
+        "cargo run",
+        "cargo test",
+    ] {
+        assert!(
+            screen.any(|line| line.contains(expected)),
+            "{expected} is missing or out of order"
+        );
+    }
+}
+
+#[test]
 fn the_manual_stays_short() {
     let mut pages = documentation::pages();
     pages.retain(|(page, _)| page != "docs/CHANGELOG.md");

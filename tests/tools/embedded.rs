@@ -7,11 +7,12 @@ use crate::support::shell::Shell;
 fn the_readmes_commands_work_as_written() {
     // `cargo run` would build the binary under test once more.
     let shell = Shell::new("readme").replacing("cargo run --", "tidemark");
-    // A block that is added fails here until it is run. The last needs the tier cluster, and `install.rs` runs
-    // the first.
-    let [install, run, test, _kafka] = readme::blocks("sh").try_into().unwrap();
+    // A block that is added fails here until it is run. The tier node installs the chart, `install.rs` the
+    // binary, and the last block needs the tier cluster.
+    let [_run_and_test, _helm, install, _kafka] = readme::blocks("sh").try_into().unwrap();
+    let [run, test] = readme::commands("cargo run");
     assert_eq!(install, "cargo install --locked --path .\n");
-    assert_eq!(test, "cargo test\n");
+    assert_eq!(test, "cargo test");
     let examples = source("deploy/examples");
     shell.run(&format!("mkdir deploy; cp -r '{}' deploy", examples.display()));
 
