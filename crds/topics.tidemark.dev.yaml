@@ -148,16 +148,14 @@ spec:
             description: A Kafka topic, and how long and how much each of its partitions keeps.
             properties:
               access:
-                description: |-
-                  Who may do what with the topic and its consumer groups. It is enforced by an engine that runs with
-                  --authorization declared: there, without a rule only super users may use the topic.
+                description: "Who may do what with the topic and its consumer groups. It is enforced by an engine that runs with --authorization declared: there, without a rule only super users may use the topic."
                 items:
                   description: What a principal may do with the topic.
                   properties:
                     allow:
-                      description: |-
-                        Kafka's operations. Read, Write, Delete and Alter include Describe; AlterConfigs includes
-                        DescribeConfigs.
+                      description: >-
+                        Kafka's operations. Read, Write, Delete and Alter include Describe;
+                        AlterConfigs includes DescribeConfigs.
                       items:
                         description: An operation on a topic, as in Kafka's ACLs.
                         enum:
@@ -174,9 +172,7 @@ spec:
                       minItems: 1
                       type: array
                     groups:
-                      description: |-
-                        Consumer groups that the principal may use on this topic: names, or beginnings followed by *. It may
-                        describe them; with Read also join, commit and reset; with Delete also delete them and their offsets.
+                      description: "Consumer groups that the principal may use on this topic: names, or beginnings followed by *. It may describe them; with Read also join, commit and reset; with Delete also delete them and their offsets."
                       items:
                         maxLength: 256
                         minLength: 1
@@ -184,7 +180,7 @@ spec:
                       maxItems: 32
                       type: array
                     principal:
-                      description: |-
+                      description: >-
                         User:NAME, or the beginning of one followed by *. A service account is
                         User:system:serviceaccount:NAMESPACE:NAME.
                       maxLength: 256
@@ -192,9 +188,7 @@ spec:
                       pattern: ^User:([^*]+\*?|\*)$
                       type: string
                     transactionalIds:
-                      description: |-
-                        Transactional ids that the principal may use on this topic: names, or beginnings followed by *. It may
-                        describe them; with Write also run transactions under them.
+                      description: "Transactional ids that the principal may use on this topic: names, or beginnings followed by *. It may describe them; with Write also run transactions under them."
                       items:
                         maxLength: 256
                         minLength: 1
@@ -209,16 +203,16 @@ spec:
                 nullable: true
                 type: array
               adopt:
-                description: |-
-                  Whether to take over a topic that was kept with its data when the Topic that declared it was deleted.
-                  By default only a Topic of the same namespace and name takes it over. A topic that another Topic
-                  declares is never taken over.
+                description: >-
+                  Whether to take over a topic that was kept with its data when the Topic that
+                  declared it was deleted. By default only a Topic of the same namespace and name
+                  takes it over. A topic that another Topic declares is never taken over.
                 nullable: true
                 type: boolean
               clusterRef:
-                description: |-
-                  The KafkaCluster that has the topic. If absent, the topic is in Tidemark's own engine. It cannot be
-                  changed.
+                description: >-
+                  The KafkaCluster that has the topic. If absent, the topic is in Tidemark's own
+                  engine. It cannot be changed.
                 nullable: true
                 properties:
                   name:
@@ -227,9 +221,9 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: |-
-                      Namespace of the KafkaCluster, if that is not the Topic's own. The cluster must admit Topics of this
-                      namespace (spec.topicsFrom).
+                    description: >-
+                      Namespace of the KafkaCluster, if that is not the Topic's own. The cluster must
+                      admit Topics of this namespace (spec.topicsFrom).
                     maxLength: 63
                     minLength: 1
                     nullable: true
@@ -238,12 +232,7 @@ spec:
                 - name
                 type: object
               config:
-                description: |-
-                  Settings of the topic by Kafka's own names. A number is written as an integer or, where it counts
-                  milliseconds or bytes, as a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit.
-                  A key that is absent has the default that is named here, unless the engine was started with another. A
-                  key that is not a topic setting is refused. With spec.clusterRef, only keys described here as "Not a
-                  topic setting" are refused; the condition Ready reports any other unknown key, with reason Invalid.
+                description: "Settings of the topic by Kafka's own names: retention.ms limits the age of records, retention.bytes the size of each partition, and segment.ms how long a segment stays open. A number is an integer or, where it counts milliseconds or bytes, a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit. A key that is absent has the default that is named here, unless the engine was started with another. A key that is not a topic setting is refused. With spec.clusterRef, only keys described here as \"Not a topic setting\" are refused; the condition Ready reports any other unknown key, with reason Invalid."
                 properties:
                   cleanup.policy:
                     description: "How old data is removed: `delete` by age and size, `compact` by key, both, or neither when empty. Default: delete."
@@ -984,11 +973,7 @@ spec:
                   reason: FieldValueForbidden
                   rule: "!dyn(self)[?'segmentMs'].hasValue() || oldSelf.hasValue() && dyn(oldSelf.value())[?'segmentMs'].hasValue()"
               deletionDelay:
-                description: |-
-                  With deletionPolicy Delete, how long the Kafka topic is kept after this resource is deleted. The
-                  resource is removed at once; after the delay, the topic stays until its readers allow the deletion; in
-                  milliseconds or with a unit: 24h. A Topic that declares the topic again meanwhile takes it back with
-                  its records.
+                description: "With deletionPolicy Delete, how long the Kafka topic is kept after this resource is deleted. The resource is removed at once; after the delay, the topic stays until its readers allow the deletion; in milliseconds or with a unit: 24h. A Topic that declares the topic again meanwhile takes it back with its records."
                 maxLength: 24
                 maximum: 31536000000.0
                 minimum: 1000.0
@@ -1000,19 +985,17 @@ spec:
                   messageExpression: "'\"%s\": allowed is a whole number from 1000 to 31536000000 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
                   rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 13 || size(self) == 13 && self <= '31536000000ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 9 || size(self) == 9 && self <= '31536000s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 7 || size(self) == 7 && self <= '525600m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 5 || size(self) == 5 && self <= '8760h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 4 || size(self) == 4 && self <= '365d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 3 || size(self) == 3 && self <= '52w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 11 || size(self) == 11 && self <= '31536000000'))"
               deletionPolicy:
-                description: |-
-                  What happens to the data when this resource is deleted. Retain (the default) keeps the topic and its
-                  data; Delete removes both, once no reader is behind or readers.onLoss is Allow.
+                description: >-
+                  What happens to the data when this resource is deleted. Retain (the default)
+                  keeps the topic and its data; Delete removes both, once no reader is behind or
+                  readers.onLoss is Allow.
                 enum:
                 - Retain
                 - Delete
                 nullable: true
                 type: string
               maxAge:
-                description: |-
-                  The longest that a record may stay after it was written; in milliseconds or with a unit: 24h. maxAge
-                  deletes nothing: the condition MaxAgeOk reports whether the settings and records meet this limit, and
-                  which settings would.
+                description: "The longest that a record may stay after it was written; in milliseconds or with a unit: 24h. maxAge deletes nothing: the condition MaxAgeOk reports whether the settings and records meet this limit, and which settings would."
                 maxLength: 24
                 minimum: 1000.0
                 x-kubernetes-int-or-string: true
@@ -1023,10 +1006,7 @@ spec:
                   messageExpression: "'\"%s\": allowed is a whole number from 1000 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
                   rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
               minAge:
-                description: |-
-                  The minimum time that a record is kept, even after every reader has read it; in milliseconds or with a
-                  unit: 365d. It blocks a retention.ms or a trim below it, and any other change or deletion that would
-                  remove a younger record. Accepting a loss does not override minAge.
+                description: "The minimum time that a record is kept, even after every reader has read it; in milliseconds or with a unit: 365d. It blocks a retention.ms or a trim below it, and any other change or deletion that would remove a younger record. Accepting a loss does not override minAge."
                 maxLength: 24
                 minimum: 1000.0
                 x-kubernetes-int-or-string: true
@@ -1515,9 +1495,9 @@ spec:
                 - partition
                 x-kubernetes-list-type: map
               partitions:
-                description: |-
-                  Number of partitions. It can grow, never shrink. Absent, an existing topic keeps its count and a new
-                  one gets 1.
+                description: >-
+                  Number of partitions. It can grow, never shrink. Absent, an existing topic
+                  keeps its count and a new one gets 1.
                 format: int32
                 maximum: 100000.0
                 minimum: 1.0
@@ -1527,15 +1507,14 @@ spec:
                   messageExpression: "'spec.partitions cannot go down from %d to %d: the records of the removed partitions would be lost'.format([oldSelf, self])"
                   rule: self >= oldSelf
               readers:
-                description: |-
-                  The guard: which readers count, and what happens to a change that would delete records they have not
-                  read.
+                description: "The guard: which readers count, and what happens to a change that would delete records they have not read."
                 nullable: true
                 properties:
                   commitLastRead:
-                    description: |-
-                      Consumer groups that commit the offset of the last record they processed instead of the next one, as
-                      Mimir and brod do; * stands for any characters. Their position is their committed offset plus one.
+                    description: >-
+                      Consumer groups that commit the offset of the last record they processed
+                      instead of the next one, as Mimir and brod do; * stands for any characters. Their
+                      position is their committed offset plus one.
                     items:
                       maxLength: 255
                       minLength: 1
@@ -1544,9 +1523,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   declared:
-                    description: |-
-                      Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the
-                      topic from the start at each restart, such as a schema registry, has behindAtMost: -1.
+                    description: "Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the topic from the start at each restart, such as a schema registry, has behindAtMost: -1."
                     items:
                       properties:
                         behindAtMost:
@@ -1577,9 +1554,7 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                   headroom:
-                    description: |-
-                      How long records that are unread when a change is checked must survive after it; in milliseconds or
-                      with a unit: 10m. The default is the engine's check interval.
+                    description: "How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the engine's check interval."
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
@@ -1611,10 +1586,11 @@ spec:
                     - group
                     x-kubernetes-list-type: map
                   onLoss:
-                    description: |-
-                      What happens to a change by which a reader would lose records. Refuse (the default) blocks it until no
-                      reader would; Clamp applies the lowest safe settings, and lower ones as readers advance; Allow applies
-                      it and reports the records that readers lose.
+                    description: >-
+                      What happens to a change by which a reader would lose records. Refuse (the
+                      default) blocks it until no reader would; Clamp applies the lowest safe settings, and
+                      lower ones as readers advance; Allow applies it and reports the records that
+                      readers lose.
                     enum:
                     - Refuse
                     - Clamp
@@ -1622,9 +1598,9 @@ spec:
                     nullable: true
                     type: string
                   required:
-                    description: |-
-                      Consumer groups that always count as readers. On a partition without a commit, such a group is assumed
-                      to be at the log start.
+                    description: >-
+                      Consumer groups that always count as readers. On a partition without a commit,
+                      such a group is assumed to be at the log start.
                     items:
                       maxLength: 255
                       minLength: 1
@@ -1633,10 +1609,10 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   whenNone:
-                    description: |-
-                      What happens to a change that lowers retention when no reader is known at all. Allow applies it, with
-                      reason NoReadersKnown; Refuse blocks it. The default is Allow on the engine, and Refuse on a Kafka
-                      cluster, where readers can be invisible.
+                    description: >-
+                      What happens to a change that lowers retention when no reader is known at all.
+                      Allow applies it, with reason NoReadersKnown; Refuse blocks it. The default is
+                      Allow on the engine, and Refuse on a Kafka cluster, where readers can be invisible.
                     enum:
                     - Allow
                     - Refuse
@@ -1644,19 +1620,17 @@ spec:
                     type: string
                 type: object
               replicas:
-                description: |-
-                  Number of replicas of each partition, on a Kafka cluster, when the topic is created. If the topic has
-                  another number, Ready is False: replicas are not moved. If absent, the cluster's default applies.
+                description: "Number of replicas of each partition, on a Kafka cluster, when the topic is created. If the topic has another number, Ready is False: replicas are not moved. If absent, the cluster's default applies."
                 format: int32
                 maximum: 1000.0
                 minimum: 1.0
                 nullable: true
                 type: integer
               topicName:
-                description: |-
-                  Name that Kafka clients use. Absent, it is metadata.name. Up to 249 ASCII letters, digits, '.', '_'
-                  and '-'; a name that differs from another topic's only in '.' and '_' is refused. It cannot be
-                  changed.
+                description: >-
+                  Name that Kafka clients use. Absent, it is metadata.name. Up to 249 ASCII
+                  letters, digits, '.', '_' and '-'; a name that differs from another topic's only in
+                  '.' and '_' is refused. It cannot be changed.
                 maxLength: 249
                 minLength: 1
                 type: string
@@ -1667,16 +1641,15 @@ spec:
                   messageExpression: "\"'%s': character %d is '%s'; allowed are ASCII letters, digits, '.', '_' and '-'\".format([self, self.indexOf(self.find('[^a-zA-Z0-9._-]')) + 1, self.find('[^a-zA-Z0-9._-]')])"
                   rule: self.matches('^[a-zA-Z0-9._-]+$')
               trim:
-                description: |-
-                  Deletes records before retention.ms once every counted reader has read them. retention.ms and
-                  retention.bytes stay the limits for unread records. Without a counted reader nothing is trimmed. It
-                  needs cleanup.policy delete. The condition TrimActive reports whether trim runs.
+                description: >-
+                  Deletes records before retention.ms once every counted reader has read them.
+                  retention.ms and retention.bytes stay the limits for unread records. Without a
+                  counted reader nothing is trimmed. It needs cleanup.policy delete. The condition
+                  TrimActive reports whether trim runs.
                 nullable: true
                 properties:
                   olderThan:
-                    description: |-
-                      Only records older than this are trimmed, so a consumer that starts later finds this much history; in
-                      milliseconds or with a unit: 3d. It must be below retention.ms.
+                    description: "Only records older than this are trimmed, so a consumer that starts later finds this much history; in milliseconds or with a unit: 3d. It must be below retention.ms."
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
@@ -1779,15 +1752,11 @@ spec:
               clampedFrom:
                 additionalProperties:
                   type: string
-                description: |-
-                  On a Kafka cluster, the retention limits from before a change under onLoss: Clamp. The clamp never
-                  raises a limit above them.
+                description: "On a Kafka cluster, the retention limits from before a change under onLoss: Clamp. The clamp never raises a limit above them."
                 nullable: true
                 type: object
               conditions:
-                description: |-
-                  Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk; TrimActive with spec.trim and MaxAgeOk
-                  with spec.maxAge, which do not affect Ready; and, only while True, Reconciling, Stalled, Paused and Exposed.
+                description: "Conditions: Ready, RetentionApplied, StorageHealthy, CapacityOk; TrimActive with spec.trim and MaxAgeOk with spec.maxAge, which do not affect Ready; and, only while True, Reconciling, Stalled, Paused and Exposed."
                 items:
                   properties:
                     lastTransitionTime:
@@ -1833,15 +1802,13 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               editDeferred:
-                description: |-
-                  Whether the spec of observedGeneration has yet to be sent to the engine or Kafka cluster, as after an
-                  edit during a pause.
+                description: >-
+                  Whether the spec of observedGeneration has yet to be sent to the engine or
+                  Kafka cluster, as after an edit during a pause.
                 nullable: true
                 type: boolean
               inForce:
-                description: |-
-                  Settings in force and where each comes from: those that do not have Kafka's default, and the retention
-                  settings.
+                description: "Settings in force and where each comes from: those that do not have Kafka's default, and the retention settings."
                 nullable: true
                 properties:
                   config:
@@ -1904,9 +1871,9 @@ spec:
                 - declared
                 type: object
               note:
-                description: |-
-                  On a Kafka cluster, a change that is being verified. The operator resumes the verification after a
-                  restart.
+                description: >-
+                  On a Kafka cluster, a change that is being verified. The operator resumes the
+                  verification after a restart.
                 nullable: true
                 properties:
                   after:
@@ -1956,9 +1923,9 @@ spec:
                 nullable: true
                 type: integer
               ownedKeys:
-                description: |-
-                  On a Kafka cluster, the settings that this Topic has set. A setting that is removed from the spec is
-                  reset.
+                description: >-
+                  On a Kafka cluster, the settings that this Topic has set. A setting that is
+                  removed from the spec is reset.
                 items:
                   maxLength: 255
                   type: string
@@ -2107,18 +2074,18 @@ spec:
                     nullable: true
                     type: string
                   unknown:
-                    description: |-
-                      The first reader whose position is unknown, with the partition and the cause. It is assumed to be at
-                      the log start.
+                    description: >-
+                      The first reader whose position is unknown, with the partition and the cause.
+                      It is assumed to be at the log start.
                     nullable: true
                     type: string
                 required:
                 - checked
                 type: object
               remembered:
-                description: |-
-                  On a Kafka cluster, state that the brokers may discard, such as readers' positions, stored here to
-                  survive a restart of the operator.
+                description: >-
+                  On a Kafka cluster, state that the brokers may discard, such as readers'
+                  positions, stored here to survive a restart of the operator.
                 nullable: true
                 properties:
                   applied:
@@ -2127,9 +2094,9 @@ spec:
                     description: The declared settings that decide what is deleted, as they were last applied.
                     type: object
                   changeAwaitsReader:
-                    description: |-
-                      Whether the pending change was blocked because no reader was known. Only a required or declared reader
-                      lets it go on.
+                    description: >-
+                      Whether the pending change was blocked because no reader was known. Only a
+                      required or declared reader lets it go on.
                     type: boolean
                   clockDoubtedUntilMs:
                     description: >-
@@ -2272,9 +2239,10 @@ spec:
                     maxItems: 3
                     type: array
                   positions:
-                    description: |-
-                      Where groups were last seen, up to an hour ago. With trim it has all groups, and otherwise those that have
-                      stopped, block a change, are gone, or are beyond the end of the log.
+                    description: >-
+                      Where groups were last seen, up to an hour ago. With trim it has all groups,
+                      and otherwise those that have stopped, block a change, are gone, or are beyond the
+                      end of the log.
                     items:
                       description: A group on one partition.
                       properties:
@@ -2384,9 +2352,7 @@ spec:
                 nullable: true
                 type: string
               trim:
-                description: |-
-                  With spec.trim: olderThan in force, and the readers for which older records are kept. retention and
-                  retentionSize remain the upper limits.
+                description: "With spec.trim: olderThan in force, and the readers for which older records are kept. retention and retentionSize remain the upper limits."
                 nullable: true
                 properties:
                   estimated:
@@ -2394,15 +2360,16 @@ spec:
                     type: boolean
                   keptBytes:
                     default: 0
-                    description: |-
-                      Bytes of one replica that are older than olderThan and kept; 0 where the brokers report no sizes.
-                      Updated together with the rest of the status; for live figures see the metrics.
+                    description: >-
+                      Bytes of one replica that are older than olderThan and kept; 0 where the
+                      brokers report no sizes. Updated together with the rest of the status; for live figures
+                      see the metrics.
                     format: int64
                     type: integer
                   keptFor:
-                    description: |-
-                      The readers that keptBytes are kept for, most bytes first. Readers overlap, so their bytes do not add
-                      up.
+                    description: >-
+                      The readers that keptBytes are kept for, most bytes first. Readers overlap, so
+                      their bytes do not add up.
                     items:
                       description: A reader for which records older than spec.trim.olderThan are kept.
                       properties:

@@ -389,6 +389,10 @@ fn explains(kube: &KubeApi) {
     for words in ["retention.ms", "Age limit", "7d, 36h", "Default: 604800000 (7d)"] {
         assert!(text.contains(words), "{words}: {text}");
     }
+    let first_lines = Vec::from_iter(text.lines().take(12)).join(" ");
+    for key in ["retention.ms", "retention.bytes", "segment.ms"] {
+        assert!(first_lines.contains(key), "{key}: {first_lines}");
+    }
     let (_, mistake) = text.split_once("log.retention.ms").expect("a common mistake");
     let description = mistake.lines().nth(1).unwrap_or_default();
     assert!(description.contains("Not a topic setting"), "{text}");

@@ -40,14 +40,19 @@ fn shipped(mut definition: CustomResourceDefinition) -> CustomResourceDefinition
             .as_mut()
             .and_then(|schema| schema.open_api_v3_schema.as_mut())
         {
-            refuse_null_settings(schema);
+            tidy(schema);
         }
     }
     definition
 }
 
-/// A derive makes every integer-or-string nullable; a setting without a value is a mistake, not a default.
-fn refuse_null_settings(schema: &mut JSONSchemaProps) {
+/// Corrects what a derive has made of a schema and its fields.
+fn tidy(schema: &mut JSONSchemaProps) {
+    // kubectl wraps a description itself, so only the breaks between paragraphs stay.
+    if let Some(text) = &mut schema.description {
+        *text = Vec::from_iter(text.split("\n\n").map(|paragraph| paragraph.replace('\n', " "))).join("\n\n");
+    }
+    // A setting without a value is a mistake, not a default.
     if schema.x_kubernetes_int_or_string == Some(true) {
         schema.nullable = None;
     }
@@ -56,10 +61,10 @@ fn refuse_null_settings(schema: &mut JSONSchemaProps) {
         .iter_mut()
         .flat_map(|properties| properties.values_mut())
     {
-        refuse_null_settings(property);
+        tidy(property);
     }
     if let Some(JSONSchemaPropsOrArray::Schema(items)) = &mut schema.items {
-        refuse_null_settings(items);
+        tidy(items);
     }
 }
 

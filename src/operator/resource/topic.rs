@@ -107,8 +107,9 @@ pub struct TopicSpec {
     #[schemars(range(min = 1, max = 1000))]
     pub replicas: Option<i32>,
 
-    /// Settings of the topic by Kafka's own names. A number is written as an integer or, where it counts
-    /// milliseconds or bytes, as a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit.
+    /// Settings of the topic by Kafka's own names: retention.ms limits the age of records, retention.bytes the size of
+    /// each partition, and segment.ms how long a segment stays open. A number is an integer or, where it counts
+    /// milliseconds or bytes, a string with one unit: 7d, 36h, 90s, 500ms; 2Gi, 256Mi, 1G. -1 is no limit.
     /// A key that is absent has the default that is named here, unless the engine was started with another. A
     /// key that is not a topic setting is refused. With spec.clusterRef, only keys described here as "Not a
     /// topic setting" are refused; the condition Ready reports any other unknown key, with reason Invalid.

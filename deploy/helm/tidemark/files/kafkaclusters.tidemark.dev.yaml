@@ -52,15 +52,14 @@ spec:
             description: An Apache Kafka cluster, and how to connect to it.
             properties:
               assumeApacheKafka:
-                description: |-
-                  Manage a cluster whose brokers are not Apache Kafka, or hide __consumer_offsets or log sizes. The
-                  guard then assumes Apache Kafka's retention rules. Without it such a cluster is only observed.
+                description: >-
+                  Manage a cluster whose brokers are not Apache Kafka, or hide __consumer_offsets
+                  or log sizes. The guard then assumes Apache Kafka's retention rules. Without it
+                  such a cluster is only observed.
                 nullable: true
                 type: boolean
               bindReaders:
-                description: |-
-                  Makes spec.readers binding in other namespaces: their Topics and KafkaTopics may add required and declared
-                  readers, and may not ignore a reader, accept a loss or lower the headroom.
+                description: "Makes spec.readers binding in other namespaces: their Topics and KafkaTopics may add required and declared readers, and may not ignore a reader, accept a loss or lower the headroom."
                 nullable: true
                 type: boolean
               bootstrapServers:
@@ -73,9 +72,7 @@ spec:
                 minItems: 1
                 type: array
               mode:
-                description: |-
-                  Observe (the default) changes nothing on the cluster: the status of each Topic shows what would be
-                  applied, and which reader would lose records. Manage applies what Topics declare.
+                description: "Observe (the default) changes nothing on the cluster: the status of each Topic shows what would be applied, and which reader would lose records. Manage applies what Topics declare."
                 enum:
                 - Observe
                 - Manage
@@ -96,15 +93,16 @@ spec:
                   messageExpression: "'\"%s\": allowed is a whole number from 1000 to 3600000 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
                   rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 9 || size(self) == 9 && self <= '3600000ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 5 || size(self) == 5 && self <= '3600s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 3 || size(self) == 3 && self <= '60m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 2 || size(self) == 2 && self <= '1h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 2 || size(self) == 2 && self <= '0d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 2 || size(self) == 2 && self <= '0w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 7 || size(self) == 7 && self <= '3600000'))"
               readers:
-                description: |-
-                  Defaults for spec.readers of the Topics of this cluster. Lists are joined with those of a Topic; a
-                  single value that a Topic sets replaces the one here.
+                description: >-
+                  Defaults for spec.readers of the Topics of this cluster. Lists are joined with
+                  those of a Topic; a single value that a Topic sets replaces the one here.
                 nullable: true
                 properties:
                   commitLastRead:
-                    description: |-
-                      Consumer groups that commit the offset of the last record they processed instead of the next one, as
-                      Mimir and brod do; * stands for any characters. Their position is their committed offset plus one.
+                    description: >-
+                      Consumer groups that commit the offset of the last record they processed
+                      instead of the next one, as Mimir and brod do; * stands for any characters. Their
+                      position is their committed offset plus one.
                     items:
                       maxLength: 255
                       minLength: 1
@@ -113,9 +111,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   declared:
-                    description: |-
-                      Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the
-                      topic from the start at each restart, such as a schema registry, has behindAtMost: -1.
+                    description: "Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the topic from the start at each restart, such as a schema registry, has behindAtMost: -1."
                     items:
                       properties:
                         behindAtMost:
@@ -146,9 +142,7 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                   headroom:
-                    description: |-
-                      How long records that are unread when a change is checked must survive after it; in milliseconds or
-                      with a unit: 10m. The default is the engine's check interval.
+                    description: "How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the engine's check interval."
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
@@ -180,10 +174,11 @@ spec:
                     - group
                     x-kubernetes-list-type: map
                   onLoss:
-                    description: |-
-                      What happens to a change by which a reader would lose records. Refuse (the default) blocks it until no
-                      reader would; Clamp applies the lowest safe settings, and lower ones as readers advance; Allow applies
-                      it and reports the records that readers lose.
+                    description: >-
+                      What happens to a change by which a reader would lose records. Refuse (the
+                      default) blocks it until no reader would; Clamp applies the lowest safe settings, and
+                      lower ones as readers advance; Allow applies it and reports the records that
+                      readers lose.
                     enum:
                     - Refuse
                     - Clamp
@@ -191,9 +186,9 @@ spec:
                     nullable: true
                     type: string
                   required:
-                    description: |-
-                      Consumer groups that always count as readers. On a partition without a commit, such a group is assumed
-                      to be at the log start.
+                    description: >-
+                      Consumer groups that always count as readers. On a partition without a commit,
+                      such a group is assumed to be at the log start.
                     items:
                       maxLength: 255
                       minLength: 1
@@ -202,10 +197,10 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   whenNone:
-                    description: |-
-                      What happens to a change that lowers retention when no reader is known at all. Allow applies it, with
-                      reason NoReadersKnown; Refuse blocks it. The default is Allow on the engine, and Refuse on a Kafka
-                      cluster, where readers can be invisible.
+                    description: >-
+                      What happens to a change that lowers retention when no reader is known at all.
+                      Allow applies it, with reason NoReadersKnown; Refuse blocks it. The default is
+                      Allow on the engine, and Refuse on a Kafka cluster, where readers can be invisible.
                     enum:
                     - Allow
                     - Refuse
@@ -213,10 +208,7 @@ spec:
                     type: string
                 type: object
               rules:
-                description: |-
-                  Defaults by topic name pattern, as in the --readers file. An entry's readers take precedence over
-                  spec.readers. An entry's minAge binds every namespace: a Topic or KafkaTopic can only set a longer
-                  one.
+                description: "Defaults by topic name pattern, as in the --readers file. An entry's readers take precedence over spec.readers. An entry's minAge binds every namespace: a Topic or KafkaTopic can only set a longer one."
                 items:
                   description: Defaults for the topics that some patterns match.
                   properties:
@@ -232,15 +224,16 @@ spec:
                         messageExpression: "'\"%s\": allowed is a whole number from 1000 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
                         rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
                     readers:
-                      description: |-
-                        Defaults for spec.readers. Lists are joined; for a single value, the first matching entry that sets it
-                        wins.
+                      description: >-
+                        Defaults for spec.readers. Lists are joined; for a single value, the first
+                        matching entry that sets it wins.
                       nullable: true
                       properties:
                         commitLastRead:
-                          description: |-
-                            Consumer groups that commit the offset of the last record they processed instead of the next one, as
-                            Mimir and brod do; * stands for any characters. Their position is their committed offset plus one.
+                          description: >-
+                            Consumer groups that commit the offset of the last record they processed
+                            instead of the next one, as Mimir and brod do; * stands for any characters. Their
+                            position is their committed offset plus one.
                           items:
                             maxLength: 255
                             minLength: 1
@@ -249,9 +242,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: set
                         declared:
-                          description: |-
-                            Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the
-                            topic from the start at each restart, such as a schema registry, has behindAtMost: -1.
+                          description: "Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the topic from the start at each restart, such as a schema registry, has behindAtMost: -1."
                           items:
                             properties:
                               behindAtMost:
@@ -282,9 +273,7 @@ spec:
                           - name
                           x-kubernetes-list-type: map
                         headroom:
-                          description: |-
-                            How long records that are unread when a change is checked must survive after it; in milliseconds or
-                            with a unit: 10m. The default is the engine's check interval.
+                          description: "How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the engine's check interval."
                           maxLength: 24
                           minimum: 0.0
                           x-kubernetes-int-or-string: true
@@ -316,10 +305,11 @@ spec:
                           - group
                           x-kubernetes-list-type: map
                         onLoss:
-                          description: |-
-                            What happens to a change by which a reader would lose records. Refuse (the default) blocks it until no
-                            reader would; Clamp applies the lowest safe settings, and lower ones as readers advance; Allow applies
-                            it and reports the records that readers lose.
+                          description: >-
+                            What happens to a change by which a reader would lose records. Refuse (the
+                            default) blocks it until no reader would; Clamp applies the lowest safe settings, and
+                            lower ones as readers advance; Allow applies it and reports the records that
+                            readers lose.
                           enum:
                           - Refuse
                           - Clamp
@@ -327,9 +317,9 @@ spec:
                           nullable: true
                           type: string
                         required:
-                          description: |-
-                            Consumer groups that always count as readers. On a partition without a commit, such a group is assumed
-                            to be at the log start.
+                          description: >-
+                            Consumer groups that always count as readers. On a partition without a commit,
+                            such a group is assumed to be at the log start.
                           items:
                             maxLength: 255
                             minLength: 1
@@ -338,10 +328,10 @@ spec:
                           type: array
                           x-kubernetes-list-type: set
                         whenNone:
-                          description: |-
-                            What happens to a change that lowers retention when no reader is known at all. Allow applies it, with
-                            reason NoReadersKnown; Refuse blocks it. The default is Allow on the engine, and Refuse on a Kafka
-                            cluster, where readers can be invisible.
+                          description: >-
+                            What happens to a change that lowers retention when no reader is known at all.
+                            Allow applies it, with reason NoReadersKnown; Refuse blocks it. The default is
+                            Allow on the engine, and Refuse on a Kafka cluster, where readers can be invisible.
                           enum:
                           - Allow
                           - Refuse
@@ -362,9 +352,9 @@ spec:
                 maxItems: 100
                 type: array
               sasl:
-                description: |-
-                  The user that the operator connects as. If absent, the listener must accept anonymous clients or the
-                  TLS client certificate.
+                description: >-
+                  The user that the operator connects as. If absent, the listener must accept
+                  anonymous clients or the TLS client certificate.
                 nullable: true
                 properties:
                   aws:
@@ -372,10 +362,11 @@ spec:
                     nullable: true
                     properties:
                       credentialsSecretRef:
-                        description: |-
-                          A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. Absent, the
-                          operator uses its own AWS identity, but only towards brokers of MSK, with the CAs of the system,
-                          and only for a KafkaCluster in its own namespace or in a trusted one.
+                        description: >-
+                          A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally
+                          AWS_SESSION_TOKEN. Absent, the operator uses its own AWS identity, but only towards
+                          brokers of MSK, with the CAs of the system, and only for a KafkaCluster in its own
+                          namespace or in a trusted one.
                         nullable: true
                         properties:
                           name:
@@ -432,10 +423,11 @@ spec:
                     maxProperties: 16
                     type: object
                   mechanism:
-                    description: |-
-                      How the user is authenticated. PLAIN sends the password in clear text, and needs TLS; SCRAM-SHA-256
-                      and SCRAM-SHA-512 prove it without sending it; OAUTHBEARER sends the token of tokenFile or of oauth;
-                      AWS_MSK_IAM signs a token with AWS credentials.
+                    description: >-
+                      How the user is authenticated. PLAIN sends the password in clear text, and
+                      needs TLS; SCRAM-SHA-256 and SCRAM-SHA-512 prove it without sending it; OAUTHBEARER
+                      sends the token of tokenFile or of oauth; AWS_MSK_IAM signs a token with AWS
+                      credentials.
                     enum:
                     - PLAIN
                     - SCRAM-SHA-256
@@ -530,9 +522,10 @@ spec:
                     - name
                     type: object
                   tokenFile:
-                    description: |-
-                      A file of the operator's container with the token for OAUTHBEARER, in /var/run/secrets/tidemark. It is
-                      read again each time. Only for a KafkaCluster in the operator's own namespace or in a trusted one.
+                    description: >-
+                      A file of the operator's container with the token for OAUTHBEARER, in
+                      /var/run/secrets/tidemark. It is read again each time. Only for a KafkaCluster in the
+                      operator's own namespace or in a trusted one.
                     maxLength: 300
                     pattern: ^/var/run/secrets/tidemark/[a-zA-Z0-9_-][a-zA-Z0-9._-]*$
                     type: string
@@ -546,15 +539,16 @@ spec:
                 - mechanism
                 type: object
               strimzi:
-                description: |-
-                  Guard the KafkaTopics of a Strimzi Kafka resource. This needs the admission webhook for KafkaTopics,
-                  in both Observe and Manage mode.
+                description: >-
+                  Guard the KafkaTopics of a Strimzi Kafka resource. This needs the admission
+                  webhook for KafkaTopics, in both Observe and Manage mode.
                 nullable: true
                 properties:
                   effect:
-                    description: |-
-                      What becomes of a change that the guard blocks. Hold (the default) admits it and pauses the KafkaTopic
-                      until no reader is at risk; Deny refuses it; both refuse a deletion. Warn only warns.
+                    description: >-
+                      What becomes of a change that the guard blocks. Hold (the default) admits it
+                      and pauses the KafkaTopic until no reader is at risk; Deny refuses it; both refuse
+                      a deletion. Warn only warns.
                     enum:
                     - Warn
                     - Hold
@@ -585,9 +579,9 @@ spec:
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
                   topicNamespace:
-                    description: |-
-                      Namespace of the KafkaTopics. The default is the one that the Topic Operator of the Kafka watches; set it
-                      for a Topic Operator that is deployed by itself.
+                    description: >-
+                      Namespace of the KafkaTopics. The default is the one that the Topic Operator of
+                      the Kafka watches; set it for a Topic Operator that is deployed by itself.
                     maxLength: 63
                     minLength: 1
                     nullable: true
@@ -606,9 +600,9 @@ spec:
                 - kafka
                 type: object
               tls:
-                description: |-
-                  TLS. Absent, connections are plaintext; an empty object trusts the certificate authorities of the
-                  system.
+                description: >-
+                  TLS. Absent, connections are plaintext; an empty object trusts the certificate
+                  authorities of the system.
                 nullable: true
                 properties:
                   caPasswordSecretRef:
@@ -632,9 +626,9 @@ spec:
                     - name
                     type: object
                   caSecretRef:
-                    description: |-
-                      The certificate authorities that sign the brokers' certificates, as PEM, PKCS12 or JKS. The Secret key
-                      defaults to "ca.crt".
+                    description: >-
+                      The certificate authorities that sign the brokers' certificates, as PEM, PKCS12
+                      or JKS. The Secret key defaults to "ca.crt".
                     nullable: true
                     properties:
                       key:
@@ -652,9 +646,7 @@ spec:
                     - name
                     type: object
                   clientSecretRef:
-                    description: |-
-                      The certificate that the operator presents (mutual TLS): a Secret with tls.crt and tls.key, or
-                      user.crt and user.key.
+                    description: "The certificate that the operator presents (mutual TLS): a Secret with tls.crt and tls.key, or user.crt and user.key."
                     nullable: true
                     properties:
                       name:
@@ -666,9 +658,9 @@ spec:
                     - name
                     type: object
                   keyPasswordSecretRef:
-                    description: |-
-                      The password of an encrypted private key, if it is not that of the store. The Secret key defaults to
-                      "password".
+                    description: >-
+                      The password of an encrypted private key, if it is not that of the store. The
+                      Secret key defaults to "password".
                     nullable: true
                     properties:
                       key:
@@ -706,9 +698,7 @@ spec:
                     - name
                     type: object
                   keystoreSecretRef:
-                    description: |-
-                      Instead of clientSecretRef: the operator's certificate and key in one PKCS12, JKS or PEM store. The
-                      Secret key defaults to "keystore.p12".
+                    description: "Instead of clientSecretRef: the operator's certificate and key in one PKCS12, JKS or PEM store. The Secret key defaults to \"keystore.p12\"."
                     nullable: true
                     properties:
                       key:
@@ -733,15 +723,11 @@ spec:
                     type: string
                   maxItems: 1000
                   type: array
-                description: |-
-                  By namespace, the topics that its Topics may declare: names in which * stands for any characters. Once it
-                  is set, a namespace that is not listed may declare none, except that of the KafkaCluster.
+                description: "By namespace, the topics that its Topics may declare: names in which * stands for any characters. Once it is set, a namespace that is not listed may declare none, except that of the KafkaCluster."
                 maxProperties: 10000
                 type: object
               topicsFrom:
-                description: |-
-                  Namespaces whose Topics may name this cluster: Same (the default) for the KafkaCluster's namespace,
-                  All, or a list of namespaces.
+                description: "Namespaces whose Topics may name this cluster: Same (the default) for the KafkaCluster's namespace, All, or a list of namespaces."
                 maxItems: 256
                 pattern: ^(Same|All)$
                 x-kubernetes-preserve-unknown-fields: true
@@ -881,9 +867,9 @@ spec:
                   - remembered
                   - uid
                   type: object
-                description: |-
-                  By topic, the deletions of Topics with spec.deletionDelay that are still to come. If an entry is lost,
-                  its topic is kept.
+                description: >-
+                  By topic, the deletions of Topics with spec.deletionDelay that are still to
+                  come. If an entry is lost, its topic is kept.
                 type: object
                 x-kubernetes-map-type: atomic
               topicMinAges:
@@ -896,9 +882,9 @@ spec:
               topicOwners:
                 additionalProperties:
                   type: string
-                description: |-
-                  By topic, namespace/name of the Topic that owns it or owned it last. Another Topic needs spec.adopt to
-                  take it over.
+                description: >-
+                  By topic, namespace/name of the Topic that owns it or owned it last. Another
+                  Topic needs spec.adopt to take it over.
                 type: object
                 x-kubernetes-map-type: atomic
             type: object
