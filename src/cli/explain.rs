@@ -9,11 +9,13 @@ use crate::output::terminal_page;
 
 /// Longer lines are hard to read, however wide the terminal is.
 const WIDEST: usize = 100;
-/// The promise about changes, and the one about what Tidemark deletes itself.
+/// The promise about changes, the one about what Tidemark deletes itself, and their rare exceptions.
 const GUARANTEE: &str = concat!(
     include_str!("../../docs/explanation/guarantee.md"),
     "\n",
-    include_str!("../../docs/explanation/deletion.md")
+    include_str!("../../docs/explanation/deletion.md"),
+    "\n",
+    include_str!("../../docs/reference/races.md")
 );
 /// A section for each event, whose heading has its names.
 const EVENTS: &str = include_str!("../../docs/reference/events.md");

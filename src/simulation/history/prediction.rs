@@ -204,7 +204,7 @@ impl User<'_> {
 
 /// The cluster at the time of a plan.
 struct Before {
-    /// Whether the lower bounds need not hold, which the guarantee excuses.
+    /// Whether the lower bounds need not hold ("Hidden young record").
     has_hidden_record: bool,
     starts: Offsets,
     positions: BTreeMap<&'static str, Offsets>,

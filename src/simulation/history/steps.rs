@@ -304,7 +304,7 @@ impl Team<'_> {
     fn trouble(&mut self, broker: i32, health: Health) {
         let cluster = &mut self.simulation.world().cluster;
         let troubled = cluster.troubled();
-        // The guarantee needs one broker that is current.
+        // The guarantee needs one broker that is current ("Stale brokers").
         if troubled.len() < 2 && !troubled.contains(&broker) {
             cluster.set_health(broker, health);
         }

@@ -119,7 +119,8 @@ impl Reports {
         self.polled.iter_mut().for_each(|poll| poll.min_age_ms = None);
     }
 
-    /// No position shows the loss of a group any more. Only a process that has seen it behind can report it.
+    /// No position shows the loss of a group any more. Only a process that has seen it behind can report it
+    /// ("Unobserved loss").
     fn pass(&mut self, group: &Arc<str>, is_on: impl Fn(usize) -> bool) {
         self.debts.retain_mut(|debt| match &debt.owed {
             Owed::Loss(loser, _, witness) if loser == group && is_on(debt.partition) => {
