@@ -224,6 +224,7 @@ impl Simulation {
             .longest_min_age_days
             .max(rule.and_then(|rule| rule.min_age_days).unwrap_or(0));
         for topic in 0..TOPICS.len() {
+            world.ledgers[topic].require(rule.and_then(|rule| rule.required));
             world.ledgers[topic].redeclare();
             self.manager().inspect(|manager| manager.notice_edit(topic));
         }
@@ -287,6 +288,7 @@ impl Simulation {
 
     /// Sets the required group, also of a Topic that is being deleted.
     pub fn require(&self, topic: usize, group: &str) {
+        self.world().ledgers[topic].require(Some(group));
         if let Some(resource) = &mut self.world().resources[topic] {
             let readers = resource.topic.spec.readers.get_or_insert_default();
             readers.required = Some(vec![group.to_owned()]);
@@ -310,6 +312,7 @@ impl Simulation {
             .longest_min_age_days
             .max(resource.last_valid.min_age_days.unwrap_or(0));
         world.ledgers[topic].redeclare();
+        world.ledgers[topic].require(spec.and_then(|spec| spec.required));
         if let Some(declared) = declared {
             world.note(format_args!("{}{DECLARES}{declared}", TOPICS[topic]));
         }

@@ -198,3 +198,27 @@ fn a_group_that_reads_to_the_end_and_is_deleted_between_two_polls_has_no_certain
         );
     });
 }
+
+#[test]
+fn the_loss_of_a_required_group_that_is_gone_is_counted_once() {
+    play(4, async |simulation| {
+        declare(
+            simulation,
+            Spec {
+                required: Some("billing"),
+                ..MONTH
+            },
+        )
+        .await;
+        simulation.world().remove_groups(&["billing".into()], true);
+        simulation.wait(30).await;
+        simulation.world().purge(0, 7);
+        simulation.wait(30).await;
+        let events = simulation.events(EventKind::RecordsLost);
+        assert!(
+            matches!(&events[..], [only] if only.contains("4-6") && !only.contains("in all")),
+            "{events:?}"
+        );
+        assert_eq!(metric(simulation, "reader_lost_records_total"), Some(3.0));
+    });
+}

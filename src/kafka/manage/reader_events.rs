@@ -136,7 +136,7 @@ impl ReaderEvents {
         let mut reported = std::mem::take(&mut self.close);
         reported.retain(|warning| close.contains_key(warning) || warning.may_be_hidden(&survey));
         lifetimes.complete(&mut survey, &now.state, topics);
-        survey.losses.extend(unsurveyed.of_vanished);
+        add_remembered(&mut survey.losses, unsurveyed.of_vanished);
         let losses = survey.losses.clone();
         survey.losses.extend(unsurveyed.with_topics);
         cluster.metrics.surveyed(survey, &unsurveyed.vanished);
@@ -192,6 +192,22 @@ impl ReaderEvents {
         cuts.retain(|(topic, _)| !reported.contains(topic));
         cuts
     }
+}
+
+/// A required or subscribed group whose commit is gone counts from the log start. The loss by its `remembered`
+/// position says more, and no offset is reported twice.
+fn add_remembered(losses: &mut Vec<ReaderLoss>, remembered: Vec<ReaderLoss>) {
+    let key = |loss: &ReaderLoss| (loss.topic.clone(), loss.partition, loss.reader.clone());
+    let ends = BTreeMap::from_iter(remembered.iter().map(|loss| (key(loss), loss.offsets.end)));
+    losses.retain_mut(|loss| {
+        if let (false, ReaderKind::Group | ReaderKind::Required, Some(end)) =
+            (loss.certain, loss.kind, ends.get(&key(loss)))
+        {
+            loss.offsets.start = loss.offsets.start.max(*end);
+        }
+        !loss.offsets.is_empty()
+    });
+    losses.extend(remembered);
 }
 
 /// By topic, kind and name, what follows the report of a loss of each reader that is below a log start. `tracker` is as

@@ -1,5 +1,5 @@
 //! Every loss has to be reported, and every report has to be true. Events count by their facts, not by their words.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::EventKind;
@@ -60,6 +60,8 @@ pub struct Reporter {
     pub process: usize,
     /// The group whose commits have outdated leader epochs, and so may look truncated.
     pub outdated_group: Option<&'static str>,
+    /// Whether a group may count on partitions on which it has no commit.
+    pub groups_subscribe: bool,
     /// Records from this time on may have been younger than a `minAge`.
     pub young_from_ms: i64,
 }
@@ -80,6 +82,8 @@ pub struct Reports {
     newest_deleted_ms: [i64; PARTITIONS],
     /// By group, each time at which its commits were removed.
     removed: BTreeMap<Arc<str>, Vec<i64>>,
+    /// The groups that were ever required.
+    required: BTreeSet<String>,
     /// The group that is ignored, and when that last changed.
     ignored: Option<Arc<str>>,
     ignored_ms: i64,
@@ -242,9 +246,12 @@ impl Reports {
         // Then an earlier commit or the log start stands in for its position.
         let was_unknown =
             earlier == 0 || self.cut_ms[partition] > 0 || reporter.outdated_group == Some(group);
+        // So it does for a group that still counts after its commits are removed, and may read everything again.
+        let may_start_over =
+            self.removed.contains_key(group) && (reporter.groups_subscribe || self.required.contains(group));
         group != TAIL
             && loss.offsets.end <= self.highest_starts[partition]
-            && (was_behind || (was_unknown && !loss.certain))
+            && (was_behind || ((was_unknown || may_start_over) && !loss.certain))
     }
 
     fn is_true(&self, kind: EventKind, facts: &EventFacts, reporter: Reporter, now_ms: i64) -> bool {
@@ -343,6 +350,10 @@ impl Ledger {
             true => Ok(()),
             false => Err(Breach::LossNotReported.because("no event reports that it was accepted")),
         }
+    }
+
+    pub fn require(&mut self, group: Option<&str>) {
+        self.reports.required.extend(group.map(str::to_owned));
     }
 
     /// The declaration has changed, or the clock of a process has jumped.
