@@ -6,7 +6,7 @@ use tidemark_simulation::log::DAY_MS;
 use tidemark_simulation::{Simulation, Spec};
 
 use crate::ten_days::{
-    TRIMMED_MONTH, assert_ready, assert_trim, commit, declare, metric, observe, play, settle,
+    TRIMMED_MONTH, assert_ready, assert_trim, commit, declare, metric, observe, play, settle, skip,
 };
 
 #[test]
@@ -31,14 +31,15 @@ fn a_group_that_vanishes_holds_trim_and_its_losses_count() {
             "{vanished:?}"
         );
 
-        // Once its next record is gone, trim goes on, and all that it had not read counts.
+        // Once retention has taken its next record, trim goes on, and all that it had not read counts.
+        skip(simulation, 22 * DAY_MS).await;
         simulation.world().purge(0, 3);
         settle(simulation).await;
         settle(simulation).await;
-        assert_eq!(simulation.log_start(0), 6);
+        assert_eq!(simulation.log_start(0), 10);
         let lost = simulation.events(EventKind::RecordsLost).join("\n");
         assert!(
-            lost.contains("(offsets 2-2)") && lost.contains("up to 3 records (offsets 3-5)"),
+            lost.contains("(offsets 2-2)") && lost.contains("up to 7 records (offsets 3-9)"),
             "{lost}"
         );
     });

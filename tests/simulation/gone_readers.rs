@@ -21,6 +21,12 @@ fn expire(simulation: &Simulation, group: &str) {
     simulation.world().remove_groups(&[group.into()], true);
 }
 
+/// After so many more days, the month's limit deletes offset 2.
+async fn overtake(simulation: &Simulation, days: i64) {
+    skip(simulation, days * DAY_MS).await;
+    simulation.world().purge(0, 3);
+}
+
 #[track_caller]
 fn assert_blocked_by_gone(simulation: &Simulation, reader: &str) {
     let (_, message) = simulation.condition("RetentionApplied").unwrap();
@@ -58,7 +64,7 @@ fn an_expired_group_blocks_over_weeks_and_restarts_until_there_is_a_reason() {
                     simulation.wait(11).await;
                     simulation.world().remove_groups(&["slow".into()], false);
                 }
-                _ => simulation.world().purge(0, 3),
+                _ => overtake(simulation, 8).await,
             }
             settle(simulation).await;
             assert_eq!(simulation.retention_days(), Some(3), "{way_out}");
@@ -124,10 +130,31 @@ fn a_deletion_waits_for_an_expired_group() {
             simulation.restart();
             simulation.wait(300).await;
             assert_eq!(simulation.retention_days(), Some(30));
-            simulation.world().purge(0, 3);
+            overtake(simulation, 22).await;
             simulation.wait(300).await;
             assert_eq!(simulation.retention_days(), None);
             assert_eq!(simulation.events(EventKind::Released).len(), 1);
+        });
+    }
+}
+
+#[test]
+fn a_purge_of_its_next_record_does_not_release_an_expired_group() {
+    for (spec, is_down) in [(LOWERED, false), (LOWERED, true), (TRIMMED_MONTH, false)] {
+        play(10, async |simulation| {
+            commit(simulation, "slow", 2);
+            declare(simulation, spec).await;
+            expire(simulation, "slow");
+            settle(simulation).await;
+            if is_down {
+                simulation.kill();
+            }
+            simulation.world().purge(0, 3);
+            simulation.start();
+            simulation.wait(300).await;
+            assert_eq!(simulation.retention_days(), Some(30));
+            assert_eq!(simulation.log_start(0), 3);
+            assert_eq!(simulation.events(EventKind::Released), [""; 0]);
         });
     }
 }
@@ -268,6 +295,28 @@ fn a_mirror_whose_syncs_become_hidden_goes_on_blocking() {
         assert_blocked_by_gone(simulation, "mirror dr");
         simulation.declare(ignoring(MIRROR));
         simulation.wait(11).await;
+        assert_eq!(simulation.retention_days(), Some(3));
+    });
+}
+
+#[test]
+fn a_silent_mirror_is_released_by_retention_and_not_by_a_purge() {
+    play(10, async |simulation| {
+        simulation.world().mirror(|_| Copied::Done);
+        simulation.world().produce(0, 5, 9);
+        commit(simulation, "billing", 15);
+        skip(simulation, 8 * DAY_MS).await;
+        declare(simulation, LOWERED).await;
+        assert_blocked_by_gone(simulation, "mirror dr");
+        simulation.kill();
+        simulation.world().purge(0, 12);
+        simulation.start();
+        settle(simulation).await;
+        assert_blocked_by_gone(simulation, "mirror dr");
+        skip(simulation, 14 * DAY_MS).await;
+        assert_blocked_by_gone(simulation, "mirror dr");
+        simulation.world().purge(0, 13);
+        settle(simulation).await;
         assert_eq!(simulation.retention_days(), Some(3));
     });
 }

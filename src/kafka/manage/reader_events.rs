@@ -118,6 +118,14 @@ impl ReaderEvents {
         // A stale position would hide a loss for good, or invent one.
         let mut purges = Vec::new();
         if !now.state.groups.is_unconfirmed() {
+            for topic in &survey.topics {
+                if let Some(mut known) = cluster
+                    .states()
+                    .part(&topic.name, |state| state.readers.as_deref_mut())
+                {
+                    known.note_headrooms(topic, survey.at_ms);
+                }
+            }
             let deleted = self.losses.observe_deletions(&survey);
             survey.losses = deleted.lost;
             purges = Box::pin(observe_purges(

@@ -108,7 +108,7 @@ impl TrimController<'_> {
             let news = states.update(topic, |state| {
                 let known = state.readers.get_or_insert_default();
                 let news = known.observe(poll);
-                if clock_doubt.is_none() {
+                if clock_doubt.is_none() && !now.state.groups.may_hide_groups() {
                     known.expire(poll.ended_ms);
                 }
                 state.noted = Some(known.noted(&managed.readers).into());

@@ -1,6 +1,7 @@
 //! What a cluster forgets between two polls, and Tidemark must not: the offsets of groups, topics that others have
 //! deleted, and when records arrived. Pure: a [`TopicMemory`] takes a poll in, and returns what is to be reported.
 pub(crate) mod arrivals;
+pub(crate) mod mirrors;
 pub(crate) mod positions;
 pub(crate) mod purges;
 pub(crate) mod sent;
@@ -10,15 +11,16 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
-use tidemark_core::positions::{LostOffsets, UncommittedReaders, outlasts_its_offsets};
+use tidemark_core::positions::{LostOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets};
 use tidemark_core::remembered::{LogEnds, Remembered};
 use tidemark_core::retention::{Reader, VanishedGroup};
-use tidemark_core::survey::ReaderLoss;
+use tidemark_core::survey::{ReaderLoss, TopicSurvey};
 use tidemark_core::trim::list_readers;
 use tidemark_core::units::{DAY_MS, MINUTE_MS};
 use tidemark_log::fs::checkpoints::format_id;
 
 use self::arrivals::Arrivals;
+use self::mirrors::GoneMirrors;
 use self::positions::{GroupPartition, LastPositions, PolledPositions};
 use self::purges::TopicPurges;
 use crate::event_facts::{EventFacts, TopicEvent};
@@ -54,6 +56,7 @@ pub struct TopicMemory {
     topic_id: String,
     positions: Arc<LastPositions>,
     uncommitted: UncommittedReaders,
+    mirrors: GoneMirrors,
     /// By name, when a reader last blocked a change, ms.
     blockers: BTreeMap<String, i64>,
     /// The number of partitions at the last poll that had every log.
@@ -236,7 +239,11 @@ impl TopicMemory {
                 None => self.arrivals = Arrivals::default(),
             }
         }
+        let log = |partition| state.offsets(topic, partition);
+        self.mirrors.remember(&mut self.uncommitted, &readers, log);
         self.follow_uncommitted(&readers, policy, poll.ended_ms);
+        self.mirrors
+            .follow_log_starts(&mut self.uncommitted, log, poll.ended_ms);
         let found = Arc::make_mut(&mut self.positions).observe(polled);
         for ((group, cause), positions) in &found.vanished {
             let cause = *cause;
@@ -271,7 +278,8 @@ impl TopicMemory {
         for reader in readers {
             if self.blockers.contains_key(&*reader.name) {
                 self.uncommitted.remember(reader, policy, now_ms);
-            } else if reader.kind == ReaderKind::Mirror {
+            } else if reader.kind == ReaderKind::Mirror && !self.mirrors.is_silent(reader.kind, &reader.name)
+            {
                 // It never commits, so it would be stored for as long as it runs.
                 self.uncommitted
                     .0
@@ -283,7 +291,10 @@ impl TopicMemory {
     /// Forgets the readers without commits that have been gone for as long as offsets last. The time has to be trusted.
     pub fn expire(&mut self, now_ms: i64) {
         let kept_ms = self.offsets_retention_ms.unwrap_or(DEFAULT_OFFSETS_RETENTION_MS);
+        let is_silent = |one: &mut UncommittedReader| self.mirrors.is_silent(one.kind, &one.name);
+        let silent = Vec::from_iter(self.uncommitted.0.extract_if(.., is_silent));
         self.uncommitted.expire(now_ms, kept_ms);
+        self.uncommitted.0.extend(silent);
     }
 
     /// These readers block a change or trim. Returns whether [`Self::add_blockers`] needs a poll for any of them.
@@ -363,6 +374,14 @@ impl TopicMemory {
         news.has_ended = true;
     }
 
+    pub fn note_headrooms(&mut self, topic: &TopicSurvey, at_ms: i64) {
+        self.mirrors.note_headrooms(topic, at_ms);
+        // The positions are shared with the checks, so a change copies them.
+        if self.gone().next().is_some() {
+            Arc::make_mut(&mut self.positions).note_headrooms(topic, at_ms);
+        }
+    }
+
     /// The groups of which a commit is gone.
     pub fn gone(&self) -> impl Iterator<Item = &Arc<str>> {
         self.positions.gone()
@@ -389,6 +408,7 @@ impl TopicMemory {
             arrivals: self.arrivals.clone(),
             positions: Arc::clone(&self.positions),
             uncommitted: self.uncommitted.clone(),
+            mirrors: self.mirrors.clone(),
             policy: policy.clone(),
             offsets_retention_ms: self.offsets_retention_ms,
         }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets};
 use tidemark_core::retention::{LastPosition, Reader, Reading, Role, VanishCause};
+use tidemark_core::survey::{ReaderSurvey, TopicSurvey};
 
 use self::group::{GroupMemory, GroupPoll, Source};
 use crate::{ClusterGroups, LogOffsets};
@@ -128,6 +129,15 @@ impl LastPositions {
             self.groups.entry(Arc::clone(&reader.name)).or_insert(group);
             for (partition, log) in logs {
                 self.ends.entry(partition).or_insert(log.end);
+            }
+        }
+    }
+
+    /// Takes from a survey when retention reaches the groups that are gone.
+    pub fn note_headrooms(&mut self, topic: &TopicSurvey, at_ms: i64) {
+        for reader in topic.counted().filter(|reader| reader.kind == ReaderKind::Group) {
+            if let Some(group) = self.groups.get_mut(reader.name.as_str()) {
+                group.next_expires_ms = next_expiries(reader, at_ms);
             }
         }
     }
@@ -252,6 +262,16 @@ impl LastPositions {
             _ => self.ends.get(&partition).copied(),
         }
     }
+}
+
+/// By partition on which a reader is gone, from when on the limits of a survey may delete its next record, ms.
+pub(super) fn next_expiries(reader: &ReaderSurvey, at_ms: i64) -> BTreeMap<i32, i64> {
+    let gone = reader.positions.iter().filter(|one| one.is_gone);
+    BTreeMap::from_iter(gone.filter_map(|one| {
+        let is_full = one.headroom_bytes.is_some_and(|left| left <= 0);
+        let headroom_ms = if is_full { 0 } else { one.headroom_ms? };
+        Some((one.partition, at_ms.saturating_add(headroom_ms)))
+    }))
 }
 
 fn counts(group: &str, policy: &ReadersPolicy) -> bool {

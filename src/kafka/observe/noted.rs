@@ -8,6 +8,7 @@ use tidemark_log::fs::checkpoints::format_id;
 use super::state::ClusterState;
 use crate::memory::PolledTopic;
 use crate::memory::arrivals::Arrivals;
+use crate::memory::mirrors::GoneMirrors;
 use crate::memory::positions::LastPositions;
 use crate::topic::state::TopicStates;
 
@@ -18,6 +19,7 @@ pub(crate) struct NotedTopic {
     pub arrivals: Arrivals,
     pub positions: Arc<LastPositions>,
     pub uncommitted: UncommittedReaders,
+    pub mirrors: GoneMirrors,
     /// The policy by which the positions are read.
     pub policy: ReadersPolicy,
     pub offsets_retention_ms: Option<i64>,
@@ -59,15 +61,12 @@ impl ClusterState {
         let mut gone = noted
             .positions
             .gone_in(poll.positions(&readers, &logs), partitions);
+        let (mut uncommitted, log) = (noted.uncommitted.clone(), |partition| {
+            self.offsets(topic, partition)
+        });
+        noted.mirrors.follow_log_starts(&mut uncommitted, log, now_ms);
         // Each check applies its own policy.
-        let nobody_ignored = ReadersPolicy::default();
-        gone.extend(
-            noted
-                .uncommitted
-                .as_gone(partitions, &nobody_ignored, |partition| {
-                    self.offsets(topic, partition)
-                }),
-        );
+        gone.extend(uncommitted.as_gone(partitions, &ReadersPolicy::default(), log));
         self.groups.gone.insert(Arc::clone(topic), gone);
     }
 

@@ -201,7 +201,7 @@ impl ClusterState {
     }
 
     /// The offsets of a log from its start to its high watermark, if they are known.
-    pub(super) fn offsets(&self, topic: &Arc<str>, partition: i32) -> Option<Range<i64>> {
+    pub(crate) fn offsets(&self, topic: &Arc<str>, partition: i32) -> Option<Range<i64>> {
         let log = self
             .logs
             .get(&TopicPartition::new(topic, partition))?

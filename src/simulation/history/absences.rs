@@ -9,6 +9,8 @@ use crate::cluster::partitions;
 use crate::log::DAY_MS;
 
 const HOUR: Duration = Duration::from_secs(3_600);
+/// An age beyond every declared limit.
+const EXPIRED_DAYS: i64 = 400;
 
 /// A positive reason for which a group counts no more, other than its return.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -121,14 +123,31 @@ impl Team<'_> {
                 self.simulation.world().remove_groups(&group, false);
             }
             Some(WayOut::DeleteNextRecord) => {
-                for partition in all {
+                for partition in all.clone() {
                     let mut world = self.simulation.world();
                     let end = world.cluster.log(partition).end();
-                    world.produce(partition, 3, 20);
-                    if end < world.cluster.log(partition).end() {
-                        world.purge(partition, end + 1);
-                    }
+                    world.produce(partition, 3, EXPIRED_DAYS);
+                    world.purge(partition, end);
                 }
+                self.simulation.wait(21).await;
+                // Its next record has expired, and goes as with a pass. Without an age limit, nothing is left to read.
+                for partition in all {
+                    let mut world = self.simulation.world();
+                    let (log, limits) = (
+                        world.cluster.log(partition),
+                        world.cluster.image.limits(partition.topic),
+                    );
+                    let expires = limits.is_some_and(|limits| {
+                        limits.deletes && (0..EXPIRED_DAYS * DAY_MS).contains(&limits.retention_ms)
+                    });
+                    let start = if expires {
+                        log.end().min(log.start + 1)
+                    } else {
+                        log.end()
+                    };
+                    world.purge(partition, start);
+                }
+                self.simulation.wait(11).await;
             }
             Some(WayOut::Ignore | WayOut::AcceptLoss) | None => {}
         }

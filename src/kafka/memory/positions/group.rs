@@ -42,6 +42,8 @@ pub(super) struct GroupMemory {
     pub last_seen_ms: Option<i64>,
     /// A time before its newest commit, ms.
     pub committed_after_ms: Option<i64>,
+    /// By partition on which it is gone, from when on the limits in force may delete its next record, ms.
+    pub next_expires_ms: BTreeMap<i32, i64>,
 }
 
 /// What a poll shows of one group.
@@ -99,6 +101,7 @@ impl GroupMemory {
             self.committed_after_ms = None;
         }
         if has_moved {
+            self.next_expires_ms.clear();
             self.committed_after_ms = poll.former_poll_ms.or(self.committed_after_ms);
         }
         if has_commit {
@@ -134,7 +137,15 @@ impl GroupMemory {
                     .and_then(Sighting::from_commit)
                     .map_or(missing, |(seen, _)| seen),
             };
-            let mut stepped = step(self.positions.remove(&partition), seen, log, poll.reading);
+            let mut before = self.positions.remove(&partition);
+            // Only retention releases it. After a purge, or a lowering by others, it still wants the rest.
+            let expires_ms = self.next_expires_ms.get(&partition);
+            if let Some(KnownPosition::Gone { next, .. }) = &mut before
+                && expires_ms.is_none_or(|ms| poll.topic.now_ms < *ms)
+            {
+                *next = *next.start()..=log.start.max(*next.end());
+            }
+            let mut stepped = step(before, seen, log, poll.reading);
             // A group that was deleted may have read to the end since the poll before.
             if let (Some(KnownPosition::Released { is_certain, .. }), Some(_)) =
                 (&mut stepped.position, stepped.vanished_at)

@@ -7,6 +7,14 @@ use super::*;
 
 const DAY: i64 = 86_400_000;
 
+/// It is retention that moves the log starts in these tests.
+fn all_expired(known: &mut LastPositions) -> &mut LastPositions {
+    for group in known.groups.values_mut() {
+        group.next_expires_ms = group.positions.keys().map(|partition| (*partition, 0)).collect();
+    }
+    known
+}
+
 /// A poll on this day, with `billing` at `position` or gone.
 fn poll(known: &mut LastPositions, day: i64, position: Option<i64>, log: Range<i64>) -> PositionNews {
     let billing = position.map(|offset| Reader::group("billing", [PositionState::At(offset)]));
@@ -14,7 +22,7 @@ fn poll(known: &mut LastPositions, day: i64, position: Option<i64>, log: Range<i
         log_start: log.start,
         high_watermark: log.end,
     };
-    known.observe(PolledPositions {
+    all_expired(known).observe(PolledPositions {
         groups: &ClusterGroups::default(),
         topic: "orders",
         readers: billing.as_slice(),
@@ -130,7 +138,7 @@ fn poll_wide(
         log_start: log.start,
         high_watermark: log.end,
     };
-    known.observe(PolledPositions {
+    all_expired(known).observe(PolledPositions {
         groups: &ClusterGroups::default(),
         topic: "orders",
         readers,
