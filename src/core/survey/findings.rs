@@ -233,7 +233,13 @@ impl TopicSurvey {
             true => String::new(),
             false => format!(" or raise {}", self.raise_advice_for(reader)),
         };
-        let next_step = format!("start its consumers{raise}; if it is abandoned, {ignore}");
+        let restore = match reader.kind.is_group() && reader.positions.iter().any(|one| one.is_gone) {
+            true => {
+                "restore its offsets (tidemark explain ReaderVanished), or it may skip what is unread; then "
+            }
+            false => "",
+        };
+        let next_step = format!("{restore}start its consumers{raise}; if it is abandoned, {ignore}");
         let kind = if lost > 0 || behind_ms >= ABANDONED_AFTER_MS {
             FindingKind::AbandonedGroup
         } else {

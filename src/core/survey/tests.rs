@@ -387,3 +387,13 @@ fn headroom_is_low_under_an_hour_and_under_a_quarter_of_either_limit() {
     assert!(is_low(busy, 0, 4 * MINUTE, Some(200)));
     assert!(!is_low(busy, 0, 2 * HOUR, Some(200)));
 }
+
+#[test]
+fn a_group_that_is_gone_is_started_only_with_its_offsets_restored() {
+    for is_gone in [false, true] {
+        let mut stopped = group("a", 90, DAY);
+        stopped.positions[0].is_gone = is_gone;
+        let step = &survey(topic(vec![stopped])).findings("")[0].next_step;
+        assert_eq!(step.starts_with("restore its offsets"), is_gone, "{step}");
+    }
+}
