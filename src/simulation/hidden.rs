@@ -21,6 +21,7 @@ pub struct HiddenReaders {
     mirror: (i64, i64),
     /// Each a batch.
     syncs: Vec<Vec<u8>>,
+    is_silent: bool,
     /// How many of them the cleaner has removed.
     compacted: usize,
     /// The stored start offset of the share group, and the offset below which it has accepted all.
@@ -55,6 +56,12 @@ impl World {
         self.has_read(&MIRROR.into(), 0.into(), resumes.unwrap_or(end));
     }
 
+    /// The mirror ran to the end of the log long ago, and has written no sync since.
+    pub fn mirror_long_ago(&mut self) {
+        self.hidden.is_silent = true;
+        self.mirror(|_| Copied::Done);
+    }
+
     /// The cleaner leaves the last sync.
     pub fn compact_syncs(&mut self) {
         self.hidden.compacted = self.hidden.syncs.len() - 1;
@@ -86,7 +93,13 @@ impl World {
         // Lengths are zigzag varints.
         let sized = |bytes: &[u8]| [&[2 * bytes.len() as u8], bytes].concat();
         let record = sized(&[&[0; 3][..], &sized(&key), &sized(&value), &[0]].concat());
-        let sync = batch(self.hidden.syncs.len() as i64, self.now_ms(), 0, &record);
+        // Tidemark compares this with the clock of the machine, on whose date no scene may depend.
+        let written_ms = if self.hidden.is_silent {
+            1
+        } else {
+            2 * self.now_ms()
+        };
+        let sync = batch(self.hidden.syncs.len() as i64, written_ms, 0, &record);
         self.hidden.syncs.push(sync);
     }
 

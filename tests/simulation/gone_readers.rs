@@ -302,19 +302,19 @@ fn a_mirror_whose_syncs_become_hidden_goes_on_blocking() {
 #[test]
 fn a_silent_mirror_is_released_by_retention_and_not_by_a_purge() {
     play(10, async |simulation| {
-        simulation.world().mirror(|_| Copied::Done);
+        simulation.world().mirror_long_ago();
         simulation.world().produce(0, 5, 9);
         commit(simulation, "billing", 15);
         skip(simulation, 8 * DAY_MS).await;
         declare(simulation, LOWERED).await;
-        assert_blocked_by_gone(simulation, "mirror dr");
+        assert_ready(simulation, "SlowReader");
         simulation.kill();
         simulation.world().purge(0, 12);
         simulation.start();
         settle(simulation).await;
-        assert_blocked_by_gone(simulation, "mirror dr");
+        assert_ready(simulation, "SlowReader");
         skip(simulation, 14 * DAY_MS).await;
-        assert_blocked_by_gone(simulation, "mirror dr");
+        assert_ready(simulation, "SlowReader");
         simulation.world().purge(0, 13);
         settle(simulation).await;
         assert_eq!(simulation.retention_days(), Some(3));
