@@ -62,6 +62,12 @@ impl World {
         self.mirror(|_| Copied::Done);
     }
 
+    /// Has the ledger count a silent mirror as it does an expired group.
+    pub fn expire_mirror(&mut self) {
+        let now_ms = self.now_ms();
+        self.ledgers[ORDERS].remove_group(&MIRROR.into(), true, &self.cluster.logs[ORDERS], now_ms);
+    }
+
     /// The cleaner leaves the last sync.
     pub fn compact_syncs(&mut self) {
         self.hidden.compacted = self.hidden.syncs.len() - 1;

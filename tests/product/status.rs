@@ -78,7 +78,7 @@ fn status_is_reported_for_people_and_for_scripts() {
     assert_eq!(json, yaml);
 }
 
-async fn blocked_by_billing(home: &Path) -> (Tidemark, Client) {
+async fn blocked_by_billing(home: &Path) -> Tidemark {
     declare(home, "orders", "{config: {retention.ms: 30d}}");
     let run = Tidemark::run(home, &[]);
     await_status(home, &["orders", "True"]);
@@ -89,13 +89,13 @@ async fn blocked_by_billing(home: &Path) -> (Tidemark, Client) {
     client.commit("billing", "orders", 0, 3).await.unwrap();
     declare(home, "orders", "{config: {retention.ms: 1d}}");
     await_status(home, &["SlowReader"]);
-    (run, client)
+    run
 }
 
 #[tokio::test]
 async fn a_blocked_change_names_its_reader_and_what_it_would_lose() {
     let home = TempDir::new("blocked");
-    let (mut run, _) = blocked_by_billing(home.path()).await;
+    let mut run = blocked_by_billing(home.path()).await;
     assert_snapshot!("blocked", transcript(home.path(), "status"));
     assert!(run.stop().success());
 }
@@ -167,23 +167,20 @@ mod needs_peers {
     async fn a_terminal_has_the_whole_verdict_only_of_a_named_topic() {
         let home = TempDir::new("brief");
         let home = home.path();
-        let (_run, mut client) = blocked_by_billing(home).await;
-        // An ignored reader adds a sentence to the verdict.
-        client.commit("audit", "orders", 0, 0).await.unwrap();
-        declare(
-            home,
-            "orders",
-            "{config: {retention.ms: 2d}, readers: {ignored: [{group: audit}]}}",
-        );
-        await_status(home, &["2d blocked", "audit"]);
+        let _running = blocked_by_billing(home).await;
+        let spec = "{config: {retention.ms: 2d}, readers: {declared: [{name: audit, behindAtMost: -1}]}}";
+        declare(home, "orders", spec);
+        let detail = "Waiting does not help";
+        await_status(home, &["2d blocked", detail]);
         let [all, named] = ["status", "status orders"].map(|args| left_on_a_terminal(home, 200, args));
+        let [all, named] = [all, named].map(|text| Vec::from_iter(text.split_whitespace()).join(" "));
         assert!(
             all.contains("SIZE LIMIT") && all.contains("group billing"),
             "{all}"
         );
-        assert!(!all.contains("audit") && all.contains("whole verdict"), "{all}");
+        assert!(!all.contains(detail) && all.contains("whole verdict"), "{all}");
         assert!(
-            named.contains("audit") && !named.contains("whole verdict"),
+            named.contains(detail) && !named.contains("whole verdict"),
             "{named}"
         );
     }

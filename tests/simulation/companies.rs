@@ -214,6 +214,8 @@ fn a_group_that_vanishes_under_an_outdated_epoch_holds_trim_beyond_a_small_purge
             simulation.world().purge(0, 5);
             simulation.wait(120).await;
             assert_eq!(simulation.log_start(0), 5, "{}", simulation.trace());
+            // Only retention releases it.
+            crate::ten_days::skip(simulation, 50 * tidemark_simulation::log::DAY_MS).await;
             simulation.world().purge(0, 13);
             simulation.wait(120).await;
             assert_eq!(simulation.log_start(0), 15, "{}", simulation.trace());

@@ -315,6 +315,7 @@ fn a_silent_mirror_is_released_by_retention_and_not_by_a_purge() {
         assert_ready(simulation, "SlowReader");
         skip(simulation, 14 * DAY_MS).await;
         assert_ready(simulation, "SlowReader");
+        simulation.world().expire_mirror();
         simulation.world().purge(0, 13);
         settle(simulation).await;
         assert_eq!(simulation.retention_days(), Some(3));

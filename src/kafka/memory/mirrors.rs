@@ -6,7 +6,7 @@ use std::ops::Range;
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::positions::{UncommittedPosition, UncommittedReader, UncommittedReaders};
 use tidemark_core::retention::{PositionState, Reader};
-use tidemark_core::survey::TopicSurvey;
+use tidemark_core::survey::{ReaderLoss, TopicSurvey};
 
 use super::positions::next_expiries;
 
@@ -85,4 +85,32 @@ impl GoneMirrors {
         }
         known.0.retain(|reader| !reader.positions.is_empty());
     }
+}
+
+/// What the `known` mirrors may have lost by the present log starts.
+pub(super) fn losses(
+    topic: &str,
+    known: &UncommittedReaders,
+    is_reported: impl Fn(&str) -> bool,
+    log: impl Fn(i32) -> Option<Range<i64>>,
+) -> Vec<ReaderLoss> {
+    let mut losses = Vec::new();
+    for mirror in known
+        .0
+        .iter()
+        .filter(|one| one.kind == ReaderKind::Mirror && is_reported(&one.name))
+    {
+        losses.extend(mirror.positions.iter().filter_map(|position| {
+            let offsets = position.next?..log(position.partition)?.start;
+            (!offsets.is_empty()).then(|| ReaderLoss {
+                topic: topic.to_owned(),
+                partition: position.partition,
+                kind: mirror.kind,
+                reader: mirror.name.clone(),
+                offsets,
+                certain: false,
+            })
+        }));
+    }
+    losses
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{LostOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets};
 use tidemark_core::remembered::{LogEnds, Remembered};
-use tidemark_core::retention::{Reader, VanishedGroup};
+use tidemark_core::retention::{Reader, Role, VanishedGroup};
 use tidemark_core::survey::{ReaderLoss, TopicSurvey};
 use tidemark_core::trim::list_readers;
 use tidemark_core::units::{DAY_MS, MINUTE_MS};
@@ -242,6 +242,14 @@ impl TopicMemory {
         let log = |partition| state.offsets(topic, partition);
         self.mirrors.remember(&mut self.uncommitted, &readers, log);
         self.follow_uncommitted(&readers, policy, poll.ended_ms);
+        // A survey reports the losses of a mirror that runs.
+        let is_reported = |name: &str| {
+            let kind = ReaderKind::Mirror;
+            let is_shown = readers.iter().any(|one| one.kind == kind && *one.name == *name);
+            (!is_shown || self.mirrors.is_silent(kind, name))
+                && !matches!(Role::named(kind, name, policy), Role::Ignored(_))
+        };
+        let of_mirrors = mirrors::losses(topic, &self.uncommitted, is_reported, log);
         self.mirrors
             .follow_log_starts(&mut self.uncommitted, log, poll.ended_ms);
         let found = Arc::make_mut(&mut self.positions).observe(polled);
@@ -268,6 +276,7 @@ impl TopicMemory {
             .lost
             .into_iter()
             .map(|(key, lost)| loss(topic, key, lost))
+            .chain(of_mirrors)
             .collect();
     }
 
