@@ -127,6 +127,7 @@ impl DeclaredTopics {
         managed
     }
 
+    /// A topic without annotations has neither `trim` nor `maxAge`.
     pub fn annotated(&self, topic: &str) -> AnnotatedTopic {
         let watched = self.watched.lock();
         watched.annotated.get(topic).cloned().unwrap_or_default()

@@ -54,7 +54,6 @@ impl LifetimeMemory {
     pub fn new(states: &TopicStates) -> Self {
         Self {
             trimmer: Trimmer::new(states.clone()),
-
             ages: AgeWatch(states.clone()),
             states: states.clone(),
             ..Self::default()

@@ -368,8 +368,7 @@ impl Manager {
             request_id: "",
         };
         let mut events = self.cluster.events.subscribe();
-        let changes = self;
-        let ended = Box::pin(changes.change(topic, &mut managed, declared, LoweringRun::Now)).await;
+        let ended = Box::pin(self.change(topic, &mut managed, declared, LoweringRun::Now)).await;
         let has = async |expected: &Overrides| {
             let present = self.cluster.changing(topic).overrides().await;
             let is_expected = |present: &Overrides, key: &str| present.get(key) == expected.get(key);

@@ -14,7 +14,7 @@ use super::positions::next_expiries;
 pub(crate) struct GoneMirrors {
     /// By name and partition, from when on the limits in force may delete the next record, ms.
     next_expires_ms: BTreeMap<String, BTreeMap<i32, i64>>,
-    /// Those whose syncs the last poll could read.
+    /// The mirrors that had written no sync for `offsets.retention.minutes` at the last poll.
     silent: BTreeSet<String>,
 }
 
@@ -30,7 +30,7 @@ impl GoneMirrors {
             .collect();
     }
 
-    /// Adds the silent ones among the `shown` readers, wherever the log has their next record.
+    /// Adds the silent mirrors among the `shown` readers, wherever the log has their next record.
     pub fn remember(
         &mut self,
         known: &mut UncommittedReaders,
