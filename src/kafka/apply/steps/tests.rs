@@ -198,3 +198,17 @@ fn a_reader_that_moved_back_in_between_gets_the_old_limit_again() {
     };
     assert_eq!(apply.next(), Step::RollBack(vec![edit]));
 }
+
+#[test]
+fn an_interrupted_change_that_is_partly_in_force_is_rolled_back() {
+    let lag = ("min.compaction.lag.ms", "70");
+    let apply = Apply::resume(WriteIntent {
+        after: overrides(&[("cleanup.policy", "compact"), lag]),
+        ..WriteIntent::default()
+    });
+    let apply = apply.report(&StepResult::Verified(Verification {
+        overrides: Some(overrides(&[lag])),
+        readers_are_safe: true,
+    }));
+    assert!(matches!(apply.next(), Step::RollBack(_)));
+}
