@@ -1,11 +1,34 @@
 //! Puts readers that are gone among those that the storage shows.
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use super::{KnownPosition, Sighting, step};
 use crate::contract::{ReaderKind, ReadersPolicy};
 use crate::retention::{Position, PositionState, Reader, Reading, Role, is_lasting_reader};
+use crate::survey::ReaderSurvey;
+
+/// By partition on which a reader is gone, from when on the limits in force may delete its next record, ms.
+#[derive(Debug, Clone, Default)]
+pub struct NextExpiries(pub BTreeMap<i32, i64>);
+
+impl NextExpiries {
+    /// Reads them from a survey that was made at `at_ms`.
+    pub fn surveyed(reader: &ReaderSurvey, at_ms: i64) -> Self {
+        let gone = reader.positions.iter().filter(|one| one.is_gone);
+        Self(BTreeMap::from_iter(gone.filter_map(|one| {
+            let is_full = one.headroom_bytes.is_some_and(|left| left <= 0);
+            let headroom_ms = if is_full { 0 } else { one.headroom_ms? };
+            Some((one.partition, at_ms.saturating_add(headroom_ms)))
+        })))
+    }
+
+    /// Whether the loss of its next record releases the reader. Only retention does: after a purge, or a lowering by
+    /// others, the reader still wants the rest.
+    pub fn releases(&self, partition: i32, now_ms: i64) -> bool {
+        self.0.get(&partition).is_some_and(|ms| *ms <= now_ms)
+    }
+}
 
 /// Whether a reader goes on counting when it drops out of view. A throw-away group does not.
 pub fn outlasts_its_offsets(kind: ReaderKind, name: &str, policy: &ReadersPolicy) -> bool {

@@ -8,7 +8,7 @@ mod uncommitted;
 
 use std::ops::{Range, RangeInclusive};
 
-pub use self::gone::{add_gone, outlasts_its_offsets, recall_expired};
+pub use self::gone::{NextExpiries, add_gone, outlasts_its_offsets, recall_expired};
 pub use self::uncommitted::{UncommittedPosition, UncommittedReader, UncommittedReaders};
 use crate::retention::{Position, PositionState, Reading};
 
@@ -151,6 +151,21 @@ impl KnownPosition {
             Self::Bounded { offsets } => offsets.contains(&committed),
             Self::Truncated { offset } => offset.is_none_or(|offset| offset == committed),
             Self::NotBegun | Self::Gone { .. } | Self::Released { .. } => false,
+        }
+    }
+
+    /// Takes in a sighting that may be out of date. If it shows a truncated log, the reader may need all records. The
+    /// next [`step`] that shows a commit ends this doubt.
+    pub fn doubt(&mut self, seen: Sighting, log: LogBounds, reading: Reading) {
+        let highest = match self {
+            Self::Committed { offset } => *offset,
+            Self::Bounded { offsets } => *offsets.end(),
+            _ => return,
+        };
+        if let Some(Self::Bounded { .. } | Self::Truncated { .. }) = step(None, seen, log, reading).position {
+            *self = Self::Bounded {
+                offsets: reading.commit_for(0)..=highest,
+            };
         }
     }
 

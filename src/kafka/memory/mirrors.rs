@@ -4,16 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use tidemark_core::contract::ReaderKind;
-use tidemark_core::positions::{UncommittedPosition, UncommittedReader, UncommittedReaders};
+use tidemark_core::positions::{NextExpiries, UncommittedPosition, UncommittedReader, UncommittedReaders};
 use tidemark_core::retention::{PositionState, Reader};
 use tidemark_core::survey::{ReaderLoss, TopicSurvey};
 
-use super::positions::next_expiries;
-
 #[derive(Debug, Clone, Default)]
 pub(crate) struct GoneMirrors {
-    /// By name and partition, from when on the limits in force may delete the next record, ms.
-    next_expires_ms: BTreeMap<String, BTreeMap<i32, i64>>,
+    expiries: BTreeMap<String, NextExpiries>,
     /// The mirrors that had written no sync for `offsets.retention.minutes` at the last poll.
     silent: BTreeSet<String>,
 }
@@ -25,12 +22,12 @@ impl GoneMirrors {
 
     pub fn note_headrooms(&mut self, topic: &TopicSurvey, at_ms: i64) {
         let mirrors = topic.counted().filter(|one| one.kind == ReaderKind::Mirror);
-        self.next_expires_ms = mirrors
-            .map(|one| (one.name.clone(), next_expiries(one, at_ms)))
+        self.expiries = mirrors
+            .map(|one| (one.name.clone(), NextExpiries::surveyed(one, at_ms)))
             .collect();
     }
 
-    /// Adds the silent mirrors among the `shown` readers, wherever the log has their next record.
+    /// Adds the silent mirrors among the `shown` readers, wherever the log is known to have their next record.
     pub fn remember(
         &mut self,
         known: &mut UncommittedReaders,
@@ -46,7 +43,7 @@ impl GoneMirrors {
                 };
                 self.silent.insert(name.clone());
                 let (next, last_seen_ms) = (synced.or(Some(0)), position.updated_ms);
-                if log(partition).is_none_or(|log| next >= Some(log.start)) {
+                if log(partition).is_some_and(|log| next >= Some(log.start)) {
                     positions.push(UncommittedPosition {
                         partition,
                         next,
@@ -54,7 +51,11 @@ impl GoneMirrors {
                     });
                 }
             }
-            if !positions.is_empty() && !known.contains(kind, &name) {
+            if let Some(known) = known.0.iter_mut().find(|known| known.is(kind, &name)) {
+                known.positions.extend(positions);
+                known.positions.sort_by_key(|position| position.partition);
+                known.positions.dedup_by_key(|position| position.partition);
+            } else if !positions.is_empty() {
                 known.0.push(UncommittedReader {
                     kind,
                     name,
@@ -72,15 +73,14 @@ impl GoneMirrors {
         now_ms: i64,
     ) {
         for mirror in known.0.iter_mut().filter(|one| one.kind == ReaderKind::Mirror) {
-            let expiries = self.next_expires_ms.get(&mirror.name);
+            let expiries = self.expiries.get(&mirror.name);
             mirror.positions.retain_mut(|position| {
                 let start = log(position.partition).map(|log| log.start);
                 let is_passed = position.next.is_some() && position.next < start;
                 if is_passed || self.silent.contains(&mirror.name) {
                     position.next = position.next.max(start);
                 }
-                let expires_ms = expiries.and_then(|all| all.get(&position.partition));
-                !is_passed || expires_ms.is_none_or(|ms| now_ms < *ms)
+                !is_passed || !expiries.is_some_and(|all| all.releases(position.partition, now_ms))
             });
         }
         known.0.retain(|reader| !reader.positions.is_empty());
@@ -113,4 +113,26 @@ pub(super) fn losses(
         }));
     }
     losses
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_log_neither_brings_a_mirror_back_nor_drops_it() {
+        let mut shown = [Reader::group(
+            "backup",
+            [2, 7, 7].map(|next| PositionState::Expired(Some(next))),
+        )];
+        shown[0].kind = ReaderKind::Mirror;
+        let mut known = UncommittedReaders::default();
+        for (with_log, expected) in [(2, &[2][..]), (0, &[2]), (1, &[1, 2])] {
+            GoneMirrors::default().remember(&mut known, &shown, |one| (one == with_log).then_some(5..9));
+            assert_eq!(
+                Vec::from_iter(known.0[0].positions.iter().map(|one| one.partition)),
+                expected
+            );
+        }
+    }
 }

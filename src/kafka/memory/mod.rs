@@ -212,6 +212,9 @@ impl TopicMemory {
         // A group that may be hidden has not vanished.
         if !state.groups.may_hide_groups() && id.is_some() {
             self.observe_readers(poll, &mut news);
+        } else if id.as_ref() == Some(&self.topic_id) {
+            let (readers, logs) = (poll.readers(), state.logs_of(topic));
+            Arc::make_mut(&mut self.positions).doubt(poll.positions(&readers, &logs));
         }
         news
     }

@@ -7,9 +7,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets};
+use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting};
 use tidemark_core::retention::{LastPosition, Reader, Reading, Role, VanishCause};
-use tidemark_core::survey::{ReaderSurvey, TopicSurvey};
+use tidemark_core::survey::TopicSurvey;
 
 use self::group::{GroupMemory, GroupPoll, Source};
 use crate::{ClusterGroups, LogOffsets};
@@ -117,6 +117,26 @@ impl LastPositions {
         news
     }
 
+    /// Takes from a poll that may hide groups only the commits that a log was cut below. They may expire before a
+    /// complete poll comes, and nothing shows the cut afterwards.
+    pub fn doubt(&mut self, poll: PolledPositions<'_>) {
+        let logs = self.bounds_of(poll);
+        for (name, shown) in poll.groups_by_name() {
+            let positions = self
+                .groups
+                .get_mut(name)
+                .into_iter()
+                .flat_map(|group| &mut group.positions);
+            for (partition, known) in positions {
+                if let Some((seen, _)) = Sighting::from_commit(shown.position(*partition).state)
+                    && let Some(log) = logs.get(partition)
+                {
+                    known.doubt(seen, *log, reading(name, poll.policy));
+                }
+            }
+        }
+    }
+
     /// Takes in a group that a check has seen before any poll has.
     pub fn add(&mut self, reader: &Reader, poll: PolledPositions<'_>) {
         let (mut group, logs) = (GroupMemory::default(), self.bounds_of(poll));
@@ -137,7 +157,7 @@ impl LastPositions {
     pub fn note_headrooms(&mut self, topic: &TopicSurvey, at_ms: i64) {
         for reader in topic.counted().filter(|reader| reader.kind == ReaderKind::Group) {
             if let Some(group) = self.groups.get_mut(reader.name.as_str()) {
-                group.next_expires_ms = next_expiries(reader, at_ms);
+                group.expiries = NextExpiries::surveyed(reader, at_ms);
             }
         }
     }
@@ -262,16 +282,6 @@ impl LastPositions {
             _ => self.ends.get(&partition).copied(),
         }
     }
-}
-
-/// By partition on which a reader is gone, from when on the limits of a survey may delete its next record, ms.
-pub(super) fn next_expiries(reader: &ReaderSurvey, at_ms: i64) -> BTreeMap<i32, i64> {
-    let gone = reader.positions.iter().filter(|one| one.is_gone);
-    BTreeMap::from_iter(gone.filter_map(|one| {
-        let is_full = one.headroom_bytes.is_some_and(|left| left <= 0);
-        let headroom_ms = if is_full { 0 } else { one.headroom_ms? };
-        Some((one.partition, at_ms.saturating_add(headroom_ms)))
-    }))
 }
 
 fn counts(group: &str, policy: &ReadersPolicy) -> bool {

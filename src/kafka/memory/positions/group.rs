@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
-use tidemark_core::positions::{KnownPosition, LogBounds, Sighting, outlasts_its_offsets, step};
+use tidemark_core::positions::{
+    KnownPosition, LogBounds, NextExpiries, Sighting, outlasts_its_offsets, step,
+};
 use tidemark_core::retention::{LastPosition, PositionState, Reader, Reading, VanishCause};
 
 use super::{PolledPositions, PositionNews};
@@ -42,8 +44,7 @@ pub(super) struct GroupMemory {
     pub last_seen_ms: Option<i64>,
     /// A time before its newest commit, ms.
     pub committed_after_ms: Option<i64>,
-    /// By partition on which it is gone, from when on the limits in force may delete its next record, ms.
-    pub next_expires_ms: BTreeMap<i32, i64>,
+    pub expiries: NextExpiries,
 }
 
 /// What a poll shows of one group.
@@ -101,7 +102,7 @@ impl GroupMemory {
             self.committed_after_ms = None;
         }
         if has_moved {
-            self.next_expires_ms.clear();
+            self.expiries = NextExpiries::default();
             self.committed_after_ms = poll.former_poll_ms.or(self.committed_after_ms);
         }
         if has_commit {
@@ -138,10 +139,8 @@ impl GroupMemory {
                     .map_or(missing, |(seen, _)| seen),
             };
             let mut before = self.positions.remove(&partition);
-            // Only retention releases it. After a purge, or a lowering by others, it still wants the rest.
-            let expires_ms = self.next_expires_ms.get(&partition);
             if let Some(KnownPosition::Gone { next, .. }) = &mut before
-                && expires_ms.is_none_or(|ms| poll.topic.now_ms < *ms)
+                && !self.expiries.releases(partition, poll.topic.now_ms)
             {
                 *next = *next.start()..=log.start.max(*next.end());
             }

@@ -90,7 +90,7 @@ impl LastPositions {
                 .map(|times| (times.name.as_str(), times)),
         );
         let recalled = |name: &str| GroupMemory {
-            next_expires_ms: BTreeMap::new(),
+            expiries: Default::default(),
             positions: BTreeMap::new(),
             source: Source::Store,
             activity: Activity::Stopped,

@@ -10,7 +10,7 @@ const DAY: i64 = 86_400_000;
 /// It is retention that moves the log starts in these tests.
 fn all_expired(known: &mut LastPositions) -> &mut LastPositions {
     for group in known.groups.values_mut() {
-        group.next_expires_ms = group.positions.keys().map(|partition| (*partition, 0)).collect();
+        group.expiries.0 = group.positions.keys().map(|partition| (*partition, 0)).collect();
     }
     known
 }
