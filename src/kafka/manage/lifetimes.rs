@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::cluster::Cluster;
 use super::declarations::PolledTopics;
+use super::poller::side_by_side;
 use super::remember::UnsurveyedLosses;
 use crate::ClusterState;
 use crate::ages::{AgeWatch, DeclaredMaxAge};
@@ -25,6 +26,9 @@ use crate::topic::record::TopicRecord;
 use crate::topic::reported::LifetimeReport;
 use crate::topic::state::{TopicState, TopicStates};
 use crate::trim::{TrimRound, TrimmedTopic, TrimmedTopics, Trimmer};
+
+/// So few that the write intent of a change does not queue behind them.
+const MAX_CONCURRENT_STORES: usize = 8;
 
 /// What a valid Topic declares.
 #[derive(Debug)]
@@ -219,19 +223,23 @@ impl TrimController<'_> {
 
     /// Stores what is remembered of the topics of Topics. What fails is tried again with the next poll.
     pub async fn store(&self, topics: &PolledTopics) {
+        let mut stores = Vec::new();
         for (topic, managed) in topics {
-            if managed.lifecycle.guarded_for().is_none() || self.to_remember(topic, managed).is_none() {
-                continue;
+            if managed.lifecycle.guarded_for().is_some() && self.to_remember(topic, managed).is_some() {
+                stores.push(async move { Box::pin(self.store_topic(topic)).await });
             }
-            let Some(_lock) = self.cluster.try_lock(topic) else {
-                continue;
-            };
-            let mut managed = self.cluster.topics().record(topic);
-            let (Some(_), Some(remembered)) =
-                (managed.lifecycle.guarded_for(), self.to_remember(topic, &managed))
-            else {
-                continue;
-            };
+        }
+        side_by_side(stores, MAX_CONCURRENT_STORES).await;
+    }
+
+    async fn store_topic(&self, topic: &str) {
+        let Some(_lock) = self.cluster.try_lock(topic) else {
+            return;
+        };
+        let mut managed = self.cluster.topics().record(topic);
+        if managed.lifecycle.guarded_for().is_some()
+            && let Some(remembered) = self.to_remember(topic, &managed)
+        {
             managed.remembered = remembered;
             if let Err(error) = self.cluster.topics().store(topic, &managed).await {
                 tracing::warn!(topic, %error, "cannot store the positions of the readers of a topic");

@@ -132,7 +132,7 @@ impl Manager {
             }
         }
         let may_alter = !repairs.is_empty() && self.cluster.mode.manages();
-        side_by_side(repairs).await;
+        side_by_side(repairs, MAX_CONCURRENT_CHANGES).await;
         self.cluster.report_lowered_defaults();
         may_alter
     }
@@ -233,7 +233,7 @@ impl Manager {
                 .take_if(|_| !topics.contains_key(topic) || !now.state.topics.contains_key(topic));
         });
         let has_resumed = !resumed.is_empty();
-        side_by_side(resumed).await;
+        side_by_side(resumed, MAX_CONCURRENT_CHANGES).await;
         has_resumed
     }
 
@@ -272,11 +272,8 @@ impl Manager {
     }
 }
 
-async fn side_by_side(changes: Vec<impl Future<Output = ()>>) {
-    stream::iter(changes)
-        .buffer_unordered(MAX_CONCURRENT_CHANGES)
-        .collect()
-        .await
+pub(super) async fn side_by_side(changes: Vec<impl Future<Output = ()>>, limit: usize) {
+    stream::iter(changes).buffer_unordered(limit).collect().await
 }
 
 /// Whether the verdict on the pending change stays the same while no position, log or setting changes.
