@@ -233,7 +233,9 @@ impl TopicSurvey {
             true => String::new(),
             false => format!(" or raise {}", self.raise_advice_for(reader)),
         };
-        let restore = match reader.kind.is_group() && reader.positions.iter().any(|one| one.is_gone) {
+        let is_gone = reader.positions.iter().any(|one| one.is_gone);
+        let lacks_offsets = reader.required && reader.positions.iter().all(|one| one.position.is_none());
+        let restore = match reader.kind.is_group() && (is_gone || lacks_offsets) {
             true => {
                 "restore its offsets (tidemark explain ReaderVanished), or it may skip what is unread; then "
             }

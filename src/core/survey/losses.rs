@@ -74,6 +74,10 @@ impl fmt::Display for ReaderLoss {
         match (self.certain, self.records()) {
             (true, 1) => write!(formatter, "1 unread record ({first}) was deleted"),
             (true, count) => write!(formatter, "{count} unread records ({first}-{last}) were deleted"),
+            (false, 1) => write!(
+                formatter,
+                "1 record ({first}) was deleted that it may not have read"
+            ),
             (false, _) => write!(
                 formatter,
                 "up to {} records (offsets {first}-{last}) were deleted that it may not have read",
