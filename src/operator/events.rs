@@ -6,7 +6,7 @@ use tidemark_core::telemetry::text::truncated;
 use super::plan::ReconcilePlan;
 use crate::backend::storage::StorageError;
 use crate::resource::conditions::{
-    CAPACITY_OK, MAX_AGE_OK, READY, RECONCILING, RETENTION_APPLIED, STALLED, TRIM_ACTIVE,
+    CAPACITY_OK, MAX_AGE_OK, READY, RETENTION_APPLIED, TRIM_ACTIVE, without_advice,
 };
 use crate::resource::status::{Condition, TopicStatus};
 
@@ -156,10 +156,10 @@ pub(crate) fn beside(status: Option<&TopicStatus>, event: &TopicEvent) -> TopicE
     let is_repeated = message(RETENTION_APPLIED)
         .is_some_and(|whole| whole.starts_with(event.note.trim_end_matches('…')))
         && (event.warning || !event.note.contains("Warning: "));
-    let mut starts = [STALLED, RECONCILING, READY].into_iter().filter_map(message);
-    let start = starts.find(|start| is_repeated && !start.is_empty() && event.note.starts_with(*start));
+    let start = message(READY).map(|ready| without_advice(ready));
+    let start = start.filter(|start| is_repeated && !start.is_empty() && event.note.starts_with(start));
     TopicEvent {
-        note: start.unwrap_or(&event.note).clone(),
+        note: start.unwrap_or(&event.note).to_owned(),
         ..event.clone()
     }
 }

@@ -13,6 +13,7 @@ use tidemark_core::reason::{Progress, Reason};
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::spec_rules;
 use tidemark_core::telemetry::text;
+use tidemark_core::trim::list_readers;
 use tidemark_core::units;
 
 use super::plan::{
@@ -303,7 +304,8 @@ fn findings(facts: &Facts<'_>) -> Vec<Finding> {
         all.extend(kind.map(|kind| Finding {
             kind,
             state: ConditionStatus::True,
-            ..ready.clone()
+            reason: ready.reason,
+            message: blockers(facts, ready.reason).unwrap_or_else(|| ready.message.clone()),
         }));
     }
     let not_ready = (ready.state != ConditionStatus::True).then_some(ready.reason);
@@ -330,6 +332,14 @@ fn findings(facts: &Facts<'_>) -> Vec<Finding> {
     }
     all.extend(facts.own_topic().and_then(exposed));
     all
+}
+
+/// Who blocks a change. Tools that follow kstatus show only `Stalled`, so it names them and leaves the figures to `Ready`.
+fn blockers(facts: &Facts<'_>, reason: Reason) -> Option<String> {
+    let verdict = &facts.own_topic()?.pending.as_ref()?.verdict;
+    let readers = verdict.readers.iter().map(|one| (one.kind, one.name.as_str()));
+    (reason == Reason::SlowReader && !verdict.readers.is_empty())
+        .then(|| format!("waits for {}; see the condition Ready", list_readers(readers)))
 }
 
 /// The start of the message of `RetentionApplied`, which alone has the whole verdict.

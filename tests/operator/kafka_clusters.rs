@@ -459,12 +459,9 @@ fn a_pause_lets_others_lower(kube: &KubeApi, cluster: &Cluster) {
 
 fn each_condition_of_a_blocked_change_names_the_reader(kube: &KubeApi) {
     let conditions = topic(kube, "orders")["status"]["conditions"].to_string();
-    // Ready, Stalled and RetentionApplied.
-    assert_eq!(
-        conditions.matches("blocked: group billing").count(),
-        3,
-        "{conditions}"
-    );
+    let counts =
+        ["blocked: group billing", "waits for group billing"].map(|text| conditions.matches(text).count());
+    assert_eq!(counts, [2, 1], "{conditions}");
     assert!(!conditions.contains("orders: "), "{conditions}");
 }
 

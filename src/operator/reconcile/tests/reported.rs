@@ -76,7 +76,7 @@ async fn a_blocked_change_follows_its_readers_and_figures_wait_for_their_turn() 
     scene.reconcile().await;
     assert_eq!(readers(&scene), [("audit".to_owned(), Some(60))], "at once");
     let status = scene.topic.status.as_ref().expect("a status");
-    let message = &status.condition("Stalled").expect("a condition").message;
+    let message = &status.condition("RetentionApplied").expect("a condition").message;
     assert_eq!(message, "audit is at 60");
     scene.figures_after = Duration::ZERO;
     change(&scene, "audit", 70);
