@@ -337,6 +337,12 @@ impl World {
         if managed.as_ref().is_none_or(|managed| managed.owner.is_none()) {
             self.ledgers[topic].forgive();
         }
+        if managed
+            .as_ref()
+            .is_none_or(|managed| managed.guarded_for().is_none())
+        {
+            self.ledgers[topic].forget_polls();
+        }
         let now_ms = self.now_ms();
         match &managed {
             None => self.ledgers[topic].forget_positions(now_ms),

@@ -43,6 +43,8 @@ pub struct InFlight {
     checked_ms: Option<i64>,
     /// Whether only `onLoss: Allow` permits it.
     accepts_loss: bool,
+    /// Its process will not learn that it was carried out.
+    pub loses_response: bool,
 }
 
 /// A lowering that has overtaken a reader.
@@ -160,6 +162,7 @@ impl World {
             trim,
             checked_ms,
             accepts_loss,
+            loses_response: false,
         }
     }
 
@@ -373,7 +376,7 @@ pub fn arrive(
                     world.ledgers[topic].declare(terms);
                 }
             }
-            world.set_overrides(topic, after, author);
+            world.set_overrides(topic, after, author.filter(|_| !in_flight.loses_response));
             if let Some(owed) = owed {
                 let shared = Arc::clone(shared);
                 tokio::spawn(async move {

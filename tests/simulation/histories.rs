@@ -20,6 +20,32 @@ fn every_history_keeps_the_guarantee() {
     assert!(sums.iter().all(|sum| *sum > 0), "{findings}");
 }
 
+/// Each of these takes a path that fewer than one history in 100,000 takes.
+#[test]
+fn rare_histories_keep_the_guarantee() {
+    for (seed, what) in [
+        (
+            993_287_225_274,
+            "a truncated commit expires while polls are incomplete",
+        ),
+        (
+            993_287_218_459,
+            "another client repeats a part of a change that is being rolled back",
+        ),
+        (
+            993_287_211_371,
+            "another client limits a table after a lost response",
+        ),
+        (
+            993_287_260_692,
+            "only a required group counts at a delayed deletion",
+        ),
+        (993_287_236_675, "a group expires while no Topic owns its topic"),
+    ] {
+        play(Setup::traced(seed)).assert_sound(what);
+    }
+}
+
 #[test]
 fn a_seed_replays_its_history() {
     for seed in rounds(2, 20) {

@@ -116,7 +116,8 @@ impl SimulatedClient {
         let terms = self.world.lock().hand_over(self.process, topic, &write);
         let fault = self.connect(broker, true).await?;
         check_deadline()?;
-        let in_flight = self.world.lock().send(self.process, topic, terms, write);
+        let mut in_flight = self.world.lock().send(self.process, topic, terms, write);
+        in_flight.loses_response = fault == Some(Fault::ResponseLost);
         let delay = match fault {
             Some(Fault::Late(delay)) => delay,
             _ => Duration::ZERO,

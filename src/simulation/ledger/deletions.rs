@@ -139,6 +139,7 @@ impl Ledger {
             }
             let rules = self.rules_of_deletion.map(|rules| Terms {
                 spec: terms.spec,
+                required: [terms.required().next(), rules.required().next()],
                 ..rules
             });
             let all = std::iter::once(terms).chain(rules);

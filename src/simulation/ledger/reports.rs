@@ -319,6 +319,11 @@ impl Debt {
 }
 
 impl Ledger {
+    /// No manager polls the topic any more, so the next one has only what is stored, as after a restart.
+    pub fn forget_polls(&mut self) {
+        self.reports.polls.clear();
+    }
+
     /// Nothing guards the topic for a while.
     pub fn forgive(&mut self) {
         self.reports.debts.clear();
