@@ -75,6 +75,8 @@ fn a_release_is_installed_upgraded_rolled_back_and_uninstalled() {
         catch_up.replace("127.0.0.1:9092", &outside)
     ));
     assert!(read.starts_with("5\n6\n7\n8\n9\n10\n"), "{read}");
+    // The group stays the slowest reader until the engine's next sample, which may come before or after this.
+    let [applied, read] = [applied, read].map(|table| table.replace("billing", "       "));
     assert_shows(&applied, &read);
     assert_eq!((claim_uid(node), topic_ids(node)), before);
     an_uninstall_releases_topics_and_keeps_their_data(node);
