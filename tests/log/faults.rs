@@ -12,6 +12,7 @@ use tidemark_log::fs::files::DiskFiles;
 use tidemark_log::open_log::Durability;
 use tidemark_log::read::request::Isolation;
 use tidemark_log::record::batch;
+use tidemark_testkit::random::is_long;
 
 use crate::bench::*;
 
@@ -178,8 +179,10 @@ fn every_operation_failing_once_loses_nothing_that_was_acknowledged() {
         Effect::Torn(40),
         Effect::Torn(90),
     ];
-    for effect in effects {
-        for nth in 0..calls {
+    // Outside a long run, each call meets a third of the effects, of which one is torn.
+    let step = if is_long() { 1 } else { 3 };
+    for (index, effect) in effects.into_iter().enumerate() {
+        for nth in (0..calls).skip(index % step).step_by(step) {
             let mut script = Script::new(Durability::PageCache);
             script.files.inject(Fault::any(nth, effect));
             script.live();

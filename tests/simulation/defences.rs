@@ -38,7 +38,7 @@ fn without_agreement_a_deposed_coordinator_is_believed() {
         Defence::Agreement,
         &[Step::CutOff, Step::Reconnect],
         Breach::TrimmedUnread,
-        41,
+        641,
     );
 }
 
