@@ -559,8 +559,11 @@ fn java_of(release: Release, name: &str, archive: &str, plugins: Option<&Path>, 
 pub fn jvm(name: &str) -> Start {
     let logging = peers::source("tests/peers/kafka/log4j2.properties");
     Start::new(name, "java")
+        .arg(format!(
+            "-Xmx{}",
+            std::env::var("TIDEMARK_TEST_HEAP").as_deref().unwrap_or("512m")
+        ))
         .args([
-            "-Xmx512m",
             "-XX:+UseSerialGC",
             "-XX:TieredStopAtLevel=1",
             "-XX:-UsePerfData",
