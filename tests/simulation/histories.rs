@@ -41,6 +41,10 @@ fn rare_histories_keep_the_guarantee() {
             "only a required group counts at a delayed deletion",
         ),
         (993_287_236_675, "a group expires while no Topic owns its topic"),
+        (
+            22_544_523_272,
+            "a deposed coordinator answers a poll in which groups move",
+        ),
     ] {
         play(Setup::traced(seed)).assert_sound(what);
     }

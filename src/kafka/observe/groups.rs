@@ -298,12 +298,14 @@ impl ClusterGroups {
     }
 
     /// Whether a broker has not confirmed the poll, so that any of it may be out of date. A missing right is no
-    /// sign of that.
+    /// sign of that. If groups have moved, the brokers confirm other coordinators than those that answered.
     pub(crate) fn is_unconfirmed(&self) -> bool {
         let is_of_broker = |why: &ReadersIncomplete| {
             matches!(
                 why,
-                ReadersIncomplete::Broker { .. } | ReadersIncomplete::Coordinators(_)
+                ReadersIncomplete::Broker { .. }
+                    | ReadersIncomplete::Coordinators(_)
+                    | ReadersIncomplete::Moved
             )
         };
         self.incomplete
