@@ -39,7 +39,7 @@ fn a_group_that_vanishes_holds_trim_and_its_losses_count() {
         assert_eq!(simulation.log_start(0), 10);
         let lost = simulation.events(EventKind::RecordsLost).join("\n");
         assert!(
-            lost.contains("(offsets 2-2)") && lost.contains("up to 7 records (offsets 3-9)"),
+            lost.contains("1 record (2)") && lost.contains("up to 7 records (offsets 3-9)"),
             "{lost}"
         );
     });
