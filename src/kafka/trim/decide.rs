@@ -21,6 +21,7 @@ pub struct TrimLimits {
 /// What is known of a partition, in the order in which it was read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TrimmableLog {
+    pub limits: TrimLimits,
     /// Every counted reader has read the records below this offset.
     pub read_to: i64,
     pub log_start: i64,
@@ -65,53 +66,55 @@ impl TrimmableLog {
     /// Kafka searches only the first segment with a young timestamp, and answers −1 as well where its young
     /// records lie below the log start. So −1 counts only if the largest timestamp confirms it. That was read
     /// after the last stable offset, and so covers every record below it.
-    pub fn floor(&self, limits: TrimLimits) -> Option<i64> {
-        let is_all_old = !limits.tiered && self.largest_ms.is_some_and(|ms| ms < limits.young_from_ms);
+    pub fn floor(&self) -> Option<i64> {
+        let is_all_old =
+            !self.limits.tiered && self.largest_ms.is_some_and(|ms| ms < self.limits.young_from_ms);
         let by_timestamps = self
             .first_young
             .map(|young| young.offset)
             .or(is_all_old.then(|| self.end()));
         let floor = match (by_timestamps, self.seen_to) {
             (Some(floor), seen_to) => floor.min(seen_to.unwrap_or(floor)),
-            (None, seen_to) => seen_to.filter(|_| !limits.tiered)?,
+            (None, seen_to) => seen_to.filter(|_| !self.limits.tiered)?,
         };
         Some(floor.min(self.end()).max(self.log_start))
     }
 
     /// The last offset that would go if all records had timestamps.
-    pub fn last_to_go(&self, limits: TrimLimits) -> Option<i64> {
-        let below = self.position().min(self.floor(limits).unwrap_or(i64::MAX));
+    pub fn last_to_go(&self) -> Option<i64> {
+        let below = self.position().min(self.floor().unwrap_or(i64::MAX));
         (below > self.log_start).then_some(below - 1)
     }
 
     /// What stops trim, now or once it has got there, other than its readers.
-    pub fn stall(&self, limits: TrimLimits) -> Option<TrimStall> {
-        if let TrimStep::LeaveAlone(stall) = self.next_step(limits) {
+    pub fn stall(&self) -> Option<TrimStall> {
+        if let TrimStep::LeaveAlone(stall) = self.next_step() {
             return Some(stall);
         }
-        let floor = self.floor(limits)?;
+        let floor = self.floor()?;
         let young = self.first_young;
         let is_open = floor == self.last_stable && floor < self.high_watermark && self.read_to >= floor;
         if is_open && young.is_none_or(|young| young.offset > floor) {
             return Some(TrimStall::OpenTransaction);
         }
         let young = young.filter(|young| young.offset < self.position())?;
-        (young.timestamp_ms? > limits.future_from_ms).then_some(TrimStall::FutureTimestamp)
+        (young.timestamp_ms? > self.limits.future_from_ms).then_some(TrimStall::FutureTimestamp)
     }
 
-    pub fn next_step(&self, limits: TrimLimits) -> TrimStep {
+    pub fn next_step(&self) -> TrimStep {
         let position = self.position();
         if position <= self.log_start {
             return TrimStep::Nothing;
         }
-        let Some(floor) = self.floor(limits) else {
+        let Some(floor) = self.floor() else {
             return TrimStep::LeaveAlone(TrimStall::AgeUnknown);
         };
         let below = position.min(floor);
         if below <= self.log_start {
             return TrimStep::Nothing;
         }
-        let Some(kept_from_ms) = limits.kept_from_ms.filter(|_| position < self.high_watermark) else {
+        let has_unread = position < self.high_watermark;
+        let Some(kept_from_ms) = self.limits.kept_from_ms.filter(|_| has_unread) else {
             return TrimStep::DeleteBelow(below);
         };
         // The first young record stays, and is younger than all that go: the time rule stops where it did.

@@ -65,7 +65,7 @@ pub async fn examine(
     );
     let limit = FetchLimit::brief(client);
     note_unstamped(&limit, candidates, &mut facts).await;
-    note_next_batches(&limit, candidates, &mut facts).await;
+    note_next_batches(&limit, &mut facts).await;
     let sized = candidates.iter().filter_map(|(key, TrimCandidate { log, .. })| {
         Some(SizedLog {
             key: key.clone(),
@@ -78,13 +78,21 @@ pub async fn examine(
     let sized = sized.collect();
     let deleted = Box::pin(deleted_bytes(&limit, Replicas::Leaders, sized)).await;
     let examined = |(key, facts): (TopicPartition, Result<TrimmableLog, ClusterError>)| {
-        let limits = candidates.get(&key)?.limits;
         let bytes = sizes
             .largest(&key)
             .map(|bytes| bytes - deleted.get(&key).copied().unwrap_or(0));
-        Some((key, facts.map(|facts| conclude(&facts, limits, bytes))))
+        (key, facts.map(|facts| conclude(&facts, bytes)))
     };
-    facts.into_iter().filter_map(examined).collect()
+    facts.into_iter().map(examined).collect()
+}
+
+/// The partitions of which every answer has come.
+fn known(
+    facts: &Answers<TopicPartition, TrimmableLog>,
+) -> impl Iterator<Item = (&TopicPartition, &TrimmableLog)> {
+    facts
+        .iter()
+        .filter_map(|(key, facts)| Some((key, facts.as_ref().ok()?)))
 }
 
 /// Fetches the last batch that would go, where its time of arrival does not show that it is old. Beyond the
@@ -94,45 +102,30 @@ async fn note_unstamped(
     candidates: &BTreeMap<TopicPartition, TrimCandidate>,
     facts: &mut Answers<TopicPartition, TrimmableLog>,
 ) {
-    let doubted = facts.iter().filter_map(|(key, facts)| {
-        let (facts, candidate) = (facts.as_ref().ok()?, candidates.get(key)?);
-        let last = facts.last_to_go(candidate.limits)?;
-        (last >= candidate.seen_to || facts.floor(candidate.limits).is_none())
-            .then(|| (key.clone(), last..last + 1))
-    });
-    let doubted: Vec<_> = doubted.collect();
-    let fetched = next_batches(limit, doubted.clone()).await;
-    let mut unfetched = Vec::new();
-    for (key, last) in doubted.into_iter().filter(|(key, _)| !fetched.contains_key(key)) {
-        let known = facts.get(&key).and_then(|facts| facts.as_ref().ok());
-        let floor = known
-            .zip(candidates.get(&key))
-            .and_then(|(facts, one)| facts.floor(one.limits));
-        unfetched.push((key, floor.map_or(last.start, |floor| floor - 1)));
+    let seen_to = |key: &TopicPartition| candidates.get(key).map_or(0, |candidate| candidate.seen_to);
+    let (mut doubted, mut searched) = (Vec::new(), Vec::new());
+    for (key, facts) in known(facts) {
+        if let Some(last) = facts.last_to_go()
+            && (last >= seen_to(key) || facts.floor().is_none())
+        {
+            doubted.push((key.clone(), last..last + 1));
+            searched.push((key.clone(), facts.floor().map_or(last, |floor| floor - 1)));
+        }
     }
-    for (key, found) in milestones(limit.client, candidates, unfetched).await {
-        if let (Some(Ok(facts)), Some(candidate)) = (facts.get_mut(&key), candidates.get(&key)) {
-            let old = found.filter(|found| found.timestamp_ms < candidate.limits.young_from_ms);
-            facts.seen_to = Some(old.map_or(0, |old| old.offset + 1).max(candidate.seen_to));
+    let fetched = next_batches(limit, doubted).await;
+    searched.retain(|(key, _)| !fetched.contains_key(key));
+    for (key, found) in milestones(limit.client, facts, searched).await {
+        if let Some(Ok(facts)) = facts.get_mut(&key) {
+            let old = found.filter(|found| found.timestamp_ms < facts.limits.young_from_ms);
+            facts.seen_to = Some(old.map_or(0, |old| old.offset + 1).max(seen_to(&key)));
         }
     }
     for (key, last) in fetched {
-        let (Some(facts), Some(candidate)) = (facts.get_mut(&key), candidates.get(&key)) else {
-            continue;
-        };
-        match (facts, last) {
-            (
-                _,
-                Ok(
-                    NextBatch::Nothing
-                    | NextBatch::Data {
-                        max_timestamp: 0.., ..
-                    },
-                ),
-            )
-            | (Err(_), _) => {}
-            (facts, Err(error)) if !error.is_denied() => *facts = Err(error),
-            (Ok(facts), _) => facts.seen_to = Some(candidate.seen_to),
+        match (facts.get_mut(&key), last) {
+            (None | Some(Err(_)), _) | (_, Ok(NextBatch::Nothing)) => {}
+            (_, Ok(NextBatch::Data { max_timestamp, .. })) if max_timestamp >= 0 => {}
+            (Some(facts), Err(error)) if !error.is_denied() => *facts = Err(error),
+            (Some(Ok(facts)), _) => facts.seen_to = Some(seen_to(&key)),
         }
     }
 }
@@ -140,15 +133,12 @@ async fn note_unstamped(
 /// Fetches the batches that readers read next, where those matter. Beyond the `limit`, a search finds an earlier record.
 async fn note_next_batches(
     limit: &FetchLimit<'_, impl ClusterClient>,
-    candidates: &BTreeMap<TopicPartition, TrimCandidate>,
     facts: &mut Answers<TopicPartition, TrimmableLog>,
 ) {
-    let unread = facts.iter().filter_map(|(key, facts)| {
-        let facts = facts.as_ref().ok()?;
-        needs_next(facts, candidates.get(key)?.limits)
-            .then(|| (key.clone(), facts.position()..facts.high_watermark))
-    });
-    let unread: Vec<_> = unread.collect();
+    let unread = known(facts)
+        .filter(|(_, facts)| needs_next(facts))
+        .map(|(key, facts)| (key.clone(), facts.position()..facts.high_watermark))
+        .collect();
     for (key, next) in next_batches(limit, unread).await {
         match (facts.get_mut(&key), next) {
             (Some(Ok(facts)), Ok(next)) => facts.next = Some(next),
@@ -156,22 +146,16 @@ async fn note_next_batches(
             _ => {}
         }
     }
-    let is_open = |key: &TopicPartition, facts: &TrimmableLog| {
-        candidates
-            .get(key)
-            .is_some_and(|one| facts.next_step(one.limits) == TrimStep::Peek)
-    };
-    let unfetched = facts.iter().filter_map(|(key, facts)| {
-        let facts = facts.as_ref().ok()?;
-        is_open(key, facts).then(|| (key.clone(), facts.position()))
-    });
-    let unfetched = unfetched.collect();
-    for (key, milestone) in milestones(limit.client, candidates, unfetched).await {
+    let unfetched = known(facts)
+        .filter(|(_, facts)| facts.next_step() == TrimStep::Peek)
+        .map(|(key, facts)| (key.clone(), facts.position()))
+        .collect();
+    for (key, milestone) in milestones(limit.client, facts, unfetched).await {
         if let Some(entry) = facts.get_mut(&key)
             && let Ok(facts) = entry
         {
             facts.milestone = milestone;
-            if is_open(&key, facts) {
+            if facts.next_step() == TrimStep::Peek {
                 *entry = Err(limit.error());
             }
         }
@@ -181,38 +165,36 @@ async fn note_next_batches(
 /// Searches each partition afresh for the last milestone at or before an offset.
 async fn milestones(
     client: &impl ClusterClient,
-    candidates: &BTreeMap<TopicPartition, TrimCandidate>,
+    facts: &Answers<TopicPartition, TrimmableLog>,
     offsets: Vec<(TopicPartition, i64)>,
 ) -> Vec<(TopicPartition, Option<Milestone>)> {
     let (mut wanted, mut latest_ms) = (Wanted::new(), 0);
     for (key, offset) in &offsets {
-        if let Some(candidate) = candidates.get(key) {
-            wanted.insert(key.clone(), ([*offset].into(), candidate.log.high_watermark));
-            latest_ms = candidate.limits.future_from_ms.max(latest_ms);
+        if let Some(Ok(facts)) = facts.get(key) {
+            wanted.insert(key.clone(), ([*offset].into(), facts.high_watermark));
+            latest_ms = facts.limits.future_from_ms.max(latest_ms);
         }
     }
     let mut timelines = Timelines::default();
     Box::pin(timelines.search(client, wanted, latest_ms, PRECISION)).await;
-    let found = offsets
-        .into_iter()
-        .map(|(key, offset)| (timelines.before(&key, offset), key));
-    found.map(|(milestone, key)| (key, milestone)).collect()
+    let found = |(key, offset): (TopicPartition, i64)| (key.clone(), timelines.before(&key, offset));
+    offsets.into_iter().map(found).collect()
 }
 
-fn needs_next(facts: &TrimmableLog, limits: TrimLimits) -> bool {
+fn needs_next(facts: &TrimmableLog) -> bool {
     let position = facts.position();
-    let is_behind = facts.floor(limits).is_some_and(|floor| position < floor);
-    facts.next_step(limits) == TrimStep::Peek || (is_behind && facts.high_watermark - position <= MAX_MARKERS)
+    let is_behind = facts.floor().is_some_and(|floor| position < floor);
+    facts.next_step() == TrimStep::Peek || (is_behind && facts.high_watermark - position <= MAX_MARKERS)
 }
 
-fn conclude(facts: &TrimmableLog, limits: TrimLimits, bytes: Option<i64>) -> ExaminedPartition {
-    let mut floor = facts.floor(limits).unwrap_or(facts.log_start);
+fn conclude(facts: &TrimmableLog, bytes: Option<i64>) -> ExaminedPartition {
+    let mut floor = facts.floor().unwrap_or(facts.log_start);
     if facts.next == Some(NextBatch::Nothing) {
         floor = floor.min(facts.position());
     }
     ExaminedPartition {
-        step: facts.next_step(limits),
-        stall: facts.stall(limits),
+        step: facts.next_step(),
+        stall: facts.stall(),
         floor,
         record_bytes: bytes
             .map(|bytes| bytes as f64 / (facts.high_watermark - facts.log_start).max(1) as f64),
@@ -239,6 +221,7 @@ async fn read_facts(
     let mut largest = client.list_offsets(&doubted).await;
     let mut facts = |key: &TopicPartition, candidate: &TrimCandidate| {
         Ok(TrimmableLog {
+            limits: candidate.limits,
             read_to: candidate.read_to,
             log_start: candidate.log.log_start,
             high_watermark: candidate.log.high_watermark,

@@ -110,11 +110,9 @@ impl TrimMemory {
                 .map(|term| term.epoch);
             let memory = self.partitions.entry(partition).or_default();
             let former = std::mem::replace(&mut memory.leader_epoch, epoch);
-            elected.extend(
-                former
-                    .filter(|_| former != epoch)
-                    .map(|former| (partition, former)),
-            );
+            if former != epoch {
+                elected.extend(former.map(|former| (partition, former)));
+            }
         }
         elected
     }
@@ -138,7 +136,12 @@ impl TrimMemory {
         let settings = self.known_settings();
         let headroom_ms = settings.map_or(i64::MAX, |settings| readers.declared.headroom_ms(settings));
         let is_complete = readers.incomplete().is_none();
-        for (partition, log) in readers.logs() {
+        let logs = readers.logs();
+        let ends: Option<Vec<i64>> = logs
+            .iter()
+            .map(|(_, log)| Some(log.as_ref().ok()?.high_watermark))
+            .collect();
+        for (partition, log) in logs {
             let memory = self.partitions.entry(partition).or_default();
             memory.least = match log {
                 Ok(log) if is_complete => readers.least(partition, log.high_watermark),
@@ -149,20 +152,13 @@ impl TrimMemory {
                 .window
                 .observe(now.monotonic_ms, Some(memory.least), headroom_ms);
         }
-        let ends: Option<Vec<i64>> = readers
-            .logs()
-            .into_iter()
-            .map(|(_, log)| Some(log.ok()?.high_watermark))
-            .collect();
         if let Some(offsets) = ends {
-            self.arrivals.observe(
-                LogEnds {
-                    epochs: Vec::new(),
-                    at_ms: now.monotonic_ms,
-                    offsets,
-                },
-                self.basis.0.older_than_ms,
-            );
+            let ends = LogEnds {
+                epochs: Vec::new(),
+                at_ms: now.monotonic_ms,
+                offsets,
+            };
+            self.arrivals.observe(ends, self.basis.0.older_than_ms);
         }
         self.polls += 1;
     }

@@ -60,6 +60,8 @@ pub struct TrimRound(BTreeMap<Arc<str>, TopicRound>);
 struct TopicRound {
     /// By partition.
     deletions: BTreeMap<i32, Range<i64>>,
+    /// Those of the deletions that the leaders have carried out.
+    trimmed: BTreeMap<i32, Range<i64>>,
     /// The first partition that failed.
     failure: Option<(i32, ClusterError)>,
     /// The partitions that have no position that counts yet: nothing of them is deleted.
@@ -326,7 +328,6 @@ impl Trimmer {
             .filter(|topic| !admitted.contains(topic))
             .for_each(|topic| self.outdate(topic));
         round.retain(|topic, _| admitted.contains(topic));
-        let mut trimmed: BTreeMap<Arc<str>, BTreeMap<i32, Range<i64>>> = BTreeMap::new();
         for (key, deleted) in deleted {
             let Some(round) = round.get_mut(&key.topic) else {
                 continue;
@@ -336,10 +337,7 @@ impl Trimmer {
                     if let Some(mut memory) = self.memory(&key.topic) {
                         memory.partitions.entry(key.partition).or_default().trimmed_to = offsets.end;
                     }
-                    trimmed
-                        .entry(key.topic)
-                        .or_default()
-                        .insert(key.partition, offsets.clone());
+                    round.trimmed.insert(key.partition, offsets.clone());
                 }
                 (Ok(()), None) => {}
                 (Err(WriteError::Failed(ChangeError::Cluster(error))), _) => round.fail(key.partition, error),
@@ -349,7 +347,7 @@ impl Trimmer {
         let mut records = Vec::new();
         for (topic, round) in round {
             if let Some(mut counters) = self.topics.part(&topic, |state| state.trim_counters.as_mut()) {
-                let offsets = trimmed.get(&topic).into_iter().flat_map(BTreeMap::values);
+                let offsets = round.trimmed.values();
                 counters.records += offsets.map(|one| one.end.abs_diff(one.start)).sum::<u64>();
                 if round.is_active && round.failure.is_none() {
                     counters.healthy_at_ms = now_ms;
@@ -358,10 +356,10 @@ impl Trimmer {
             if let Some(mut memory) = self.memory(&topic) {
                 memory.end_round(round.failure, round.is_active.then_some(now_ms));
             }
-            if let Some(partitions) = trimmed.remove(&topic) {
+            if !round.trimmed.is_empty() {
                 let record = TrimRecord {
                     older_than_ms: round.older_than_ms,
-                    partitions,
+                    partitions: round.trimmed,
                     readers: round.readers,
                 };
                 tracing::info!(%topic, "{record}");
@@ -463,15 +461,13 @@ fn add_candidates(
             round.waiting.insert(partition);
             readers.least(partition, log.high_watermark)
         });
-        candidates.insert(
-            TopicPartition::new(readers.topic, partition),
-            TrimCandidate {
-                log,
-                read_to,
-                seen_to: memory.seen_to(partition, now),
-                limits,
-            },
-        );
+        let candidate = TrimCandidate {
+            log,
+            read_to,
+            seen_to: memory.seen_to(partition, now),
+            limits,
+        };
+        candidates.insert(TopicPartition::new(readers.topic, partition), candidate);
     }
     round
 }

@@ -134,16 +134,13 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         for (partition, log) in readers.logs() {
             match log {
                 Ok(log) if log.log_start < log.high_watermark => {
-                    let read_to = readers.least(partition, log.high_watermark);
-                    candidates.insert(
-                        TopicPartition::new(topic, partition),
-                        TrimCandidate {
-                            log,
-                            read_to,
-                            seen_to: 0,
-                            limits,
-                        },
-                    );
+                    let candidate = TrimCandidate {
+                        log,
+                        read_to: readers.least(partition, log.high_watermark),
+                        seen_to: 0,
+                        limits,
+                    };
+                    candidates.insert(TopicPartition::new(topic, partition), candidate);
                 }
                 Ok(_) => {}
                 Err(error) => failure = Some((partition, error)),

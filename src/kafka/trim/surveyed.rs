@@ -33,20 +33,11 @@ fn add_kept_bytes(topic: &mut TopicSurvey, readers: &TrimReaders<'_>, memory: &T
     for reader in &mut topic.readers {
         for position in &mut reader.positions {
             let at = findings.binary_search_by_key(&position.partition, |found| found.trim.partition);
-            let mut found = at
-                .ok()
-                .and_then(|at| findings.get(at))
-                .into_iter()
-                .flat_map(|found| &found.readers);
-            let found = found.find(|found| found.kind == reader.kind && found.name == reader.name);
+            let mut kept = at.ok().into_iter().flat_map(|at| &findings[at].readers);
+            let found = kept.find(|found| found.kind == reader.kind && found.name == reader.name);
             // Aborted records, and what a doubt about a mirror keeps, are nothing that it has to catch up with.
-            position.kept_bytes = found.map(|found| {
-                if position.lag == Some(0) {
-                    0
-                } else {
-                    found.kept_bytes
-                }
-            });
+            let has_read_all = position.lag == Some(0);
+            position.kept_bytes = found.map(|found| if has_read_all { 0 } else { found.kept_bytes });
         }
     }
 }

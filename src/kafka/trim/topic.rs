@@ -63,14 +63,12 @@ impl TrimmedTopic {
     /// The facts of deleting the records of each partition `below` an offset, by the positions of a poll.
     pub(crate) fn facts(&self, state: &ClusterState, topic: &Arc<str>, below: &BTreeMap<i32, i64>) -> Facts {
         let cuts = below.iter().map(|(&partition, &below)| {
-            let log = state.logs.get(&TopicPartition::new(topic, partition));
             // No position lies within a log that is unknown.
-            let log = log.and_then(|log| log.as_ref().ok());
-            let (log_start, log_end) = log.map_or((0, 0), |log| (log.log_start, log.high_watermark));
+            let log = state.offsets(topic, partition).unwrap_or(0..0);
             PartitionCut {
                 partition,
-                log_start,
-                log_end,
+                log_start: log.start,
+                log_end: log.end,
                 below,
             }
         });
@@ -211,24 +209,14 @@ impl<'a> TrimReaders<'a> {
 
     /// Each partition with its log, or why that is unknown.
     pub fn logs(&self) -> Vec<(i32, Result<LogOffsets, ClusterError>)> {
-        let partitions = self
-            .state
-            .metadata(self.topic)
-            .into_iter()
-            .flat_map(|found| found.partitions.keys());
-        let log = |partition: i32| {
-            self.state
-                .logs
-                .get(&TopicPartition::new(self.topic, partition))
-                .cloned()
+        let metadata = self.state.metadata(self.topic).into_iter();
+        let with_log = |&partition: &i32| {
+            let log = self.state.logs.get(&TopicPartition::new(self.topic, partition));
+            (partition, log.cloned().unwrap_or_else(|| Err(leader_changed())))
         };
-        partitions
-            .map(|partition| {
-                (
-                    *partition,
-                    log(*partition).unwrap_or_else(|| Err(leader_changed())),
-                )
-            })
+        metadata
+            .flat_map(|found| found.partitions.keys())
+            .map(with_log)
             .collect()
     }
 
@@ -246,39 +234,28 @@ impl<'a> TrimReaders<'a> {
 
     /// Why the topic may be another one than the resource means.
     pub fn mistaken(&self) -> Option<TrimObstacle> {
-        let id = match self.state.topics.get(self.topic) {
-            Some(Ok(metadata)) => metadata.id,
+        let (reason, cause) = match self.state.topics.get(self.topic) {
+            None => (
+                Reason::Progressing,
+                "the topic has not been polled yet".to_owned(),
+            ),
             Some(Err(_)) if self.state.lacks(self.topic) => {
-                return Some(TrimObstacle::new(
-                    Reason::TopicMissing,
-                    "the topic does not exist",
-                ));
+                (Reason::TopicMissing, "the topic does not exist".to_owned())
             }
-            Some(Err(error)) => {
-                return Some(TrimObstacle::new(
-                    error.reason(),
-                    format!("the topic cannot be described: {error}"),
-                ));
+            Some(Err(error)) => (error.reason(), format!("the topic cannot be described: {error}")),
+            Some(Ok(metadata)) if metadata.id.is_nil() => {
+                let cause = "the cluster has no topic ids, so another topic of this name could be trimmed";
+                (Reason::Unsupported, cause.to_owned())
             }
-            None => {
-                return Some(TrimObstacle::new(
-                    Reason::Progressing,
-                    "the topic has not been polled yet",
-                ));
+            Some(Ok(metadata)) => {
+                let id = format_id(metadata.id);
+                let other_id = self.declared.recorded_id.as_ref().filter(|known| **known != id)?;
+                let recorded = text::name(other_id);
+                let cause = format!("the topic has the id {id}, and its resource has recorded {recorded}");
+                (Reason::IdentityMismatch, cause)
             }
         };
-        if id.is_nil() {
-            let cause = "the cluster has no topic ids, so another topic of this name could be trimmed";
-            return Some(TrimObstacle::new(Reason::Unsupported, cause));
-        }
-        let (id, recorded) = (format_id(id), self.declared.recorded_id.as_ref()?);
-        (id != *recorded).then(|| {
-            let cause = format!(
-                "the topic has the id {id}, and its resource has recorded {}",
-                text::name(recorded)
-            );
-            TrimObstacle::new(Reason::IdentityMismatch, cause)
-        })
+        Some(TrimObstacle::new(reason, cause))
     }
 
     /// Why a reader may be missing.

@@ -10,6 +10,7 @@ const LIMITS: TrimLimits = TrimLimits {
 /// Offsets 10 to 99, young from 60 on.
 fn log(read_to: i64) -> TrimmableLog {
     TrimmableLog {
+        limits: LIMITS,
         read_to,
         log_start: 10,
         high_watermark: 100,
@@ -42,7 +43,7 @@ fn the_lesser_of_position_and_floor_goes_without_a_fetch_where_the_floor_is_less
         (60, TrimStep::DeleteBelow(60)),
         (100, TrimStep::DeleteBelow(60)),
     ] {
-        assert_eq!(log(read_to).next_step(LIMITS), step, "{read_to}");
+        assert_eq!(log(read_to).next_step(), step, "{read_to}");
     }
 }
 
@@ -56,17 +57,11 @@ fn the_next_batch_must_outlast_the_headroom() {
         (Some(NextBatch::Unknown), shields),
         (Some(NextBatch::Nothing), TrimStep::DeleteBelow(25)),
     ] {
-        assert_eq!(
-            TrimmableLog { next, ..log(25) }.next_step(LIMITS),
-            step,
-            "{next:?}"
-        );
+        assert_eq!(TrimmableLog { next, ..log(25) }.next_step(), step, "{next:?}");
     }
-    let unlimited = TrimLimits {
-        kept_from_ms: None,
-        ..LIMITS
-    };
-    assert_eq!(log(25).next_step(unlimited), TrimStep::DeleteBelow(25));
+    let mut unlimited = log(25);
+    unlimited.limits.kept_from_ms = None;
+    assert_eq!(unlimited.next_step(), TrimStep::DeleteBelow(25));
 }
 
 #[test]
@@ -77,16 +72,12 @@ fn no_young_record_counts_only_with_an_old_largest_timestamp() {
         largest_ms,
         ..log(100)
     };
-    assert_eq!(facts(Some(999)).next_step(LIMITS), TrimStep::DeleteBelow(100));
-    assert_eq!(facts(Some(1_000)).next_step(LIMITS), unknown);
-    assert_eq!(facts(None).next_step(LIMITS), unknown);
-    assert_eq!(
-        facts(Some(999)).next_step(TrimLimits {
-            tiered: true,
-            ..LIMITS
-        }),
-        unknown
-    );
+    assert_eq!(facts(Some(999)).next_step(), TrimStep::DeleteBelow(100));
+    assert_eq!(facts(Some(1_000)).next_step(), unknown);
+    assert_eq!(facts(None).next_step(), unknown);
+    let mut tiered = facts(Some(999));
+    tiered.limits.tiered = true;
+    assert_eq!(tiered.next_step(), unknown);
 }
 
 #[test]
@@ -96,7 +87,7 @@ fn an_open_transaction_stays() {
         next: next(900),
         ..log(100)
     };
-    assert_eq!(facts.next_step(LIMITS), TrimStep::DeleteBelow(40));
+    assert_eq!(facts.next_step(), TrimStep::DeleteBelow(40));
 }
 
 #[test]
@@ -107,8 +98,8 @@ fn records_without_a_timestamp_go_once_they_have_been_seen_for_long_enough() {
             seen_to: Some(seen_to),
             ..log(100)
         };
-        assert_eq!(facts(0).next_step(LIMITS), TrimStep::Nothing);
-        assert_eq!(facts(30).next_step(LIMITS), TrimStep::DeleteBelow(30));
+        assert_eq!(facts(0).next_step(), TrimStep::Nothing);
+        assert_eq!(facts(30).next_step(), TrimStep::DeleteBelow(30));
     }
 }
 
@@ -123,7 +114,7 @@ fn without_the_next_batch_a_record_that_outlasts_the_headroom_stays() {
     ] {
         let milestone = Some(Milestone { offset, timestamp_ms });
         assert_eq!(
-            TrimmableLog { milestone, ..log(25) }.next_step(LIMITS),
+            TrimmableLog { milestone, ..log(25) }.next_step(),
             step,
             "{milestone:?}"
         );
