@@ -5,8 +5,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{
     DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy, SettingChange, Verdict,
 };
-use tidemark_core::decision::Fate;
-use tidemark_core::decision::{Action, Alteration, Facts, TableLoss, decide};
+use tidemark_core::decision::{Action, Alteration, Facts, Fate, TableLoss, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::TableChange;
 use tidemark_core::settings::Overrides;
@@ -62,8 +61,7 @@ impl<'a> KnownSpec<'a> {
 
     fn facts(self, state: &ClusterState, topic: &'a str) -> SpecFacts<'a> {
         let managed = self.managed;
-        let metadata = state.topics.get(topic).and_then(|found| found.as_ref().ok());
-        let current = metadata.map(|metadata| CurrentTopic {
+        let current = state.metadata(topic).map(|metadata| CurrentTopic {
             owner: managed.owner.as_ref(),
             retained_for: managed.retained_for.as_ref(),
             partitions: i32::try_from(metadata.partitions.len()).unwrap_or(i32::MAX),
@@ -95,6 +93,22 @@ pub fn replicas(metadata: &TopicMetadata) -> Option<i16> {
         .values()
         .map(|partition| partition.replicas.len());
     i16::try_from(counts.min()?).ok()
+}
+
+/// The number of partitions; 0 for a topic that is missing or cannot be looked up.
+pub(crate) fn partition_count(state: &ClusterState, topic: &str) -> usize {
+    state.metadata(topic).map_or(0, |found| found.partitions.len())
+}
+
+/// The request that creates a topic as it is declared.
+pub(crate) fn new_topic(topic: &str, desired: &DesiredTopic) -> NewTopic {
+    let config = desired.config.clone().into_iter();
+    NewTopic {
+        name: topic.to_owned(),
+        partitions: desired.partitions,
+        config: config.map(|(key, value)| (key, Some(value))).collect(),
+        made_by: None,
+    }
 }
 
 /// Whether the cluster has no such topic. One that cannot be looked up is not missing.
@@ -154,14 +168,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         desired: &DesiredTopic,
     ) -> Result<Verdict, PlanError> {
         let planned = Box::pin(self.plan_readable(topic, known, desired)).await;
-        planned.or_else(|error| {
-            self.in_doubt(
-                topic,
-                Action::Alter(Alteration::default()),
-                &desired.readers,
-                error,
-            )
-        })
+        let action = Action::Alter(Alteration::default());
+        planned.or_else(|error| self.in_doubt(topic, action, &desired.readers, error))
     }
 
     /// The verdict that blocks an action whose topic cannot be checked now. It hides no other topic's, as an error would.
@@ -245,10 +253,9 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let checked = self.facts(topic, CheckedChange::Proposed(&edits), &policy).await;
         let checked = checked.map(|mut facts| {
             facts.former_min_age_ms = known.managed.readers.min_age_ms.filter(|_| known.has_policies);
-            facts.logs.table_loss = facts
-                .logs
-                .table_loss
-                .or(is_table.then_some(TableLoss::AfterCompaction));
+            if is_table {
+                facts.logs.table_loss.get_or_insert(TableLoss::AfterCompaction);
+            }
             verdict_on(&decide(facts), self.state)
         });
         let checked = checked.or_else(|error| {
@@ -261,10 +268,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             self.in_doubt(topic, action, &policy, error)
         });
         let mut verdict = self.validated((topic, &edits), (&policy, known), checked).await?;
-        let count = self
-            .state
-            .metadata(topic)
-            .map_or(0, |found| found.partitions.len());
+        let count = partition_count(self.state, topic);
         if !known.is_applied_by_others
             && usize::try_from(review.partitions).is_ok_and(|wanted| wanted > count)
             && let Some(error) = self.lacking(ChangeRequest::CreatePartitions).await
@@ -288,10 +292,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         topic: &Arc<str>,
         partitions: i32,
     ) -> Result<Option<String>, ClusterError> {
-        let count = self
-            .state
-            .metadata(topic)
-            .map_or(0, |found| found.partitions.len());
+        let count = partition_count(self.state, topic);
         if usize::try_from(partitions).unwrap_or(0) <= count {
             return Ok(None);
         }
@@ -325,38 +326,20 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         change: CheckedChange<'_>,
         policy: &ReadersPolicy,
     ) -> Result<Facts, PlanError> {
-        let mut facts = Box::pin(gather(
-            self.client,
-            self.state,
-            (topic, change),
-            policy,
-            self.now_ms,
-        ))
-        .await?;
+        let gathered = gather(self.client, self.state, (topic, change), policy, self.now_ms);
+        let mut facts = Box::pin(gathered).await?;
         if matches!(change, CheckedChange::Proposed(_)) {
             self.count_whole_segments(topic, &mut facts).await;
         }
-        if facts
-            .readers
-            .listed
-            .iter()
-            .all(|reader| reader.behind_ms.is_none())
-        {
+        let listed = &facts.readers.listed;
+        if listed.iter().all(|reader| reader.behind_ms.is_none()) {
             Box::pin(describe_readers(self.client, self.state, &mut facts, self.now_ms)).await;
         }
         Ok(facts)
     }
 
     async fn creation(&self, topic: &str, desired: &DesiredTopic, known: KnownSpec<'_>) -> Verdict {
-        let config = desired.config.iter();
-        let new = NewTopic {
-            name: topic.to_owned(),
-            partitions: desired.partitions,
-            config: config
-                .map(|(key, value)| (key.clone(), Some(value.clone())))
-                .collect(),
-            made_by: None,
-        };
+        let new = new_topic(topic, desired);
         let mut verdict = spec_rules::would_be_created(topic, desired.partitions);
         match self.client.validate_topic(&new, desired.replicas).await {
             Ok(()) => {}

@@ -208,25 +208,14 @@ fn as_survey(state: &ClusterState, mut lags: Vec<ReaderLag>) -> Survey {
             };
             PartitionSurvey::new(partition, Ok(offsets))
         });
-        topics.insert(
-            name,
-            TopicSurvey {
-                partitions: partitions.collect(),
-                ..TopicSurvey::new(name)
-            },
-        );
+        let topic = topics.entry(name).or_insert(TopicSurvey::new(name));
+        topic.partitions = partitions.collect();
     }
-    lags.sort_by(|one, other| {
-        (&one.topic, one.kind, &one.reader).cmp(&(&other.topic, other.kind, &other.reader))
-    });
-    let is_same = |one: &ReaderLag, other: &ReaderLag| {
-        (&one.topic, one.kind, &one.reader) == (&other.topic, other.kind, &other.reader)
-    };
-    for of_reader in lags.chunk_by(is_same) {
-        let Some((first, topic)) = of_reader
-            .first()
-            .and_then(|lag| Some((lag, topics.get_mut(&*lag.topic)?)))
-        else {
+    let reader = |lag: &ReaderLag| (Arc::clone(&lag.topic), lag.kind, Arc::clone(&lag.reader));
+    lags.sort_by_key(reader);
+    for of_reader in lags.chunk_by(|one, other| reader(one) == reader(other)) {
+        let first = &of_reader[0];
+        let Some(topic) = topics.get_mut(&*first.topic) else {
             continue;
         };
         topic.limits = first.limits;

@@ -15,7 +15,7 @@ use super::{Manager, describe};
 use crate::ClusterState;
 use crate::check::clamp::clamp_floor;
 use crate::check::plan::mark_clamped;
-use crate::topic::change::ClampedLimits;
+use crate::topic::change::{ClampedLimits, intent};
 use crate::topic::record::TopicRecord;
 
 impl Manager {
@@ -35,15 +35,8 @@ impl Manager {
         let former = self.former_limits(topic, before).await?;
         let last_step_ms = earlier.as_ref().map(|clamped| clamped.at_ms);
         let (client, reserve_ms) = (self.cluster.client(), former.reserve_ms());
-        let floor = Box::pin(clamp_floor(
-            client,
-            &state,
-            topic,
-            &managed.readers,
-            reserve_ms,
-            now_ms,
-        ))
-        .await?;
+        let floor = clamp_floor(client, &state, topic, &managed.readers, reserve_ms, now_ms);
+        let floor = Box::pin(floor).await?;
         let steps = decide_clamp(ClampFacts {
             change,
             blocked: &blocked,
@@ -89,26 +82,15 @@ impl Manager {
         topic: &Arc<str>,
         managed: &mut TopicRecord,
     ) -> Result<(), StorageError> {
-        let Some(clamped) = managed
-            .change
-            .clamp
-            .as_ref()
-            .filter(|_| self.cluster.mode.manages())
-        else {
+        let (Some(clamped), true) = (&managed.change.clamp, self.cluster.mode.manages()) else {
             return Ok(());
         };
         let changing = self.cluster.changing(topic);
         let read_at = Instant::now();
         let before = self.cluster.newest_overrides(topic).await?;
-        let after = self
-            .former_limits(topic, &clamped.before)
-            .await?
-            .restored(&before);
-        let change = WriteIntent {
-            before,
-            after,
-            ..WriteIntent::default()
-        };
+        let former = self.former_limits(topic, &clamped.before).await?;
+        let after = former.restored(&before);
+        let change = intent(before, after);
         if let Some((permit, raised)) = changing.permit_raises(&change, read_at).await? {
             self.cluster.alter(permit).await?;
             self.cluster.expect_overrides(topic, &raised);
@@ -140,6 +122,7 @@ impl Manager {
         (change, steps): (&WriteIntent, &'a [Overrides]),
         state: &ClusterState,
     ) -> Result<Option<&'a Overrides>, StorageError> {
+        let changing = self.cluster.changing(topic);
         for after in steps {
             let step = WriteIntent {
                 after: after.clone(),
@@ -148,12 +131,7 @@ impl Manager {
             if step.after == step.before {
                 return Ok(Some(after));
             }
-            let verdict = match self
-                .cluster
-                .changing(topic)
-                .permit_raise(&step, Instant::now())
-                .await?
-            {
+            let verdict = match changing.permit_raise(&step, Instant::now()).await? {
                 Some(permit) => self.send_raise(managed, &step, permit).await?,
                 None => self.lower(topic, managed, &step, Some(state)).await?,
             };

@@ -2,6 +2,7 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{EngineEvent, EventKind, NotApplied, Verdict};
+use tidemark_core::event_history::EventHistory;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
@@ -18,6 +19,7 @@ use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::observer::Observer;
 use crate::survey::Surveyor;
 use crate::topic::record::TopicRecord;
+use crate::topic::reported::LifetimeReport;
 use crate::topic::settings::{CompetingWriter, SettingsHistory};
 use crate::topic::state::TopicStates;
 use crate::topic::store::ManagedTopics;
@@ -49,7 +51,7 @@ impl Cluster {
             checks: SharedPolls::default(),
             surveyor: Surveyor::default(),
             mode: ManagingMode::default(),
-            events: ClusterEvents::default(),
+            events: ClusterEvents::new(EventHistory::default()),
             listener: None,
             metrics: Arc::default(),
             is_measured: false,
@@ -125,6 +127,12 @@ impl Cluster {
         }
     }
 
+    /// What the last poll found of the trim and `maxAge` of a topic.
+    pub fn lifetime_report(&self, topic: &str) -> LifetimeReport {
+        self.states()
+            .read(topic, |state| state.lifetimes.clone().unwrap_or_default().0)
+    }
+
     /// The overrides of a topic, also while one broker lags: that must not stop a raise or a repair. A lowering is
     /// still not sent unless every broker has them.
     pub async fn newest_overrides(&self, topic: &Arc<str>) -> Result<Overrides, ClusterError> {
@@ -197,19 +205,10 @@ impl Cluster {
 
 impl Authority for Cluster {
     fn write_conditions(&self, topic: &str) -> WriteConditions {
-        let competitor = self
-            .competitor(topic)
-            .map(|competitor| (competitor.verdict(topic).message, competitor));
-        let (kafka_topic, competitor) = match competitor {
-            Some((why, CompetingWriter::KafkaTopic(_))) => (Some(why), None),
-            Some((why, CompetingWriter::Unnamed)) => (None, Some(why)),
-            None => (None, None),
-        };
         WriteConditions {
             observes: self.mode.why_unchanged(),
             is_paused: self.is_paused(topic),
-            kafka_topic,
-            competitor,
+            competitor: self.competitor(topic),
             ..WriteConditions::default()
         }
     }

@@ -150,12 +150,9 @@ impl DeclaredTopics {
     pub fn polled(&self, state: &ClusterState) -> PolledTopics {
         let mut topics = self.all();
         if self.is_wide() {
-            topics.extend(
-                state
-                    .topics
-                    .keys()
-                    .map(|topic| (topic.to_string(), Arc::new(self.get(topic)))),
-            );
+            for topic in state.topics.keys() {
+                topics.insert(topic.to_string(), Arc::new(self.get(topic)));
+            }
         }
         topics
     }

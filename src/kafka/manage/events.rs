@@ -13,12 +13,6 @@ pub struct ClusterEvents {
     sender: broadcast::Sender<EngineEvent>,
 }
 
-impl Default for ClusterEvents {
-    fn default() -> Self {
-        Self::new(EventHistory::default())
-    }
-}
-
 impl ClusterEvents {
     /// Continues a history.
     pub fn new(history: EventHistory) -> Self {

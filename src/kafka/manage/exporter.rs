@@ -66,7 +66,7 @@ impl<C: ClusterClient> Exporter<C> {
     /// Polls once; a failure is a metric.
     pub async fn poll(&mut self) {
         let problem = match Box::pin(self.storage.poll()).await {
-            Ok(_) => self.storage.manager.cluster.metrics.problems().join("; "),
+            Ok(_) => self.storage.cluster().metrics.problems().join("; "),
             Err(error) => format!("the cluster cannot be polled: {error}"),
         };
         self.log_events();

@@ -19,7 +19,7 @@ use super::declarations::PolledTopics;
 use super::objections::held_back;
 use crate::observe::observed::observed;
 use crate::observe::snapshot::Snapshot;
-use crate::planned::TopicPlanner;
+use crate::planned::{TopicPlanner, partition_count};
 use crate::survey::disks::directories;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 use crate::topic::record::TopicRecord;
@@ -50,17 +50,11 @@ struct InspectedTopic<'a> {
 }
 
 impl SurveyedPoll {
-    fn listed<'a>(&'a self, survey: &'a TopicSurvey) -> InspectedTopic<'a> {
-        let managed = self.managed.get(&survey.name).map(AsRef::as_ref);
-        InspectedTopic { survey, managed }
-    }
-
     fn topics(&self) -> impl Iterator<Item = InspectedTopic<'_>> {
-        self.cluster
-            .survey
-            .topics
-            .iter()
-            .map(|survey| self.listed(survey))
+        self.cluster.survey.topics.iter().map(|survey| InspectedTopic {
+            survey,
+            managed: self.managed.get(&survey.name).map(AsRef::as_ref),
+        })
     }
 }
 
@@ -114,25 +108,16 @@ impl Manager {
             .map(|topic| (topic, TopicDeclaration::default()))
             .collect();
         for (topic, managed) in self.cluster.topics().records() {
-            if managed.owner().is_some() {
-                let pending = managed.change.pending().cloned();
-                declared.insert(
-                    topic,
-                    TopicDeclaration {
-                        owner: managed.owner().cloned(),
-                        pending: pending.map(|pending| (pending.verdict.reason, pending.config)),
-                        deletion: managed
-                            .deletion
-                            .pending
-                            .as_ref()
-                            .map(|deletion| deletion.verdict.reason),
-                        ..TopicDeclaration::default()
-                    },
-                );
+            if let Some(owner) = managed.owner() {
+                let (pending, deletion) = (managed.change.pending(), managed.deletion.pending.as_ref());
+                let declaration = declared.entry(topic).or_default();
+                declaration.owner = Some(owner.clone());
+                declaration.pending = pending.map(|pending| (pending.verdict.reason, pending.config.clone()));
+                declaration.deletion = deletion.map(|deletion| deletion.verdict.reason);
             }
         }
         for (topic, declaration) in &mut declared {
-            let report = self.lifetimes.last_report(topic);
+            let report = self.cluster.lifetime_report(topic);
             (declaration.trim, declaration.max_age) = (report.trim, report.max_age);
         }
         declared
@@ -165,28 +150,19 @@ impl Manager {
         // Trim is known only now.
         survey.diagnose(query.trim_older_than_ms);
         for topic in &mut survey.topics {
+            let managed = managed.get(&topic.name).cloned().unwrap_or_default();
             if let Some(disk) = &mut topic.disk {
-                disk.is_declared = managed
-                    .get(&topic.name)
-                    .is_some_and(|managed| managed.owner().is_some());
+                disk.is_declared = managed.owner().is_some();
             }
-            topic.deletion_due_ms = managed
-                .get(&topic.name)
-                .and_then(|managed| managed.lifecycle.deletion_due_ms());
-            let pending = managed.get(&topic.name);
-            let pending = pending.and_then(|managed| {
-                self.shown_pending(&topic.name, managed, managed.change.pending().cloned())
-            });
-            let Some(pending) = pending else {
+            topic.deletion_due_ms = managed.lifecycle.deletion_due_ms();
+            let Some(pending) = self.shown_pending(&topic.name, &managed, managed.change.pending().cloned())
+            else {
                 continue;
             };
             topic.heed(&pending.verdict);
             for reader in &mut topic.readers {
-                reader.at_risk |= pending
-                    .verdict
-                    .readers_at_risk
-                    .iter()
-                    .any(|blocking| blocking.name == reader.name);
+                let mut at_risk = pending.verdict.readers_at_risk.iter();
+                reader.at_risk |= at_risk.any(|blocking| blocking.name == reader.name);
             }
         }
         survey
@@ -201,15 +177,11 @@ impl Manager {
     ) -> Option<PendingChange> {
         let is_withdrawn = |owner| self.lifetimes.is_withdrawn(owner);
         let is_held_back = managed.owner().is_some_and(is_withdrawn) && !managed.paused;
-        managed
-            .deletion
-            .pending
-            .as_deref()
-            .cloned()
-            .or(match is_held_back {
-                true => pending.map(|pending| held_back(topic, pending)),
-                false => pending,
-            })
+        match &managed.deletion.pending {
+            Some(deletion) => Some(PendingChange::clone(deletion)),
+            None if is_held_back => pending.map(|pending| held_back(topic, pending)),
+            None => pending,
+        }
     }
 
     async fn surveyed_poll(&self) -> Result<Arc<SurveyedPoll>, StorageError> {
@@ -240,16 +212,12 @@ impl Manager {
                 .cloned()
                 .collect();
         }
+        let brokers = &now.state.cluster.brokers;
+        let address = brokers.first().map(|one| format!("{}:{}", one.host, one.port));
         let cluster = Arc::new(ClusterSurvey {
             cluster_id: now.state.cluster.id.clone(),
-            brokers: now.state.cluster.brokers.len(),
-            address: now
-                .state
-                .cluster
-                .brokers
-                .first()
-                .map(|broker| format!("{}:{}", broker.host, broker.port))
-                .unwrap_or_default(),
+            brokers: brokers.len(),
+            address: address.unwrap_or_default(),
             survey,
             directories,
             declared: self.declared_topics(),
@@ -276,8 +244,7 @@ impl Manager {
                 more = true;
                 break;
             }
-            let partitions = state.metadata(topic).map_or(0, |found| found.partitions.len());
-            entries += partitions * (1 + state.readers(topic).len());
+            entries += partition_count(state, topic) * (1 + state.readers(topic).len());
             topics.insert(Arc::clone(topic));
         }
         let mut survey = self.survey_topics(&now, topics, query).await;
@@ -351,13 +318,8 @@ impl InspectStorage for Manager {
                     ..observed
                 }));
             }
-            let mut observed = observed(
-                self.cluster.client(),
-                &state,
-                (&Arc::from(topic), metadata),
-                &managed.stored(),
-            )
-            .await?;
+            let (client, stored) = (self.cluster.client(), managed.stored());
+            let mut observed = observed(client, &state, (&Arc::from(topic), metadata), &stored).await?;
             self.trim_controller()
                 .add_to(&mut observed, &managed, &state)
                 .await;

@@ -45,13 +45,12 @@ pub(super) struct LifetimeMemory {
     /// What has gone since the last survey.
     pub unsurveyed: Mutex<UnsurveyedLosses>,
     pub sums: Mutex<TrimSums>,
-    ages: AgeWatch,
+    pub ages: AgeWatch,
     /// By uid, the Topics that were valid at their last reconciliation. What is stored of a topic is not enough to
     /// delete records, because its Topic may be gone or edited since. `None` is one that was paused, invalid or missing.
     confirmed: Mutex<HashMap<String, Option<Box<ConfirmedTopic>>>>,
     /// The settings that the last poll read.
     settings: Mutex<Arc<ClusterSettings>>,
-    states: TopicStates,
 }
 
 impl LifetimeMemory {
@@ -59,7 +58,6 @@ impl LifetimeMemory {
         Self {
             trimmer: Trimmer::new(states.clone()),
             ages: AgeWatch(states.clone()),
-            states: states.clone(),
             ..Self::default()
         }
     }
@@ -78,11 +76,6 @@ impl LifetimeMemory {
     fn has_declared(&self, owner: &Owner, is_so: impl FnOnce(&ConfirmedTopic) -> bool) -> bool {
         let all = self.confirmed.lock();
         all.get(&owner.uid).and_then(Option::as_deref).is_some_and(is_so)
-    }
-
-    /// Each partition that has a record with a timestamp, with that of its first one at the last reading, ms.
-    pub fn first_records(&self, topic: &str) -> Vec<(i32, i64)> {
-        self.ages.first_records(topic)
     }
 
     pub fn is_withdrawn(&self, owner: &Owner) -> bool {
@@ -117,21 +110,6 @@ impl LifetimeMemory {
     pub fn confirm_only(&self, live: &HashSet<String>) {
         self.confirmed.lock().retain(|uid, _| live.contains(uid));
     }
-
-    pub fn last_report(&self, topic: &str) -> LifetimeReport {
-        self.states
-            .read(topic, |state| state.lifetimes.clone().unwrap_or_default().0)
-    }
-
-    /// Topics whose settings differ from the last poll are read again at once.
-    fn follow_settings(&self, now: &Snapshot) {
-        let before = std::mem::replace(&mut *self.settings.lock(), Arc::clone(&now.settings));
-        for topic in now.state.topics.keys() {
-            if before.for_topic(topic).ok() != now.settings.for_topic(topic).ok() {
-                self.states.update(topic, TopicState::outdate);
-            }
-        }
-    }
 }
 
 /// What was so when a poll began.
@@ -139,8 +117,8 @@ impl LifetimeMemory {
 pub(super) struct PollStart {
     pub at: Instant,
     pub wall_ms: i64,
-    /// When the settings of each topic last came into force, ms.
-    pub last_applied_ms: HashMap<String, Option<i64>>,
+    /// They say when the settings of each topic last came into force.
+    pub records: PolledTopics,
 }
 
 /// Trims topics, and reports on trim and `maxAge`.
@@ -152,14 +130,16 @@ pub(super) struct TrimController<'a> {
 impl TrimController<'_> {
     /// To be taken before a poll: a topic that is changed from then on has other settings than the poll has.
     pub fn poll_start(&self) -> PollStart {
-        let topics = self.cluster.topics().records().into_iter();
         PollStart {
             at: Instant::now(),
             wall_ms: self.cluster.now_ms(),
-            last_applied_ms: topics
-                .map(|(topic, managed)| (topic, managed.last_applied_ms))
-                .collect(),
+            records: self.cluster.topics().records(),
         }
+    }
+
+    /// Until when the wall clock is in doubt as of now, if it is, ms.
+    pub fn clock_doubted_until_ms(&self) -> Option<i64> {
+        self.memory.trimmer.clock_doubted_until_ms(self.cluster.clock())
     }
 
     /// Adds to a survey of `state` what trim changes in it.
@@ -186,13 +166,13 @@ impl TrimController<'_> {
     /// What is to be stored of a topic now, if that differs from what is.
     pub fn to_remember(&self, topic: &str, managed: &TopicRecord) -> Option<Remembered> {
         let trims = self.has_trim(topic, managed);
-        let doubt = self.memory.trimmer.clock_doubted_until_ms(self.cluster.clock());
+        let doubt = self.clock_doubted_until_ms();
         let stored = &managed.remembered;
         let is_declared = managed.owner().is_some()
             && managed.deletion.pending.is_none()
             && self.memory.is_declared(managed);
         let (has_topic, now_ms) = (managed.lifecycle.guarded_for().is_some(), self.cluster.now_ms());
-        let (due, polled_id, accepted) = self.memory.states.update(topic, |state| {
+        let (due, polled_id, accepted) = self.cluster.states().update(topic, |state| {
             let known = state.readers.as_mut().filter(|known| known.is_recalled())?;
             let id = known.topic_id().filter(|_| is_declared).map(str::to_owned);
             let accepted = state.settings.as_ref().and_then(|known| known.defaults.clone());
@@ -273,15 +253,12 @@ impl TrimController<'_> {
                 }
             }
         };
-        let observes = self
-            .cluster
-            .mode
-            .why_unchanged()
-            .map(|why| TrimObstacle::new(Reason::ObserveOnly, why));
+        let observes = self.cluster.mode.why_unchanged();
+        let observes = observes.map(|why| TrimObstacle::new(Reason::ObserveOnly, why));
         let (policy, now_ms) = (&declared.readers, self.cluster.now_ms());
         let arrived = |known: &TopicMemory| known.arrived(policy, now_ms);
         Some(TrimmedTopic {
-            arrived: self.memory.states.read(topic, |state| {
+            arrived: self.cluster.states().read(topic, |state| {
                 state.with_readers(&managed.remembered, policy, arrived)
             }),
             obstacle: observes.or(declared.obstacle),
@@ -294,10 +271,8 @@ impl TrimController<'_> {
             return Some(TrimObstacle::paused());
         }
         if let Some(competitor) = self.cluster.competitor(topic) {
-            return Some(TrimObstacle::new(
-                Reason::Conflict,
-                competitor.verdict(topic).message,
-            ));
+            let cause = competitor.verdict(topic).message;
+            return Some(TrimObstacle::new(Reason::Conflict, cause));
         }
         if managed.remembered.was_compacted {
             let cause = "the topic was compacted, and trim would delete the latest value of old keys; only \
@@ -318,7 +293,13 @@ impl TrimController<'_> {
 
     /// Reads the ages that are due, and notes the positions of a poll. Nothing is deleted yet.
     pub async fn observe(&self, topics: &PolledTopics, trimmed: &TrimmedTopics, now: &Snapshot) -> TrimRound {
-        self.memory.follow_settings(now);
+        // Topics whose settings differ from the last poll are read again at once.
+        let before = std::mem::replace(&mut *self.memory.settings.lock(), Arc::clone(&now.settings));
+        for topic in now.state.topics.keys() {
+            if before.for_topic(topic).ok() != now.settings.for_topic(topic).ok() {
+                self.cluster.states().update(topic, TopicState::outdate);
+            }
+        }
         let mut aged = BTreeMap::new();
         for (topic, managed) in topics {
             let has_max_age = self.declared_max_age(topic, managed).is_some();
@@ -327,14 +308,9 @@ impl TrimController<'_> {
                 aged.insert(Arc::from(topic.as_str()), has_max_age);
             }
         }
-        let clock = self.cluster.clock();
-        Box::pin(self.memory.ages.poll(self.cluster.client(), now, &aged, clock)).await;
-        Box::pin(
-            self.memory
-                .trimmer
-                .prepare(self.cluster.client(), now, trimmed, clock),
-        )
-        .await
+        let (client, clock) = (self.cluster.client(), self.cluster.clock());
+        Box::pin(self.memory.ages.poll(client, now, &aged, clock)).await;
+        Box::pin(self.memory.trimmer.prepare(client, now, trimmed, clock)).await
     }
 
     fn report_of(&self, topic: &Arc<str>, managed: &TopicRecord, state: &ClusterState) -> LifetimeReport {
@@ -358,16 +334,12 @@ impl TrimController<'_> {
     pub async fn add_to(&self, observed: &mut ObservedTopic, managed: &TopicRecord, state: &ClusterState) {
         let topic: Arc<str> = Arc::from(observed.name.as_str());
         if self.declared_max_age(&topic, managed).is_some() {
-            let read =
-                self.memory
-                    .ages
-                    .read_if_due(self.cluster.client(), state, &topic, self.cluster.clock());
-            Box::pin(read).await;
+            let (client, clock) = (self.cluster.client(), self.cluster.clock());
+            Box::pin(self.memory.ages.read_if_due(client, state, &topic, clock)).await;
         }
         let report = self.report_of(&topic, managed, state);
-        if let Some((polled, is_stale)) = self
-            .memory
-            .states
+        let states = self.cluster.states();
+        if let Some((polled, is_stale)) = states
             .part(&topic, |state| state.lifetimes.as_deref_mut())
             .as_deref_mut()
         {
@@ -379,9 +351,10 @@ impl TrimController<'_> {
     /// Sets the metrics, emits an event for each reason that has changed, and has Topics reconciled.
     pub fn report(&self, topics: &PolledTopics, state: &ClusterState) {
         let (mut figures, mut reports) = (Vec::new(), BTreeMap::new());
+        let (declared, states) = (self.cluster.declared(), self.cluster.states());
         for (name, managed) in topics
             .iter()
-            .filter(|(topic, managed)| self.cluster.declared().is_guarded(topic, managed))
+            .filter(|(topic, managed)| declared.is_guarded(topic, managed))
         {
             let topic = Arc::from(name.as_str());
             let report = self.report_of(&topic, managed, state);
@@ -399,17 +372,12 @@ impl TrimController<'_> {
             });
             if report != LifetimeReport::default() {
                 let now = Box::new((report.clone(), false));
-                let before = self
-                    .memory
-                    .states
-                    .update(name, |state| state.lifetimes.replace(now));
+                let before = states.update(name, |state| state.lifetimes.replace(now));
                 reports.insert(name.as_str(), (managed, report, *before.unwrap_or_default()));
             }
         }
         self.cluster.metrics.set_lifetimes(figures);
-        self.memory
-            .states
-            .update_all(|topic, state| _ = state.lifetimes.take_if(|_| !reports.contains_key(topic)));
+        states.update_all(|topic, state| _ = state.lifetimes.take_if(|_| !reports.contains_key(topic)));
         if self.cluster.is_read_only() {
             return;
         }

@@ -137,7 +137,10 @@ pub fn pause_for(left_ms: Option<i64>) -> Duration {
 
 /// A manager that makes each change once.
 #[derive(Debug)]
-pub struct OnceManager<C>(ClusterStorage<C>, RetriedRollbacks);
+pub struct OnceManager<C> {
+    storage: ClusterStorage<C>,
+    retried: RetriedRollbacks,
+}
 
 impl<C: ClusterClient> OnceManager<C> {
     /// The changes that may run side by side.
@@ -150,21 +153,18 @@ impl<C: ClusterClient> OnceManager<C> {
         if let Some(writer) = &mut storage.manager.cluster.writer {
             writer.rollback = RollbackRetry::InPlace(retried.clone());
         }
-        storage
-            .manager
-            .cluster
-            .mode
-            .set_assumes_apache_kafka(assumes_apache_kafka);
-        Self(storage, retried)
+        let mode = &storage.cluster().mode;
+        mode.set_assumes_apache_kafka(assumes_apache_kafka);
+        Self { storage, retried }
     }
 
     /// Returns a live view of the rollbacks that are being retried.
     pub fn retried_rollbacks(&self) -> RetriedRollbacks {
-        self.1.clone()
+        self.retried.clone()
     }
 
     pub fn client(&self) -> &C {
-        self.0.client()
+        self.storage.client()
     }
 
     /// From now on it writes only to the cluster with this id.
@@ -172,13 +172,13 @@ impl<C: ClusterClient> OnceManager<C> {
     /// # Errors
     /// It is bound to another one.
     pub async fn bind_to(&self, cluster_id: &str) -> Result<(), StorageError> {
-        Ok(confirm_cluster(self.0.topics(), cluster_id).await?)
+        Ok(confirm_cluster(self.storage.topics(), cluster_id).await?)
     }
 
     /// Checks the readers, alters the topic, verifies, and rolls back if a reader has moved back meanwhile.
     pub async fn change(&self, change: OneChange<'_>) -> ChangeEnd {
-        let end = self.0.change_once(&change).await;
-        self.1.end(change.topic);
+        let end = self.storage.change_once(&change).await;
+        self.retried.end(change.topic);
         end
     }
 
@@ -190,20 +190,17 @@ impl<C: ClusterClient> OnceManager<C> {
         stop: &CancellationToken,
         waits: &(dyn Fn(i64) + Sync),
     ) -> Vec<TrimEnd> {
-        let mut attempts = self.watch(changes);
+        let (cluster, mut attempts) = (self.storage.cluster(), self.watch(changes));
         let (mut ends, mut failed_polls) = (Vec::new(), 0);
         while !attempts.is_empty() && !stop.is_cancelled() {
-            let (began_ms, mut events) = (
-                self.0.manager.cluster.now_ms(),
-                self.0.manager.cluster.events.subscribe(),
-            );
-            let failure = Box::pin(self.0.poll()).await.err();
+            let (began_ms, mut events) = (cluster.now_ms(), cluster.events.subscribe());
+            let failure = Box::pin(self.storage.poll()).await.err();
             failed_polls = failure.as_ref().map_or(0, |_| failed_polls + 1);
             let mut rounds = self.rounds(&mut events);
             let mut margins_end_ms = Vec::new();
             attempts.retain(|topic, (left, deleted)| {
                 deleted.extend(rounds.remove(*topic).unwrap_or_default());
-                let report = self.0.lifetime_report(topic).trim;
+                let report = self.storage.lifetime_report(topic).trim;
                 let obstacle = match (&failure, report) {
                     (Some(error), _) if failed_polls >= ATTEMPTS => {
                         Some((error.not_applied().reason, error.to_string()))
@@ -227,13 +224,10 @@ impl<C: ClusterClient> OnceManager<C> {
                 ends.push(self.end(topic, std::mem::take(deleted), obstacle));
                 false
             });
-            let left_ms = |until_ms: &i64| until_ms.saturating_sub(self.0.manager.cluster.now_ms());
-            margins_end_ms
-                .iter()
-                .max()
-                .map(left_ms)
-                .into_iter()
-                .for_each(waits);
+            let left_ms = |until_ms: &i64| until_ms.saturating_sub(cluster.now_ms());
+            if let Some(last_ms) = margins_end_ms.iter().max() {
+                waits(left_ms(last_ms));
+            }
             if !attempts.is_empty() {
                 let pause = pause_for(margins_end_ms.iter().min().map(left_ms));
                 stop.run_until_cancelled(tokio::time::sleep(pause)).await;
@@ -250,7 +244,7 @@ impl<C: ClusterClient> OnceManager<C> {
     /// Declares the trims as a KafkaTopic does, which changes no setting. Returns for each topic its attempts, and a
     /// place for what it deletes.
     fn watch<'a>(&self, changes: &[OneChange<'a>]) -> BTreeMap<&'a str, (u32, Vec<String>)> {
-        let mut watched = self.0.manager.cluster.declared().watched.lock();
+        let mut watched = self.storage.cluster().declared().watched.lock();
         let mut attempts = BTreeMap::new();
         for change in changes.iter().filter(|change| change.desired.trim.is_some()) {
             let annotated = AnnotatedTopic {
@@ -271,37 +265,26 @@ impl<C: ClusterClient> OnceManager<C> {
 
     /// By topic, what the last poll has deleted, in words.
     fn rounds(&self, events: &mut Receiver<EngineEvent>) -> BTreeMap<String, Vec<String>> {
-        let reported = drain(events).into_iter();
-        let reported = reported
-            .filter(|event| event.kind == EventKind::Trimmed)
-            .map(|event| {
-                (
-                    text::without_topic(&event.topic, &event.message).to_owned(),
-                    event.topic,
-                )
-            });
-        let summed = self
-            .0
-            .manager
-            .lifetimes
-            .sums
-            .lock()
-            .take_due(i64::MAX)
-            .into_iter();
         let mut rounds: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for (words, topic) in reported.chain(summed.map(|(topic, record)| (record.to_string(), topic))) {
-            rounds.entry(topic).or_default().push(words);
+        for event in drain(events) {
+            if event.kind == EventKind::Trimmed {
+                let words = text::without_topic(&event.topic, &event.message).to_owned();
+                rounds.entry(event.topic).or_default().push(words);
+            }
+        }
+        for (topic, record) in self.storage.manager.lifetimes.sums.lock().take_due(i64::MAX) {
+            rounds.entry(topic).or_default().push(record.to_string());
         }
         rounds
     }
 
     /// Takes a topic off the watch, so that it has no further round.
     fn end(&self, topic: &str, deleted: Vec<String>, obstacle: Option<(Reason, String)>) -> TrimEnd {
-        let mut watched = self.0.manager.cluster.declared().watched.lock();
+        let mut watched = self.storage.cluster().declared().watched.lock();
         watched.annotated.remove(topic);
         watched.readers.remove(topic);
         drop(watched);
-        let settings = LifetimeSettings::polled(&self.0.manager.cluster.observer.settings(), topic).ok();
+        let settings = LifetimeSettings::polled(&self.storage.cluster().observer.settings(), topic).ok();
         let freed_within_ms = settings
             .filter(|found| !found.assumes_interval)
             .and_then(|found| {
@@ -310,7 +293,7 @@ impl<C: ClusterClient> OnceManager<C> {
                     brokers.map(|one| one.check_interval_ms.saturating_add(one.file_delete_delay_ms));
                 delays.max()
             });
-        let counters = self.0.manager.lifetimes.trimmer.counters(topic);
+        let counters = self.storage.manager.lifetimes.trimmer.counters(topic);
         TrimEnd {
             topic: topic.to_owned(),
             records: counters.map_or(0, |counters| counters.records),

@@ -23,41 +23,32 @@ const RECHECK_INTERVAL_MS: i64 = 60_000;
 
 impl Manager {
     pub async fn first_poll(&self) -> Result<Arc<ClusterState>, StorageError> {
-        let start = self.trim_controller().poll_start();
+        let lifetimes = self.trim_controller();
+        let start = lifetimes.poll_start();
         let now = Box::pin(self.snapshot()).await?;
         let topics = self.cluster.declared().polled(&now.state);
         for (topic, managed) in &topics {
             self.cluster.has_drift(&now, &Arc::from(topic.as_str()), managed);
         }
-        Box::pin(self.trim_controller().remember(&topics, &now, &start)).await;
-        Box::pin(
-            self.polling
-                .lock()
-                .await
-                .measure(&self.trim_controller(), &topics, &now),
-        )
-        .await;
+        Box::pin(lifetimes.remember(&topics, &now, &start)).await;
+        Box::pin(self.polling.lock().await.measure(&lifetimes, &topics, &now)).await;
         Ok(now.state)
     }
 
     pub async fn refresh(&self) -> Result<(), StorageError> {
         let now = self.poll_with_memory().await?;
-        let topics = self.cluster.declared().all();
+        let (lifetimes, topics) = (self.trim_controller(), self.cluster.declared().all());
         // For the figures: no round is sent.
-        let trimmed = self.trim_controller().trimmed_topics(&topics);
-        drop(Box::pin(self.trim_controller().observe(&topics, &trimmed, &now)).await);
-        self.trim_controller().report(&topics, &now.state);
+        let trimmed = lifetimes.trimmed_topics(&topics);
+        drop(Box::pin(lifetimes.observe(&topics, &trimmed, &now)).await);
+        lifetimes.report(&topics, &now.state);
         Ok(())
-    }
-
-    /// Whether the last poll was answered.
-    pub fn is_reachable(&self) -> bool {
-        !self.is_away.load(Ordering::Relaxed)
     }
 
     pub async fn poll(&self) -> Result<Arc<ClusterState>, StorageError> {
         let mut readers = self.polling.lock().await;
-        let start = self.trim_controller().poll_start();
+        let lifetimes = self.trim_controller();
+        let start = lifetimes.poll_start();
         self.cluster.metrics.poll_began();
         let polled = Box::pin(self.snapshot()).await;
         if self.is_away.swap(polled.is_err(), Ordering::Relaxed) != polled.is_err() {
@@ -72,7 +63,6 @@ impl Manager {
         let topics = self.cluster.declared().polled(&now.state);
         Box::pin(self.end_needless_deletions(&topics, &now.state)).await;
         let has_repaired = Box::pin(self.repair_all(&topics, &now)).await;
-        let lifetimes = self.trim_controller();
         Box::pin(lifetimes.remember(&topics, &now, &start)).await;
         // Storing needs the lock of a topic, which its pending change is about to take.
         Box::pin(lifetimes.store(&topics)).await;
@@ -216,11 +206,8 @@ impl Manager {
             let is_due =
                 managed.is_unfinished() && is_polled && !(is_same && depends_on_readers_only(managed));
             if is_due && self.queue.is_served() {
-                self.queue.push(
-                    topic,
-                    Some(Arc::clone(&now.state)),
-                    managed.change.clamp.is_some(),
-                );
+                let has_clamp = managed.change.clamp.is_some();
+                self.queue.push(topic, Some(Arc::clone(&now.state)), has_clamp);
             } else if is_due {
                 resumed.push(self.resume(topic, Some(&now.state)));
             } else if !is_same {
@@ -238,33 +225,22 @@ impl Manager {
     }
 
     fn polled_topic(&self, topic: &str, managed: &TopicRecord, now: &Snapshot) -> PollSummary {
-        let topic = &Arc::from(topic);
+        let (topic, state) = (&Arc::from(topic), &*now.state);
         let readers = if managed.is_unfinished() {
             let period = self.cluster.now_ms() / RECHECK_INTERVAL_MS;
-            PolledReaders::Checked(now.state.readers(topic), now.state.logs_of(topic), period)
+            PolledReaders::Checked(state.readers(topic), state.logs_of(topic), period)
         } else {
-            let ReadersSummary { checked, slowest, .. } = surveyed_readers(
-                self.cluster.client().memory(),
-                &now.state,
-                topic,
-                &managed.readers,
-            );
+            let ReadersSummary { checked, slowest, .. } =
+                surveyed_readers(self.cluster.client().memory(), state, topic, &managed.readers);
             PolledReaders::Reported(checked, slowest.map(|slowest| slowest.name))
         };
-        let mut terms = now
-            .state
-            .metadata(topic)
-            .into_iter()
-            .flat_map(TopicMetadata::terms);
+        let settings = now.settings.for_topic(topic).ok();
+        let mut terms = state.metadata(topic).into_iter().flat_map(TopicMetadata::terms);
         PollSummary {
             leaderless: terms
                 .find(|(_, term)| term.is_none())
                 .map(|(partition, _)| partition),
-            overrides: now
-                .settings
-                .for_topic(topic)
-                .ok()
-                .map(|settings| settings.overrides()),
+            overrides: settings.map(|settings| settings.overrides()),
             competitor: self.cluster.competitor(topic),
             manages: self.cluster.mode.manages(),
             readers,

@@ -3,11 +3,11 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{DesiredTopic, EventKind};
 use tidemark_core::storage::StorageError;
-use tidemark_core::write_intent::WriteIntent;
 use tokio::time::Instant;
 
 use super::{Manager, known_topic};
 use crate::edits::{CLEANUP_POLICY, edits, restore};
+use crate::topic::change::intent;
 use crate::topic::settings::CompetingWriter;
 
 impl Manager {
@@ -34,15 +34,11 @@ impl Manager {
         let before = cluster.newest_overrides(topic).await?;
         let mut after = managed.overrides_after(&before, &desired.config);
         restore(&mut after, &before, CLEANUP_POLICY);
-        let declared = WriteIntent {
-            before,
-            after,
-            ..WriteIntent::default()
-        };
+        let declared = intent(before, after);
         let Some((permit, after)) = cluster.changing(topic).permit_raises(&declared, read_at).await? else {
             return Ok(was_clamped);
         };
-        let raised = WriteIntent { after, ..declared };
+        let raised = intent(declared.before, after);
         let verdict = self.send_raise(&mut managed, &raised, permit).await?;
         for edit in edits(&raised.before, &raised.after) {
             restore(&mut managed.remembered.applied, &raised.after, &edit.name);

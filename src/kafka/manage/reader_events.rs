@@ -21,6 +21,8 @@ use crate::memory::purges::observe_purges;
 use crate::observe::snapshot::Snapshot;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 
+const DEFAULT_HEADROOM_ALERT: Duration = Duration::from_secs(3_600);
+
 /// What a reader of a topic is warned of.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Warning {
@@ -60,10 +62,10 @@ impl Warning {
 }
 
 /// What is kept of readers from poll to poll.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ReaderEvents {
-    /// The headroom below which a reader is reported.
-    pub headroom_alert: Duration,
+    /// The headroom below which a reader is reported, if not [`DEFAULT_HEADROOM_ALERT`].
+    pub headroom_alert: Option<Duration>,
     losses: LossTracker,
     /// The readers that were reported as close to a loss, until they no longer are.
     close: BTreeSet<Warning>,
@@ -71,21 +73,11 @@ pub(super) struct ReaderEvents {
     cut: BTreeSet<String>,
 }
 
-impl Default for ReaderEvents {
-    fn default() -> Self {
-        Self {
-            headroom_alert: Duration::from_secs(3_600),
-            losses: LossTracker::default(),
-            close: BTreeSet::new(),
-            cut: BTreeSet::new(),
-        }
-    }
-}
-
 impl ReaderEvents {
     /// Updates the figures of the readers that count, and reports their losses, a low headroom, and those that are gone.
     pub async fn measure(&mut self, lifetimes: &TrimController<'_>, topics: &PolledTopics, now: &Snapshot) {
         let cluster = lifetimes.cluster;
+        let (client, states) = (cluster.client(), cluster.states());
         let unsurveyed = lifetimes.take_unsurveyed();
         if !cluster.is_measured {
             return;
@@ -105,39 +97,32 @@ impl ReaderEvents {
                 .map(|managed| managed.readers.clone())
                 .unwrap_or_default()
         };
-        let mut survey = cluster
-            .surveyor
-            .survey(cluster.client(), now, &request, policy)
-            .await;
-        unsurveyed
-            .ended
-            .iter()
-            .for_each(|topic| self.losses.forget(topic));
+        let mut survey = cluster.surveyor.survey(client, now, &request, policy).await;
+        for topic in &unsurveyed.ended {
+            self.losses.forget(topic);
+        }
         let after_losses = after_losses(&survey, &self.losses);
         let cuts = self.new_cuts(lifetimes, &mut survey);
         // A stale position would hide a loss for good, or invent one.
         let mut purges = Vec::new();
         if !now.state.groups.is_unconfirmed() {
             for topic in &survey.topics {
-                if let Some(mut known) = cluster
-                    .states()
-                    .part(&topic.name, |state| state.readers.as_deref_mut())
-                {
+                if let Some(mut known) = states.part(&topic.name, |state| state.readers.as_deref_mut()) {
                     known.note_headrooms(topic, survey.at_ms);
                 }
             }
             let deleted = self.losses.observe_deletions(&survey);
             survey.losses = deleted.lost;
             purges = Box::pin(observe_purges(
-                cluster.client(),
-                cluster.states(),
+                client,
+                states,
                 &now.state,
                 &survey,
                 deleted.passed,
             ))
             .await;
         }
-        let alert_ms = millis(self.headroom_alert);
+        let alert_ms = millis(self.headroom_alert.unwrap_or(DEFAULT_HEADROOM_ALERT));
         let mut close = expiring(&survey);
         close.extend(close_to_a_loss(&survey, alert_ms));
         // A poll that cannot see a danger does not end it.
@@ -160,12 +145,8 @@ impl ReaderEvents {
             emit(&topic, event.kind, event.message, event.facts);
         }
         for (topic, cut) in cuts {
-            emit(
-                &topic,
-                EventKind::MinAgeCut,
-                format!("{topic}: {cut}"),
-                EventFacts::Topic,
-            );
+            let message = format!("{topic}: {cut}");
+            emit(&topic, EventKind::MinAgeCut, message, EventFacts::Topic);
         }
         for (warning, message) in close {
             if !reported.contains(&warning) {
@@ -185,15 +166,13 @@ impl ReaderEvents {
             .iter_mut()
             .filter(|topic| topic.min_age_ms.is_some())
         {
-            let first: BTreeMap<i32, i64> = lifetimes.memory.first_records(&topic.name).into_iter().collect();
+            let first = BTreeMap::from_iter(lifetimes.memory.ages.first_records(&topic.name));
             for one in &mut topic.partitions {
                 one.oldest_ms = first.get(&one.partition).copied();
             }
-            cuts.extend(
-                topic
-                    .min_age_cut(survey.at_ms)
-                    .map(|cut| (topic.name.clone(), cut)),
-            );
+            if let Some(cut) = topic.min_age_cut(survey.at_ms) {
+                cuts.push((topic.name.clone(), cut));
+            }
         }
         let now = cuts.iter().map(|(topic, _)| topic.clone()).collect();
         let reported = std::mem::replace(&mut self.cut, now);

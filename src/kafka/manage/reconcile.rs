@@ -58,13 +58,8 @@ impl Manager {
             return Ok(None);
         };
         let managed = self.cluster.topics().record(topic);
-        let mut observed = Box::pin(observed(
-            self.cluster.client(),
-            &state,
-            (topic, metadata),
-            &managed.stored(),
-        ))
-        .await?;
+        let client = self.cluster.client();
+        let mut observed = Box::pin(observed(client, &state, (topic, metadata), &managed.stored())).await?;
         observed.readers_policy.min_age_ms = managed.last_min_age_ms();
         // Readers may change back before the next poll, which must report a difference all the same.
         self.cluster.states().update(topic, |state| {
@@ -141,11 +136,8 @@ impl Manager {
         };
         if desired.paused {
             self.cluster.topics().store(topic, &managed).await?;
-            return Ok(Verdict::of(
-                Outcome::Refused,
-                Reason::Paused,
-                format!("{topic} is paused"),
-            ));
+            let message = format!("{topic} is paused");
+            return Ok(Verdict::of(Outcome::Refused, Reason::Paused, message));
         }
         managed.remembered.declared_topic_id = Some(format_id(metadata.id));
         if managed.change.pending().is_some() && repeated.is_none() {
@@ -179,14 +171,11 @@ impl Manager {
     pub async fn due_deletions(&self) -> Result<Vec<OwnedTopic>, StorageError> {
         let now_ms = self.trusted_now_ms();
         let records = self.topics().records().into_iter();
-        Ok(Vec::from_iter(records.filter_map(
-            |(topic, record)| match record.lifecycle.clone() {
-                Lifecycle::Deleting { owner, due_ms } if due_ms <= now_ms? => {
-                    Some(OwnedTopic { topic, owner })
-                }
-                _ => None,
-            },
-        )))
+        let due = records.filter_map(|(topic, record)| match record.lifecycle.clone() {
+            Lifecycle::Deleting { owner, due_ms } if due_ms <= now_ms? => Some(OwnedTopic { topic, owner }),
+            _ => None,
+        });
+        Ok(due.collect())
     }
 
     pub async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {

@@ -104,7 +104,7 @@ impl TrimController<'_> {
                 began_ms: start.wall_ms,
                 ended_ms: cluster.now_ms(),
             };
-            let clock_doubt = self.memory.trimmer.clock_doubted_until_ms(cluster.clock());
+            let clock_doubt = self.clock_doubted_until_ms();
             let news = states.update(topic, |state| {
                 let known = state.readers.get_or_insert_default();
                 let news = known.observe(poll);
@@ -164,11 +164,8 @@ impl TrimController<'_> {
         let (policy, stored) = (&managed.readers, &managed.remembered);
         let readers = verdict.readers.iter().map(|one| (one.kind, one.name.as_str()));
         let needs_poll = cluster.states().update(topic, |known| {
-            Some(
-                known
-                    .readers_mut(stored)?
-                    .note_blockers(readers, policy, began_ms),
-            )
+            let known = known.readers_mut(stored)?;
+            Some(known.note_blockers(readers, policy, began_ms))
         });
         // If this poll fails, the next regular one has their positions.
         let state = match needs_poll {

@@ -1,6 +1,7 @@
 //! The public face of the manager. Only it knows the type of the client.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -13,17 +14,16 @@ use tidemark_core::contract::{
 use tidemark_core::contract::{FollowedRules, Owner, PolicyRules, ReadersPolicy, Verdict, WhenNone};
 use tidemark_core::event_history::EventHistory;
 use tidemark_core::remembered::Remembered;
-use tidemark_core::storage::Storage;
-use tidemark_core::storage::StorageError;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, TopicDeclaration};
+use tidemark_core::storage::{Storage, StorageError};
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 use tidemark_core::telemetry::clock::Clock;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::Manager;
-use super::declarations::Declarations;
-use super::declarations::Undeclared;
+use super::cluster::Cluster;
+use super::declarations::{Declarations, Undeclared};
 use super::events::ClusterEvents;
 use super::once::{ChangeEnd, OneChange};
 use crate::apply::batching_client::BatchingClient;
@@ -96,7 +96,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// The same, with an event about a reader that may stop for less than this; an hour by default.
     #[must_use]
     pub fn with_headroom_alert(mut self, headroom_alert: Duration) -> Self {
-        self.manager.polling.get_mut().headroom_alert = headroom_alert;
+        self.manager.polling.get_mut().headroom_alert = Some(headroom_alert);
         self
     }
 
@@ -139,7 +139,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// Replaces those rules.
     pub fn set_rules(&self, rules: FollowedRules) {
-        *self.manager.cluster.declared().rules.lock() = rules;
+        *self.cluster().declared().rules.lock() = rules;
     }
 
     /// Replaces all that is declared beside the Topics.
@@ -147,10 +147,9 @@ impl<C: ClusterClient> ClusterStorage<C> {
         if let Some(live) = &declarations.live_owners {
             self.manager.lifetimes.confirm_only(live);
         }
-        *self.manager.cluster.declared().watched.lock() = declarations.watched;
+        *self.cluster().declared().watched.lock() = declarations.watched;
         self.set_kafka_topics(declarations.kafka_topics);
-        self.manager
-            .cluster
+        self.cluster()
             .mode
             .set_assumes_apache_kafka(declarations.assumes_apache_kafka);
         self.set_manages(!declarations.observes_only);
@@ -158,7 +157,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// Replaces [`Declarations::kafka_topics`] alone.
     pub fn set_kafka_topics(&self, by_topic: BTreeMap<String, String>) {
-        let mut states = self.manager.cluster.states().lock();
+        let mut states = self.cluster().states().lock();
         states.values_mut().for_each(|state| state.kafka_topic = None);
         for (topic, resource) in by_topic {
             states.entry(topic).or_default().kafka_topic = Some(resource);
@@ -168,19 +167,23 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// Whether changes are made from now on, or only checked: a change back to `Observe` waits for nothing else.
     /// Answers whether that is new.
     pub fn set_manages(&self, manages: bool) -> bool {
-        self.manager.cluster.mode.set_manages(manages)
+        self.cluster().mode.set_manages(manages)
     }
 
     /// Replaces the guard's settings of a topic of this owner; the next poll checks its pending change again.
     pub fn set_readers(&self, topic: &str, owner: &Owner, readers: ReadersPolicy) {
         self.manager.lifetimes.set_readers(owner, &readers);
         self.topics().set_readers(topic, owner, readers);
-        self.manager.cluster.forget_poll(topic);
+        self.cluster().forget_poll(topic);
     }
 
     /// Reads the events that are kept. No event is emitted meanwhile.
     pub fn read_event_history<T>(&self, read: impl FnOnce(&EventHistory) -> T) -> T {
-        self.manager.cluster.events.read(read)
+        self.cluster().events.read(read)
+    }
+
+    pub(super) fn cluster(&self) -> &Cluster {
+        &self.manager.cluster
     }
 
     /// The client.
@@ -194,7 +197,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// When the cluster as a whole cannot be asked.
     pub async fn observe_now(&self, topics: &BTreeSet<Arc<str>>) -> Result<ClusterState, ClusterError> {
         let mut state = ClusterState::observe(self.client(), Some(topics)).await?;
-        state.recall(self.manager.cluster.states(), self.manager.cluster.now_ms());
+        state.recall(self.cluster().states(), self.cluster().now_ms());
         Ok(state)
     }
 
@@ -203,17 +206,17 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let noted = self.topics().states.read(topic, |known| {
             known.with_readers(stored, policy, |readers| readers.noted(policy))
         });
-        state.recall_topic(&Arc::from(topic), &noted, self.manager.cluster.now_ms());
+        state.recall_topic(&Arc::from(topic), &noted, self.cluster().now_ms());
     }
 
     /// The topics, as they are stored.
     pub fn topics(&self) -> &ManagedTopics {
-        self.manager.cluster.topics()
+        self.cluster().topics()
     }
 
     /// Why nothing is changed on the cluster, as far as the last poll knows; `None` where it is managed.
     pub fn why_unchanged(&self) -> Option<String> {
-        self.manager.cluster.mode.why_unchanged()
+        self.cluster().mode.why_unchanged()
     }
 
     /// The longest check interval of the brokers as of the last poll, ms.
@@ -221,17 +224,17 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// # Errors
     /// Why that of one could not be read.
     pub fn check_interval_ms(&self) -> Result<i64, ClusterError> {
-        self.manager.cluster.observer.settings().check_interval_ms()
+        self.cluster().observer.settings().check_interval_ms()
     }
 
     /// What the last poll found of the trim and `maxAge` of a topic, in brief.
     pub fn lifetime_report(&self, topic: &str) -> LifetimeReport {
-        self.manager.lifetimes.last_report(topic)
+        self.cluster().lifetime_report(topic)
     }
 
     /// What is to be stored of a watched topic now, if that differs from what is stored.
     pub fn to_remember(&self, topic: &str) -> Option<Remembered> {
-        let managed = self.manager.cluster.declared().get(topic);
+        let managed = self.cluster().declared().get(topic);
         if managed.owner().is_some() {
             return None;
         }
@@ -240,10 +243,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// Trusts the wall clock although it jumped. Trim goes on with the next poll.
     pub fn confirm_clock(&self) {
-        self.manager
-            .lifetimes
-            .trimmer
-            .confirm_clock(self.manager.cluster.clock());
+        let clock = self.cluster().clock();
+        self.manager.lifetimes.trimmer.confirm_clock(clock);
     }
 
     /// The records that trim has deleted of the topics that it trims now.
@@ -253,7 +254,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// Whether the last poll was answered.
     pub fn is_reachable(&self) -> bool {
-        self.manager.is_reachable()
+        !self.manager.is_away.load(Ordering::Relaxed)
     }
 
     /// The topics that a Topic owns, and the watched ones.
@@ -333,9 +334,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
     }
 
     fn set_paused(&self, topic: &str, paused: bool) {
-        self.manager
-            .cluster
-            .settings(topic, |history| history.paused = paused);
+        self.cluster().settings(topic, |history| history.paused = paused);
     }
 
     fn confirm_trim(&self, topic: &str, owner: &Owner, desired: Option<&DesiredTopic>) {
@@ -343,7 +342,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
     }
 
     fn take_verdict(&self, topic: &str) -> Option<Verdict> {
-        self.manager.cluster.take_verdict(topic)
+        self.cluster().take_verdict(topic)
     }
 }
 

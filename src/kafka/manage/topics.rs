@@ -11,7 +11,6 @@ use tidemark_core::retention::counted_readers;
 use tidemark_core::storage::StorageError;
 use tidemark_core::trim::record_of_deletion;
 use tidemark_log::fs::checkpoints::format_id;
-use tidemark_protocol::admin::NewTopic;
 use tokio::time::Instant;
 
 use super::declarations::PolledTopics;
@@ -19,6 +18,7 @@ use super::{Manager, known_topic};
 use crate::check::plan::{gather, verdict_on};
 use crate::client::TopicMetadata;
 use crate::memory::DeletedBy;
+use crate::planned::new_topic;
 use crate::topic::record::TopicRecord;
 use crate::topic::settings::CompetingWriter;
 use crate::write::Authority as _;
@@ -32,40 +32,23 @@ impl Manager {
         managed: &mut TopicRecord,
         desired: &DesiredTopic,
     ) -> Result<Verdict, StorageError> {
-        let config = desired.config.iter();
-        let new = NewTopic {
-            name: topic.to_string(),
-            partitions: desired.partitions,
-            config: config
-                .map(|(key, value)| (key.clone(), Some(value.clone())))
-                .collect(),
-            made_by: None,
-        };
-        let permit = Permit::create(topic, new, desired.replicas, Instant::now());
+        let permit = Permit::create(topic, new_topic(topic, desired), desired.replicas, Instant::now());
         // Nothing is stored of a topic that may not be created.
-        permit
-            .admit(&self.cluster.write_conditions(topic))
-            .map_err(|why| {
-                let message = match why.reason {
-                    Reason::ObserveOnly => {
-                        format!("topic {topic} does not exist and is not created: {}", why.message)
-                    }
-                    _ => why.message,
-                };
-                StorageError::refused_for(why.reason, message)
-            })?;
+        if let Err(mut why) = permit.admit(&self.cluster.write_conditions(topic)) {
+            if why.reason == Reason::ObserveOnly {
+                why.message = format!("topic {topic} does not exist and is not created: {}", why.message);
+            }
+            return Err(StorageError::refused_for(why.reason, why.message));
+        }
         let sender = self.cluster.sender()?;
         managed.create(&desired.config, self.cluster.now_ms());
         // First, so that a topic that is created is ours also after a crash.
-        self.cluster.topics().store(topic, managed).await?;
+        self.topics().store(topic, managed).await?;
         sender.send(permit).await?;
         self.cluster.expect_overrides(topic, &desired.config);
         self.cluster.observer.outdate(topic);
-        let mut verdict = Verdict::of(
-            Outcome::Applied,
-            Reason::Applied,
-            format!("topic {topic} was created"),
-        );
+        let message = format!("topic {topic} was created");
+        let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, message);
         verdict.created = true;
         self.cluster
             .emit(EventKind::TopicCreated, topic, managed, verdict.message.clone());
@@ -101,7 +84,8 @@ impl Manager {
     /// Deletes a topic once a delay is over and every reader has read all of it, or takes its owner off it.
     pub(super) async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
         let (_lock, topic) = (self.cluster.lock(topic).await, &Arc::from(topic));
-        let mut managed = self.cluster.topics().record(topic);
+        let mut managed = self.topics().record(topic);
+        let lifetimes = self.trim_controller();
         let is_owner = managed
             .lifecycle
             .guarded_for()
@@ -132,8 +116,8 @@ impl Manager {
                     Some(_) => DeletedBy::Tidemark,
                     None => DeletedBy::Others,
                 };
-                self.trim_controller().end_topic(topic, &managed, by, None);
-                self.cluster.topics().remove(topic).await?;
+                lifetimes.end_topic(topic, &managed, by, None);
+                self.topics().remove(topic).await?;
             }
             let message = format!("there is no topic {topic}");
             return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
@@ -141,8 +125,7 @@ impl Manager {
         if is_created_anew(&managed, metadata) {
             if !request.dry_run {
                 let id = format_id(metadata.id);
-                self.trim_controller()
-                    .end_topic(topic, &managed, DeletedBy::Others, Some(&id));
+                lifetimes.end_topic(topic, &managed, DeletedBy::Others, Some(&id));
                 managed.remembered.retain_positions(|_| false);
             }
             let why = ": another client has created it anew since it was last declared";
@@ -169,11 +152,7 @@ impl Manager {
         if request.dry_run {
             return Ok(verdict);
         }
-        Box::pin(
-            self.trim_controller()
-                .remember_blockers(topic, &mut managed, &verdict),
-        )
-        .await;
+        Box::pin(lifetimes.remember_blockers(topic, &mut managed, &verdict)).await;
         managed.remembered.deletion_awaits_reader |=
             (verdict.verdict, verdict.reason) == (Outcome::Refused, Reason::NoReadersKnown);
         let evidence = DeletionEvidence {
@@ -205,10 +184,9 @@ impl Manager {
             Ok(permit) => {
                 self.cluster.sender()?.send(permit).await?;
                 self.cluster.states().update(topic, |state| state.settings = None);
-                self.cluster.topics().remove(topic).await?;
+                self.topics().remove(topic).await?;
                 self.cluster.observer.outdate(topic);
-                self.trim_controller()
-                    .end_topic(topic, &managed, DeletedBy::Tidemark, None);
+                lifetimes.end_topic(topic, &managed, DeletedBy::Tidemark, None);
                 let counted = counted_readers(state.readers(topic), &readers);
                 let logs = state.logs_of(topic).into_iter();
                 let logs = logs.map(|(partition, log)| (partition, log.log_start..log.high_watermark));
@@ -224,16 +202,13 @@ impl Manager {
             }
         };
         managed.postpone_deletion(verdict.clone(), allowed_since_ms, now_ms);
-        self.cluster.topics().store(topic, &managed).await?;
+        self.topics().store(topic, &managed).await?;
         Ok(verdict)
     }
 
     /// The wall time, unless it has jumped ahead, ms.
     pub(super) fn trusted_now_ms(&self) -> Option<i64> {
-        let doubt = self
-            .lifetimes
-            .trimmer
-            .clock_doubted_until_ms(self.cluster.clock());
+        let doubt = self.trim_controller().clock_doubted_until_ms();
         doubt.is_none().then(|| self.cluster.now_ms())
     }
 
@@ -255,7 +230,7 @@ impl Manager {
             managed.remembered = remembered;
         }
         managed.remembered.declared_topic_id = Some(format_id(metadata.id));
-        self.cluster.topics().store(topic, &managed).await?;
+        self.topics().store(topic, &managed).await?;
         let message = describe_delay(topic, delay_ms);
         self.cluster
             .emit(EventKind::TopicChanged, topic, &managed, message.clone());
@@ -275,9 +250,9 @@ impl Manager {
             };
             if is_gone
                 && let Some(_lock) = self.cluster.try_lock(topic)
-                && self.cluster.topics().record(topic).lifecycle.deletion_due_ms()
+                && self.topics().record(topic).lifecycle.deletion_due_ms()
                     == polled.lifecycle.deletion_due_ms()
-                && let Err(error) = self.cluster.topics().remove(topic).await
+                && let Err(error) = self.topics().remove(topic).await
             {
                 tracing::warn!(topic, %error, "cannot drop the pending deletion of a topic that is gone");
             }
@@ -303,7 +278,7 @@ impl Manager {
     ) -> Result<Verdict, StorageError> {
         if !request.dry_run {
             managed.retain();
-            self.cluster.topics().store(topic, &managed).await?;
+            self.topics().store(topic, &managed).await?;
         }
         let message = format!("topic {topic} stays on the cluster, without an owner{why}");
         Ok(Verdict::of(Outcome::Applied, Reason::Applied, message))

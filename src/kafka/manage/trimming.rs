@@ -13,7 +13,7 @@ use crate::ClusterState;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::observe::snapshot::Snapshot;
 use crate::write::permit::{Permit, TrimEvidence, WriteConditions};
-use crate::write::{Authority, Sender, Trimmed};
+use crate::write::{Authority, Trimmed};
 
 /// How long a round waits for a change of a topic to end. Otherwise the topic has its round with the next poll.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
@@ -35,7 +35,7 @@ impl TrimController<'_> {
                 continue;
             };
             let managed = self.cluster.topics().record(&topic);
-            let polled_applied_ms = start.last_applied_ms.get(&*topic).copied().flatten();
+            let polled_applied_ms = start.records.get(&*topic).and_then(|then| then.last_applied_ms);
             let writer = self.cluster.writer.as_ref();
             let is_altered = writer.is_some_and(|writer| writer.sent.lock().has_altered(&topic, start.at));
             let evidence = TrimEvidence {
@@ -48,23 +48,18 @@ impl TrimController<'_> {
                     && !is_altered,
             };
             let mut facts = declared.facts(&now.state, &topic, &below);
-            let clock_doubt = self.memory.trimmer.clock_doubted_until_ms(self.cluster.clock());
-            facts.doubts.extend(clock_doubt.map(|_| Doubt::Clock));
+            facts
+                .doubts
+                .extend(self.clock_doubted_until_ms().map(|_| Doubt::Clock));
             match Permit::trim(&decide(facts), &evidence) {
                 Ok(permit) => permits.push(permit),
                 Err(why) => tracing::debug!(%topic, why = why.message, "a round of trim is put off"),
             }
         }
         let trimmed = match self.cluster.sender() {
-            Ok(sender) => {
-                Box::pin(
-                    Sender {
-                        authority: self,
-                        ..sender
-                    }
-                    .trim(&permits),
-                )
-                .await
+            Ok(mut sender) => {
+                sender.authority = self;
+                Box::pin(sender.trim(&permits)).await
             }
             Err(_) => Trimmed::new(),
         };

@@ -3,7 +3,6 @@ use std::sync::Arc;
 
 use tidemark_core::contract::Verdict;
 use tidemark_core::settings::Overrides;
-use tidemark_core::write_intent::WriteIntent;
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
@@ -11,6 +10,7 @@ use tokio::time::Instant;
 use crate::apply::change::{ChangeError, Changed, Changing, SharedPolls, confirm_cluster};
 use crate::apply::steps::Apply;
 use crate::client::{ClusterClient, ClusterError};
+use crate::topic::change::intent;
 use crate::topic::stored::ManagedTopic;
 use crate::write::permit::{Permit, WriteConditions};
 use crate::write::{Authority, Sender, WriteError, Writer};
@@ -115,10 +115,8 @@ impl<C: ClusterClient> Changing<'_, C> {
     /// # Errors
     /// When a key is reset to the default of a broker that does not answer.
     pub async fn lowers(&self, before: &Overrides, after: &Overrides) -> Result<bool, PlanError> {
-        Ok(self
-            .permit_raise(&change(before, after), Instant::now())
-            .await?
-            .is_none())
+        let change = intent(before.clone(), after.clone());
+        Ok(self.permit_raise(&change, Instant::now()).await?.is_none())
     }
 
     /// The `present` overrides, with those of `wanted` that keep records longer on the brokers that are up.
@@ -126,17 +124,8 @@ impl<C: ClusterClient> Changing<'_, C> {
     /// # Errors
     /// When one of these does not answer.
     pub async fn raised(&self, present: &Overrides, wanted: &Overrides) -> Result<Overrides, PlanError> {
-        let raised = self
-            .permit_raises(&change(present, wanted), Instant::now())
-            .await?;
+        let change = intent(present.clone(), wanted.clone());
+        let raised = self.permit_raises(&change, Instant::now()).await?;
         Ok(raised.map_or_else(|| present.clone(), |(_, after)| after))
-    }
-}
-
-fn change(before: &Overrides, after: &Overrides) -> WriteIntent {
-    WriteIntent {
-        before: before.clone(),
-        after: after.clone(),
-        ..WriteIntent::default()
     }
 }

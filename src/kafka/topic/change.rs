@@ -1,6 +1,4 @@
 //! How far the settings of a topic are from the declared ones.
-use std::fmt::Debug;
-
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{ChangeHistory, PendingChange, Verdict};
 use tidemark_core::reason::Reason;
@@ -57,6 +55,15 @@ impl Change {
         if let Some(pending) = self.pending().cloned() {
             self.wanted = PendingChange { verdict, ..pending }.into();
         }
+    }
+}
+
+/// A change of overrides that no request names.
+pub(crate) fn intent(before: Overrides, after: Overrides) -> WriteIntent {
+    WriteIntent {
+        before,
+        after,
+        ..WriteIntent::default()
     }
 }
 

@@ -10,6 +10,7 @@ use crate::check::deciding::DecidingSettings;
 use crate::client::ClusterClient;
 use crate::observe::settings::ClusterSettings;
 use crate::observe::state::ClusterState;
+use crate::planned::partition_count;
 
 /// A change of a topic that may be a table.
 #[derive(Debug, Clone, Copy)]
@@ -40,10 +41,7 @@ impl TableEdit<'_> {
     ) -> Result<TableChange, PlanError> {
         let logs = state.logs_of(self.topic);
         let empty = logs.iter().filter(|(_, log)| log.log_start >= log.high_watermark);
-        let partitions = state
-            .metadata(self.topic)
-            .map_or(0, |found| found.partitions.len());
-        if !self.may_matter() || empty.count() == partitions {
+        if !self.may_matter() || empty.count() == partition_count(state, self.topic) {
             return Ok(TableChange::None);
         }
         let settings = ClusterSettings::read_one(client, state, self.topic).await;

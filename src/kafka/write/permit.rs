@@ -23,6 +23,7 @@ use crate::check::settings::{SettingsChange, with_raises};
 use crate::client::TopicMetadata;
 use crate::edits::{config_edits, edits, restore_policy};
 use crate::observe::settings::SettingsByBroker;
+use crate::topic::settings::CompetingWriter;
 use crate::{ClusterState, PlanError};
 
 /// How long evidence counts, from when it began to be read.
@@ -72,10 +73,8 @@ pub struct WriteConditions {
     /// Why the cluster is only observed.
     pub observes: Option<String>,
     pub is_paused: bool,
-    /// Why a KafkaTopic, and not its Topic, manages it.
-    pub kafka_topic: Option<String>,
-    /// Why another client that keeps changing it is not fought.
-    pub competitor: Option<String>,
+    /// Who else manages it.
+    pub competitor: Option<CompetingWriter>,
     /// The trim that is validly declared, if nothing stands in its way.
     pub trim: Option<DeclaredTrim>,
     /// Why the check of a lowering no longer holds.
@@ -237,13 +236,8 @@ impl Permit {
             _ => "a new poll proves that no counted reader loses a record",
         };
         let write = Write::Alter(AlterKind::Lower, config_edits(&alteration.edits));
-        let permit = Self::decided(
-            decision,
-            state.metadata(&facts.topic)?,
-            (write, grounds),
-            checked_at,
-        )?;
-        Some(permit.replacing(present))
+        let seen = state.metadata(&facts.topic)?;
+        Some(Self::decided(decision, seen, (write, grounds), checked_at)?.replacing(present))
     }
 
     /// Sets back those changes of another client that `undo` takes back and that keep less under the `settings`, and the
@@ -314,9 +308,7 @@ impl Permit {
         seen: &TopicMetadata,
         evidence: DeletionEvidence,
     ) -> Result<Self, DeletionObstacle> {
-        let DeletionEvidence {
-            now_ms, checked_at, ..
-        } = evidence;
+        let (now_ms, checked_at) = (evidence.now_ms, evidence.checked_at);
         let since_ms = evidence.read_to_end_since_ms.unwrap_or(now_ms).min(now_ms);
         let is_to_come = |due_ms: &i64| now_ms < *due_ms || !evidence.is_clock_trusted;
         if let Some(due_ms) = evidence.due_ms.filter(is_to_come) {
@@ -359,19 +351,21 @@ impl Permit {
             Write::DeleteTopic => (true, true, false),
             Write::Alter(AlterKind::Lower, _) | Write::Trim(..) => (true, true, true),
         };
-        if let Some(why) = conditions
-            .observes
-            .as_ref()
-            .filter(|_| !Defence::Mode.is_removed())
+        if let Some(why) = &conditions.observes
+            && !Defence::Mode.is_removed()
         {
             return Err(refusal(Reason::ObserveOnly, why));
         }
         if pauses && conditions.is_paused {
             return Err(refusal(Reason::Paused, "the Topic is paused"));
         }
-        let strimzi = conditions.kafka_topic.as_ref().filter(|_| yields_to_strimzi);
-        if let Some(why) = strimzi.or(conditions.competitor.as_ref().filter(|_| yields_to_competitor)) {
-            return Err(refusal(Reason::Conflict, why));
+        let yields_to = |competitor: &&CompetingWriter| match competitor {
+            CompetingWriter::KafkaTopic(_) => yields_to_strimzi,
+            CompetingWriter::Unnamed => yields_to_competitor,
+        };
+        if let Some(competitor) = conditions.competitor.as_ref().filter(yields_to) {
+            let why = competitor.verdict(&self.topic).message;
+            return Err(refusal(Reason::Conflict, &why));
         }
         match &self.write {
             Write::Trim(_, followed) if conditions.trim.as_ref() != Some(followed) => {

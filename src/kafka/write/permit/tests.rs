@@ -4,6 +4,7 @@ use tidemark_core::retention::check_readers;
 use uuid::Uuid;
 
 use super::*;
+use crate::topic::change::intent;
 use crate::trim::TrimmedTopic;
 
 const NOW_MS: i64 = 1_000_000;
@@ -16,7 +17,13 @@ fn seen() -> TopicMetadata {
     }
 }
 
-fn decided(action: Action, topic_id: Uuid, outcome: Outcome) -> Decision {
+/// What keeps the topic from being deleted after a check of `action` that has this outcome.
+fn obstacle(
+    action: Action,
+    topic_id: Uuid,
+    outcome: Outcome,
+    evidence: DeletionEvidence,
+) -> Option<DeletionObstacle> {
     let policy = ReadersPolicy::default();
     let losses = check_readers(&[], &[], &policy, &mut |_, _| None).on("orders");
     let mut facts = Facts::new(format_id(topic_id), action, &policy, losses);
@@ -24,7 +31,7 @@ fn decided(action: Action, topic_id: Uuid, outcome: Outcome) -> Decision {
     facts
         .doubts
         .extend((outcome == Outcome::Refused).then_some(doubt));
-    decide(facts)
+    Permit::delete_topic(&decide(facts), &seen(), evidence).err()
 }
 
 #[test]
@@ -33,22 +40,14 @@ fn a_decision_permits_nothing_else_and_nothing_on_another_topic() {
         (Action::DeleteRecords, seen().id),
         (Action::DeleteTopic, Uuid::nil()),
     ] {
-        let permit = Permit::delete_topic(
-            &decided(action, topic_id, Outcome::Applied),
-            &seen(),
-            read_to_end(),
-        );
-        assert_eq!(permit.err(), Some(DeletionObstacle::Blocked));
+        let found = obstacle(action, topic_id, Outcome::Applied, read_to_end());
+        assert_eq!(found, Some(DeletionObstacle::Blocked));
     }
 }
 
 fn change(before: &str, after: &str) -> WriteIntent {
     let overrides = |ms: &str| Overrides::from([("retention.ms".to_owned(), ms.to_owned())]);
-    WriteIntent {
-        before: overrides(before),
-        after: overrides(after),
-        ..WriteIntent::default()
-    }
+    intent(overrides(before), overrides(after))
 }
 
 #[test]
@@ -70,12 +69,8 @@ fn a_topic_is_deleted_after_a_minute_without_unread_records() {
             read_to_end_since_ms: since_ms,
             ..read_to_end()
         };
-        let permit = Permit::delete_topic(
-            &decided(Action::DeleteTopic, seen().id, checked),
-            &seen(),
-            evidence,
-        );
-        assert_eq!(permit.err(), expected);
+        let found = obstacle(Action::DeleteTopic, seen().id, checked, evidence);
+        assert_eq!(found, expected);
     }
 }
 
@@ -101,15 +96,8 @@ fn a_delay_ends_by_a_clock_that_is_trusted() {
             is_clock_trusted,
             ..read_to_end()
         };
-        let permit = Permit::delete_topic(
-            &decided(Action::DeleteTopic, seen().id, Outcome::Applied),
-            &seen(),
-            evidence,
-        );
-        assert_eq!(
-            permit.err(),
-            (!is_due).then_some(DeletionObstacle::NotDue(due_ms))
-        );
+        let found = obstacle(Action::DeleteTopic, seen().id, Outcome::Applied, evidence);
+        assert_eq!(found, (!is_due).then_some(DeletionObstacle::NotDue(due_ms)));
     }
 }
 
@@ -126,30 +114,22 @@ fn no_lowering_passes_for_a_raise_or_a_restoration() {
 
 #[test]
 fn what_is_so_at_the_last_moment_stops_the_writes_of_the_table() {
-    let why = || Some("why".to_owned());
     let declared = TrimmedTopic::new(TrimPolicy { older_than_ms: 1 }, ReadersPolicy::default()).declared();
     let calm = WriteConditions {
         trim: Some(declared.clone()),
         ..WriteConditions::default()
     };
+    let calm_but = |edit: fn(&mut WriteConditions)| {
+        let mut conditions = calm.clone();
+        edit(&mut conditions);
+        conditions
+    };
     let all_conditions = [
-        WriteConditions {
-            observes: why(),
-            ..calm.clone()
-        },
-        WriteConditions {
-            is_paused: true,
-            ..calm.clone()
-        },
-        WriteConditions {
-            kafka_topic: why(),
-            ..calm.clone()
-        },
-        WriteConditions {
-            competitor: why(),
-            ..calm.clone()
-        },
-        WriteConditions::default(),
+        calm_but(|now| now.observes = Some("why".to_owned())),
+        calm_but(|now| now.is_paused = true),
+        calm_but(|now| now.competitor = Some(CompetingWriter::KafkaTopic("shop/orders".to_owned()))),
+        calm_but(|now| now.competitor = Some(CompetingWriter::Unnamed)),
+        calm_but(|now| now.trim = None),
         calm,
     ];
     let alter = |alteration| Write::Alter(alteration, Vec::new());
@@ -163,13 +143,7 @@ fn what_is_so_at_the_last_moment_stops_the_writes_of_the_table() {
         (Write::Trim(BTreeMap::new(), declared.into()), "-----+"),
     ] {
         let permit = Permit::new(&"orders".into(), write, "", Instant::now());
-        let mark = |conditions| {
-            if permit.admit(conditions).is_ok() {
-                '+'
-            } else {
-                '-'
-            }
-        };
+        let mark = |conditions| permit.admit(conditions).map_or('-', |()| '+');
         assert_eq!(
             all_conditions.iter().map(mark).collect::<String>(),
             expected,
