@@ -5,6 +5,7 @@ use tidemark_core::contract::{
     DeleteTopic, DeletionPolicy, DesiredTopic, EventKind, Outcome, Owner, ProblemCode, ReadersPolicy, Verdict,
 };
 use tidemark_core::storage::Storage as _;
+use tidemark_core::storage::inspect::InspectStorage as _;
 use tidemark_core::telemetry::manual_clock::ManualClock;
 
 use super::*;
@@ -26,6 +27,20 @@ fn owner(uid: &str) -> Owner {
     }
 }
 
+fn owned_by(uid: &str) -> DesiredTopic {
+    DesiredTopic {
+        owner: Some(owner(uid)),
+        ..DesiredTopic::default()
+    }
+}
+
+fn declared(retention_ms: &str) -> DesiredTopic {
+    DesiredTopic {
+        config: Overrides::from([("retention.ms".to_owned(), retention_ms.to_owned())]),
+        ..owned_by("1")
+    }
+}
+
 /// A topic of three records that a Topic declares, with one reader at this offset.
 async fn world(position: i64) -> World {
     let home = tempfile::tempdir().unwrap();
@@ -33,11 +48,7 @@ async fn world(position: i64) -> World {
     let client = FakeClient::new(vec![NOW; 3], vec![group("billing", position)]);
     let topics = ManagedTopics::open(&home.path().join("cluster.store")).unwrap();
     let storage = ClusterStorage::new(client, topics, Arc::<ManualClock>::clone(&clock));
-    let desired = DesiredTopic {
-        owner: Some(owner("1")),
-        ..DesiredTopic::default()
-    };
-    let verdict = storage.apply("orders", &desired).await.unwrap();
+    let verdict = storage.apply("orders", &owned_by("1")).await.unwrap();
     assert_eq!(verdict.verdict, Outcome::Unchanged);
     World {
         storage,
@@ -61,6 +72,14 @@ impl World {
         let mut client = FakeClient::new(vec![NOW; 3], self.storage.client().groups.clone());
         edit(&mut client);
         self.storage.manager.cluster.observer.client = BatchingClient::new(Arc::new(client));
+    }
+
+    /// Another client lowers `retention.ms` to a second after one poll, and two more polls follow.
+    async fn lower_between_polls(&mut self) {
+        self.storage.poll().await.unwrap();
+        self.edit_cluster(|client| _ = client.settings.insert("retention.ms", "1000".to_owned()));
+        self.storage.poll().await.unwrap();
+        self.storage.poll().await.unwrap();
     }
 
     fn deletions(&self) -> usize {
@@ -99,18 +118,10 @@ async fn a_topic_that_another_client_has_created_anew_is_not_deleted() {
 
 #[tokio::test]
 async fn a_deletion_that_waits_is_shown() {
-    use tidemark_core::storage::inspect::InspectStorage as _;
-
     let world = world(2).await;
     world.delete(DeletionPolicy::Delete).await.unwrap();
-    let pending = world
-        .storage
-        .topic("orders")
-        .await
-        .unwrap()
-        .unwrap()
-        .pending
-        .unwrap();
+    let shown = world.storage.topic("orders").await.unwrap().unwrap();
+    let pending = shown.pending.unwrap();
     assert_eq!(
         (pending.deletion, pending.verdict.reason),
         (true, Reason::SlowReader)
@@ -133,27 +144,14 @@ async fn a_topic_with_unread_records_is_not_deleted() {
 
 #[tokio::test]
 async fn a_required_group_that_the_cluster_does_not_know_is_listed() {
-    use tidemark_core::storage::inspect::InspectStorage as _;
-
     let world = world(3).await;
-    let mut desired = DesiredTopic {
-        owner: Some(owner("1")),
-        ..DesiredTopic::default()
-    };
+    let mut desired = owned_by("1");
     desired.readers.required = vec!["audit".to_owned()];
     world.storage.apply("orders", &desired).await.unwrap();
     let listed = world.storage.readers("orders", 0).await.unwrap();
     let mut names: Vec<&str> = listed.readers.iter().map(|reader| reader.name.as_str()).collect();
     names.sort_unstable();
     assert_eq!(names, ["audit", "billing"]);
-}
-
-fn declared(retention_ms: &str) -> DesiredTopic {
-    DesiredTopic {
-        owner: Some(owner("1")),
-        config: Overrides::from([("retention.ms".to_owned(), retention_ms.to_owned())]),
-        ..DesiredTopic::default()
-    }
 }
 
 /// The cluster of these tests refuses every change, so that none is made can be seen.
@@ -181,12 +179,7 @@ async fn a_lowering_by_others_is_reported_if_a_reader_may_lose_by_it() {
         let mut world = world(position).await;
         world.storage.set_manages(false);
         let mut events = world.storage.watch().await.unwrap();
-        world.storage.poll().await.unwrap();
-        world.edit_cluster(|client| {
-            client.settings.insert("retention.ms", "1000".to_owned());
-        });
-        world.storage.poll().await.unwrap();
-        world.storage.poll().await.unwrap();
+        world.lower_between_polls().await;
         drop(world);
         let mut lowered = Vec::new();
         while let Some(Ok(event)) = events.next().await {
@@ -204,11 +197,7 @@ async fn a_lowering_by_others_is_reported_if_a_reader_may_lose_by_it() {
 #[tokio::test]
 async fn a_released_topic_stays_and_another_resource_learns_its_previous_owner() {
     let world = world(0).await;
-    let other = DesiredTopic {
-        owner: Some(owner("2")),
-        ..DesiredTopic::default()
-    };
-    let conflict = world.storage.apply("orders", &other).await.unwrap_err();
+    let conflict = world.storage.apply("orders", &owned_by("2")).await.unwrap_err();
     assert_eq!(conflict.code(), Some(ProblemCode::Conflict));
     world.delete(DeletionPolicy::Retain).await.unwrap();
     assert_eq!(world.deletions(), 0);
@@ -221,16 +210,9 @@ async fn readers_that_change_back_between_two_polls_are_reported_if_they_were_ob
     for is_observed in [false, true] {
         let mut world = world(2).await;
         world.storage.poll().await.unwrap();
-        world.edit_cluster(|client| {
-            client.groups.push(group("audit", 0));
-        });
+        world.edit_cluster(|client| client.groups.push(group("audit", 0)));
         if is_observed {
-            world
-                .storage
-                .manager
-                .cluster
-                .observer
-                .outdate(&Arc::from("orders"));
+            world.storage.cluster().observer.outdate(&Arc::from("orders"));
             let found = world.storage.observe("orders").await.unwrap().unwrap();
             assert_eq!(found.readers.checked, 2);
         }
@@ -278,9 +260,8 @@ async fn brokers_that_are_not_apache_kafka_are_changed_only_on_request() {
 async fn replicas_that_the_topic_does_not_have_are_not_in_effect() {
     let world = world(3).await;
     let desired = DesiredTopic {
-        owner: Some(owner("1")),
         replicas: Some(3),
-        ..DesiredTopic::default()
+        ..owned_by("1")
     };
     let verdict = world.storage.apply("orders", &desired).await.unwrap();
     assert!(
@@ -297,26 +278,9 @@ async fn a_watched_topic_has_events_and_is_never_changed() {
     let mut declarations = Declarations::default();
     declarations.watched.readers = [("orders".to_owned(), ReadersPolicy::default())].into();
     world.storage.declare(declarations);
-    world.storage.poll().await.unwrap();
-    world.edit_cluster(|client| {
-        client.settings.insert("retention.ms", "1000".to_owned());
-    });
-    for _ in 0..2 {
-        world.storage.poll().await.unwrap();
-    }
+    world.lower_between_polls().await;
     // A repair would fail on this cluster, and be tried again.
-    let events = world
-        .storage
-        .manager
-        .cluster
-        .events
-        .history(&Default::default())
-        .events;
-    assert!(
-        events
-            .iter()
-            .map(|event| event.kind)
-            .eq([EventKind::LoweredBehindReader]),
-        "{events:?}"
-    );
+    let events = world.storage.events(&Default::default()).await.unwrap().events;
+    let kinds = Vec::from_iter(events.iter().map(|event| event.kind));
+    assert_eq!(kinds, [EventKind::LoweredBehindReader], "{events:?}");
 }

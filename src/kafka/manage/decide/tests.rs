@@ -1,9 +1,9 @@
 use tidemark_core::contract::SettingChange;
-use tidemark_core::write_intent::WriteIntent;
 
 use super::*;
 use crate::apply::clamp_mark::MARK_MS;
 use crate::edits::restore_policy;
+use crate::topic::change::intent;
 
 const DAY: i64 = 86_400_000;
 const NOW: i64 = 1_700_000_000_000;
@@ -101,35 +101,21 @@ fn limits_return_with_the_policy_under_which_they_act() {
 
 #[test]
 fn each_turn_of_a_change_is_one_event() {
+    use Outcome::*;
     let (day, week) = (overrides(&[(AGE, DAY)]), overrides(&[(AGE, 7 * DAY)]));
     let mut managed = TopicRecord::default();
     for (config, outcome, reason, expected) in [
-        (&day, Outcome::Refused, Reason::Progressing, None),
-        (
-            &day,
-            Outcome::Refused,
-            Reason::SlowReader,
-            Some(EventKind::Refused),
-        ),
-        (&day, Outcome::Refused, Reason::SlowReader, None),
-        (&day, Outcome::Clamped, Reason::Clamped, Some(EventKind::Clamped)),
-        (&day, Outcome::Applied, Reason::Applied, Some(EventKind::Resumed)),
-        (&day, Outcome::Unchanged, Reason::Applied, None),
-        (
-            &day,
-            Outcome::Refused,
-            Reason::SlowReader,
-            Some(EventKind::Refused),
-        ),
-        (&week, Outcome::Applied, Reason::Applied, Some(EventKind::Applied)),
-        (&day, Outcome::Refused, Reason::Progressing, None),
-        (&day, Outcome::Applied, Reason::Applied, Some(EventKind::Applied)),
-        (
-            &day,
-            Outcome::Applied,
-            Reason::LossAccepted,
-            Some(EventKind::LossAccepted),
-        ),
+        (&day, Refused, Reason::Progressing, None),
+        (&day, Refused, Reason::SlowReader, Some(EventKind::Refused)),
+        (&day, Refused, Reason::SlowReader, None),
+        (&day, Clamped, Reason::Clamped, Some(EventKind::Clamped)),
+        (&day, Applied, Reason::Applied, Some(EventKind::Resumed)),
+        (&day, Unchanged, Reason::Applied, None),
+        (&day, Refused, Reason::SlowReader, Some(EventKind::Refused)),
+        (&week, Applied, Reason::Applied, Some(EventKind::Applied)),
+        (&day, Refused, Reason::Progressing, None),
+        (&day, Applied, Reason::Applied, Some(EventKind::Applied)),
+        (&day, Applied, Reason::LossAccepted, Some(EventKind::LossAccepted)),
     ] {
         let mut verdict = verdict(outcome, reason);
         let declared = DeclaredSettings {
@@ -158,11 +144,7 @@ fn next_steps(
     declared: Pairs<'_>,
     least_ms: i64,
 ) -> Vec<Overrides> {
-    let change = WriteIntent {
-        before: overrides(present),
-        after: overrides(declared),
-        ..WriteIntent::default()
-    };
+    let change = intent(overrides(present), overrides(declared));
     let mut blocked = verdict(Outcome::Refused, Reason::SlowReader);
     if change.before.contains_key(AGE) && !change.after.contains_key(AGE) {
         blocked.changes.push(SettingChange {

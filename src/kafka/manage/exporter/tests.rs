@@ -6,12 +6,16 @@ use crate::fake_client::{FakeClient, group};
 
 const HOUR: i64 = 3_600_000;
 
-fn exporter(mut client: FakeClient) -> Exporter<FakeClient> {
+/// The metrics and the problem after one poll.
+async fn polled(mut client: FakeClient) -> (String, String) {
     for (key, value) in [("cleanup.policy", "delete"), ("retention.bytes", "-1")] {
         client.settings.entry(key).or_insert_with(|| value.to_owned());
     }
     let metrics = ClusterMetrics::new("prod \"a\"", Arc::default());
-    Exporter::new(client, metrics, Arc::new(SystemClock::new()))
+    let mut exporter = Exporter::new(client, metrics, Arc::new(SystemClock::new()));
+    exporter.poll().await;
+    let text = exporter.storage.cluster().metrics.encode(Exposition::Text);
+    (text, exporter.last_problem)
 }
 
 fn value(text: &str, series: &str) -> Option<f64> {
@@ -23,12 +27,8 @@ fn value(text: &str, series: &str) -> Option<f64> {
 async fn readers_have_every_figure_and_those_that_are_done_are_safe() {
     let now_ms = SystemClock::new().wall_ms();
     let hourly = (1..=10).rev().map(|hours| now_ms - hours * HOUR).collect();
-    let mut exporter = exporter(FakeClient::new(
-        hourly,
-        vec![group("billing", 7), group("audit", 10)],
-    ));
-    exporter.poll().await;
-    let text = exporter.storage.manager.cluster.metrics.encode(Exposition::Text);
+    let groups = vec![group("billing", 7), group("audit", 10)];
+    let (text, _) = polled(FakeClient::new(hourly, groups)).await;
     let of = |name: &str, group: &str| {
         let labels =
             format!(r#"cluster="prod \"a\"",topic="orders",partition="0",reader="{group}",kind="group""#);
@@ -69,23 +69,15 @@ async fn readers_have_every_figure_and_those_that_are_done_are_safe() {
 async fn a_missing_right_is_a_metric() {
     let mut client = FakeClient::new(vec![0; 10], vec![group("billing", 7)]);
     client.may_describe = false;
-    let mut exporter = exporter(client);
-    exporter.poll().await;
-    let text = exporter.storage.manager.cluster.metrics.encode(Exposition::Text);
+    let (text, problem) = polled(client).await;
     assert_eq!(value(&text, "tidemark_cluster_up{"), Some(1.0));
     assert_eq!(value(&text, "tidemark_readers_complete{"), Some(0.0));
-    assert!(
-        exporter.last_problem.contains("kafka-acls.sh"),
-        "{}",
-        exporter.last_problem
-    );
+    assert!(problem.contains("kafka-acls.sh"), "{problem}");
 }
 
 #[tokio::test]
 async fn an_unknown_position_has_its_cause_and_no_lag() {
-    let mut exporter = exporter(FakeClient::new(vec![0; 10], vec![group("billing", 99)]));
-    exporter.poll().await;
-    let text = exporter.storage.manager.cluster.metrics.encode(Exposition::Text);
+    let (text, _) = polled(FakeClient::new(vec![0; 10], vec![group("billing", 99)])).await;
     assert!(
         text.contains(r#"reader="billing",kind="group",cause="position"} 1"#),
         "{text}"
@@ -100,18 +92,12 @@ async fn a_reader_of_a_partition_without_offsets_is_unknown_and_not_missing() {
     client
         .leader_changes
         .store(100, std::sync::atomic::Ordering::SeqCst);
-    let mut exporter = exporter(client);
-    exporter.poll().await;
-    let text = exporter.storage.manager.cluster.metrics.encode(Exposition::Text);
+    let (text, problem) = polled(client).await;
     assert!(
         text.contains(r#"partition="0",reader="billing",kind="group",cause="offsets"} 1"#),
         "{text}"
     );
     assert_eq!(value(&text, "tidemark_reader_lag_records{"), None);
     assert_eq!(value(&text, "tidemark_reader_headroom_seconds{"), None);
-    assert!(
-        exporter.last_problem.contains("orders, partition 0"),
-        "{}",
-        exporter.last_problem
-    );
+    assert!(problem.contains("orders, partition 0"), "{problem}");
 }
