@@ -6,11 +6,11 @@ use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::retention::counted_readers;
 use tidemark_protocol::error_code::ErrorCode;
 
-use super::bounds::{ReaderCheck, Unread};
+use super::bounds::ReaderCheck;
 use super::error::PlanError;
 use super::lowering::Lowering;
 use super::settings::SettingsChange;
-use super::unread::unread;
+use super::unread::{NextBatch, RemoteLogReader};
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
 use crate::observe::state::ClusterState;
 
@@ -67,10 +67,7 @@ pub(crate) async fn clamp_floor(
     let numbers: Vec<i32> = metadata.partitions.keys().copied().collect();
     let (readers, check, failed, unknown) = (&readers, &check, &failed, &unknown);
     let partitions = futures::stream::iter(numbers).map(|partition| async move {
-        let key = TopicPartition {
-            topic: Arc::clone(topic),
-            partition,
-        };
+        let key = TopicPartition::new(topic, partition);
         let log = state.logs.get(&key).ok_or_else(unknown)?;
         let log = log.as_ref().map_err(|error| failed(error.clone()))?;
         let positions = readers
@@ -82,11 +79,11 @@ pub(crate) async fn clamp_floor(
         else {
             return Ok::<i64, PlanError>(0);
         };
-        let unread = unread(client, &key, slowest, log.high_watermark).await;
-        Ok(match unread.map_err(failed)? {
-            Some(Unread::Data { max_timestamp, .. }) => check.least_retention_ms(max_timestamp),
-            Some(Unread::Nothing) => 0,
-            None => i64::MAX,
+        let reader = RemoteLogReader::new(client, &key, log.high_watermark);
+        Ok(match reader.next_batch(slowest, drop).await.map_err(failed)? {
+            NextBatch::Data { max_timestamp, .. } => check.least_retention_ms(max_timestamp),
+            NextBatch::Nothing => 0,
+            NextBatch::Unknown => i64::MAX,
         })
     });
     let least_ms = partitions

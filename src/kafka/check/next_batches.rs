@@ -48,12 +48,7 @@ pub(crate) async fn next_batches(
     }
     let fetches =
         futures::stream::iter(unread).map(|(key, offsets): (TopicPartition, Range<i64>)| async move {
-            let reader = RemoteLogReader {
-                client: limit.client,
-                partition: &key,
-                high_watermark: offsets.end,
-                compacted: false,
-            };
+            let reader = RemoteLogReader::new(limit.client, &key, offsets.end);
             let next = limit.allow(reader.next_batch(offsets.start, drop)).await?;
             Some((key, next))
         });
@@ -66,8 +61,7 @@ pub(crate) async fn next_batches(
 fn first_data(fetched: &[u8], offsets: &Range<i64>) -> Option<NextBatch> {
     for batch in batches(fetched).map_while(Result::ok) {
         let header = batch.header;
-        let is_data = !header.is_control() && header.record_count != 0;
-        if is_data && header.next_offset() > offsets.start && header.base_offset < offsets.end {
+        if header.has_data() && header.next_offset() > offsets.start && header.base_offset < offsets.end {
             return Some(NextBatch::Data {
                 max_timestamp: header.max_timestamp,
                 bytes: i64::from(header.size),

@@ -87,13 +87,9 @@ impl<C: ClusterClient> PartitionCheck<'_, C> {
         }
         let mut candidates = BTreeSet::from([log_start]);
         candidates.extend(log.bounds.first_kept);
-        candidates.extend(
-            prover
-                .change
-                .limits
-                .drops_remote
-                .then_some(log.bounds.local_start),
-        );
+        if prover.change.limits.drops_remote {
+            candidates.insert(log.bounds.local_start);
+        }
         candidates.extend(self.size_boundary(segments.is_err()).await?);
         outcome.start_at_most = self
             .least_safe(Prover::segments_stay, (slowest, segments.is_ok()), candidates)
@@ -248,14 +244,11 @@ impl<C: ClusterClient> PartitionCheck<'_, C> {
         if change.deletion || change.limits.drops_remote {
             return below(at_most);
         }
-        let by_age = change
-            .limits
+        let limits = change.limits;
+        let by_age = limits
             .age_limit_ms
             .map_or(0, |_| below(log.bounds.first_kept.unwrap_or(at_most)));
-        let excess = change
-            .limits
-            .size_limit_bytes
-            .zip(log.bounds.largest_replica_bytes);
+        let excess = limits.size_limit_bytes.zip(log.bounds.largest_replica_bytes);
         by_age.max(excess.map_or(0, |(limit, size)| size.saturating_sub(limit).min(below(at_most))))
     }
 

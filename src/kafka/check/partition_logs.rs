@@ -9,7 +9,9 @@ use tokio::time::Instant;
 
 use super::bounds::{ClusterLog, arrivals_bytes};
 use super::error::PlanError;
+use super::facts::ObservedChange;
 use super::prover::Prover;
+use super::topic::TopicCheck;
 use super::unread::RemoteLogReader;
 use crate::client::{
     Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicMetadata, TopicPartition,
@@ -18,7 +20,7 @@ use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::growth::{Growth, Stamped};
 use crate::observe::sizes::{PartitionSizes, Replicas};
-use crate::observe::state::{ClusterState, leader_changed, log_offsets};
+use crate::observe::state::{leader_changed, log_offsets};
 
 /// Partitions that are fetched from at once, with 1 MiB each at most.
 pub const MAX_CONCURRENT_FETCHES: usize = 8;
@@ -73,39 +75,22 @@ impl ObservedLog {
 }
 
 /// Reads the logs of a topic for the check of a change.
-#[derive(Debug)]
-pub struct TopicLogs<'a, C> {
-    pub client: &'a C,
-    pub state: &'a ClusterState,
-    pub topic: &'a Arc<str>,
-    pub metadata: &'a TopicMetadata,
-    pub prover: &'a Prover,
-    /// The largest `min.insync.replicas`.
-    pub min_in_sync: usize,
-    /// Whether the change has been made, and is being verified. The bytes that it frees are then not estimated.
-    pub is_in_force: bool,
-}
-
-impl<C: ClusterClient> TopicLogs<'_, C> {
+impl<C: ClusterClient> TopicCheck<'_, C> {
     /// Reads what the check needs, and no more. With the logs comes the first error of a broker that was asked
-    /// for sizes.
+    /// for sizes. The bytes that a change frees are not estimated once it is in force.
     ///
     /// # Errors
     /// When a partition has no leader that answers.
-    pub async fn read(&self) -> Result<(Vec<ObservedLog>, Option<ClusterError>), PlanError> {
-        let change = &self.prover.change;
-        let mut logs = self.by_time().await?;
+    pub(super) async fn read_logs(
+        &self,
+        prover: &Prover,
+    ) -> Result<(Vec<ObservedLog>, Option<ClusterError>), PlanError> {
+        let (change, is_in_force) = (&prover.change, self.is_in_force());
+        let ObservedChange { state, topic, .. } = *self.observed;
+        let mut logs = self.by_time(prover).await?;
         let is_limited = change.limits.size_limit_bytes.is_some();
         let growth = if is_limited {
-            Some(
-                Growth::observe(
-                    self.client,
-                    self.state,
-                    (self.topic, self.metadata),
-                    self.is_in_force,
-                )
-                .await,
-            )
+            Some(Growth::observe(self.client, state, (topic, self.metadata), is_in_force).await)
         } else {
             None
         };
@@ -115,8 +100,8 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
                 || (change.age && bounds.first_kept.unwrap_or(bounds.high_watermark) != bounds.log_start)
         };
         let mut size_error = None;
-        if !change.foreign && (is_limited || (!self.is_in_force && logs.iter().any(frees))) {
-            let (sizes, error) = largest_replicas(self.client, self.topic, self.metadata).await;
+        if !change.foreign && (is_limited || (!is_in_force && logs.iter().any(frees))) {
+            let (sizes, error) = largest_replicas(self.client, topic, self.metadata).await;
             size_error = error;
             // The size of a tiered log is that of its local part.
             for log in logs.iter_mut().filter(|_| change.opaque_size.is_none()) {
@@ -124,7 +109,7 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
             }
         }
         match growth {
-            Some(growth) => self.add_growth(&mut logs, &growth).await?,
+            Some(growth) => self.add_growth(prover, &mut logs, &growth).await?,
             None => self.add_deleted_bytes(&mut logs, &BTreeMap::new()).await,
         }
         Ok((logs, size_error))
@@ -133,35 +118,24 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
     /// `ends` are the high watermarks that were read with the sizes, where the poll has older ones.
     async fn add_deleted_bytes(&self, logs: &mut [ObservedLog], ends: &BTreeMap<i32, i64>) {
         let sized = logs.iter().filter_map(|ObservedLog { bounds, .. }| {
+            let end = ends.get(&bounds.partition).unwrap_or(&bounds.high_watermark);
             Some(SizedLog {
                 key: self.key(bounds.partition),
                 topic_id: self.metadata.id,
-                offsets: bounds.log_start
-                    ..ends
-                        .get(&bounds.partition)
-                        .copied()
-                        .unwrap_or(bounds.high_watermark),
+                offsets: bounds.log_start..*end,
                 bytes: bounds.largest_replica_bytes?,
                 segment_bytes: None,
             })
         });
-        let sized = sized.collect();
-        let deleted = Box::pin(deleted_bytes(
-            &FetchLimit::brief(self.client),
-            Replicas::Online,
-            sized,
-        ))
-        .await;
+        let limit = FetchLimit::brief(self.client);
+        let deleted = Box::pin(deleted_bytes(&limit, Replicas::Online, sized.collect())).await;
         for log in logs {
             log.deleted_bytes = deleted.get(&self.key(log.bounds.partition)).copied().unwrap_or(0);
         }
     }
 
-    fn key(&self, partition: i32) -> TopicPartition {
-        TopicPartition {
-            topic: Arc::clone(self.topic),
-            partition,
-        }
+    pub(super) fn key(&self, partition: i32) -> TopicPartition {
+        TopicPartition::new(self.observed.topic, partition)
     }
 
     fn keys(&self) -> Vec<TopicPartition> {
@@ -173,38 +147,32 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
     }
 
     /// The logs as the poll found them, with the first records that the new limits by time keep.
-    async fn by_time(&self) -> Result<Vec<ObservedLog>, PlanError> {
-        let (client, limits, keys) = (self.client, self.prover.change.limits, self.keys());
-        let cutoff_ms = self.prover.reader_check().oldest_kept_ms();
-        let cleaner_ms = self.prover.cleaner_cutoff_ms().filter(|ms| *ms > 0);
+    async fn by_time(&self, prover: &Prover) -> Result<Vec<ObservedLog>, PlanError> {
+        let (client, limits, keys) = (self.client, prover.change.limits, self.keys());
+        let ObservedChange { state, settings, .. } = *self.observed;
+        let cutoff_ms = prover.reader_check().oldest_kept_ms();
+        let cleaner_ms = prover.cleaner_cutoff_ms().filter(|ms| *ms > 0);
+        let local_at = limits.drops_remote.then_some(OffsetAt::EarliestLocal);
         let (first_kept, first_uncleaned, local) = futures::join!(
             offsets(client, &keys, cutoff_ms.map(OffsetAt::Time)),
             offsets(client, &keys, cleaner_ms.map(OffsetAt::Time)),
-            offsets(
-                client,
-                &keys,
-                limits.drops_remote.then_some(OffsetAt::EarliestLocal)
-            ),
+            offsets(client, &keys, local_at),
         );
         // Kafka searches one segment only, so that it finds no record does not show that there is none.
         let has_records =
-            |key| matches!(self.state.logs.get(key), Some(Ok(log)) if log.log_start < log.high_watermark);
+            |key| matches!(state.logs.get(key), Some(Ok(log)) if log.log_start < log.high_watermark);
         let not_found = first_kept
             .iter()
             .filter(|(key, listed)| matches!(listed, Ok(None)) && has_records(*key));
         let not_found: Vec<TopicPartition> = not_found.map(|(key, _)| key.clone()).collect();
-        let newest = offsets(
-            client,
-            &not_found,
-            (!not_found.is_empty()).then_some(OffsetAt::MaxTimestamp),
-        )
-        .await;
+        let newest_at = (!not_found.is_empty()).then_some(OffsetAt::MaxTimestamp);
+        let newest = offsets(client, &not_found, newest_at).await;
         let logs = keys
             .iter()
             .zip(self.metadata.partitions.values())
             .map(|(key, replicas)| {
                 let failed = |error| PlanError::Topic(key.to_string(), error);
-                let polled = self.state.logs.get(key).cloned();
+                let polled = state.logs.get(key).cloned();
                 let polled = polled.unwrap_or_else(|| Err(leader_changed())).map_err(failed)?;
                 let found = |answers: &Answers<TopicPartition, Option<ListedOffset>>| {
                     answers.get(key).cloned().unwrap_or(Ok(None)).map_err(failed)
@@ -234,7 +202,7 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
                     bytes_per_second: 0,
                     replicated,
                     replicas_may_differ: replicated && limits.compact,
-                    in_sync: replicas.in_sync.len() >= self.min_in_sync.min(replicas.replicas.len()),
+                    in_sync: replicas.in_sync.len() >= settings.min_in_sync.min(replicas.replicas.len()),
                 })
             });
         logs.collect()
@@ -242,8 +210,13 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
 
     /// Adds what may arrive within the headroom. The offsets are read after the sizes: all from the log start on
     /// is then part of those.
-    async fn add_growth(&self, logs: &mut [ObservedLog], growth: &Growth) -> Result<(), PlanError> {
-        let only = Answers::from([(Arc::clone(self.topic), Ok(self.metadata.clone()))]);
+    async fn add_growth(
+        &self,
+        prover: &Prover,
+        logs: &mut [ObservedLog],
+        growth: &Growth,
+    ) -> Result<(), PlanError> {
+        let only = Answers::from([(Arc::clone(self.observed.topic), Ok(self.metadata.clone()))]);
         let read_at = Instant::now();
         let brief = if growth.is_brief() {
             self.keys()
@@ -252,7 +225,7 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
         };
         let (mut present, stamped) = futures::join!(
             log_offsets(self.client, &only),
-            Stamped::read(self.client, &brief, self.prover.now_ms)
+            Stamped::read(self.client, &brief, prover.now_ms)
         );
         let mut ends = BTreeMap::new();
         for log in &mut *logs {
@@ -281,7 +254,7 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
             log.bytes_per_second = (steady * record_bytes).ceil() as i64;
             let highest = (observed * record_bytes).max(stamped.rate(*end) * average).ceil() as i64;
             log.bounds.arrivals_bytes =
-                arrivals_bytes(highest, Millis(self.prover.headroom_ms)).saturating_add(since_poll as i64);
+                arrivals_bytes(highest, Millis(prover.headroom_ms)).saturating_add(since_poll as i64);
             Ok::<_, PlanError>(log)
         });
         let grown: Vec<_> = grown.buffered(MAX_CONCURRENT_FETCHES).collect().await;
@@ -300,13 +273,8 @@ impl<C: ClusterClient> TopicLogs<'_, C> {
         if from >= end {
             return 0.0;
         }
-        let reader = RemoteLogReader {
-            client: self.client,
-            partition: &self.key(log.bounds.partition),
-            high_watermark: end,
-            compacted: false,
-        };
-        let runs = reader
+        let key = self.key(log.bounds.partition);
+        let runs = RemoteLogReader::new(self.client, &key, end)
             .fetch(from, SAMPLE_BYTES)
             .await
             .map(|fetched| fetched.runs)

@@ -49,14 +49,8 @@ pub async fn plan(
 ) -> Result<Verdict, PlanError> {
     check_support(desired)?;
     let edits = edits(&Overrides::new(), &desired.config);
-    check(
-        client,
-        state,
-        (topic, CheckedChange::Proposed(&edits)),
-        &desired.readers,
-        now_ms,
-    )
-    .await
+    let change = (topic, CheckedChange::Proposed(&edits));
+    check(client, state, change, &desired.readers, now_ms).await
 }
 
 /// Whether part of a blocked change may be safe. For compaction, the removal of `delete` and a reader from the

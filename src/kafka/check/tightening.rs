@@ -7,14 +7,17 @@ use super::lowering::Lowering;
 use crate::observe::settings::SettingsByBroker;
 
 /// Why the size of a log proves nothing.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum OpaqueSize {
     /// Brokers report local bytes, and add up remote segments of several leader epochs, so that bytes may
     /// count twice (`RemoteLogManager.buildRetentionSizeData`).
+    #[error("part of the log is in remote storage")]
     Tiered,
     /// The brokers do not report whether the topic is tiered.
+    #[error("the brokers do not report remote.storage.enable")]
     TieringUnreported,
     /// The brokers are not Apache Kafka.
+    #[error("these brokers may keep part of the log elsewhere")]
     Foreign,
 }
 
@@ -84,18 +87,16 @@ impl Tightening {
                 || after.index_bytes < before.index_bytes
                 || after.index_interval_bytes < before.index_interval_bytes
         });
-        let age = any(|(before, after)| {
-            is_lower(
-                after.replica.rules.age_limit_ms(),
-                before.replica.rules.age_limit_ms(),
-            )
-        });
-        let size = any(|(before, after)| {
-            is_lower(after.replica.rules.size_limit_bytes(), before.replica.rules.size_limit_bytes())
-                // A log that is no longer compacted reaches its limit sooner.
-                || (before.replica.compact && !after.replica.compact)
-        });
-        let lag = any(|(before, after)| is_lower(after.compaction_lag_ms, before.compaction_lag_ms));
+        let lowers = |limit: fn(&DecidingSettings) -> Option<i64>| {
+            brokers
+                .iter()
+                .any(|(before, after)| is_lower(limit(after), limit(before)))
+        };
+        let age = lowers(|settings| settings.replica.rules.age_limit_ms());
+        let size = lowers(|settings| settings.replica.rules.size_limit_bytes())
+            // A log that is no longer compacted reaches its limit sooner.
+            || any(|(before, after)| before.replica.compact && !after.replica.compact);
+        let lag = lowers(|settings| settings.compaction_lag_ms);
         // Where compaction is switched on, the lag keeps the cleaner away from tombstones as well.
         let tombstones = any(|(before, after)| {
             before.replica.compact && is_lower(after.tombstones_ms, before.tombstones_ms)
@@ -107,16 +108,8 @@ impl Tightening {
             limits,
             age: limits.age_limit_ms.is_some() && (age || rolls),
             size: limits.size_limit_bytes.is_some() && (size || rolls),
-            compaction_lag_ms: if lag {
-                least(|after| after.compaction_lag_ms)
-            } else {
-                None
-            },
-            tombstones_ms: if tombstones {
-                least(|after| after.tombstones_ms)
-            } else {
-                None
-            },
+            compaction_lag_ms: least(|after| after.compaction_lag_ms).filter(|_| lag),
+            tombstones_ms: least(|after| after.tombstones_ms).filter(|_| tombstones),
             deletion: false,
             foreign,
             opaque_size: if foreign {

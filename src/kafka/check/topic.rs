@@ -14,14 +14,14 @@ use super::deciding::DecidingSettings;
 use super::error::PlanError;
 use super::facts::{CheckedPartition, ObservedChange};
 use super::partition::PartitionCheck;
-use super::partition_logs::{MAX_CONCURRENT_FETCHES, ObservedLog, TopicLogs};
+use super::partition_logs::{MAX_CONCURRENT_FETCHES, ObservedLog};
 use super::plan::CheckedChange;
 use super::probe::{FetchBudget, PartitionProbe};
 use super::prover::Prover;
 use super::survey::LogSamples;
 use super::tightening::Tightening;
 use super::unread::RemoteLogReader;
-use crate::client::{ClusterClient, ClusterError, TopicMetadata, TopicPartition};
+use crate::client::{ClusterClient, ClusterError, TopicMetadata};
 use crate::observe::declared::declared_readers;
 use crate::survey::in_the_way::describe_readers;
 
@@ -107,21 +107,10 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         prover: &Prover,
         counted: &[CountedReader],
     ) -> Result<(Vec<CheckedPartition>, Option<ClusterError>), PlanError> {
-        let logs = TopicLogs {
-            client: self.client,
-            state: self.observed.state,
-            topic: self.observed.topic,
-            metadata: self.metadata,
-            prover,
-            min_in_sync: self.observed.settings.min_in_sync,
-            is_in_force: self.is_in_force(),
-        };
-        let (logs, size_error) = logs.read().await?;
+        let (logs, size_error) = self.read_logs(prover).await?;
         let partitions = futures::stream::iter(logs).map(|log| self.partition(prover, counted, log));
-        Ok((
-            partitions.buffered(MAX_CONCURRENT_FETCHES).try_collect().await?,
-            size_error,
-        ))
+        let checked = partitions.buffered(MAX_CONCURRENT_FETCHES).try_collect().await?;
+        Ok((checked, size_error))
     }
 
     async fn of_readers(&self, mut change: Tightening) -> Result<Facts, PlanError> {
@@ -151,7 +140,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     }
 
     /// A change that is in force needs figures only if it is not safe.
-    fn is_in_force(&self) -> bool {
+    pub(super) fn is_in_force(&self) -> bool {
         matches!(self.observed.change, CheckedChange::Made(_))
     }
 
@@ -191,10 +180,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         log: ObservedLog,
     ) -> Result<CheckedPartition, PlanError> {
         let (observed, bounds) = (self.observed, log.bounds);
-        let key = TopicPartition {
-            topic: Arc::clone(observed.topic),
-            partition: bounds.partition,
-        };
+        let key = self.key(bounds.partition);
         let readers = counted.iter().filter_map(|counted| {
             let position = counted.counted_position(bounds.partition, bounds.high_watermark)?;
             Some((position.next_offset(bounds.log_start), &counted.reader))
@@ -213,12 +199,8 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let remembered = memory
             .filter(|_| !compacted)
             .map(|memory| memory.survey(&key, self.metadata.id, epoch));
-        let share = |bytes: i64| {
-            bytes
-                / i64::try_from(self.metadata.partitions.len())
-                    .unwrap_or(i64::MAX)
-                    .max(1)
-        };
+        let count = i64::try_from(self.metadata.partitions.len()).unwrap_or(i64::MAX);
+        let share = |bytes: i64| bytes / count.max(1);
         let (left, later, figures_bytes) = if remembered.is_some() {
             let left = share(MAX_PROOF_BYTES).max(MIN_PROOF_BYTES);
             (left, MAX_PROOF_BYTES - left, MAX_FIGURES_BYTES)
@@ -249,12 +231,8 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             ..
         } = check.probe;
         if let Some(memory) = memory {
-            memory.store(
-                &key,
-                self.metadata.id,
-                epoch,
-                if compacted { LogSamples::default() } else { survey },
-            );
+            let kept = if compacted { LogSamples::default() } else { survey };
+            memory.store(&key, self.metadata.id, epoch, kept);
         }
         let outcome = outcome?;
         let verdicts = &observed.state.verdicts;

@@ -4,7 +4,6 @@ use tidemark_log::record::records::OpenBatch;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::aborted::{MARKER_BYTES, are_aborted, is_abort_marker};
-use super::bounds::Unread;
 use super::survey::BatchRun;
 use crate::client::{ClusterClient, ClusterError, FetchedBatches, TopicPartition};
 
@@ -52,7 +51,17 @@ pub struct RemoteLogReader<'a, C> {
     pub compacted: bool,
 }
 
-impl<C: ClusterClient> RemoteLogReader<'_, C> {
+impl<'a, C: ClusterClient> RemoteLogReader<'a, C> {
+    /// A reader that goes by the timestamps of batches, and opens none.
+    pub fn new(client: &'a C, partition: &'a TopicPartition, high_watermark: i64) -> Self {
+        Self {
+            client,
+            partition,
+            high_watermark,
+            compacted: false,
+        }
+    }
+
     /// One fetch from `offset`.
     ///
     /// # Errors
@@ -88,7 +97,7 @@ impl<C: ClusterClient> RemoteLogReader<'_, C> {
             if header.next_offset() <= next {
                 continue;
             }
-            let is_data = !header.is_control() && header.record_count != 0;
+            let is_data = header.has_data();
             if is_data && fetched.first_data.is_none() {
                 fetched.is_transactional = header.is_transactional();
                 fetched.first_data = Some(NextBatch::Data {
@@ -174,32 +183,4 @@ impl<C: ClusterClient> RemoteLogReader<'_, C> {
             message: Some(format!("{}: {error}", self.partition)),
         }
     }
-}
-
-/// Fetches from `position` up to the first data record. `None` where a fetch brings nothing, or markers only
-/// for long.
-///
-/// # Errors
-/// When the leader does not answer, or not with batches.
-pub async fn unread(
-    client: &impl ClusterClient,
-    partition: &TopicPartition,
-    position: i64,
-    high_watermark: i64,
-) -> Result<Option<Unread>, ClusterError> {
-    let reader = RemoteLogReader {
-        client,
-        partition,
-        high_watermark,
-        compacted: false,
-    };
-    Ok(match reader.next_batch(position, drop).await? {
-        NextBatch::Nothing => Some(Unread::Nothing),
-        NextBatch::Data { max_timestamp, .. } => Some(Unread::Data {
-            max_timestamp,
-            bytes: None,
-            segment_end: None,
-        }),
-        NextBatch::Unknown => None,
-    })
 }
