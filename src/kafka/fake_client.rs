@@ -14,7 +14,7 @@ use uuid::Uuid;
 use super::client::*;
 
 /// One topic `orders` with one partition, led by broker 1 of one.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct FakeClient {
     pub may_describe: bool,
     /// How many of the next metadata answers name another leader epoch than the one before.
@@ -66,17 +66,10 @@ impl FakeClient {
     pub fn new(timestamps: Vec<i64>, groups: Vec<FakeGroup>) -> Self {
         Self {
             may_describe: true,
-            leader_changes: AtomicI32::new(0),
             timestamps,
             settings: BTreeMap::from([("retention.ms", "604800000".to_owned())]),
             groups,
-            list_groups_fails: false,
-            fetches: AtomicUsize::new(0),
-            deletions: AtomicUsize::new(0),
-            second_broker: None,
-            metadata_delay: Duration::ZERO,
-            trims: AtomicUsize::new(0),
-            memory: None,
+            ..Self::default()
         }
     }
 

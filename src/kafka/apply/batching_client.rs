@@ -70,10 +70,6 @@ impl BatchingClient {
         Arc::clone(self.brokers.lock().entry(id).or_default())
     }
 
-    async fn send_describe(&self, calls: usize) -> Vec<Result<ClusterDescription, ClusterError>> {
-        vec![self.inner.describe_cluster().await; calls]
-    }
-
     async fn send_metadata(&self, queries: Vec<BTreeSet<Arc<str>>>) -> Vec<TopicsOrError> {
         if let [only] = queries.as_slice() {
             return vec![self.inner.metadata(Some(only)).await];
@@ -89,11 +85,7 @@ impl BatchingClient {
             return vec![self.inner.list_offsets(only).await];
         }
         let (requests, places) = packed(&queries);
-        let mut responses = Vec::new();
-        for request in &requests {
-            responses.push(self.inner.list_offsets(request));
-        }
-        let responses = join_all(responses).await;
+        let responses = join_all(requests.iter().map(|request| self.inner.list_offsets(request))).await;
         let parts = queries.into_iter().zip(places);
         parts
             .map(|(query, place)| selected(&responses[place], query.into_keys()))
@@ -276,9 +268,8 @@ impl ClusterClient for BatchingClient {
     }
 
     async fn describe_cluster(&self) -> Result<ClusterDescription, ClusterError> {
-        self.cluster
-            .call((), |calls| self.send_describe(calls.len()))
-            .await
+        let send = |calls: Vec<()>| async move { vec![self.inner.describe_cluster().await; calls.len()] };
+        self.cluster.call((), send).await
     }
 
     async fn metadata(&self, topics: Option<&BTreeSet<Arc<str>>>) -> TopicsOrError {

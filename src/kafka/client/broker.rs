@@ -240,10 +240,7 @@ impl BrokerClient {
     }
 
     fn no_connection(&self) -> ClusterError {
-        ClusterError::Unreachable {
-            broker: self.address.clone(),
-            problem: "it does not answer".to_owned(),
-        }
+        ClusterError::unreachable(&self.address, "it does not answer")
     }
 
     /// An answer that cannot be used.

@@ -53,6 +53,16 @@ pub struct CommandConfigError {
     pub problem: String,
 }
 
+impl CommandConfigError {
+    fn of_file(file: &Path, problem: impl Into<String>) -> Self {
+        Self {
+            file: file.to_owned(),
+            line: None,
+            problem: problem.into(),
+        }
+    }
+}
+
 /// The properties that were not used yet.
 struct UnusedProperties<'a> {
     file: &'a Path,
@@ -72,13 +82,8 @@ impl CommandConfig {
     pub fn read(bootstrap: &str, file: &Path) -> Result<Self, CommandConfigError> {
         let read = ClientProperties::read(bootstrap, file)?;
         if read.connector.login.is_some() {
-            let problem =
-                "its login does not fit into ConnectOptions; use a password or a token file".to_owned();
-            return Err(CommandConfigError {
-                file: file.to_owned(),
-                line: None,
-                problem,
-            });
+            let problem = "its login does not fit into ConnectOptions; use a password or a token file";
+            return Err(CommandConfigError::of_file(file, problem));
         }
         Ok(Self {
             options: read.connector.options,
@@ -99,7 +104,7 @@ impl ClientProperties {
             own.ok_or_else(|| unused.missing(BOOTSTRAP_KEYS[0], "set it, or name a broker with --kafka"))?
         } else {
             unused.discard(&BOOTSTRAP_KEYS);
-            bootstrap_addresses(bootstrap).map_err(|problem| unused.error_of_file(problem))?
+            bootstrap_addresses(bootstrap).map_err(|problem| CommandConfigError::of_file(file, problem))?
         };
         let mut connector = Connector::from(ConnectOptions::new(addresses));
         let (has_tls, has_sasl) = unused.protocol()?;
@@ -157,17 +162,11 @@ fn shown_key(key: &str) -> &str {
 
 impl<'a> UnusedProperties<'a> {
     fn read(file: &'a Path) -> Result<Self, CommandConfigError> {
-        let error = |problem| CommandConfigError {
-            file: file.to_owned(),
-            line: None,
-            problem,
-        };
-        let read = properties(&read_small(file).map_err(error)?);
+        let content = read_small(file).map_err(|problem| CommandConfigError::of_file(file, problem))?;
+        let read = properties(&content);
         if read.iter().any(|property| property.key.contains('\0')) {
-            return Err(error(
-                "it is not a text file of properties; a store belongs into ssl.truststore.location"
-                    .to_owned(),
-            ));
+            let problem = "it is not a text file of properties; a store belongs into ssl.truststore.location";
+            return Err(CommandConfigError::of_file(file, problem));
         }
         let mut properties = read
             .into_iter()
@@ -228,16 +227,8 @@ impl<'a> UnusedProperties<'a> {
         }
     }
 
-    fn error_of_file(&self, problem: String) -> CommandConfigError {
-        CommandConfigError {
-            file: self.file.to_owned(),
-            line: None,
-            problem,
-        }
-    }
-
     fn missing(&self, key: &str, why: &str) -> CommandConfigError {
-        self.error_of_file(format!("{key} is missing: {why}"))
+        CommandConfigError::of_file(self.file, format!("{key} is missing: {why}"))
     }
 
     fn bootstrap_servers(&mut self) -> Result<Option<Vec<String>>, CommandConfigError> {

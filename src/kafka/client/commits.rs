@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
-use kafka_protocol::messages::offset_fetch_response::{OffsetFetchResponse, OffsetFetchResponseGroup};
+use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponse;
 use kafka_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
@@ -32,52 +32,28 @@ pub struct Commits {
     pub leader_epochs: BTreeMap<TopicPartition, i32>,
 }
 
-impl Commits {
-    fn insert(&mut self, key: TopicPartition, error_code: i16, offset: i64, leader_epoch: i32) {
-        if leader_epoch >= 0 {
-            self.leader_epochs.insert(key.clone(), leader_epoch);
-        }
-        // Only what was committed is in a response, so a negative offset is a reader too.
-        let position = ClusterError::check(error_code, None).map(|()| Some(offset));
-        self.positions.insert(key, position);
-    }
-
-    fn of_group(group: OffsetFetchResponseGroup) -> Result<Self, ClusterError> {
-        ClusterError::check(group.error_code, None)?;
-        let mut commits = Self::default();
-        for topic in group.topics {
-            let name: Arc<str> = Arc::from(topic.name.as_str());
-            for found in topic.partitions {
-                let key = TopicPartition::new(&name, found.partition_index);
-                commits.insert(
-                    key,
-                    found.error_code,
-                    found.committed_offset,
-                    found.committed_leader_epoch,
-                );
+/// The [`Commits`] of a group, or its error. Before version 8 a response is for one group, and has the same fields
+/// in other types.
+macro_rules! commits_of {
+    ($group:ident) => {
+        ClusterError::check($group.error_code, None).map(|()| {
+            let mut commits = Commits::default();
+            for topic in &$group.topics {
+                let name: Arc<str> = Arc::from(topic.name.as_str());
+                for found in &topic.partitions {
+                    let key = TopicPartition::new(&name, found.partition_index);
+                    if let epoch @ 0.. = found.committed_leader_epoch {
+                        commits.leader_epochs.insert(key.clone(), epoch);
+                    }
+                    // Only what was committed is in a response, so a negative offset is a reader too.
+                    let offset = Some(found.committed_offset);
+                    let position = ClusterError::check(found.error_code, None).map(|()| offset);
+                    commits.positions.insert(key, position);
+                }
             }
-        }
-        Ok(commits)
-    }
-
-    /// From a response for one group, before version 8.
-    fn of_response(response: OffsetFetchResponse) -> Result<Self, ClusterError> {
-        ClusterError::check(response.error_code, None)?;
-        let mut commits = Self::default();
-        for topic in response.topics {
-            let name: Arc<str> = Arc::from(topic.name.as_str());
-            for found in topic.partitions {
-                let key = TopicPartition::new(&name, found.partition_index);
-                commits.insert(
-                    key,
-                    found.error_code,
-                    found.committed_offset,
-                    found.committed_leader_epoch,
-                );
-            }
-        }
-        Ok(commits)
-    }
+            commits
+        })
+    };
 }
 
 /// Which state of a coordinator answers.
@@ -111,13 +87,13 @@ impl Routing {
         match self.send_as(&broker, api, &request).await {
             Err(ClusterError::Unsupported { .. }) => {
                 let responses = self.fetch_one_by_one(&broker, &ids, consistency).await?;
-                let commits = responses.into_iter().map(Commits::of_response);
+                let commits = responses.into_iter().map(|response| commits_of!(response));
                 Ok(ids.into_iter().zip(commits).collect())
             }
             response => {
                 let groups = response?.groups.into_iter();
                 Ok(groups
-                    .map(|group| (Arc::from(group.group_id.as_str()), Commits::of_group(group)))
+                    .map(|group| (Arc::from(group.group_id.as_str()), commits_of!(group)))
                     .collect())
             }
         }
@@ -130,10 +106,8 @@ impl Routing {
         ids: &[Arc<str>],
         consistency: Consistency,
     ) -> Result<Vec<OffsetFetchResponse>, ClusterError> {
-        let (connector, api) = (
-            self.connector(),
-            OffsetFetchRequest::API.until(BATCHED_OFFSET_FETCH - 1),
-        );
+        let connector = self.connector();
+        let api = OffsetFetchRequest::API.until(BATCHED_OFFSET_FETCH - 1);
         let requests = |is_stable: bool| {
             let request = OffsetFetchRequest::default()
                 .with_topics(None)

@@ -6,7 +6,6 @@ use std::{fmt, io};
 
 use kafka_protocol::messages::{ApiVersionsRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::{Request, StrBytes};
-use thiserror::Error;
 use tidemark_core::telemetry::text::escaped;
 use tidemark_net::tls::client::explain_failure;
 use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
@@ -16,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{Instant, sleep_until};
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types::{InvalidDnsNameError, ServerName};
+use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::ClusterError;
 use super::address::host_of;
@@ -37,6 +36,9 @@ const CLIENT_ID: &str = "tidemark";
 
 /// Messages that one exchange may take; SCRAM needs two.
 const MAX_SASL_MESSAGES: usize = 4;
+
+const CLOSED_IN_HANDSHAKE: &str = "it closed the connection during the TLS handshake; if this listener does not use \
+                                   TLS, set security.protocol to PLAINTEXT or SASL_PLAINTEXT";
 
 trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
@@ -67,25 +69,14 @@ impl BrokerConnection {
     /// Connects to `broker` (`host:port`) and authenticates.
     pub async fn open(broker: &str, connector: &Connector) -> Result<Self, ClusterError> {
         let (options, login) = (&connector.options, connector.effective_login());
-        let unreachable = |problem: String| ClusterError::Unreachable {
-            broker: broker.to_owned(),
-            problem,
-        };
-        let not_connected = |error: ConnectError| unreachable(error.to_string());
+        let unreachable = |problem: String| ClusterError::unreachable(broker, problem);
+        let io_failed = |error: io::Error| ClusterError::unreachable(broker, error);
         if let Some(problem) = login.as_ref().and_then(|login| login.withheld_from(broker)) {
-            return Err(ClusterError::Authentication {
-                broker: broker.to_owned(),
-                problem: problem.to_owned(),
-            });
+            return Err(not_logged_in(broker, problem.to_owned()));
         }
-        let stream = connect(broker).await.map_err(not_connected)?;
-        stream
-            .set_nodelay(true)
-            .map_err(|error| unreachable(error.to_string()))?;
-        let peer = stream
-            .peer_addr()
-            .map_err(|error| unreachable(error.to_string()))?
-            .ip();
+        let stream = connect(broker).await.map_err(unreachable)?;
+        stream.set_nodelay(true).map_err(io_failed)?;
+        let peer = stream.peer_addr().map_err(io_failed)?.ip();
         if options.tls.is_none()
             && login
                 .as_ref()
@@ -96,7 +87,7 @@ impl BrokerConnection {
             return Err(unreachable(problem.to_owned()));
         }
         let stream: Box<dyn Stream> = match &options.tls {
-            Some(tls) => Box::new(handshake(broker, stream, tls).await.map_err(not_connected)?),
+            Some(tls) => Box::new(handshake(broker, stream, tls).await.map_err(unreachable)?),
             None => Box::new(stream),
         };
         let mut connection = Self {
@@ -162,14 +153,10 @@ impl BrokerConnection {
                 return Err(self.refused(problem));
             }
         }
-        let (mut exchange, mut message) =
-            login
-                .start()
-                .await
-                .map_err(|problem| ClusterError::Authentication {
-                    broker: self.broker.clone(),
-                    problem: format!("there are no credentials to send: {problem}"),
-                })?;
+        let (mut exchange, mut message) = login.start().await.map_err(|problem| {
+            let problem = format!("there are no credentials to send: {problem}");
+            not_logged_in(&self.broker, problem)
+        })?;
         for _ in 0..MAX_SASL_MESSAGES {
             let request = SaslAuthenticateRequest::default().with_auth_bytes(message);
             let answer = self.send(&request).await?;
@@ -261,34 +248,29 @@ impl BrokerConnection {
     }
 
     fn failed(&self, api: &Api, error: ClientError) -> ClusterError {
-        match error {
-            ClientError::Io(error) => ClusterError::Unreachable {
-                broker: self.broker.clone(),
-                problem: match (error.kind(), self.suspicion) {
-                    (io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset, Some(suspicion)) => {
-                        format!("it closed the connection at {}; {suspicion}", api.name)
-                    }
-                    (io::ErrorKind::UnexpectedEof, None) => {
-                        format!("it closed the connection at {}", api.name)
-                    }
-                    // With TLS 1.3 a broker refuses the client's certificate after the handshake.
-                    _ => explain_failure(&error),
-                },
-            },
-            ClientError::Length { length, .. } if other_protocol(length).is_some() => {
-                ClusterError::Unreachable {
-                    broker: self.broker.clone(),
-                    problem: other_protocol(length).unwrap_or_default().to_owned(),
+        let problem = match error {
+            ClientError::Io(error) => match (error.kind(), self.suspicion) {
+                (io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset, Some(suspicion)) => {
+                    format!("it closed the connection at {}; {suspicion}", api.name)
                 }
-            }
-            ClientError::Length { length, limit } => ClusterError::TooLarge {
-                broker: self.broker.clone(),
-                api: api.name,
-                bytes: length,
-                limit,
+                (io::ErrorKind::UnexpectedEof, None) => format!("it closed the connection at {}", api.name),
+                // With TLS 1.3 a broker refuses the client's certificate after the handshake.
+                _ => explain_failure(&error),
             },
-            error => self.invalid(api, error.to_string()),
-        }
+            ClientError::Length { length, limit } => match other_protocol(length) {
+                Some(problem) => problem.to_owned(),
+                None => {
+                    return ClusterError::TooLarge {
+                        broker: self.broker.clone(),
+                        api: api.name,
+                        bytes: length,
+                        limit,
+                    };
+                }
+            },
+            error => return self.invalid(api, error.to_string()),
+        };
+        ClusterError::unreachable(&self.broker, problem)
     }
 
     /// An answer that cannot be used.
@@ -302,41 +284,25 @@ impl BrokerConnection {
 
     /// Credentials that were refused.
     pub fn refused(&self, problem: impl Into<String>) -> ClusterError {
-        ClusterError::Authentication {
-            broker: self.broker.clone(),
-            problem: format!("it refuses the credentials: {}", problem.into()),
-        }
+        let problem = format!("it refuses the credentials: {}", problem.into());
+        not_logged_in(&self.broker, problem)
     }
 }
 
-/// Why there is no stream to a broker.
-#[derive(Debug, Error)]
-enum ConnectError {
-    #[error(transparent)]
-    Network(io::Error),
-    #[error("the name has no address")]
-    NoAddress,
-    #[error("{0}")]
-    InvalidName(InvalidDnsNameError),
-    #[error(
-        "it closed the connection during the TLS handshake; if this listener does not use TLS, set \
-         security.protocol to PLAINTEXT or SASL_PLAINTEXT"
-    )]
-    ClosedInHandshake,
-    #[error("TLS: {}", explain_failure(.error))]
-    Tls { error: io::Error },
+fn not_logged_in(broker: &str, problem: String) -> ClusterError {
+    let broker = broker.to_owned();
+    ClusterError::Authentication { broker, problem }
 }
 
 /// Connects to the first address of the name that accepts.
-async fn connect(broker: &str) -> Result<TcpStream, ConnectError> {
-    let addresses = lookup_host(broker).await.map_err(ConnectError::Network)?;
+async fn connect(broker: &str) -> Result<TcpStream, String> {
+    let addresses = lookup_host(broker).await.map_err(|error| error.to_string())?;
     let attempt = |address: SocketAddr| (TcpStream::connect(address), HEAD_START);
     let attempts = addresses.map(attempt).collect();
     let connected = first_success(attempts, |_| false).await;
-    connected.map_err(|mut errors| {
-        errors
-            .pop()
-            .map_or(ConnectError::NoAddress, ConnectError::Network)
+    connected.map_err(|errors| match errors.last() {
+        Some(error) => error.to_string(),
+        None => "the name has no address".to_owned(),
     })
 }
 
@@ -344,14 +310,14 @@ async fn handshake(
     broker: &str,
     stream: TcpStream,
     tls: &TlsConnector,
-) -> Result<tokio_rustls::client::TlsStream<TcpStream>, ConnectError> {
-    let name = ServerName::try_from(host_of(broker).to_owned()).map_err(ConnectError::InvalidName)?;
+) -> Result<impl Stream + use<>, String> {
+    let name = ServerName::try_from(host_of(broker).to_owned()).map_err(|error| error.to_string())?;
     tls.connect(name, stream)
         .await
         .map_err(|error| match error.kind() {
             // A plaintext listener takes the greeting for a request of 369 MB and hangs up.
-            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => ConnectError::ClosedInHandshake,
-            _ => ConnectError::Tls { error },
+            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => CLOSED_IN_HANDSHAKE.to_owned(),
+            _ => format!("TLS: {}", explain_failure(&error)),
         })
 }
 

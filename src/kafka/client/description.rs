@@ -30,10 +30,7 @@ impl BrokerClient {
 
     /// The error of a response without brokers. A broker with ZooKeeper sends those until it hears from the controller.
     pub fn is_starting(&self) -> ClusterError {
-        ClusterError::Unreachable {
-            broker: self.address.clone(),
-            problem: "it is starting, and knows no broker yet".to_owned(),
-        }
+        ClusterError::unreachable(&self.address, "it is starting, and knows no broker yet")
     }
 
     async fn ask_for_description(

@@ -107,6 +107,13 @@ impl From<ErrorCode> for ClusterError {
 }
 
 impl ClusterError {
+    pub(super) fn unreachable(broker: &str, problem: impl ToString) -> Self {
+        Self::Unreachable {
+            broker: broker.to_owned(),
+            problem: problem.to_string(),
+        }
+    }
+
     /// An error unless `code` is 0. The broker's message is truncated and made safe for a terminal.
     pub(super) fn check(code: i16, message: Option<&StrBytes>) -> Result<(), Self> {
         const MOST: usize = 1000;

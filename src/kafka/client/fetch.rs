@@ -107,10 +107,7 @@ impl BatchFetcher {
                 for topic in response.responses {
                     let name: Arc<str> = Arc::from(topic.topic.as_str());
                     for data in topic.partitions {
-                        let key = TopicPartition {
-                            topic: Arc::clone(&name),
-                            partition: data.partition_index,
-                        };
+                        let key = TopicPartition::new(&name, data.partition_index);
                         fetched.insert(key, FetchedBatches::read(data));
                     }
                 }

@@ -89,20 +89,35 @@ impl From<ListedGroup> for GroupListing {
     }
 }
 
-/// Partitions by the name of their topic.
-fn partitions<'a>(topics: impl Iterator<Item = (&'a str, &'a [i32])>) -> BTreeSet<TopicPartition> {
-    let mut assigned = BTreeSet::new();
-    for (topic, partitions) in topics {
-        let topic: Arc<str> = Arc::from(topic);
-        assigned.extend(partitions.iter().map(|partition| TopicPartition {
-            topic: Arc::clone(&topic),
-            partition: *partition,
-        }));
+impl GroupMember {
+    /// `topics` are its partitions by the name of their topic.
+    fn new<'a>(client_id: &str, host: &str, topics: impl Iterator<Item = (&'a str, &'a Vec<i32>)>) -> Self {
+        let mut assigned = BTreeSet::new();
+        for (topic, partitions) in topics {
+            let topic: Arc<str> = Arc::from(topic);
+            assigned.extend(
+                partitions
+                    .iter()
+                    .map(|number| TopicPartition::new(&topic, *number)),
+            );
+        }
+        Self {
+            client_id: client_id.to_owned(),
+            host: host.to_owned(),
+            assigned,
+        }
     }
-    assigned
 }
 
 impl GroupDescription {
+    fn without_changelogs(state: &str, members: Vec<GroupMember>) -> Self {
+        Self {
+            state: state.to_owned(),
+            members,
+            changelogs: BTreeSet::new(),
+        }
+    }
+
     /// A group of consumers that assign among themselves. The leader's assignment is opaque to the broker,
     /// and only that of consumers names partitions.
     pub(super) fn classic(group: classic::DescribedGroup) -> Result<Self, ClusterError> {
@@ -125,20 +140,11 @@ impl GroupDescription {
                 }
                 false => Vec::new(),
             };
-            let topics = topics
-                .iter()
-                .map(|(topic, partitions)| (topic.as_str(), partitions.as_slice()));
-            Ok(GroupMember {
-                client_id: member.client_id.to_string(),
-                host: member.client_host.to_string(),
-                assigned: partitions(topics),
-            })
+            let topics = topics.iter().map(|(topic, numbers)| (topic.as_str(), numbers));
+            Ok(GroupMember::new(&member.client_id, &member.client_host, topics))
         });
-        Ok(Self {
-            changelogs: BTreeSet::new(),
-            state: group.group_state.to_string(),
-            members: members.collect::<Result<_, ClusterError>>()?,
-        })
+        let members = members.collect::<Result<_, ClusterError>>()?;
+        Ok(Self::without_changelogs(&group.group_state, members))
     }
 
     /// A group of the protocol of KIP-848.
@@ -148,19 +154,10 @@ impl GroupDescription {
             // A partition moves to its next member with the committed offset; both sides count.
             let topics = [&member.assignment, &member.target_assignment].into_iter();
             let topics = topics.flat_map(|assignment| &assignment.topic_partitions);
-            GroupMember {
-                client_id: member.client_id.to_string(),
-                host: member.client_host.to_string(),
-                assigned: partitions(
-                    topics.map(|topic| (topic.topic_name.as_str(), topic.partitions.as_slice())),
-                ),
-            }
+            let topics = topics.map(|topic| (topic.topic_name.as_str(), &topic.partitions));
+            GroupMember::new(&member.client_id, &member.client_host, topics)
         });
-        Ok(Self {
-            changelogs: BTreeSet::new(),
-            state: group.group_state.to_string(),
-            members: members.collect(),
-        })
+        Ok(Self::without_changelogs(&group.group_state, members.collect()))
     }
 
     /// A share group.
@@ -168,18 +165,9 @@ impl GroupDescription {
         ClusterError::check(group.error_code, group.error_message.as_ref())?;
         let members = group.members.into_iter().map(|member| {
             let topics = member.assignment.topic_partitions.iter();
-            GroupMember {
-                client_id: member.client_id.to_string(),
-                host: member.client_host.to_string(),
-                assigned: partitions(
-                    topics.map(|topic| (topic.topic_name.as_str(), topic.partitions.as_slice())),
-                ),
-            }
+            let topics = topics.map(|topic| (topic.topic_name.as_str(), &topic.partitions));
+            GroupMember::new(&member.client_id, &member.client_host, topics)
         });
-        Ok(Self {
-            changelogs: BTreeSet::new(),
-            state: group.group_state.to_string(),
-            members: members.collect(),
-        })
+        Ok(Self::without_changelogs(&group.group_state, members.collect()))
     }
 }

@@ -23,7 +23,8 @@ use super::sizes::{LogDirectory, SizeReader};
 use super::{
     Answers, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, ConnectOptions, Connector,
     FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt, Positions,
-    ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition, Traffic, streams_groups,
+    ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition, Traffic, map_answers,
+    streams_groups,
 };
 use crate::observe::memory::LogMemory;
 
@@ -110,11 +111,8 @@ impl KafkaClient {
         for (version, keys) in &by_version {
             for keys in keys.chunks(MAX_PARTITIONS) {
                 let api = m::ListOffsetsRequest::API.since(*version);
-                let response = match self
-                    .routing
-                    .send_as(broker, api, &list_offsets_request(&self.routing, keys, wanted))
-                    .await
-                {
+                let request = list_offsets_request(&self.routing, keys, wanted);
+                let response = match self.routing.send_as(broker, api, &request).await {
                     Err(error @ ClusterError::Unsupported { .. }) => {
                         listed.extend(keys.iter().map(|key| (key.clone(), Err(error.clone()))));
                         continue;
@@ -123,11 +121,10 @@ impl KafkaClient {
                 };
                 for topic in response.topics {
                     let name: Arc<str> = Arc::from(topic.name.as_str());
-                    let partitions = topic.partitions.iter();
-                    listed.extend(
-                        partitions
-                            .map(|found| (key(&name, found.partition_index), ListedOffset::found(found))),
-                    );
+                    for found in &topic.partitions {
+                        let key = TopicPartition::new(&name, found.partition_index);
+                        listed.insert(key, ListedOffset::found(found));
+                    }
                 }
             }
         }
@@ -204,15 +201,11 @@ impl KafkaClient {
             GroupType::Streams => {
                 // The two requests have the same fields.
                 let request = m::ConsumerGroupDescribeRequest::default().with_group_ids(ids);
-                let (connector, api) = (
-                    self.routing.connector(),
-                    for_groups(STREAMS_GROUP_DESCRIBE, count),
-                );
-                let response = broker
-                    .exchange(&connector, self.routing.deadline(), api, &request)
-                    .await?;
+                let api = for_groups(STREAMS_GROUP_DESCRIBE, count);
+                let (connector, deadline) = (self.routing.connector(), self.routing.deadline());
+                let response = broker.exchange(&connector, deadline, api, &request).await?;
                 let read = streams_groups::read(&response.body);
-                read.map_err(|error| broker.invalid(STREAMS_GROUP_DESCRIBE.name, error.to_string()))?
+                read.map_err(|error| broker.invalid(api.name, error.to_string()))?
             }
         })
     }
@@ -275,10 +268,8 @@ impl ClusterClient for KafkaClient {
         broker: i32,
         topics: Option<&BTreeMap<Arc<str>, Vec<i32>>>,
     ) -> Result<Answers<String, Vec<ReplicaOnDisk>>, ClusterError> {
-        let directories = self.sizes.read(&self.routing, broker, topics).await?.into_iter();
-        Ok(directories
-            .map(|(path, found)| (path, found.map(|found| found.replicas)))
-            .collect())
+        let directories = self.sizes.read(&self.routing, broker, topics).await?;
+        Ok(map_answers(directories, |found| found.replicas))
     }
 
     async fn settings(
@@ -387,10 +378,7 @@ impl ClusterClient for KafkaClient {
     }
 
     async fn committed_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
-        let commits = self.commits(groups).await.into_iter();
-        commits
-            .map(|(group, commits)| (group, commits.map(|commits| commits.positions)))
-            .collect()
+        map_answers(self.commits(groups).await, |commits| commits.positions)
     }
 
     async fn commits(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits> {
@@ -419,10 +407,7 @@ impl ClusterClient for KafkaClient {
     }
 
     async fn share_group_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
-        let progress = self.share_group_progress(groups).await.into_iter();
-        progress
-            .map(|(group, progress)| (group, progress.map(|progress| progress.positions)))
-            .collect()
+        map_answers(self.share_group_progress(groups).await, |found| found.positions)
     }
 
     async fn share_group_progress(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, ShareProgress> {
@@ -513,13 +498,6 @@ pub(super) fn for_groups(api: Api, groups: usize) -> Api {
         api.limited_to(MAX_BYTES_OF_GROUPS)
     } else {
         api
-    }
-}
-
-fn key(topic: &Arc<str>, partition: i32) -> TopicPartition {
-    TopicPartition {
-        topic: Arc::clone(topic),
-        partition,
     }
 }
 

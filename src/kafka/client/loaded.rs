@@ -17,7 +17,7 @@ use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::commits::Consistency;
-use super::routing::{Routing, metadata_request};
+use super::routing::{Routing, answer_each, metadata_request};
 use super::{Answers, ClusterError, Commits, GroupListing, NeededAcl};
 use crate::observe::groups::OFFSETS_TOPIC;
 
@@ -71,23 +71,14 @@ impl Routing {
         groups: BTreeMap<Arc<str>, i32>,
     ) -> Answers<Arc<str>, Commits> {
         let route = async |names: Vec<Arc<str>>, is_retry: bool| {
-            let mut found = if is_retry {
+            let found = if is_retry {
                 self.coordinators_under(coordinators, &names).await
             } else {
                 Ok(Answers::new())
             };
             let leader = |group: &Arc<str>| coordinators.get(groups.get(group)?).map(|(leader, _)| *leader);
             let unknown = || ErrorCode::CoordinatorNotAvailable.into();
-            let routed = names.into_iter().map(|group| {
-                let coordinator = match &mut found {
-                    Ok(found) => found
-                        .remove(&group)
-                        .unwrap_or_else(|| leader(&group).ok_or_else(unknown)),
-                    Err(error) => Err(error.clone()),
-                };
-                (group, coordinator)
-            });
-            routed.collect()
+            answer_each(names, found, |group| leader(group).ok_or_else(unknown))
         };
         let ask = |broker, names| self.commits_at(broker, names, Consistency::Stable);
         self.by_broker(groups.keys().cloned().collect(), route, ask).await
@@ -105,12 +96,7 @@ impl Routing {
         let topics = self.send(&broker, &request).await?.topics;
         let partitions = topics.iter().flat_map(|topic| &topic.partitions);
         let known: Coordinators = partitions
-            .map(|partition| {
-                (
-                    partition.partition_index,
-                    (partition.leader_id.0, partition.leader_epoch),
-                )
-            })
+            .map(|one| (one.partition_index, (one.leader_id.0, one.leader_epoch)))
             .collect();
         if known != *coordinators {
             return Err(ErrorCode::NotCoordinator.into());

@@ -127,14 +127,12 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         broker: i32,
     ) -> impl Future<Output = Result<Answers<String, LogDirectory>, ClusterError>> + Send {
         async move {
-            let directories = self.log_directories(broker, None).await?.into_iter();
+            let directories = self.log_directories(broker, None).await?;
             let directory = |replicas| LogDirectory {
                 volume: None,
                 replicas,
             };
-            Ok(directories
-                .map(|(path, found)| (path, found.map(directory)))
-                .collect())
+            Ok(map_answers(directories, directory))
         }
     }
 
@@ -199,10 +197,7 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
                 positions,
                 ..Commits::default()
             };
-            let offsets = self.committed_offsets(groups).await.into_iter();
-            offsets
-                .map(|(group, positions)| (group, positions.map(without_epochs)))
-                .collect()
+            map_answers(self.committed_offsets(groups).await, without_epochs)
         }
     }
 
@@ -240,10 +235,7 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
                 positions,
                 ..ShareProgress::default()
             };
-            let offsets = self.share_group_offsets(groups).await.into_iter();
-            offsets
-                .map(|(group, positions)| (group, positions.map(without_lags)))
-                .collect()
+            map_answers(self.share_group_offsets(groups).await, without_lags)
         }
     }
 
@@ -315,10 +307,8 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         async move {
             let mut altered = Answers::new();
             for (topic, edits) in edits {
-                altered.insert(
-                    Arc::clone(topic),
-                    self.alter_topic(topic, edits, validate_only).await,
-                );
+                let result = self.alter_topic(topic, edits, validate_only).await;
+                altered.insert(Arc::clone(topic), result);
             }
             altered
         }
@@ -382,6 +372,16 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
 }
 
 fn unsupported<'a, V>(partitions: impl Iterator<Item = &'a TopicPartition>) -> Answers<TopicPartition, V> {
-    let refused = |partition: &TopicPartition| (partition.clone(), Err(ErrorCode::UnsupportedVersion.into()));
-    partitions.map(refused).collect()
+    failed_all(partitions.cloned(), &ErrorCode::UnsupportedVersion.into())
+}
+
+/// The same error for each key.
+fn failed_all<K: Ord, V>(keys: impl IntoIterator<Item = K>, error: &ClusterError) -> Answers<K, V> {
+    keys.into_iter().map(|key| (key, Err(error.clone()))).collect()
+}
+
+/// The same answers with each value converted.
+fn map_answers<K: Ord, V, W>(answers: Answers<K, V>, convert: impl Fn(V) -> W) -> Answers<K, W> {
+    let converted = |(key, answer): (K, Result<V, _>)| (key, answer.map(&convert));
+    answers.into_iter().map(converted).collect()
 }

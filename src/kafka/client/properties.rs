@@ -111,12 +111,8 @@ fn is_blank(character: char) -> bool {
 }
 
 fn ends_with_escape(line: &str) -> bool {
-    line.chars()
-        .rev()
-        .take_while(|character| *character == '\\')
-        .count()
-        % 2
-        == 1
+    let backslashes = line.len() - line.trim_end_matches('\\').len();
+    backslashes % 2 == 1
 }
 
 /// The key ends at the first blank, `=` or `:` that is not escaped.
@@ -136,24 +132,19 @@ fn split(line: &str) -> (&str, &str) {
 fn unescaped(text: &str) -> String {
     // Escapes are units of UTF-16, two for some characters.
     let mut units = Vec::with_capacity(text.len());
-    let mut characters = text.chars();
+    let mut characters = text.chars().peekable();
     while let Some(character) = characters.next() {
-        let escaped = if character == '\\' {
-            characters.next()
-        } else {
-            None
-        };
-        let character = match (character, escaped) {
-            (_, Some('n')) => '\n',
-            (_, Some('r')) => '\r',
-            (_, Some('t')) => '\t',
-            (_, Some('f')) => '\x0c',
-            (_, Some('u')) => {
+        let character = match characters.next_if(|_| character == '\\') {
+            Some('n') => '\n',
+            Some('r') => '\r',
+            Some('t') => '\t',
+            Some('f') => '\x0c',
+            Some('u') => {
                 let digits: String = characters.by_ref().take(4).collect();
                 units.push(u16::from_str_radix(&digits, 16).unwrap_or(0xfffd));
                 continue;
             }
-            (character, escaped) => escaped.unwrap_or(character),
+            escaped => escaped.unwrap_or(character),
         };
         units.extend_from_slice(character.encode_utf16(&mut [0; 2]));
     }

@@ -22,7 +22,7 @@ use super::broker::BrokerClient;
 use super::options::Connector;
 use super::race::first_success;
 use super::requests::{Api, TypedRequest};
-use super::{Answers, ClusterError, Term, TopicMetadata, TopicPartition};
+use super::{Answers, ClusterError, Term, TopicMetadata, TopicPartition, failed_all};
 
 /// How often a key is asked for again while its broker moves, and the first pause; each pause is
 /// twice the one before.
@@ -153,10 +153,7 @@ impl Routing {
         let describe = goal != Goal::Connection;
         let connector = self.connector();
         let addresses = bootstrap_addresses(&connector.options.bootstrap.join(","));
-        let addresses = addresses.map_err(|problem| ClusterError::Unreachable {
-            broker: "(none)".to_owned(),
-            problem,
-        })?;
+        let addresses = addresses.map_err(|problem| ClusterError::unreachable("(none)", problem))?;
         let mut known: Vec<_> = self.known.lock().brokers.values().cloned().collect();
         // Polls connect to every broker, so a connection alone does not show that a broker can take a change.
         known.sort_by_cached_key(|broker| (!broker.is_connected(), *broker.change_timed_out_at.lock()));
@@ -213,10 +210,8 @@ impl Routing {
         let id = answer.cluster_id.as_str();
         if goal != Goal::AnyCluster && known.cluster_id.as_deref().is_some_and(|former| former != id) {
             // A change that was checked on one cluster must not be made on its mirror.
-            return Err(ClusterError::Unreachable {
-                broker: responder.address.clone(),
-                problem: "another cluster than before responds at this address".to_owned(),
-            });
+            let problem = "another cluster than before responds at this address";
+            return Err(ClusterError::unreachable(&responder.address, problem));
         }
         known.cluster_id = Some(id.to_owned());
         let before = mem::take(&mut known.brokers);
@@ -321,22 +316,13 @@ impl Routing {
     where
         Asked: Future<Output = Result<Answers<K, V>, ClusterError>>,
     {
-        let mut answered = match self.broker(id, deadline).await {
-            Ok(broker) => ask(Arc::clone(&broker), keys.clone())
-                .await
-                .map(|part| (part, broker)),
-            Err(error) => Err(error),
+        let broker = match self.broker(id, deadline).await {
+            Ok(broker) => broker,
+            Err(error) => return failed_all(keys, &error),
         };
-        let answer = |key: K| {
-            let answer = match &mut answered {
-                Ok((part, broker)) => part
-                    .remove(&key)
-                    .unwrap_or_else(|| Err(broker.invalid("a request", "a requested entry is missing"))),
-                Err(error) => Err(error.clone()),
-            };
-            (key, answer)
-        };
-        keys.into_iter().map(answer).collect()
+        let answered = ask(Arc::clone(&broker), keys.clone()).await;
+        let missing = |_: &K| Err(broker.invalid("a request", "a requested entry is missing"));
+        answer_each(keys, answered, missing)
     }
 
     /// The leader of each partition.
@@ -346,40 +332,23 @@ impl Routing {
         refresh: bool,
     ) -> Answers<TopicPartition, i32> {
         let known = |partition: &TopicPartition| Some(self.known.lock().terms.get(partition)?.leader);
-        if refresh || !partitions.iter().all(|partition| known(partition).is_some()) {
-            let topics = partitions
-                .iter()
-                .map(|partition| Arc::clone(&partition.topic))
-                .collect();
-            let topics = match self.metadata(Some(&topics)).await {
-                Ok(topics) => topics,
-                Err(error) => {
-                    return partitions
-                        .into_iter()
-                        .map(|key| (key, Err(error.clone())))
-                        .collect();
-                }
-            };
-            let leader = |key: &TopicPartition| match topics.get(&key.topic) {
-                Some(Ok(topic)) => topic.partitions.get(&key.partition).map_or_else(
-                    || Err(ClusterError::from(ErrorCode::UnknownTopicOrPartition)),
-                    |partition| partition.leader.clone(),
-                ),
-                Some(Err(error)) => Err(error.clone()),
-                None => Err(ErrorCode::UnknownTopicOrPartition.into()),
-            };
-            return partitions
-                .into_iter()
-                .map(|key| (key.clone(), leader(&key)))
-                .collect();
+        if !refresh && partitions.iter().all(|partition| known(partition).is_some()) {
+            let leader = |key: &TopicPartition| known(key).ok_or(ErrorCode::LeaderNotAvailable.into());
+            return partitions.iter().map(|key| (key.clone(), leader(key))).collect();
         }
-        partitions
-            .into_iter()
-            .map(|key| {
-                let leader = known(&key).ok_or(ErrorCode::LeaderNotAvailable.into());
-                (key, leader)
-            })
-            .collect()
+        let topics = partitions.iter().map(|key| Arc::clone(&key.topic)).collect();
+        let topics = match self.metadata(Some(&topics)).await {
+            Ok(topics) => topics,
+            Err(error) => return failed_all(partitions, &error),
+        };
+        let leader = |key: &TopicPartition| {
+            let unknown = ErrorCode::UnknownTopicOrPartition;
+            let topic = topics.get(&key.topic).ok_or(unknown)?;
+            let topic = topic.as_ref().map_err(Clone::clone)?;
+            let partition = topic.partitions.get(&key.partition).ok_or(unknown)?;
+            partition.leader.clone()
+        };
+        partitions.iter().map(|key| (key.clone(), leader(key))).collect()
     }
 
     /// The `current_leader_epoch` of a read (KIP-320). Without it, a broker that lags behind the controller and
@@ -436,40 +405,28 @@ impl Routing {
 
     /// The coordinator of each group.
     pub async fn coordinators(&self, groups: Vec<Arc<str>>, refresh: bool) -> Answers<Arc<str>, i32> {
-        let (known, unknown): (Vec<_>, Vec<_>) = {
+        let (mut answers, mut unknown) = (Answers::new(), Vec::new());
+        {
             let known = self.known.lock();
-            groups
-                .into_iter()
-                .map(|group| {
-                    (
-                        known.coordinators.get(&group).copied().filter(|_| !refresh),
-                        group,
-                    )
-                })
-                .partition(|(broker, _)| broker.is_some())
-        };
-        let mut answers: Answers<_, _> = known
-            .into_iter()
-            .filter_map(|(broker, group)| Some((group, Ok(broker?))))
-            .collect();
+            for group in groups {
+                match known.coordinators.get(&group) {
+                    Some(broker) if !refresh => _ = answers.insert(group, Ok(*broker)),
+                    _ => unknown.push(group),
+                }
+            }
+        }
         if unknown.is_empty() {
             return answers;
         }
-        let unknown: Vec<_> = unknown.into_iter().map(|(_, group)| group).collect();
-        let mut found = match self.connected(self.deadline()).await {
+        let found = match self.connected(self.deadline()).await {
             Ok(broker) => self.find_coordinators(&broker, &unknown).await,
             Err(error) => Err(error),
         };
-        let mut remembered = self.known.lock();
-        for group in unknown {
-            let coordinator = match &mut found {
-                Err(error) => Err(error.clone()),
-                Ok(found) => found
-                    .remove(&group)
-                    .unwrap_or_else(|| Err(ErrorCode::CoordinatorNotAvailable.into())),
-            };
+        let missing = |_: &Arc<str>| Err(ErrorCode::CoordinatorNotAvailable.into());
+        let mut known = self.known.lock();
+        for (group, coordinator) in answer_each(unknown, found, missing) {
             if let Ok(broker) = coordinator {
-                remembered.coordinators.insert(Arc::clone(&group), broker);
+                known.coordinators.insert(Arc::clone(&group), broker);
             }
             answers.insert(group, coordinator);
         }
@@ -548,6 +505,23 @@ async fn attempt(
     reached
         .map(|description| (broker, description))
         .map_err(|error| FailedAttempt { error, is_seed })
+}
+
+/// The answer for each key: what was `found`, or the error of the whole request, or else what `missing` gives.
+pub(super) fn answer_each<K: Ord, V>(
+    keys: Vec<K>,
+    found: Result<Answers<K, V>, ClusterError>,
+    missing: impl Fn(&K) -> Result<V, ClusterError>,
+) -> Answers<K, V> {
+    let mut found = match found {
+        Ok(found) => found,
+        Err(error) => return failed_all(keys, &error),
+    };
+    let answer = |key| {
+        let answer = found.remove(&key).unwrap_or_else(|| missing(&key));
+        (key, answer)
+    };
+    keys.into_iter().map(answer).collect()
 }
 
 /// A request for these topics, or for all, that creates none.

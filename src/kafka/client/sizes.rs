@@ -11,7 +11,7 @@ use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
 use super::routing::{Routing, text};
-use super::{Answers, ClusterError, NeededAcl, ReplicaOnDisk};
+use super::{Answers, ClusterError, NeededAcl, ReplicaOnDisk, TopicPartition};
 
 /// How long sizes are not requested from a cluster that has only ever let the request time out.
 const BACKOFF: Duration = Duration::from_secs(300);
@@ -26,10 +26,20 @@ pub struct LogDirectory {
 
 impl LogDirectory {
     fn from_response(directory: DescribeLogDirsResult) -> Result<Self, ClusterError> {
+        ClusterError::check(directory.error_code, None)?;
+        let mut replicas = Vec::new();
+        for topic in directory.topics {
+            let name: Arc<str> = Arc::from(topic.name.as_str());
+            replicas.extend(topic.partitions.into_iter().map(|partition| ReplicaOnDisk {
+                partition: TopicPartition::new(&name, partition.partition_index),
+                bytes: partition.partition_size,
+                future: partition.is_future_key,
+            }));
+        }
         let (total, free) = (directory.total_bytes, directory.usable_bytes);
         Ok(Self {
             volume: (total > 0 && free >= 0).then_some((total, free)),
-            replicas: ReplicaOnDisk::all(directory)?,
+            replicas,
         })
     }
 }
@@ -78,15 +88,9 @@ impl SizeReader {
             answer.error_code
         };
         ClusterError::check(code, None).map_err(|error| error.needing(NeededAcl::Cluster("Describe")))?;
-        let directories = answer.results.into_iter();
-        Ok(directories
-            .map(|directory| {
-                (
-                    directory.log_dir.to_string(),
-                    LogDirectory::from_response(directory),
-                )
-            })
-            .collect())
+        let read =
+            |found: DescribeLogDirsResult| (found.log_dir.to_string(), LogDirectory::from_response(found));
+        Ok(answer.results.into_iter().map(read).collect())
     }
 
     async fn send(

@@ -31,15 +31,12 @@ pub(super) fn read(body: &[u8]) -> Result<Answers<Arc<str>, GroupDescription>, M
         let members = list(&mut reader, |reader| member(reader, &sources, &mut budget))?;
         reader.int32()?; // authorized_operations
         reader.end_structure()?;
-        let group = match code == 0 {
-            true => Ok(GroupDescription {
-                state,
-                members,
-                changelogs,
-            }),
-            false => Err(ClusterError::Kafka { code, message: None }),
+        let group = GroupDescription {
+            state,
+            members,
+            changelogs,
         };
-        groups.insert(id, group);
+        groups.insert(id, ClusterError::check(code, None).map(|()| group));
     }
     reader.end_structure()?;
     Ok(groups)
@@ -152,10 +149,11 @@ fn assignment(
                 limit: MOST_ASSIGNED_BYTES / size_of::<TopicPartition>(),
             })?;
             let topic: Arc<str> = Arc::from(*topic);
-            assigned.extend(partitions.iter().map(|partition| TopicPartition {
-                topic: Arc::clone(&topic),
-                partition: *partition,
-            }));
+            assigned.extend(
+                partitions
+                    .iter()
+                    .map(|number| TopicPartition::new(&topic, *number)),
+            );
         }
     }
     list(reader, tasks)?; // standby_tasks

@@ -2,15 +2,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use kafka_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafka_protocol::messages::{BrokerId, DescribeClusterResponse, MetadataResponse};
-use kafka_protocol::protocol::StrBytes;
 use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
 use super::requests::RawResponse;
+use super::routing::text;
 use super::{Answers, ClusterError, NeededAcl, TopicPartition};
 
 /// Bit of Kafka's `AclOperation.DESCRIBE` in a set of authorized operations.
@@ -173,26 +172,6 @@ pub struct ReplicaOnDisk {
     pub future: bool,
 }
 
-impl ReplicaOnDisk {
-    /// The replicas of one log directory.
-    pub(super) fn all(directory: DescribeLogDirsResult) -> Result<Vec<Self>, ClusterError> {
-        ClusterError::check(directory.error_code, None)?;
-        let mut replicas = Vec::new();
-        for topic in directory.topics {
-            let name: Arc<str> = Arc::from(topic.name.as_str());
-            replicas.extend(topic.partitions.into_iter().map(|partition| ReplicaOnDisk {
-                partition: TopicPartition {
-                    topic: Arc::clone(&name),
-                    partition: partition.partition_index,
-                },
-                bytes: partition.partition_size,
-                future: partition.is_future_key,
-            }));
-        }
-        Ok(replicas)
-    }
-}
-
 /// The id of the one topic in a response to `CreateTopics`, or why it was not created. Before version 7 the
 /// id is nil.
 pub(super) fn created(response: &RawResponse) -> Result<Result<Uuid, ClusterError>, MalformedRequest> {
@@ -208,8 +187,6 @@ pub(super) fn created(response: &RawResponse) -> Result<Result<Uuid, ClusterErro
         Uuid::nil()
     };
     let code = reader.int16()?;
-    let message = reader
-        .nullable_string()?
-        .map(|text| StrBytes::from_string(text.to_owned()));
+    let message = reader.nullable_string()?.map(text);
     Ok(ClusterError::check(code, message.as_ref()).map(|()| id))
 }

@@ -190,14 +190,12 @@ impl UnusedProperties<'_> {
         if let Some(path) = url.value.strip_prefix("file:") {
             let path = format!("/{}", path.trim_start_matches('/'));
             let decoded = percent_decode_str(&path).decode_utf8_lossy();
-            return Ok(TokenSource::File(
-                if Path::new(&path).exists() {
-                    path.as_str()
-                } else {
-                    &*decoded
-                }
-                .into(),
-            ));
+            let found = if Path::new(&path).exists() {
+                path.as_str()
+            } else {
+                &*decoded
+            };
+            return Ok(TokenSource::File(found.into()));
         }
         let id = self.take_value(&[
             "sasl.oauthbearer.client.credentials.client.id",
@@ -276,7 +274,7 @@ impl UnusedProperties<'_> {
             .map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()));
         Extensions::new(all.collect()).map_err(|problem| match listed.as_ref().or(jaas.property.as_ref()) {
             Some(property) => self.error(property, problem),
-            None => self.error_of_file(problem),
+            None => CommandConfigError::of_file(self.file, problem),
         })
     }
 }

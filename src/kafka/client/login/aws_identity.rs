@@ -16,6 +16,7 @@ use tidemark_core::telemetry::text::shortened;
 use tidemark_net::secret::{Secret, read_small};
 
 use super::endpoints::{RETRIES, form, is_loopback, send, shown};
+use super::read_token;
 use super::sigv4::AwsRequest;
 
 /// For how long credentials count as valid. Temporary ones are renewed by AWS at least five minutes before
@@ -353,12 +354,6 @@ impl AwsIdentity {
         let role = text(get(""), RETRIES).await?;
         from_json(&text(get(role.expose()), RETRIES).await?)
     }
-}
-
-fn read_token(file: &str) -> Result<Secret, String> {
-    Ok(Secret::new(
-        String::from_utf8_lossy(&read_small(Path::new(file))?).trim(),
-    ))
 }
 
 /// The body of a successful response.

@@ -9,7 +9,7 @@ mod sigv4;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use base64::Engine as _;
@@ -102,16 +102,11 @@ impl Login {
 
     /// A broker refused the token, so the next connection gets a new one.
     pub(super) fn forget_token(&self) {
-        match self {
-            Self::Bearer {
-                source: TokenSource::Endpoint(endpoint),
-                ..
-            } => endpoint.forget(),
-            Self::Bearer {
-                source: TokenSource::Msk(signer),
-                ..
-            } => signer.forget(),
-            Self::Bearer { .. } | Self::Password { .. } => {}
+        let Self::Bearer { source, .. } = self else { return };
+        match source {
+            TokenSource::Endpoint(endpoint) => endpoint.forget(),
+            TokenSource::Msk(signer) => signer.forget(),
+            TokenSource::File(_) => {}
         }
     }
 }
@@ -130,7 +125,7 @@ pub enum TokenSource {
 impl TokenSource {
     pub(super) async fn token(&self) -> Result<Secret, String> {
         let token = match self {
-            Self::File(file) => Secret::new(String::from_utf8_lossy(&read_small(file)?).trim()),
+            Self::File(file) => read_token(file)?,
             Self::Endpoint(endpoint) => endpoint.token().await?,
             Self::Msk(signer) => signer.token().await?,
         };
@@ -169,6 +164,11 @@ impl Extensions {
             .flat_map(|(name, value)| [name.as_str(), "=", value.as_str(), "\x01"])
             .collect()
     }
+}
+
+fn read_token(file: impl AsRef<Path>) -> Result<Secret, String> {
+    let content = read_small(file.as_ref())?;
+    Ok(Secret::new(String::from_utf8_lossy(&content).trim()))
 }
 
 /// When a token ends, if it is a JWT.
