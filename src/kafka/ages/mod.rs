@@ -85,15 +85,9 @@ impl AgeWatch {
     ) {
         if self.is_due(state, topic, true, clock) {
             let settings = LifetimeSettings::read(client, state, topic, &[]).await;
+            let settings = Answers::from([(Arc::clone(topic), settings)]);
             let due = BTreeMap::from([(Arc::clone(topic), true)]);
-            self.read(
-                client,
-                state,
-                &due,
-                Answers::from([(Arc::clone(topic), settings)]),
-                clock,
-            )
-            .await;
+            self.read(client, state, &due, settings, clock).await;
         }
     }
 
@@ -134,8 +128,8 @@ impl AgeWatch {
                 timestamps: Vec::new(),
                 failure: None,
             };
-            for partition in metadata.partitions.keys() {
-                match timestamps.get(&TopicPartition::new(&topic, *partition)) {
+            for key in state.partitions_of(&topic) {
+                match timestamps.get(&key) {
                     Some(Ok(found)) => ages.timestamps.push(*found),
                     Some(Err(error)) => ages.failure = Some(error.clone()),
                     None => {}
@@ -265,18 +259,9 @@ async fn read_timestamps(
 ) -> Answers<TopicPartition, PartitionTimestamps> {
     let (mut found, mut first, mut largest) = (Answers::new(), BTreeMap::new(), BTreeMap::new());
     for (topic, has_max_age) in topics {
-        for partition in state
-            .metadata(topic)
-            .into_iter()
-            .flat_map(|found| found.partitions.keys())
-        {
-            let key = TopicPartition::new(topic, *partition);
-            match state
-                .logs
-                .get(&key)
-                .cloned()
-                .unwrap_or_else(|| Err(leader_changed()))
-            {
+        for key in state.partitions_of(topic) {
+            let log = state.logs.get(&key).cloned();
+            match log.unwrap_or_else(|| Err(leader_changed())) {
                 Ok(log) if log.log_start >= log.high_watermark => {}
                 Ok(_) => {
                     largest.extend(has_max_age.then(|| (key.clone(), OffsetAt::MaxTimestamp)));
@@ -289,10 +274,7 @@ async fn read_timestamps(
     let (first, mut largest) = futures::join!(client.list_offsets(&first), client.list_offsets(&largest));
     // Kafka searches one segment only, and after `DeleteRecords` that may lie below the log start.
     let missed = first.iter().filter(|(_, listed)| matches!(listed, Ok(None)));
-    let missed = missed.filter_map(|(key, _)| {
-        let log = state.logs.get(key)?.as_ref().ok()?;
-        Some((key.clone(), log.log_start..log.high_watermark))
-    });
+    let missed = missed.filter_map(|(key, _)| Some((key.clone(), state.offsets(&key.topic, key.partition)?)));
     let missed: Vec<_> = missed.collect();
     let limit = FetchLimit::brief(client);
     let mut fetched = next_batches(&limit, missed.clone()).await;

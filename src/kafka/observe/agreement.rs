@@ -9,10 +9,9 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::future::join_all;
 use tidemark_core::telemetry::defences::Defence;
-use tidemark_protocol::admin::ConfigResource;
 
 use super::groups::{OFFSETS_TOPIC, coordinators};
-use super::settings::{MAX_TOPICS, SettingsByBroker, overrides};
+use super::settings::{MAX_TOPICS, SettingsByBroker, overrides, topic_resources};
 use super::snapshot::Snapshot;
 use super::state::{ClusterState, is_unknown};
 use crate::client::{Answers, ClusterClient, ClusterDescription, ClusterError, Coordinators, TopicMetadata};
@@ -161,10 +160,7 @@ pub(crate) async fn confirm_override(
     }
     let keys = [key];
     for topics in topics.chunks(MAX_TOPICS) {
-        let resources = topics
-            .iter()
-            .map(|topic| ConfigResource::Topic(topic.to_string()));
-        let resources = Vec::from_iter(resources);
+        let resources = topic_resources(topics);
         let mut requests = Vec::new();
         for broker in brokers {
             requests.push(client.settings(broker.id, &resources, &keys));

@@ -9,6 +9,7 @@ use tidemark_protocol::error_code::ErrorCode;
 use super::groups::OFFSETS_TOPIC;
 use super::settings::describe;
 use super::state::ClusterState;
+use super::truncation::is_unsupported;
 use crate::client::{ClusterClient, ClusterError, Setting};
 
 /// Prefixes of settings that Apache Kafka does not have.
@@ -101,7 +102,5 @@ async fn of_broker(
 
 /// Whether this error of `DescribeLogDirs` is neither an outage nor an ACL that could be granted.
 pub(crate) fn hides_sizes(state: &ClusterState, error: &ClusterError) -> bool {
-    matches!(error, ClusterError::Unsupported { .. })
-        || error.code() == Some(ErrorCode::UnsupportedVersion)
-        || (error.is_denied() && state.cluster.may_describe)
+    is_unsupported(error) || (error.is_denied() && state.cluster.may_describe)
 }

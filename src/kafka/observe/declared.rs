@@ -7,6 +7,7 @@ use tidemark_core::retention::{Position, PositionState, Reader};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::state::ClusterState;
+use super::timeline::at_times;
 use super::truncation::is_unsupported;
 use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 
@@ -47,14 +48,16 @@ pub async fn declared_readers(
         };
         let asked = here().flat_map(|(topic, reader)| {
             let since_ms = reader.unread_since_ms(now_ms);
-            partitions(state, topic).filter_map(move |partition| Some((partition, since_ms?)))
+            state
+                .partitions_of(topic)
+                .filter_map(move |partition| Some((partition, since_ms?)))
         });
         let asked = asked.collect();
         let mut found = first_since(client, state, &asked).await;
         let mut cuts = cuts_since(client, state, &asked).await;
         for (topic, reader) in here() {
             let arrivals = state.groups.arrivals.get(topic).cloned().unwrap_or_default();
-            let positions = partitions(state, topic).map(|partition| {
+            let positions = state.partitions_of(topic).map(|partition| {
                 if reader.is_from_start() {
                     return Ok(Position::from(PositionState::Assigned));
                 }
@@ -97,16 +100,10 @@ async fn cuts_since(
     times: &BTreeMap<TopicPartition, i64>,
 ) -> Answers<TopicPartition, Option<i64>> {
     let former = BTreeMap::from_iter(times.iter().filter_map(|(key, since_ms)| {
-        let epoch = state
-            .groups
-            .arrivals
-            .get(&key.topic)?
-            .epoch(key.partition, *since_ms)?;
-        let has_records = state
-            .offsets(&key.topic, key.partition)
-            .is_some_and(|log| !log.is_empty());
-        (has_records && epoch < state.metadata(&key.topic)?.term(key.partition)?.epoch)
-            .then(|| (key.clone(), epoch))
+        let arrivals = state.groups.arrivals.get(&key.topic)?;
+        let (epoch, log) = (arrivals.epoch(key.partition, *since_ms)?, state.log(key)?);
+        let term = state.metadata(&key.topic)?.term(key.partition)?;
+        (log.log_start < log.high_watermark && epoch < term.epoch).then(|| (key.clone(), epoch))
     }));
     if former.is_empty() {
         return Answers::new();
@@ -126,13 +123,9 @@ async fn first_since(
     state: &ClusterState,
     times: &BTreeMap<TopicPartition, i64>,
 ) -> Answers<TopicPartition, Option<i64>> {
-    let asked = times
-        .iter()
-        .map(|(key, ms)| (key.clone(), OffsetAt::Time(*ms)))
-        .collect();
     let mut found = Answers::new();
     let mut doubted = BTreeMap::new();
-    for (partition, listed) in client.list_offsets(&asked).await {
+    for (partition, listed) in client.list_offsets(&at_times(times)).await {
         let mut offset = listed.map(|listed| listed.map(|listed| listed.offset));
         if let (Ok(None), Some(Ok(log))) = (&offset, state.logs.get(&partition))
             && log.log_start < log.high_watermark
@@ -152,19 +145,4 @@ async fn first_since(
         }
     }
     found
-}
-
-/// The partitions of a topic in their order, which begins at 0.
-fn partitions<'a>(state: &'a ClusterState, topic: &'a Arc<str>) -> impl Iterator<Item = TopicPartition> + 'a {
-    let metadata = state
-        .topics
-        .get(topic)
-        .and_then(|metadata| metadata.as_ref().ok());
-    let numbers = metadata
-        .into_iter()
-        .flat_map(|metadata| metadata.partitions.keys());
-    numbers.map(|partition| TopicPartition {
-        topic: Arc::clone(topic),
-        partition: *partition,
-    })
 }

@@ -38,6 +38,13 @@ pub struct SizedLog {
     pub segment_bytes: Option<i64>,
 }
 
+impl SizedLog {
+    /// The number of its offsets.
+    pub fn records(&self) -> i64 {
+        self.offsets.end.saturating_sub(self.offsets.start)
+    }
+}
+
 /// The estimates of a client. One holds until the log start moves or a segment goes.
 #[derive(Debug, Default)]
 pub struct DeletedBytesMemory(Mutex<BTreeMap<(TopicPartition, Replicas), Estimate>>);
@@ -98,10 +105,9 @@ pub async fn deleted_bytes(
         let mut memory = memory.lock();
         memory.retain(|_, known| now.saturating_duration_since(known.used_at) < KEPT_FOR);
         for (log, passed_at) in part {
-            let records = log.offsets.end.saturating_sub(log.offsets.start);
             let above_start = match sizes.get(&log.key) {
-                Some(size) => (size.end() * records as f64).ceil() as i64,
-                None if records <= 0 => 0,
+                Some(size) => (size.end() * log.records() as f64).ceil() as i64,
+                None if log.offsets.is_empty() => 0,
                 None => continue,
             };
             let mut estimate = Estimate {
@@ -131,10 +137,7 @@ pub async fn record_bytes(
         .copied()
         .filter(|log| !log.offsets.is_empty())
         .collect();
-    let at = |log: &SizedLog, sixteenths: i64| {
-        let records = log.offsets.end.saturating_sub(log.offsets.start);
-        log.offsets.start + records.saturating_mul(sixteenths) / 16
-    };
+    let at = |log: &SizedLog, sixteenths| log.offsets.start + log.records().saturating_mul(sixteenths) / 16;
     let mut sizes: BTreeMap<TopicPartition, RangeInclusive<f64>> = BTreeMap::new();
     if filled.is_empty() {
         return sizes;

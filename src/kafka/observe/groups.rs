@@ -101,7 +101,7 @@ pub struct ClusterGroups {
     /// Whether there are groups although the brokers deny that [`OFFSETS_TOPIC`] exists.
     without_offsets_topic: bool,
     /// The commits that have a leader epoch, until they are compared with the logs.
-    epoch_commits: Vec<EpochCommit>,
+    pub(super) epoch_commits: Vec<EpochCommit>,
     /// Commits at the very end of a past epoch. If one names the last record that was read, that record was cut off.
     pub(super) at_epoch_end: Vec<EpochCommit>,
     lacks_barrier: bool,
@@ -160,16 +160,17 @@ impl ClusterGroups {
         let mut epoch_commits = Vec::new();
         let committed = committed.into_iter().map(|(group, commits)| {
             epoch_commits.extend(commits.iter().flat_map(|commits| with_epochs(&group, commits)));
-            (
-                group,
-                commits.and_then(|commits| known_positions(commits.positions)),
-            )
+            // An error on one partition is an error of the group, because it may read any topic.
+            let positions = commits.and_then(|commits| known_positions(commits.positions, |_| true));
+            (group, positions)
         });
         let mut share_lags = BTreeMap::new();
         let shared = shared.into_iter().map(|(group, progress)| {
             let positions = progress.and_then(|progress| {
                 share_lags.insert(Arc::clone(&group), progress.lags);
-                shares::known_positions(progress.positions)
+                // The brokers answer for each partition by itself, so one that is offline leaves the others known. A
+                // denial may hide further topics.
+                known_positions(progress.positions, ClusterError::is_denied)
             });
             (group, positions)
         });
@@ -215,11 +216,8 @@ impl ClusterGroups {
             .values()
             .filter(|group| !group.subscribes && !has_members(group));
         let mut observed = Self {
-            arrivals: BTreeMap::new(),
-            gone: BTreeMap::new(),
             by_topic: by_topic(groups, &listings),
             live: live.collect(),
-            moving: BTreeMap::new(),
             only_commit: only_commit.map(|group| Arc::clone(&group.id)).collect(),
             share_lags,
             assigned,
@@ -228,10 +226,9 @@ impl ClusterGroups {
             without_offsets_topic: !listings.is_empty()
                 && coordinators.as_ref().is_ok_and(BTreeMap::is_empty),
             epoch_commits,
-            at_epoch_end: Vec::new(),
             lacks_barrier: !client.has_stable_reads(),
-            lacks_epoch_ends: false,
             incomplete,
+            ..Self::default()
         };
         if let Some(memory) = client.memory() {
             observed.find_moving(memory);
@@ -285,10 +282,6 @@ impl ClusterGroups {
         self.only_commit.contains(group)
     }
 
-    pub(super) fn take_epoch_commits(&mut self) -> Vec<EpochCommit> {
-        std::mem::take(&mut self.epoch_commits)
-    }
-
     /// A broker that has failed to list its groups.
     pub(super) fn silent_broker(&self) -> Option<i32> {
         self.incomplete.iter().find_map(|why| match why {
@@ -300,17 +293,9 @@ impl ClusterGroups {
     /// Whether a broker has not confirmed the poll, so that any of it may be out of date. A missing right is no
     /// sign of that. If groups have moved, the brokers confirm other coordinators than those that answered.
     pub(crate) fn is_unconfirmed(&self) -> bool {
-        let is_of_broker = |why: &ReadersIncomplete| {
-            matches!(
-                why,
-                ReadersIncomplete::Broker { .. }
-                    | ReadersIncomplete::Coordinators(_)
-                    | ReadersIncomplete::Moved
-            )
-        };
-        self.incomplete
-            .iter()
-            .any(|why| is_of_broker(why) && !why.is_denied())
+        use ReadersIncomplete::{Broker, Coordinators, Moved};
+        let mut reasons = self.incomplete.iter();
+        reasons.any(|why| matches!(why, Broker { .. } | Coordinators(_) | Moved) && !why.is_denied())
     }
 
     /// Whether a group that is not listed may exist all the same. Some brokers deny [`OFFSETS_TOPIC`] to everybody.
@@ -529,13 +514,17 @@ fn with_epochs(group: &Arc<str>, commits: &Commits) -> impl Iterator<Item = Epoc
         })
 }
 
-/// The positions of a group; an error on one partition is an error of the group, because it may read any
-/// topic.
-fn known_positions(positions: Positions) -> Result<BTreeMap<TopicPartition, PositionState>, ClusterError> {
+/// The positions of a group. An error on a partition makes that one unreadable, unless it `fails_group`.
+fn known_positions(
+    positions: Positions,
+    fails_group: fn(&ClusterError) -> bool,
+) -> Result<BTreeMap<TopicPartition, PositionState>, ClusterError> {
     let mut known = BTreeMap::new();
     for (partition, position) in positions {
-        if let Some(offset) = position? {
-            known.insert(partition, PositionState::At(offset));
+        match position {
+            Ok(offset) => known.extend(offset.map(|offset| (partition, PositionState::At(offset)))),
+            Err(error) if fails_group(&error) => return Err(error),
+            Err(_) => _ = known.insert(partition, PositionState::Unreadable),
         }
     }
     Ok(known)

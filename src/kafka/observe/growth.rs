@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::check::prover::CLOCK_AHEAD_MS;
 use crate::client::{Answers, ClusterClient, OffsetAt, TopicMetadata, TopicPartition};
 use crate::observe::memory::{GrowthSample, LogMemory, MIN_WINDOW, SAMPLE_INTERVAL};
-use crate::observe::state::{ClusterState, log_offsets, remember};
+use crate::observe::state::{ClusterState, log_offsets, partition_keys, remember};
 
 /// How far back timestamps are taken as a sign of growth, seconds. A few seconds of samples can miss a producer
 /// that writes in bursts; timestamps can only raise the rate.
@@ -193,8 +193,7 @@ pub async fn rates(
         .collect();
     let mut brief = Vec::new();
     for ((topic, metadata), growth) in topics.iter().zip(&growths) {
-        let partitions = metadata.partitions.keys().filter(|_| growth.is_brief());
-        brief.extend(partitions.map(|partition| TopicPartition::new(topic, *partition)));
+        brief.extend(partition_keys(topic, metadata).filter(|_| growth.is_brief()));
     }
     let stamped = Stamped::read(client, &brief, now_ms).await;
     let mut rates = BTreeMap::new();

@@ -42,14 +42,10 @@ pub async fn observed(
     );
     let settings = settings?;
     let partitions = metadata.partitions.iter().map(|(partition, replicas)| {
-        let key = TopicPartition {
-            topic: Arc::clone(topic),
-            partition: *partition,
-        };
-        let offsets = state.logs.get(&key);
-        let bounds = offsets.and_then(|offsets| offsets.as_ref().ok());
+        let key = TopicPartition::new(topic, *partition);
+        let bounds = state.log(&key);
         let (log_start, high_watermark) = bounds.map_or((0, 0), |log| (log.log_start, log.high_watermark));
-        let unknown = offsets.and_then(|offsets| offsets.as_ref().err());
+        let unknown = state.logs.get(&key).and_then(|offsets| offsets.as_ref().err());
         ObservedPartition {
             partition: *partition,
             log_start,
@@ -60,10 +56,7 @@ pub async fn observed(
             oldest_segment_ms: -1,
             retention_blocked: None,
             held_back_bytes: 0,
-            warnings: unknown
-                .map(|error| format!("its offsets are unknown: {error}"))
-                .into_iter()
-                .collect(),
+            warnings: Vec::from_iter(unknown.map(|error| format!("its offsets are unknown: {error}"))),
             unhealthy: replicas.leader.is_err().then(|| Health {
                 reason: Reason::ReplicaOffline,
                 message: format!(
@@ -144,7 +137,7 @@ pub(crate) fn surveyed_readers(
     topic: &Arc<str>,
     policy: &ReadersPolicy,
 ) -> ReadersSummary {
-    if !matches!(state.topics.get(topic), Some(Ok(_))) {
+    if state.metadata(topic).is_none() {
         return ReadersSummary::default();
     }
     let counted = counted_readers(state.readers(topic), policy);

@@ -181,28 +181,19 @@ impl SettingsByBroker {
                         found.silent = Some((id, error));
                         continue;
                     }
-                    let (overrides, broker) = (Arc::new(overrides(&of_topic)), Arc::new(broker));
-                    found.brokers.extend(
-                        SettingsOnBroker {
-                            id,
-                            overrides,
-                            broker,
-                        }
-                        .and_fallback(),
-                    );
+                    let own = Arc::new(overrides(&of_topic));
+                    found
+                        .brokers
+                        .extend(SettingsOnBroker::with_fallback(id, &own, &Arc::new(broker)));
                 }
                 Err(error) => found.silent = Some((id, error)),
             }
         }
         if found.brokers.is_empty() {
-            return Err(found.why_silent().into());
+            let error = found.silent.map(|(_, error)| error);
+            return Err(error.unwrap_or(ErrorCode::BrokerNotAvailable.into()).into());
         }
         Ok(found)
-    }
-
-    fn why_silent(self) -> ClusterError {
-        self.silent
-            .map_or_else(|| ErrorCode::BrokerNotAvailable.into(), |(_, error)| error)
     }
 
     /// The overrides of the topic.
@@ -259,6 +250,11 @@ fn broker_keys() -> impl Iterator<Item = &'static str> {
     [CHECK_INTERVAL, OFFSETS_RETENTION]
         .into_iter()
         .chain(in_other_units)
+}
+
+pub(super) fn topic_resources(topics: &[Arc<str>]) -> Vec<ConfigResource> {
+    let names = topics.iter().map(ToString::to_string);
+    names.map(ConfigResource::Topic).collect()
 }
 
 fn last(responses: &mut Vec<Described>) -> Described {

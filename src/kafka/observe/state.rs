@@ -81,7 +81,7 @@ impl ClusterState {
         Self::read(client, Polled::ExternalAnd(named)).await
     }
 
-    async fn read(client: &impl ClusterClient, topics: Polled<'_>) -> Result<Self, ClusterError> {
+    pub(crate) async fn read(client: &impl ClusterClient, topics: Polled<'_>) -> Result<Self, ClusterError> {
         let cluster = client.describe_cluster().await?;
         let memory = client.memory();
         let known = memory.and_then(|memory| memory.mirrors.sync_topics());
@@ -155,10 +155,7 @@ impl ClusterState {
 
     /// The logs of a topic whose bounds are known, by partition.
     pub fn logs_of(&self, topic: &Arc<str>) -> Vec<(i32, LogOffsets)> {
-        let at = |partition| TopicPartition {
-            topic: Arc::clone(topic),
-            partition,
-        };
+        let at = |partition| TopicPartition::new(topic, partition);
         let logs = self.logs.range(at(0)..=at(i32::MAX));
         logs.filter_map(|(key, log)| Some((key.partition, *log.as_ref().ok()?)))
             .collect()
@@ -167,6 +164,17 @@ impl ClusterState {
     /// The topic, if it was found.
     pub fn metadata(&self, topic: &str) -> Option<&TopicMetadata> {
         self.topics.get(topic)?.as_ref().ok()
+    }
+
+    /// The partitions of a topic in their order, which begins at 0; none if it was not found.
+    pub(crate) fn partitions_of<'a>(&'a self, topic: &'a Arc<str>) -> impl Iterator<Item = TopicPartition> {
+        let found = self.metadata(topic).into_iter();
+        found.flat_map(|metadata| partition_keys(topic, metadata))
+    }
+
+    /// The bounds of a log, if they are known.
+    pub(crate) fn log(&self, key: &TopicPartition) -> Option<LogOffsets> {
+        self.logs.get(key)?.as_ref().ok().copied()
     }
 
     /// Whether the cluster has no such topic. One that cannot be looked up is not missing.
@@ -202,11 +210,7 @@ impl ClusterState {
 
     /// The offsets of a log from its start to its high watermark, if they are known.
     pub(crate) fn offsets(&self, topic: &Arc<str>, partition: i32) -> Option<Range<i64>> {
-        let log = self
-            .logs
-            .get(&TopicPartition::new(topic, partition))?
-            .as_ref()
-            .ok()?;
+        let log = self.log(&TopicPartition::new(topic, partition))?;
         Some(log.log_start..log.high_watermark)
     }
 
@@ -223,7 +227,7 @@ impl ClusterState {
 
 /// The topics of a poll.
 #[derive(Debug, Clone, Copy)]
-enum Polled<'a> {
+pub(crate) enum Polled<'a> {
     Named(&'a BTreeSet<Arc<str>>),
     /// All topics that this client may see.
     Listed,
@@ -259,15 +263,9 @@ impl PolledMetadata {
             groups.incomplete.push(why);
         }
         for (topic, error) in unconfirmed.leaders.iter().chain(&unconfirmed.topics) {
-            let partitions = self
-                .topics
-                .get(topic)
-                .into_iter()
-                .flatten()
-                .flat_map(TopicMetadata::terms);
-            logs.extend(
-                partitions.map(|(number, _)| (TopicPartition::new(topic, number), Err(error.clone()))),
-            );
+            if let Some(Ok(metadata)) = self.topics.get(topic) {
+                logs.extend(partition_keys(topic, metadata).map(|key| (key, Err(error.clone()))));
+            }
         }
         let doubted = unconfirmed.topics.into_iter();
         self.topics
@@ -290,13 +288,8 @@ async fn read_started(
         if !is_blank || matches!(topics, Polled::Named(named) if named.is_empty()) {
             return Ok(found);
         }
-        match Box::pin(confirm_absent(
-            client,
-            cluster,
-            found.topics.keys().cloned().collect(),
-        ))
-        .await
-        {
+        let missing = found.topics.keys().cloned().collect();
+        match Box::pin(confirm_absent(client, cluster, missing)).await {
             Err(ClusterError::Unsettled(_)) if Instant::now() < until => tokio::time::sleep(PAUSE).await,
             confirmed => return confirmed.map(|()| found),
         }
@@ -361,14 +354,26 @@ pub(crate) fn leader_changed() -> ClusterError {
     }
 }
 
+/// The partitions of a topic in their order.
+pub(crate) fn partition_keys(
+    topic: &Arc<str>,
+    metadata: &TopicMetadata,
+) -> impl Iterator<Item = TopicPartition> {
+    let numbers = metadata.partitions.keys();
+    numbers.map(|partition| TopicPartition::new(topic, *partition))
+}
+
+/// The entries that are no errors.
+pub(crate) fn answered<K, V>(answers: &Answers<K, V>) -> impl Iterator<Item = (&K, &V)> {
+    let all = answers.iter();
+    all.filter_map(|(key, answer)| Some((key, answer.as_ref().ok()?)))
+}
+
 /// Each partition with the id of its topic and its term.
 fn partitions(
     topics: &Answers<Arc<str>, TopicMetadata>,
 ) -> impl Iterator<Item = (TopicPartition, (Uuid, Option<Term>))> {
-    let known = topics
-        .iter()
-        .filter_map(|(topic, metadata)| Some((topic, metadata.as_ref().ok()?)));
-    known.flat_map(|(topic, metadata)| {
+    answered(topics).flat_map(|(topic, metadata)| {
         let terms = metadata.terms();
         terms.map(|(partition, term)| (TopicPartition::new(topic, partition), (metadata.id, term)))
     })
@@ -390,15 +395,10 @@ pub(crate) fn remember(
     topics: &Answers<Arc<str>, TopicMetadata>,
     logs: &Answers<TopicPartition, LogOffsets>,
 ) {
-    for (topic, metadata) in topics {
-        let Ok(metadata) = metadata else { continue };
-        let ends = metadata.partitions.keys().map(|partition| {
-            let log = logs.get(&TopicPartition {
-                topic: Arc::clone(topic),
-                partition: *partition,
-            });
-            log.and_then(|log| log.as_ref().ok())
-                .map_or(-1, |log| log.high_watermark)
+    for (topic, metadata) in answered(topics) {
+        let ends = partition_keys(topic, metadata).map(|key| match logs.get(&key) {
+            Some(Ok(log)) => log.high_watermark,
+            _ => -1,
         });
         memory.record(topic, metadata.id, ends.collect());
     }
@@ -411,14 +411,7 @@ pub(crate) async fn log_offsets(
     let at = |at: OffsetAt| partitions(topics).map(|(partition, _)| (partition, at)).collect();
     let (earliest, latest) = (at(OffsetAt::Earliest), at(OffsetAt::Latest));
     let (starts, mut ends) = futures::join!(client.list_offsets(&earliest), client.list_offsets(&latest));
-    let offset = |listed: Option<ListedOffset>| {
-        listed
-            .map(|listed| listed.offset)
-            .ok_or_else(|| ClusterError::Kafka {
-                code: ErrorCode::OffsetNotAvailable.code(),
-                message: None,
-            })
-    };
+    let offset = |listed: Option<ListedOffset>| Ok(listed.ok_or(ErrorCode::OffsetNotAvailable)?.offset);
     let logs = starts.into_iter().map(|(partition, start)| {
         let end = ends.remove(&partition).unwrap_or(Ok(None));
         let offsets = start.and_then(offset).and_then(|log_start| {

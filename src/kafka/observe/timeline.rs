@@ -100,11 +100,7 @@ impl Timelines {
             if times.is_empty() {
                 return;
             }
-            let asked = times
-                .iter()
-                .map(|(key, ms)| (key.clone(), OffsetAt::Time(*ms)))
-                .collect();
-            for (key, listed) in client.list_offsets(&asked).await {
+            for (key, listed) in client.list_offsets(&at_times(&times)).await {
                 match (listed, times.get(&key), wanted.get(&key), self.logs.get_mut(&key)) {
                     (Ok(listed), Some(&searched_ms), Some((_, end)), Some(timeline)) => {
                         let timestamp_ms = listed.and_then(|listed| listed.timestamp_ms);
@@ -121,6 +117,11 @@ impl Timelines {
             }
         }
     }
+}
+
+/// The request for the first offset of each partition that is stamped at or after its time, ms.
+pub(super) fn at_times(times: &BTreeMap<TopicPartition, i64>) -> BTreeMap<TopicPartition, OffsetAt> {
+    BTreeMap::from_iter(times.iter().map(|(key, ms)| (key.clone(), OffsetAt::Time(*ms))))
 }
 
 impl Timeline {
@@ -209,6 +210,15 @@ mod tests {
         rounds: 40,
     };
 
+    /// What a search for one position finds in a log of these timestamps.
+    async fn searched(timestamps: &[i64], position: i64, now_ms: i64) -> Timelines {
+        let client = FakeClient::new(timestamps.to_vec(), Vec::new());
+        let wanted = [(orders(), ([position].into(), timestamps.len() as i64))].into();
+        let mut timelines = Timelines::default();
+        timelines.search(&client, wanted, now_ms, PRECISION).await;
+        timelines
+    }
+
     #[tokio::test]
     async fn a_milestone_is_never_younger_than_the_log_up_to_its_position_and_is_close_to_that() {
         let mut random = fastrand::Rng::with_seed(1);
@@ -229,19 +239,8 @@ mod tests {
                     }
             };
             let timestamps = Vec::from_iter(std::iter::repeat_with(&mut next).take(300));
-            let (position, client) = (
-                random.i64(0..300),
-                FakeClient::new(timestamps.clone(), Vec::new()),
-            );
-            let mut timelines = Timelines::default();
-            timelines
-                .search(
-                    &client,
-                    [(orders(), ([position].into(), 300))].into(),
-                    now_ms,
-                    PRECISION,
-                )
-                .await;
+            let position = random.i64(0..300);
+            let timelines = searched(&timestamps, position, now_ms).await;
             let found = timelines.close_before(&orders(), position).unwrap();
             let youngest_ms = *timestamps[..=position as usize].iter().max().unwrap();
             let close_ms = PRECISION.ms.max((now_ms - youngest_ms) / AGE_FRACTION);
@@ -255,10 +254,7 @@ mod tests {
 
     #[tokio::test]
     async fn records_without_timestamps_have_no_milestone() {
-        let (client, mut timelines) = (FakeClient::new(vec![-1, -1, 5], Vec::new()), Timelines::default());
-        timelines
-            .search(&client, [(orders(), ([1].into(), 3))].into(), HOUR_MS, PRECISION)
-            .await;
+        let timelines = searched(&[-1, -1, 5], 1, HOUR_MS).await;
         assert_eq!(timelines.before(&orders(), 1), None);
     }
 }

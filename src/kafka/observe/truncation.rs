@@ -117,7 +117,7 @@ pub(super) async fn doubt_truncated(
 ) -> Vec<SeenCommit> {
     let (mut commits, mut sightings) = (Vec::new(), Vec::new());
     let mut wanted: BTreeMap<TopicPartition, BTreeSet<PastEpoch>> = BTreeMap::new();
-    for commit in groups.take_epoch_commits() {
+    for commit in std::mem::take(&mut groups.epoch_commits) {
         let Some(mut past) = past_epoch(&commit, topics, logs) else {
             continue;
         };
@@ -184,12 +184,8 @@ async fn read_ends(
         let mut round = 0;
         for past in epochs {
             let answered = known.and_then(|known| known.lock().get(&past).copied());
-            if let Some(KnownEnd {
-                end,
-                is_repeated: true,
-            }) = answered
-            {
-                ends.insert((partition.clone(), past), Ok(end));
+            if let Some(repeated) = answered.filter(|known| known.is_repeated) {
+                ends.insert((partition.clone(), past), Ok(repeated.end));
                 continue;
             }
             rounds.resize_with(rounds.len().max(round + 1), BTreeMap::new);
@@ -208,19 +204,13 @@ async fn read_ends(
                 .remove(&partition)
                 .unwrap_or_else(|| Err(ErrorCode::UnknownServerError.into()));
             // Without topic ids, two topics would share an entry.
-            if let (Some(known), Ok(end), false) = (known, &end, past.topic_id.is_nil()) {
+            if let (Some(known), &Ok(end), false) = (known, &end, past.topic_id.is_nil()) {
                 let mut known = known.lock();
                 if known.len() >= MAX_ENDS {
                     known.clear();
                 }
-                let is_repeated = known.get(&past).is_some_and(|earlier| earlier.end == *end);
-                known.insert(
-                    past,
-                    KnownEnd {
-                        end: *end,
-                        is_repeated,
-                    },
-                );
+                let is_repeated = known.get(&past).is_some_and(|earlier| earlier.end == end);
+                known.insert(past, KnownEnd { end, is_repeated });
             }
             ends.insert((partition, past), end);
         }

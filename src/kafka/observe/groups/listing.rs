@@ -23,10 +23,18 @@ pub async fn list_loaded(
         Ok(all) if !client.has_loaded_groups(all) => Box::pin(pass_barrier(client, cluster, all)).await,
         _ => Ok(()),
     };
-    let (groups, mut incomplete) = list(client, cluster).await;
+    let brokers = cluster.brokers.iter();
+    let listings =
+        join_all(brokers.map(async |broker| (broker.id, client.list_groups(broker.id).await))).await;
+    let (mut groups, mut incomplete) = (BTreeMap::new(), Vec::new());
+    for (broker, listing) in listings {
+        match listing {
+            Ok(listing) => groups.extend(listing.into_iter().map(|group| (Arc::clone(&group.id), group))),
+            Err(error) => incomplete.push(ReadersIncomplete::Broker { broker, error }),
+        }
+    }
     incomplete.extend(barrier.err().map(ReadersIncomplete::Coordinators));
-    let by_id = groups.into_iter().map(|group| (Arc::clone(&group.id), group));
-    (by_id.collect(), incomplete)
+    (groups, incomplete)
 }
 
 /// Has each of these coordinators show that it serves its latest state.
@@ -44,24 +52,6 @@ async fn pass_barrier(
         Some(error) => Err(error),
         None => client.load_groups(coordinators, &[]).await.map(drop),
     }
-}
-
-/// The groups that the brokers list.
-async fn list(
-    client: &impl ClusterClient,
-    cluster: &ClusterDescription,
-) -> (Vec<GroupListing>, Vec<ReadersIncomplete>) {
-    let brokers = cluster.brokers.iter();
-    let listings =
-        join_all(brokers.map(async |broker| (broker.id, client.list_groups(broker.id).await))).await;
-    let (mut groups, mut incomplete) = (Vec::new(), Vec::new());
-    for (broker, listing) in listings {
-        match listing {
-            Ok(listing) => groups.extend(listing),
-            Err(error) => incomplete.push(ReadersIncomplete::Broker { broker, error }),
-        }
-    }
-    (groups, incomplete)
 }
 
 /// The commits of `groups`. Where the coordinators are hidden there has been no barrier, so the read itself is one.

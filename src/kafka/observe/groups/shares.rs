@@ -2,11 +2,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidemark_core::retention::PositionState;
-
-use crate::client::{
-    Answers, ClusterClient, ClusterError, OffsetAt, Positions, ShareProgress, TopicPartition,
-};
+use crate::client::{Answers, ClusterClient, OffsetAt, ShareProgress};
 use crate::observe::state::LogOffsets;
 
 /// Reads them. A group without a lag is done with all that its log had before the lag was asked for.
@@ -30,22 +26,6 @@ pub async fn read(
         }
     }
     second
-}
-
-/// The positions of a share group. The brokers answer for each partition by itself, so one that is offline leaves the
-/// others known. A denial may hide further topics.
-pub fn known_positions(
-    positions: Positions,
-) -> Result<BTreeMap<TopicPartition, PositionState>, ClusterError> {
-    let mut known = BTreeMap::new();
-    for (partition, position) in positions {
-        match position {
-            Ok(offset) => known.extend(offset.map(|offset| (partition, PositionState::At(offset)))),
-            Err(error) if error.is_denied() => return Err(error),
-            Err(_) => _ = known.insert(partition, PositionState::Unreadable),
-        }
-    }
-    Ok(known)
 }
 
 /// The position of a group with this start offset and lag. Below the log start it has lost no more than its lag

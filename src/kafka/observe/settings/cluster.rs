@@ -10,12 +10,12 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::{
     BrokerSettings, Described, FOREIGN_TIERING, MAX_TOPICS, SettingsByBroker, SettingsOnBroker, broker_keys,
-    last, overrides,
+    last, overrides, topic_resources,
 };
 use crate::client::{Answers, ClusterClient, ClusterError, Setting};
 use crate::observe::memory::LogMemory;
 use crate::observe::observer::POLL_INTERVAL;
-use crate::observe::state::ClusterState;
+use crate::observe::state::{ClusterState, answered};
 
 /// What is read beside the deciding keys: `maxAge`, the lowest safe value and the diagnosis depend on them.
 const OTHER_KEYS: [&str; 8] = [
@@ -108,7 +108,7 @@ impl ClusterSettings {
         let mut found = Answers::new();
         let mut responses = BTreeMap::new();
         for (broker, response) in shares.keys().zip(join_all(requests).await) {
-            let answered = response.map(|response| {
+            let outcome = response.map(|response| {
                 for (topic, overrides) in response.overrides {
                     if !found.contains_key(&topic) || asked_broker(state, &topic, turn) == Some(*broker) {
                         found.insert(topic, overrides);
@@ -116,7 +116,7 @@ impl ClusterSettings {
                 }
                 responses.insert(*broker, response.broker);
             });
-            settings.answered.insert(*broker, answered);
+            settings.answered.insert(*broker, outcome);
         }
         let Some(stand_in) = responses.keys().next().copied() else {
             let failure = settings.failure().cloned();
@@ -134,7 +134,7 @@ impl ClusterSettings {
             {
                 broker.defaults.extend(probed.broker.defaults);
             }
-            let readable = found.iter().find(|(_, overrides)| overrides.is_ok());
+            let readable = answered(&found).next();
             if let Some((topic, _)) = readable
                 && let Err(error) = broker.read_fallback(client, id, topic).await
             {
@@ -197,13 +197,9 @@ impl ClusterSettings {
             .iter()
             .filter(|(id, _)| !is_known || replicas.contains(*id));
         let overrides = overrides.into();
-        let brokers = known.map(|(id, broker)| SettingsOnBroker {
-            id: *id,
-            overrides: Arc::clone(&overrides),
-            broker: Arc::clone(broker),
-        });
+        let brokers = known.flat_map(|(id, broker)| SettingsOnBroker::with_fallback(*id, &overrides, broker));
         SettingsByBroker {
-            brokers: brokers.flat_map(SettingsOnBroker::and_fallback).collect(),
+            brokers: brokers.collect(),
             silent,
         }
     }
@@ -290,16 +286,15 @@ fn probes(
     share: &[Arc<str>],
     all: &Answers<Arc<str>, Arc<Overrides>>,
 ) -> Vec<Arc<str>> {
-    let readable = || {
-        all.iter()
-            .filter_map(|(topic, own)| Some((topic, own.as_ref().ok()?)))
-    };
     let Some(first) = share.iter().find_map(|topic| all.get(topic)?.as_ref().ok()) else {
-        return readable().take(1).map(|(topic, _)| Arc::clone(topic)).collect();
+        return answered(all)
+            .take(1)
+            .map(|(topic, _)| Arc::clone(topic))
+            .collect();
     };
     let hidden = DEFAULT_KEYS.map(|(key, _)| key).into_iter();
     let hidden = hidden.filter(|key| first.contains_key(*key) && !broker.defaults.contains_key(*key));
-    let inheriting = hidden.filter_map(|key| readable().find(|(_, own)| !own.contains_key(key)));
+    let inheriting = hidden.filter_map(|key| answered(all).find(|(_, own)| !own.contains_key(key)));
     let probes: BTreeSet<Arc<str>> = inheriting.map(|(topic, _)| Arc::clone(topic)).collect();
     probes.into_iter().collect()
 }
@@ -325,10 +320,7 @@ async fn read_broker(
         shared
     };
     for topics in topics.chunks(MAX_TOPICS) {
-        let mut resources: Vec<_> = topics
-            .iter()
-            .map(|topic| ConfigResource::Topic(topic.to_string()))
-            .collect();
+        let mut resources = topic_resources(topics);
         resources.push(ConfigResource::Broker);
         let mut described = client.settings(broker, &resources, keys).await?;
         let of_broker = last(&mut described);

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use tidemark_core::keys::TOPIC_KEYS;
+use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::{ConfigResource, ConfigSource};
 
 use super::{BrokerSettings, SettingsOnBroker, last};
@@ -114,13 +115,19 @@ impl BrokerSettings {
 }
 
 impl SettingsOnBroker {
-    /// These settings, and the same under the broker's fallback if it has one.
-    pub(super) fn and_fallback(self) -> impl Iterator<Item = Self> {
-        let fallback = self.broker.fallback.clone().map(|broker| Self {
-            broker,
-            ..self.clone()
-        });
-        std::iter::once(self).chain(fallback)
+    /// The settings of a topic on a broker, and the same under the broker's fallback if it has one.
+    pub(super) fn with_fallback(
+        id: i32,
+        overrides: &Arc<Overrides>,
+        broker: &Arc<BrokerSettings>,
+    ) -> impl Iterator<Item = Self> {
+        std::iter::once(broker)
+            .chain(&broker.fallback)
+            .map(move |broker| Self {
+                id,
+                overrides: Arc::clone(overrides),
+                broker: Arc::clone(broker),
+            })
     }
 
     /// Whether its `retention.ms` is the fallback.
