@@ -6,12 +6,15 @@ use futures::StreamExt as _;
 use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReadersPolicy};
 use tidemark_core::survey::{NoSafeValue, PartitionSurvey, RetentionAdvice, Survey, TopicSurvey, TrimAdvice};
 
+use super::cut_off;
 use super::limits::{EffectiveRetention, TopicLimits};
 use crate::client::{Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicPartition};
 use crate::observe::state::ClusterState;
 
 /// Topics that the guard checks at a time.
 const MAX_CONCURRENT_CHECKS: usize = 8;
+
+type ListedOffsets = Answers<TopicPartition, Option<ListedOffset>>;
 
 /// The value that the next records of the readers prove.
 pub fn lowest_safe_ms(
@@ -27,10 +30,7 @@ pub fn lowest_safe_ms(
         return Err(NoSafeValue::OnlyCompacted);
     }
     let lowest_ms = topic.safe_retention_ms(policy, policy.headroom_ms.unwrap_or(settings.headroom_ms))?;
-    let metadata = state
-        .topics
-        .get(topic.name.as_str())
-        .and_then(|metadata| metadata.as_ref().ok());
+    let metadata = state.metadata(&topic.name);
     let is_up = |id: &i32| state.cluster.brokers.iter().any(|broker| broker.id == *id);
     if let Some(down) = metadata.and_then(|metadata| metadata.brokers().into_iter().find(|id| !is_up(id))) {
         return Err(NoSafeValue::Unknown(format!(
@@ -113,17 +113,14 @@ pub async fn add_timestamps(client: &impl ClusterClient, survey: &mut Survey) {
 /// Adds the saving of each topic: one request a broker, after its timestamps and segments.
 pub async fn add_savings(client: &impl ClusterClient, survey: &mut Survey, limits: &TopicLimits) {
     let now_ms = survey.at_ms;
-    let cut_off_ms = |topic: &TopicSurvey| Some(now_ms.saturating_sub(topic.lowering_ms()?).max(0));
-    let first_kept = listed(client, survey, |topic| cut_off_ms(topic).map(OffsetAt::Time)).await;
-    for topic in survey
-        .topics
-        .iter_mut()
-        .filter(|topic| topic.lowest_safe_ms.is_ok())
-    {
-        let (Some(cut_off_ms), Ok(settings)) = (cut_off_ms(topic), limits.get(&topic.name)) else {
+    let first_kept = listed_by_age(client, survey, TopicSurvey::lowering_ms).await;
+    let topics = survey.topics.iter_mut();
+    for topic in topics.filter(|topic| topic.lowest_safe_ms.is_ok()) {
+        let (Some(lowest_ms), Ok(settings)) = (topic.lowering_ms(), limits.get(&topic.name)) else {
             topic.saving_bytes = Some(0);
             continue;
         };
+        let cut_off_ms = cut_off(now_ms, lowest_ms);
         topic.saving_bytes = saving(topic, settings, cut_off_ms, &first_kept, |_| Some(i64::MAX));
     }
 }
@@ -136,23 +133,14 @@ pub async fn add_advice(
     outage_ms: i64,
 ) {
     let now_ms = survey.at_ms;
-    let cut_off_ms = |retention_ms: i64| now_ms.saturating_sub(retention_ms).max(0);
-    let at = |topic: &TopicSurvey| {
-        topic
-            .advised_retention_ms(outage_ms)
-            .map(cut_off_ms)
-            .map(OffsetAt::Time)
-    };
-    let first_kept = listed(client, survey, at).await;
+    let advised_ms = |topic: &TopicSurvey| topic.advised_retention_ms(outage_ms);
+    let first_kept = listed_by_age(client, survey, advised_ms).await;
     for topic in &mut survey.topics {
-        let (Some(retention_ms), Ok(settings)) =
-            (topic.advised_retention_ms(outage_ms), limits.get(&topic.name))
-        else {
+        let (Some(retention_ms), Ok(settings)) = (advised_ms(topic), limits.get(&topic.name)) else {
             continue;
         };
-        let saving_bytes = saving(topic, settings, cut_off_ms(retention_ms), &first_kept, |_| {
-            Some(i64::MAX)
-        });
+        let cut_off_ms = cut_off(now_ms, retention_ms);
+        let saving_bytes = saving(topic, settings, cut_off_ms, &first_kept, |_| Some(i64::MAX));
         topic.advice = Some(RetentionAdvice {
             retention_ms,
             outage_ms,
@@ -178,9 +166,7 @@ pub async fn add_trim_savings(
             .is_ok_and(|settings| settings.disk.deletes);
         topic.proposed_floor_ms(chosen_ms).filter(|_| deletes)
     };
-    let cut_off_ms = |floor_ms: i64| now_ms.saturating_sub(floor_ms).max(0);
-    let at = |topic: &TopicSurvey| floor_ms(topic).map(cut_off_ms).map(OffsetAt::Time);
-    let first_kept = listed(client, survey, at).await;
+    let first_kept = listed_by_age(client, survey, floor_ms).await;
     for topic in &mut survey.topics {
         let (Some(older_than_ms), Ok(settings)) = (floor_ms(topic), limits.get(&topic.name)) else {
             continue;
@@ -190,7 +176,8 @@ pub async fn add_trim_savings(
             let end = partition.offsets.as_ref().ok()?.high_watermark;
             Some(topic.read_to(partition)?.min(end - 1))
         };
-        let saving_bytes = saving(topic, settings, cut_off_ms(older_than_ms), &first_kept, read_to);
+        let cut_off_ms = cut_off(now_ms, older_than_ms);
+        let saving_bytes = saving(topic, settings, cut_off_ms, &first_kept, read_to);
         topic.trim_advice = Some(TrimAdvice {
             older_than_ms,
             saving_bytes,
@@ -204,7 +191,7 @@ fn saving(
     topic: &TopicSurvey,
     settings: &EffectiveRetention,
     cut_off_ms: i64,
-    first_kept: &Answers<TopicPartition, Option<ListedOffset>>,
+    first_kept: &ListedOffsets,
     bound: impl Fn(&PartitionSurvey) -> Option<i64>,
 ) -> Option<i64> {
     if settings.disk.remote.is_some() {
@@ -214,10 +201,7 @@ fn saving(
     let name: Arc<str> = Arc::from(topic.name.as_str());
     let mut filled = topic.partitions.iter().filter(|partition| !partition.is_empty());
     filled.try_fold(0_i64, |sum, partition| {
-        let key = TopicPartition {
-            topic: Arc::clone(&name),
-            partition: partition.partition,
-        };
+        let key = TopicPartition::new(&name, partition.partition);
         let first_kept = self::first_kept(partition, cut_off_ms, first_kept.get(&key))?;
         let Some((first_kept, bound)) = first_kept.zip(bound(partition)) else {
             return Some(sum);
@@ -255,13 +239,23 @@ fn is_cut_by(partition: &PartitionSurvey, time_ms: i64) -> bool {
     ends.is_none_or(|(oldest_ms, newest_ms)| oldest_ms < time_ms && time_ms <= newest_ms)
 }
 
+/// The first offset that is not older than the `age_ms` of its topic, of each partition that is [`listed`].
+pub(super) async fn listed_by_age(
+    client: &impl ClusterClient,
+    survey: &Survey,
+    age_ms: impl Fn(&TopicSurvey) -> Option<i64>,
+) -> ListedOffsets {
+    let at = |topic: &TopicSurvey| Some(OffsetAt::Time(cut_off(survey.at_ms, age_ms(topic)?)));
+    listed(client, survey, at).await
+}
+
 /// One offset of each partition that holds records. A broker reads its disk to find a time, so it is asked only for
 /// one that cuts the log.
 pub(super) async fn listed(
     client: &impl ClusterClient,
     survey: &Survey,
     at: impl Fn(&TopicSurvey) -> Option<OffsetAt>,
-) -> Answers<TopicPartition, Option<ListedOffset>> {
+) -> ListedOffsets {
     let mut asked = BTreeMap::new();
     for topic in &survey.topics {
         let Some(at) = at(topic) else { continue };
@@ -272,13 +266,7 @@ pub(super) async fn listed(
             .filter(|one| one.offsets.is_ok() && !one.is_empty())
             .filter(|one| !matches!(at, OffsetAt::Time(time_ms) if !is_cut_by(one, time_ms)))
         {
-            asked.insert(
-                TopicPartition {
-                    topic: Arc::clone(&name),
-                    partition: partition.partition,
-                },
-                at,
-            );
+            asked.insert(TopicPartition::new(&name, partition.partition), at);
         }
     }
     if asked.is_empty() {
@@ -294,13 +282,7 @@ pub(super) fn each_partition(
     for topic in &mut survey.topics {
         let name: Arc<str> = Arc::from(topic.name.as_str());
         for partition in &mut topic.partitions {
-            visit(
-                TopicPartition {
-                    topic: Arc::clone(&name),
-                    partition: partition.partition,
-                },
-                partition,
-            );
+            visit(TopicPartition::new(&name, partition.partition), partition);
         }
     }
 }

@@ -6,7 +6,7 @@ use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::survey::{PositionSurvey, Survey, TopicSurvey, UnknownCause};
 
 use super::next_records::{NextRecord, NextRecords, UnreadFrom};
-use super::{SurveyRequest, Surveyor, key, others, positions, unread_from};
+use super::{SurveyRequest, Surveyor, others, positions, unread_from};
 use crate::client::{ClusterClient, TopicPartition};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::state::ClusterState;
@@ -84,8 +84,9 @@ impl Surveyor {
         // An application may have committed since the poll, and purged what it has read.
         let purged = known.out_of_range();
         if !purged.is_empty() {
-            let is_purged =
-                |topic: &str, one: &PositionSurvey| purged.contains(&key(&Arc::from(topic), one.partition));
+            let is_purged = |topic: &str, one: &PositionSurvey| {
+                purged.contains(&TopicPartition::new(&Arc::from(topic), one.partition))
+            };
             Box::pin(positions::read_again(client, survey, policies, is_purged)).await;
             Box::pin(known.fetch(limit, &names(survey), &unread(survey), most, progress)).await;
         }

@@ -1,11 +1,10 @@
 //! The bytes that partitions still hold below their log starts.
-use std::sync::Arc;
-
 use tidemark_core::survey::{Survey, TopicSurvey};
 
+use super::advice::each_partition;
 use super::limits::TopicLimits;
-use super::{SurveyDepth, is_filling, key};
-use crate::client::ClusterClient;
+use super::{SurveyDepth, is_filling};
+use crate::client::{ClusterClient, TopicPartition};
 use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::sizes::Replicas;
@@ -35,7 +34,7 @@ pub async fn add_deleted_bytes(
                 && (is_needed || settings.limits.size_bytes.is_some_and(|limit| bytes >= limit / 2))
             {
                 logs.push(SizedLog {
-                    key: key(name, partition.partition),
+                    key: TopicPartition::new(name, partition.partition),
                     topic_id: metadata.id,
                     offsets: offsets.log_start..offsets.high_watermark,
                     bytes,
@@ -45,10 +44,5 @@ pub async fn add_deleted_bytes(
         }
     }
     let deleted = deleted_bytes(limit, Replicas::Online, logs).await;
-    for topic in &mut survey.topics {
-        let name: Arc<str> = Arc::from(topic.name.as_str());
-        for partition in &mut topic.partitions {
-            partition.deleted_bytes = deleted.get(&key(&name, partition.partition)).copied();
-        }
-    }
+    each_partition(survey, |key, log| log.deleted_bytes = deleted.get(&key).copied());
 }

@@ -7,9 +7,9 @@ use tidemark_core::survey::{FUTURE_FROM_MS, Survey, TopicSurvey};
 use tidemark_log::record::batch::batches;
 use tidemark_log::record::records::OpenBatch;
 
-use super::advice::{each_partition, first_kept, listed};
-use super::key;
-use crate::client::{ClusterClient, OffsetAt};
+use super::advice::{each_partition, first_kept, listed, listed_by_age};
+use super::cut_off;
+use crate::client::{ClusterClient, OffsetAt, TopicPartition};
 use crate::observe::fetch_limit::FetchLimit;
 
 /// The size up to which a batch is decompressed for its keys.
@@ -21,16 +21,14 @@ pub async fn add_details(client: &impl ClusterClient, survey: &mut Survey, trim_
     let ages = survey.topics.iter();
     let ages = ages.map(|topic| (topic.name.clone(), topic.ages_to_diagnose(trim_floor_ms)));
     let ages: BTreeMap<String, Vec<i64>> = ages.filter(|(_, ages)| !ages.is_empty()).collect();
-    let cut_off_ms = |age_ms: i64| now_ms.saturating_sub(age_ms).max(0);
     for round in 0..ages.values().map(Vec::len).max().unwrap_or(0) {
         let age_of = |topic: &str| ages.get(topic)?.get(round).copied();
-        let at = |topic: &TopicSurvey| age_of(&topic.name).map(cut_off_ms).map(OffsetAt::Time);
-        let found = listed(client, survey, at).await;
+        let found = listed_by_age(client, survey, |topic| age_of(&topic.name)).await;
         each_partition(survey, |key, log| {
             let Some(age_ms) = age_of(&key.topic) else { return };
             let log_start = log.offsets.as_ref().map(|offsets| offsets.log_start).ok();
-            let first =
-                first_kept(log, cut_off_ms(age_ms), found.get(&key)).and_then(|first| first.or(log_start));
+            let first = first_kept(log, cut_off(now_ms, age_ms), found.get(&key))
+                .and_then(|first| first.or(log_start));
             let first_younger = &mut log.details.get_or_insert_default().first_younger;
             first_younger.extend(first.map(|offset| (age_ms, offset)));
         });
@@ -41,7 +39,10 @@ pub async fn add_details(client: &impl ClusterClient, survey: &mut Survey, trim_
     let read = read.filter(|topic| ages.contains_key(&topic.name) && topic.has_known_reader());
     let read = BTreeSet::from_iter(read.flat_map(|topic| {
         let name: Arc<str> = Arc::from(topic.name.as_str());
-        topic.partitions.iter().map(move |one| key(&name, one.partition))
+        topic
+            .partitions
+            .iter()
+            .map(move |one| TopicPartition::new(&name, one.partition))
     }));
     let mut stable = match read.is_empty() {
         true => BTreeMap::new(),
@@ -83,13 +84,8 @@ async fn add_keyless_records(client: &impl ClusterClient, survey: &mut Survey) {
             && StateOwner::of_topic(&topic.name).is_some_and(StateOwner::needs_keys)
             && let Some(log) = topic.partitions.iter_mut().find(|log| !log.is_empty())
             && let Ok(offsets) = log.offsets
-            && let Some(Ok(fetched)) = limit
-                .fetch(
-                    &key(&Arc::from(topic.name.as_str()), log.partition),
-                    offsets.log_start,
-                    1,
-                )
-                .await
+            && let key = TopicPartition::new(&Arc::from(topic.name.as_str()), log.partition)
+            && let Some(Ok(fetched)) = limit.fetch(&key, offsets.log_start, 1).await
             && let Some(Ok(batch)) = batches(&fetched.batches).next()
             && let Ok(opened) = OpenBatch::open(&batch, MAX_OPENED_BYTES)
         {

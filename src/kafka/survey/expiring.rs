@@ -2,7 +2,7 @@
 //!
 //! A cluster does not say when a group has stopped. The age of its next record stands in for that, unless surveys have
 //! seen it stopped for longer. A group that never had members has stopped only if its commits stand still.
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
@@ -11,6 +11,7 @@ use tidemark_core::survey::{ReaderSurvey, Survey};
 use tidemark_core::units::{HOUR_MS, MINUTE_MS};
 use tokio::time::Instant;
 
+use super::positions::{commit_of, reader_names};
 use crate::ages::LifetimeSettings;
 use crate::client::{ClusterClient, TopicPartition};
 use crate::observe::memory::MIN_WINDOW;
@@ -111,9 +112,7 @@ pub(super) async fn find_live(
             && state.groups.only_commits(&reader.name)
             && (reader.behind_ms() >= Some(HOUR_MS) || reader.expires_after_ms.is_some())
     };
-    let readers = survey.topics.iter().flat_map(|topic| &topic.readers);
-    let doubted = readers.filter(|reader| is_doubted(reader));
-    let doubted: BTreeSet<Arc<str>> = doubted.map(|reader| Arc::from(reader.name.as_str())).collect();
+    let doubted = reader_names(survey, |_, reader| is_doubted(reader));
     if doubted.is_empty() {
         return;
     }
@@ -122,13 +121,16 @@ pub(super) async fn find_live(
     for topic in &mut survey.topics {
         let (name, policy) = (Arc::from(topic.name.as_str()), policy(&topic.name));
         for reader in topic.readers.iter_mut().filter(|reader| is_doubted(reader)) {
-            let Some(Ok(committed)) = committed.get(reader.name.as_str()) else {
-                continue;
-            };
             let reading = Reading::named(reader.kind, &reader.name, &policy);
             let has_advanced = reader.positions.iter().any(|one| {
-                let now = committed.get(&TopicPartition::new(&name, one.partition));
-                matches!((one.position, now), (Some(then), Some(Ok(Some(now)))) if reading.next_offset(*now) > then)
+                let now = commit_of(
+                    &committed,
+                    &reader.name,
+                    &TopicPartition::new(&name, one.partition),
+                );
+                one.position
+                    .zip(now)
+                    .is_some_and(|(then, now)| reading.next_offset(now) > then)
             });
             if has_advanced {
                 (reader.live, reader.expires_after_ms) = (Some(true), None);

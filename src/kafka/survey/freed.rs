@@ -6,8 +6,8 @@ use tidemark_core::decision::Facts;
 use tidemark_core::survey::{MIN_DIAGNOSED_BYTES, PartitionSurvey, Survey, TopicSurvey};
 
 use super::limits::TopicLimits;
-use super::{SurveyDepth, Surveyor, advice, deleted, key, positions, segments};
-use crate::client::{ClusterClient, OffsetAt};
+use super::{SurveyDepth, Surveyor, advice, cut_off, deleted, positions, segments};
+use crate::client::{ClusterClient, TopicPartition};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::settings::ClusterSettings;
 use crate::planned::TopicPlanner;
@@ -27,14 +27,10 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             .filter(|effect| effect.bytes >= MIN_DIAGNOSED_BYTES)?;
         let survey = Box::pin(self.logs_with_segments(topic)).await?;
         let limit_ms = effect.to_retention_ms.or(effect.from_retention_ms);
-        let cut_off_ms = limit_ms.map(|ms| self.now_ms.saturating_sub(ms).max(0));
-        let listed = advice::listed(self.client, &survey, |_| cut_off_ms.map(OffsetAt::Time)).await;
+        let listed = advice::listed_by_age(self.client, &survey, |_| limit_ms).await;
         let by_age = |log: &PartitionSurvey| {
-            log.expiring_before(advice::first_kept(
-                log,
-                cut_off_ms?,
-                listed.get(&key(topic, log.partition)),
-            )??)
+            let listed = listed.get(&TopicPartition::new(topic, log.partition));
+            log.expiring_before(advice::first_kept(log, cut_off(self.now_ms, limit_ms?), listed)??)
         };
         let (logs, deleted) = (survey.topics.first()?, effect.bytes);
         let freed = |log: &PartitionSurvey| {
@@ -94,13 +90,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             .await;
         deleted::add_deleted_bytes(&limit, state, &limits, depth, &mut survey).await;
         advice::add_timestamps(client, &mut survey).await;
-        segments::add_segments(
-            &FetchLimit::brief(client),
-            &limits,
-            &mut survey,
-            segments::TOPIC_BYTES,
-        )
-        .await;
+        let limit = FetchLimit::brief(client);
+        segments::add_segments(&limit, &limits, &mut survey, segments::TOPIC_BYTES).await;
         Some(survey)
     }
 }

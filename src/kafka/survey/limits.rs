@@ -144,15 +144,8 @@ pub struct TopicLimits {
 
 impl TopicLimits {
     pub fn from_settings(settings: &ClusterSettings, topics: &[Arc<str>]) -> Self {
-        let of = |topic: &Arc<str>| {
-            (
-                Arc::clone(topic),
-                settings
-                    .for_topic(topic)
-                    .and_then(EffectiveRetention::from_settings),
-            )
-        };
-        let topics: Answers<_, _> = topics.iter().map(of).collect();
+        let of = |topic: &str| EffectiveRetention::from_settings(settings.for_topic(topic)?);
+        let topics = Answers::from_iter(topics.iter().map(|topic| (Arc::clone(topic), of(topic))));
         let of_topic = topics.values().find_map(|limits| limits.as_ref().err());
         Self {
             failure: settings.failure().or(of_topic).cloned(),
@@ -179,8 +172,6 @@ impl TopicLimits {
 mod tests {
     use super::*;
 
-    const DAY: i64 = 86_400_000;
-
     #[test]
     fn the_tightest_default_of_a_replica_applies_unless_the_topic_has_its_own() {
         let of = |own, defaults| {
@@ -189,8 +180,8 @@ mod tests {
             (limits.age_ms, limits.size_bytes)
         };
         let both: &[&str] = &["", "retention.ms=86400000"];
-        assert_eq!(of("", both), (Some(DAY), None));
-        assert_eq!(of("retention.ms=172800000", both), (Some(2 * DAY), None));
+        assert_eq!(of("", both), (Some(DAY_MS), None));
+        assert_eq!(of("retention.ms=172800000", both), (Some(2 * DAY_MS), None));
         assert_eq!(
             of("retention.ms=-1 retention.bytes=1000", both),
             (None, Some(1_000))
@@ -199,7 +190,7 @@ mod tests {
             of("cleanup.policy=compact retention.bytes=1000", both),
             (None, None)
         );
-        assert_eq!(of("", &[""]), (Some(7 * DAY), None));
+        assert_eq!(of("", &[""]), (Some(7 * DAY_MS), None));
     }
 
     #[test]

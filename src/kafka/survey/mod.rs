@@ -32,6 +32,7 @@ use tokio::time::Instant;
 
 pub use self::ages::SurveyPace;
 pub(crate) use self::ages::add_next_records;
+use self::deleted::add_deleted_bytes;
 use self::expiring::{COMMIT_EXPECTED_MS, StoppedGroups};
 use self::limits::TopicLimits;
 use self::next_records::{NextRecords, UnreadFrom};
@@ -43,7 +44,7 @@ use crate::observe::settings::fallback::FALLBACK_WARNING;
 use crate::observe::settings::{ClusterSettings, SettingsOnBroker};
 use crate::observe::sizes::{PartitionSizes, Replicas, UnknownSize};
 use crate::observe::snapshot::Snapshot;
-use crate::observe::state::ClusterState;
+use crate::observe::state::{ClusterState, Polled, partition_keys};
 
 /// The period for which arrivals are rounded to whole records, seconds.
 const RATE_PERIOD_S: i64 = 600;
@@ -158,15 +159,11 @@ impl Surveyor {
     ) -> Result<(Survey, Snapshot), SurveyError> {
         self.progress.set("reading groups and offsets");
         let none = BTreeSet::new();
-        let mut state = match &request.topics {
-            Some(topics) => {
-                Box::pin(ClusterState::settled(|| {
-                    ClusterState::observe(client, Some(topics))
-                }))
-                .await?
-            }
-            None => Box::pin(ClusterState::settled(|| ClusterState::observe_all(client, &none))).await?,
-        };
+        let topics = request
+            .topics
+            .as_ref()
+            .map_or(Polled::ExternalAnd(&none), Polled::Named);
+        let mut state = Box::pin(ClusterState::settled(|| ClusterState::read(client, topics))).await?;
         let polled_at = Instant::now();
         for topic in request.topics.iter().flatten() {
             match state.topics.get(topic) {
@@ -216,7 +213,7 @@ impl Surveyor {
         policy: impl Fn(&str) -> ReadersPolicy,
         commit_expected_ms: i64,
     ) -> Survey {
-        let state = &*now.state;
+        let (state, depth) = (&*now.state, request.depth);
         let mut names: Vec<Arc<str>> = state.topics.keys().cloned().collect();
         names.retain(|name| {
             !state.lacks(name) && request.topics.as_ref().is_none_or(|only| only.contains(name))
@@ -236,27 +233,22 @@ impl Surveyor {
             }
             topic.min_age_ms = policy.min_age_ms;
             topic.is_table_source = state.groups.is_table_source(name);
-            if request.depth == SurveyDepth::Full {
+            if depth == SurveyDepth::Full {
                 topic.disk = limits.get(name).ok().map(|settings| settings.disk.clone());
                 let settings = LifetimeSettings::polled(&now.settings, name);
                 topic.offsets_retention_ms = settings.ok().and_then(|settings| settings.offsets_retention_ms);
             }
             survey.topics.push(topic);
         }
-        positions::confirm_losses(client, &mut survey, &policies).await;
-        let mut sizes = self.add_sizes(client, state, request.depth, &mut survey).await;
+        // A poll reads positions before logs, so a group that commits and then deletes what it has read, as Kafka
+        // Streams does, may only seem to have lost records.
+        positions::read_again(client, &mut survey, &policies, |_, position| position.lost > 0).await;
+        let mut sizes = self.add_sizes(client, state, depth, &mut survey).await;
         let limit = self.fetch_limit(client, request.pace);
         let unfetched = self
             .add_ages(&limit, state, request, &mut survey, &policies)
             .await;
-        Box::pin(deleted::add_deleted_bytes(
-            &limit,
-            state,
-            &limits,
-            request.depth,
-            &mut survey,
-        ))
-        .await;
+        Box::pin(add_deleted_bytes(&limit, state, &limits, depth, &mut survey)).await;
         if request.pace == SurveyPace::Poll {
             self.memory.lock().poll_bytes_left = Some(limit.bytes_left());
         }
@@ -280,17 +272,15 @@ impl Surveyor {
             .lock()
             .stopped
             .mark_expiring(now, &mut survey, commit_expected_ms);
-        if request.depth >= SurveyDepth::Topics {
-            self.add_safe_values(client, state, &limits, request.depth, &mut survey, policies)
+        if depth >= SurveyDepth::Topics {
+            self.add_safe_values(client, state, &limits, depth, &mut survey, policies)
                 .await;
         }
-        if request.depth == SurveyDepth::Full {
+        if depth == SurveyDepth::Full {
             self.progress.set("reading the ages of logs");
             advice::add_timestamps(client, &mut survey).await;
-            let (limit, budget_bytes) = (
-                self.fetch_limit(client, request.pace),
-                request.pace.segment_search_bytes(),
-            );
+            let limit = self.fetch_limit(client, request.pace);
+            let budget_bytes = request.pace.segment_search_bytes();
             Box::pin(segments::add_segments(&limit, &limits, &mut survey, budget_bytes)).await;
             Box::pin(details::add_details(client, &mut survey, request.trim_floor_ms)).await;
             survey.diagnose(request.trim_floor_ms);
@@ -331,7 +321,7 @@ impl Surveyor {
                 continue;
             };
             for (partition, metadata) in topic.partitions.iter_mut().zip(metadata.partitions.values()) {
-                if let Some(size) = sizes.known.get(&key(name, partition.partition)) {
+                if let Some(size) = sizes.known.get(&TopicPartition::new(name, partition.partition)) {
                     partition.size_bytes = Some(size.largest_bytes);
                     partition.total_bytes =
                         (size.count >= metadata.replicas.len()).then_some(size.total_bytes);
@@ -361,7 +351,7 @@ impl Surveyor {
         let mut tiered = Vec::new();
         for (topic, metadata) in &filling {
             if limits.get(topic).is_ok_and(|settings| settings.tiered) {
-                tiered.extend(metadata.partitions.keys().map(|partition| key(topic, *partition)));
+                tiered.extend(partition_keys(topic, metadata));
             }
         }
         sizes.read_local_starts(client, tiered).await;
@@ -373,7 +363,7 @@ impl Surveyor {
                     Some(partition) if position.unread > 0 => partition,
                     _ => continue,
                 };
-                let key = key(&name, position.partition);
+                let key = TopicPartition::new(&name, position.partition);
                 let rate = rates.get(&key).copied().unwrap_or(0.0);
                 match &limits {
                     Ok(limits) => add_limits(position, partition, *limits, rate, || {
@@ -510,26 +500,18 @@ fn add_limits(
 
 /// Whether the size limit of a topic can delete an unread record.
 fn is_filling(topic: &TopicSurvey) -> bool {
-    has_size_limit(topic) && topic.readers.iter().any(|reader| reader.unread() > 0)
+    let has_size_limit = topic.limits.is_some_and(|limits| limits.size_bytes.is_some());
+    has_size_limit && topic.readers.iter().any(|reader| reader.unread() > 0)
 }
 
-fn has_size_limit(topic: &TopicSurvey) -> bool {
-    topic.limits.is_some_and(|limits| limits.size_bytes.is_some())
-}
-
-fn key(topic: &Arc<str>, partition: i32) -> TopicPartition {
-    TopicPartition {
-        topic: Arc::clone(topic),
-        partition,
-    }
+/// The time before which records are older than `age_ms`, ms. Kafka takes no negative one.
+fn cut_off(now_ms: i64, age_ms: i64) -> i64 {
+    now_ms.saturating_sub(age_ms).max(0)
 }
 
 fn find<'a>(partitions: &'a [PartitionSurvey], position: &PositionSurvey) -> Option<&'a PartitionSurvey> {
-    partitions.get(
-        partitions
-            .binary_search_by_key(&position.partition, |one| one.partition)
-            .ok()?,
-    )
+    let index = partitions.binary_search_by_key(&position.partition, |one| one.partition);
+    partitions.get(index.ok()?)
 }
 
 /// The offset from which the guard counts records as unread; `None` where there are none, or the log is unknown.
@@ -540,7 +522,7 @@ fn unread_from(
 ) -> Option<UnreadFrom> {
     let offsets = find(partitions, position)?.offsets.as_ref().ok()?;
     (position.unread > 0).then(|| UnreadFrom {
-        partition: key(topic, position.partition),
+        partition: TopicPartition::new(topic, position.partition),
         offset: position.position.unwrap_or(0).max(offsets.log_start),
         high_watermark: offsets.high_watermark,
     })

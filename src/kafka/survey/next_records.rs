@@ -15,7 +15,7 @@ use super::SurveyProgress;
 use crate::check::aborted::{MARKER_BYTES, are_aborted, is_abort, is_abort_marker, transaction_at};
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
 use crate::observe::fetch_limit::FetchLimit;
-use crate::observe::state::ClusterState;
+use crate::observe::state::{ClusterState, answered};
 use crate::observe::timeline::{Precision, Timelines, Wanted};
 
 /// Bytes that are fetched from each position at first: a batch of Java's default `batch.size` fits.
@@ -140,10 +140,7 @@ impl NextRecords {
 
     /// Forgets the topics that `state` does not have, or that were created again.
     pub fn follow(&mut self, state: &ClusterState) {
-        let ids = state
-            .topics
-            .iter()
-            .filter_map(|(topic, found)| Some((Arc::clone(topic), found.as_ref().ok()?.id)));
+        let ids = answered(&state.topics).map(|(topic, found)| (Arc::clone(topic), found.id));
         let before = std::mem::replace(&mut self.topic_ids, ids.collect());
         let ids = &self.topic_ids;
         let is_same = |topic: &Arc<str>| ids.get(topic).is_some_and(|id| before.get(topic) == Some(id));

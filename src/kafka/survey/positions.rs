@@ -1,5 +1,5 @@
 //! Partitions and readers of a topic, by one poll alone.
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
@@ -8,7 +8,8 @@ use tidemark_core::survey::{
     NoSafeValue, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, Survey, TopicSurvey, UnknownCause,
 };
 
-use crate::client::{ClusterClient, TopicPartition};
+use super::find;
+use crate::client::{Answers, ClusterClient, Positions, TopicPartition};
 use crate::observe::state::ClusterState;
 
 /// A topic with offsets and positions. Its lags are spans of offsets so far.
@@ -30,10 +31,7 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
         .max()
         .unwrap_or(0);
     let partitions = metadata.partitions.iter().map(|(number, partition)| {
-        let key = TopicPartition {
-            topic: Arc::clone(name),
-            partition: *number,
-        };
+        let key = TopicPartition::new(name, *number);
         let offsets = match state.logs.get(&key) {
             Some(Ok(log)) => Ok(OffsetSpan {
                 log_start: log.log_start,
@@ -67,27 +65,23 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
                 .map(|mut position| {
                     let key = TopicPartition::new(name, position.partition);
                     let reported = state.groups.share_lag(&reader.name, &key);
-                    if let Some((lag, reported)) = position
-                        .lag
-                        .zip(reported)
-                        .filter(|_| reader.kind == ReaderKind::Share)
+                    if let (ReaderKind::Share, Some(lag), Some(reported)) =
+                        (reader.kind, position.lag, reported)
                     {
                         position.unread = lag.min(reported);
                         position.lag = Some(position.unread);
                     }
                     position
                 });
-            let (members, clients) = match reader.kind.is_group() {
+            let is_group = reader.kind.is_group();
+            let (members, clients) = match is_group {
                 true => state.groups.members(&reader.name),
                 false => (0, Vec::new()),
             };
             ReaderSurvey {
                 members,
                 clients,
-                live: reader
-                    .kind
-                    .is_group()
-                    .then(|| state.groups.is_live(&reader.name).unwrap_or(false)),
+                live: is_group.then(|| state.groups.is_live(&reader.name).unwrap_or(false)),
                 required: counted.required,
                 ignored: ignored.map(|ignored| ignored.reason.clone()),
                 ..ReaderSurvey::new(reader.kind, &reader.name, positions.collect())
@@ -136,10 +130,26 @@ fn position(reader: &CountedReader, partition: &PartitionSurvey) -> Option<Posit
     Some(found)
 }
 
-/// Reads the offsets of groups below a log start once more. A poll reads positions before logs, so a group that
-/// commits and then deletes what it has read, as Kafka Streams does, may only seem to have lost records.
-pub async fn confirm_losses(client: &impl ClusterClient, survey: &mut Survey, policies: &[ReadersPolicy]) {
-    read_again(client, survey, policies, |_, position| position.lost > 0).await;
+/// The names of the readers that are `wanted` on any topic.
+pub(super) fn reader_names(
+    survey: &Survey,
+    wanted: impl Fn(&str, &ReaderSurvey) -> bool,
+) -> BTreeSet<Arc<str>> {
+    let mut names = BTreeSet::new();
+    for topic in &survey.topics {
+        let readers = topic.readers.iter().filter(|reader| wanted(&topic.name, reader));
+        names.extend(readers.map(|reader| Arc::from(reader.name.as_str())));
+    }
+    names
+}
+
+/// The commit of a group on a partition, if it has one that was read.
+pub(super) fn commit_of(
+    committed: &Answers<Arc<str>, Positions>,
+    group: &str,
+    key: &TopicPartition,
+) -> Option<i64> {
+    *committed.get(group)?.as_ref().ok()?.get(key)?.as_ref().ok()?
 }
 
 /// Moves live groups on to their present commits, at the positions on a topic that are doubted.
@@ -154,38 +164,25 @@ pub(super) async fn read_again(
             && reader.live == Some(true)
             && reader.positions.iter().any(|one| is_doubted(topic, one))
     };
-    let mut doubted: BTreeSet<Arc<str>> = BTreeSet::new();
-    for topic in &survey.topics {
-        let readers = topic
-            .readers
-            .iter()
-            .filter(|reader| has_doubt(&topic.name, reader));
-        doubted.extend(readers.map(|reader| Arc::from(reader.name.as_str())));
-    }
+    let doubted = reader_names(survey, has_doubt);
     if doubted.is_empty() {
         return;
     }
-    let committed = client.committed_offsets(&doubted).await.into_iter();
-    let committed: BTreeMap<_, _> = committed
-        .filter_map(|(group, found)| Some((group, found.ok()?)))
-        .collect();
+    let committed = client.committed_offsets(&doubted).await;
     for (topic, policy) in survey.topics.iter_mut().zip(policies) {
         let name: Arc<str> = Arc::from(topic.name.as_str());
         for reader in topic.readers.iter_mut().filter(|reader| has_doubt(&name, reader)) {
-            let Some(committed) = committed.get(reader.name.as_str()) else {
-                continue;
-            };
             let reading = Reading::named(reader.kind, &reader.name, policy);
             for one in reader.positions.iter_mut().filter(|one| one.position.is_some()) {
                 let key = TopicPartition::new(&name, one.partition);
-                let log = topic.partitions.iter().find(|log| log.partition == one.partition);
-                if let (Some(Ok(Some(offset))), Some(Ok(offsets))) =
-                    (committed.get(&key), log.map(|log| &log.offsets))
+                let next =
+                    commit_of(&committed, &reader.name, &key).map(|offset| reading.next_offset(offset));
+                if let Some(next) = next.filter(|next| Some(*next) > one.position)
+                    && let Some(Ok(offsets)) = find(&topic.partitions, one).map(|log| &log.offsets)
                     && is_doubted(&name, one)
-                    && Some(reading.next_offset(*offset)) > one.position
                 {
                     one.first_read = one.first_read.or(one.position);
-                    one.move_to(offsets.high_watermark.min(reading.next_offset(*offset)), *offsets);
+                    one.move_to(offsets.high_watermark.min(next), *offsets);
                 }
             }
         }

@@ -11,7 +11,6 @@ use tidemark_core::survey::{
 };
 
 use super::advice::{each_partition, listed};
-use super::key;
 use super::limits::{SegmentLimits, TopicLimits};
 use super::scan::{LogScan, ScannedSegment, read_all};
 use crate::client::{ClusterClient, OffsetAt, TopicPartition};
@@ -104,11 +103,8 @@ impl SegmentedTopic {
             bytes: settings.disk.segment_bytes,
             ms: settings.disk.segment_ms,
         };
-        let (name, largest, mut logs) = (
-            Arc::from(topic.name.as_str()),
-            settings.largest_segment,
-            Vec::new(),
-        );
+        let name = Arc::from(topic.name.as_str());
+        let (largest, mut logs) = (settings.largest_segment, Vec::new());
         for log in topic.partitions.iter_mut().filter(|log| !log.is_empty()) {
             let (Ok(offsets), Some(bytes)) = (&log.offsets, log.size_bytes) else {
                 continue;
@@ -119,7 +115,7 @@ impl SegmentedTopic {
                 .saturating_sub(log.oldest_ms.unwrap_or(0));
             if bytes > in_force.bytes || span_ms > in_force.ms || log.deleted_bytes > Some(bytes / 10) {
                 logs.push(SizedLog {
-                    key: key(&name, log.partition),
+                    key: TopicPartition::new(&name, log.partition),
                     topic_id: uuid::Uuid::nil(),
                     offsets: offsets.log_start..offsets.high_watermark,
                     bytes,
@@ -152,10 +148,8 @@ impl SegmentedTopic {
         tails: &mut BTreeMap<TopicPartition, LogScan>,
     ) -> i64 {
         let scan = |log: &SizedLog, from: i64, bytes: i64| {
-            (
-                log.key.clone(),
-                LogScan::new(from..log.offsets.end, log.bytes, bytes),
-            )
+            let scan = LogScan::new(from..log.offsets.end, log.bytes, bytes);
+            (log.key.clone(), scan)
         };
         self.is_read_whole = self.bytes() <= TOPIC_BYTES.min(budget_bytes);
         if self.is_read_whole {
@@ -177,17 +171,9 @@ impl SegmentedTopic {
         let count = i64::try_from(self.logs.len()).unwrap_or(i64::MAX);
         let tail_bytes = TAIL_BYTES.min(TOPIC_BYTES / count.max(1));
         tails.extend(self.logs.iter().map(|log| {
-            let records = scaled(
-                log.offsets.end.saturating_sub(log.offsets.start),
-                tail_bytes,
-                log.bytes,
-            )
-            .max(2);
-            scan(
-                log,
-                log.offsets.end.saturating_sub(records).max(log.offsets.start),
-                2 * tail_bytes,
-            )
+            let records = scaled(log.records(), tail_bytes, log.bytes).max(2);
+            let from = log.offsets.end.saturating_sub(records).max(log.offsets.start);
+            scan(log, from, 2 * tail_bytes)
         }));
         head_bytes + tail_bytes * count
     }
@@ -201,16 +187,14 @@ impl SegmentedTopic {
         let closes_by_size = |one: &ScannedSegment, next: &ScannedSegment| {
             one.bytes <= bytes && bytes < one.bytes + next.first_batch_bytes
         };
+        let due_after = |one: &ScannedSegment, ms| one.first_ms.map(|first_ms| first_ms.saturating_add(ms));
         let closes_by_time = |one: &ScannedSegment, next: &ScannedSegment| {
-            let due_ms = one.first_ms.map(|first_ms| first_ms.saturating_add(ms));
-            let anyway_ms = one
-                .first_ms
-                .map(|first_ms| first_ms.saturating_add(self.largest.ms));
+            let (due_ms, anyway_ms) = (due_after(one, ms), due_after(one, self.largest.ms));
             one.newest_ms <= due_ms && due_ms < next.first_ms && next.first_ms <= anyway_ms
         };
         // The first segment may have begun below the log start, so the second one has to show it.
         if let Some([first, second, third, ..]) = head.map(|head| head.segments.as_slice()) {
-            let is_brief = first.newest_ms <= first.first_ms.map(|first_ms| first_ms.saturating_add(ms));
+            let is_brief = first.newest_ms <= due_after(first, ms);
             if is_brief && closes_by_time(second, third) {
                 self.largest.ms = ms;
             }
@@ -225,10 +209,8 @@ impl SegmentedTopic {
     }
 
     fn add_bounds(&self, log: &mut PartitionSurvey, record_bytes: Option<f64>) {
-        let (records, bytes) = (
-            log.offsets.as_ref().map_or(0, |offsets| offsets.count()),
-            log.above_start(log.size_bytes.unwrap_or(0)),
-        );
+        let records = log.offsets.as_ref().map_or(0, |offsets| offsets.count());
+        let bytes = log.above_start(log.size_bytes.unwrap_or(0));
         if let Some(unseen) = &mut log.details.get_or_insert_default().segments.unseen {
             unseen.max_bytes = self.largest.bytes;
             unseen.least_log_bytes = record_bytes.map(|each| bytes.min((each * records as f64) as i64));
