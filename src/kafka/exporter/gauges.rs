@@ -8,8 +8,8 @@ use tidemark_core::telemetry::series::{Labels, Series};
 
 /// A figure of a reader on a partition; `None` where it is unknown.
 type ReaderFigure = fn(&TopicSurvey, &PositionSurvey) -> Option<f64>;
-/// A figure of a topic; `None` where it is unknown, or there is none.
-type TopicFigure = fn(&TopicSurvey) -> Option<f64>;
+/// A figure of a topic at the time of its survey, ms; `None` where it is unknown, or there is none.
+type TopicFigure = fn(&TopicSurvey, i64) -> Option<f64>;
 
 const READER_GAUGES: [(&str, &str, ReaderFigure); 6] = [
     (
@@ -59,26 +59,34 @@ const READER_GAUGES: [(&str, &str, ReaderFigure); 6] = [
     ),
 ];
 
-const TOPIC_GAUGES: [(&str, &str, TopicFigure); 4] = [
+const TOPIC_GAUGES: [(&str, &str, TopicFigure); 5] = [
+    (
+        "tidemark_min_age_cut",
+        "1 if the limits in force delete records that are younger than minAge, else 0; absent without minAge",
+        |topic, at_ms| {
+            let is_cut = topic.min_age_ms.map(|_| topic.min_age_cut(at_ms).is_some());
+            is_cut.map(f64::from)
+        },
+    ),
     (
         "tidemark_topic_size_bytes",
         "Bytes of all replicas of a topic",
-        |topic| Some(topic.size_bytes()? as f64),
+        |topic, _| Some(topic.size_bytes()? as f64),
     ),
     (
         "tidemark_retention_limit_seconds",
         "The retention.ms in force; absent where there is no limit",
-        |topic| topic.limits?.age_ms.map(seconds),
+        |topic, _| topic.limits?.age_ms.map(seconds),
     ),
     (
         "tidemark_retention_limit_bytes",
         "The retention.bytes in force; absent where there is no limit",
-        |topic| Some(topic.limits?.size_bytes? as f64),
+        |topic, _| Some(topic.limits?.size_bytes? as f64),
     ),
     (
         "tidemark_lowest_safe_retention_seconds",
         "The lowest retention.ms that the guard accepts, rounded up; absent where none is known",
-        |topic| topic.lowest_safe_ms.as_ref().ok().copied().map(seconds),
+        |topic, _| topic.lowest_safe_ms.as_ref().ok().copied().map(seconds),
     ),
 ];
 
@@ -86,13 +94,16 @@ pub(super) fn seconds(ms: i64) -> f64 {
     ms as f64 / 1000.0
 }
 
+pub(super) fn topic_labels(cluster: &str, topic: &str) -> Labels {
+    vec![("cluster", cluster.to_owned()), ("topic", topic.to_owned())]
+}
+
 /// The gauges of the surveys of several clusters.
 #[derive(Debug)]
 pub struct SurveyGauges {
     readers: [Series<f64>; 6],
     unknown: Series<f64>,
-    min_age_cut: Series<f64>,
-    topics: [Series<f64>; 4],
+    topics: [Series<f64>; 5],
 }
 
 impl Default for SurveyGauges {
@@ -103,10 +114,6 @@ impl Default for SurveyGauges {
                 "tidemark_reader_unknown",
                 "1 for each cause by which a figure of a reader is unknown",
             ),
-            min_age_cut: Series::new(
-                "tidemark_min_age_cut",
-                "1 if the limits in force delete records that are younger than minAge, else 0; absent without minAge",
-            ),
             topics: TOPIC_GAUGES.map(|(name, help, _)| Series::new(name, help)),
         }
     }
@@ -115,22 +122,15 @@ impl Default for SurveyGauges {
 impl SurveyGauges {
     /// Adds the series of one cluster, those closest to a loss first: there may be more than fit.
     pub fn add(&mut self, cluster: &str, survey: &Survey) {
-        let labels =
-            |topic: &TopicSurvey| vec![("cluster", cluster.to_owned()), ("topic", topic.name.clone())];
+        let labels = |topic: &TopicSurvey| topic_labels(cluster, &topic.name);
         let mut topics: Vec<&TopicSurvey> = survey.topics.iter().collect();
         topics.sort_by_cached_key(|topic| topic.urgency());
         let mut positions = Vec::new();
         for topic in topics {
             for (series, (.., figure)) in self.topics.iter_mut().zip(TOPIC_GAUGES) {
-                if let Some(value) = figure(topic) {
+                if let Some(value) = figure(topic, survey.at_ms) {
                     series.push(labels(topic), value);
                 }
-            }
-            if topic.min_age_ms.is_some() {
-                self.min_age_cut.push(
-                    labels(topic),
-                    f64::from(topic.min_age_cut(survey.at_ms).is_some()),
-                );
             }
             for reader in topic.counted() {
                 positions.extend(reader.positions.iter().map(|position| (topic, reader, position)));
@@ -161,9 +161,6 @@ impl SurveyGauges {
 
     /// All of them.
     pub fn all(self) -> impl Iterator<Item = Series<f64>> {
-        self.readers
-            .into_iter()
-            .chain([self.unknown, self.min_age_cut])
-            .chain(self.topics)
+        self.readers.into_iter().chain([self.unknown]).chain(self.topics)
     }
 }

@@ -5,12 +5,12 @@ use tidemark_core::deletion::DUE_METRIC;
 use tidemark_core::max_age::LongestStay;
 use tidemark_core::telemetry::series::Series;
 
-use super::gauges::seconds;
+use super::gauges::{seconds, topic_labels};
 use crate::ages::AgeWatch;
 use crate::trim::TrimCounters;
 
 /// How long the records of one topic stay.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LifetimeFigures {
     pub topic: Arc<str>,
     /// Each partition that has a record with a timestamp, with that of its first one, ms.
@@ -34,12 +34,8 @@ impl LifetimeFigures {
         Self {
             topic: Arc::clone(topic),
             first_records: ages.first_records(topic),
-            older_than_ms: None,
             worst_case: ages.worst_case(topic),
-            max_age_ms: None,
-            is_overdue: None,
-            trim: None,
-            deletion_due_ms: None,
+            ..Self::default()
         }
     }
 }
@@ -103,12 +99,7 @@ impl LifetimeSeries {
         let mut topics: Vec<&LifetimeFigures> = topics.iter().collect();
         topics.sort_by_key(|topic| topic.max_age_ms.is_none());
         for topic in topics {
-            let labels = || {
-                vec![
-                    ("cluster", cluster.to_owned()),
-                    ("topic", topic.topic.to_string()),
-                ]
-            };
+            let labels = || topic_labels(cluster, &topic.topic);
             for (series, (.., figure)) in self.gauges.iter_mut().zip(GAUGES) {
                 if let Some(value) = figure(topic) {
                     series.push(labels(), value);

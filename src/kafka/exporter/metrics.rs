@@ -120,11 +120,7 @@ impl ClusterMetrics {
     pub fn surveyed(&self, survey: Survey, vanished: &BTreeSet<(String, String)>) {
         let mut polled = self.polled.lock();
         (polled.is_up, polled.is_complete) = (true, survey.incomplete.is_empty());
-        if let Some(since) = polled
-            .polling_since
-            .take()
-            .filter(|_| survey.incomplete.is_empty())
-        {
+        if let Some(since) = polled.polling_since.take().filter(|_| polled.is_complete) {
             polled.usual = since.elapsed();
         }
         let mut before = std::mem::take(&mut polled.lost);
