@@ -1,6 +1,6 @@
 //! A blocked change stays blocked while its reader is away, and goes in for each positive reason.
 use tidemark_core::contract::{EventKind, OnLoss};
-use tidemark_simulation::cluster::{ORDERS, TAIL};
+use tidemark_simulation::cluster::{Health, ORDERS, TAIL};
 use tidemark_simulation::hidden::{Copied, MIRROR};
 use tidemark_simulation::history::crowd;
 use tidemark_simulation::log::DAY_MS;
@@ -109,6 +109,29 @@ fn a_check_counts_a_group_that_has_expired_since_the_last_poll() {
         simulation.wait(1).await;
         assert_blocked_by_gone(simulation, "group billing");
     });
+}
+
+/// Broker 2 coordinates the other groups and leads the log, so polls show neither while it hangs.
+#[test]
+fn a_commit_that_comes_and_expires_during_incomplete_polls_counts() {
+    for (former, restarts) in [(None, false), (Some(10), false), (None, true), (Some(10), true)] {
+        play(10, async |simulation| {
+            former.inspect(|offset| commit(simulation, "slow", *offset));
+            settle(simulation).await;
+            simulation.world().cluster.set_health(2, Health::Frozen);
+            simulation.wait(1).await;
+            commit(simulation, "slow", 2);
+            simulation.wait(900).await;
+            expire(simulation, "slow");
+            if restarts {
+                simulation.restart();
+            }
+            simulation.world().cluster.set_health(2, Health::Up);
+            settle(simulation).await;
+            declare(simulation, LOWERED).await;
+            assert_blocked_by_gone(simulation, "group slow");
+        });
+    }
 }
 
 #[test]

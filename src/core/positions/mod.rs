@@ -18,7 +18,8 @@ pub enum KnownPosition {
     Committed {
         offset: i64,
     },
-    /// Only bounds of the commit are known: an earlier process has seen it, or it lies beyond its leader epoch.
+    /// Only bounds of the commit are known: an earlier process or an incomplete poll has seen it, or it lies beyond its
+    /// leader epoch.
     Bounded {
         offsets: RangeInclusive<i64>,
     },
@@ -124,6 +125,28 @@ pub fn step(before: Option<KnownPosition>, seen: Sighting, log: LogBounds, readi
     }
 }
 
+/// Takes in a sighting that may be out of date: the result bounds both it and what was known. The next [`step`] that
+/// shows a commit ends this doubt.
+pub fn widen(
+    before: Option<KnownPosition>,
+    seen: Sighting,
+    log: LogBounds,
+    reading: Reading,
+) -> Option<KnownPosition> {
+    let seen = step(None, seen, log, reading).position;
+    if seen.is_none() || seen == before || matches!(before, Some(KnownPosition::Truncated { .. })) {
+        return before;
+    }
+    let both = seen
+        .iter()
+        .chain(&before)
+        .map(|one| one.next(reading).into_inner());
+    let (least, most) = both.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))?;
+    Some(KnownPosition::Bounded {
+        offsets: reading.commit_for(least)..=reading.commit_for(most),
+    })
+}
+
 impl KnownPosition {
     /// The offsets of which one is the first that the reader has not read.
     pub fn next(&self, reading: Reading) -> RangeInclusive<i64> {
@@ -151,21 +174,6 @@ impl KnownPosition {
             Self::Bounded { offsets } => offsets.contains(&committed),
             Self::Truncated { offset } => offset.is_none_or(|offset| offset == committed),
             Self::NotBegun | Self::Gone { .. } | Self::Released { .. } => false,
-        }
-    }
-
-    /// Takes in a sighting that may be out of date. If it shows a truncated log, the reader may need all records. The
-    /// next [`step`] that shows a commit ends this doubt.
-    pub fn doubt(&mut self, seen: Sighting, log: LogBounds, reading: Reading) {
-        let highest = match self {
-            Self::Committed { offset } => *offset,
-            Self::Bounded { offsets } => *offsets.end(),
-            _ => return,
-        };
-        if let Some(Self::Bounded { .. } | Self::Truncated { .. }) = step(None, seen, log, reading).position {
-            *self = Self::Bounded {
-                offsets: reading.commit_for(0)..=highest,
-            };
         }
     }
 
@@ -247,6 +255,14 @@ impl KnownPosition {
 }
 
 impl Sighting {
+    /// Whether it shows a commit that the log was cut below.
+    pub fn is_cut(self, log: LogBounds) -> bool {
+        match self {
+            Self::Commit(offset) => offset > log.end,
+            other => matches!(other, Self::BeyondEnd(_) | Self::BeyondEpoch(_)),
+        }
+    }
+
     /// The commit that a position shows, if any.
     pub fn from_commit(state: PositionState) -> Option<(Self, i64)> {
         match state {

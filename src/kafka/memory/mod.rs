@@ -214,7 +214,7 @@ impl TopicMemory {
             self.observe_readers(poll, &mut news);
         } else if id.as_ref() == Some(&self.topic_id) {
             let (readers, logs) = (poll.readers(), state.logs_of(topic));
-            Arc::make_mut(&mut self.positions).doubt(poll.positions(&readers, &logs));
+            Arc::make_mut(&mut self.positions).widen(poll.positions(&readers, &logs));
         }
         news
     }

@@ -7,11 +7,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting};
+use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries};
 use tidemark_core::retention::{LastPosition, Reader, Reading, Role, VanishCause};
 use tidemark_core::survey::TopicSurvey;
 
 use self::group::{GroupMemory, GroupPoll, Source};
+use super::stopped_after_ms;
 use crate::{ClusterGroups, LogOffsets};
 
 /// The most commits that are followed on one topic after they are gone.
@@ -74,6 +75,8 @@ pub struct LastPositions {
     polled_ms: Option<i64>,
     /// The groups that were ignored at that poll or since, so that their commits may be older than it.
     unwatched: BTreeSet<Arc<str>>,
+    /// Since when every poll may have hidden groups, ms.
+    incomplete_since_ms: Option<i64>,
 }
 
 impl LastPositions {
@@ -101,7 +104,7 @@ impl LastPositions {
             }
         }
         groups.retain(|_, group| !group.positions.is_empty());
-        self.groups = groups;
+        (self.groups, self.incomplete_since_ms) = (groups, None);
         self.fold_excess();
         for (partition, log) in logs {
             self.starts.insert(partition, log.start);
@@ -117,22 +120,20 @@ impl LastPositions {
         news
     }
 
-    /// Takes from a poll that may hide groups only the commits that a log was cut below. They may expire before a
-    /// complete poll comes, and nothing shows the cut afterwards.
-    pub fn doubt(&mut self, poll: PolledPositions<'_>) {
+    /// Takes in a poll that may hide groups, or show former commits. No group goes with it, and none is held to have
+    /// read more. What it shows may expire before a complete poll comes.
+    pub fn widen(&mut self, poll: PolledPositions<'_>) {
+        // A commit cannot expire soon after it was made, and a deposed coordinator may show a group that was deleted.
+        let since_ms = *self.incomplete_since_ms.get_or_insert(poll.now_ms);
+        let takes_new_commits = poll.now_ms - since_ms >= stopped_after_ms(poll.offsets_retention_ms);
         let logs = self.bounds_of(poll);
         for (name, shown) in poll.groups_by_name() {
-            let positions = self
-                .groups
-                .get_mut(name)
-                .into_iter()
-                .flat_map(|group| &mut group.positions);
-            for (partition, known) in positions {
-                if let Some((seen, _)) = Sighting::from_commit(shown.position(*partition).state)
-                    && let Some(log) = logs.get(partition)
-                {
-                    known.doubt(seen, *log, reading(name, poll.policy));
-                }
+            if counts(name, poll.policy) {
+                let mut group = self.groups.remove(name).unwrap_or_default();
+                let shown = self.group_poll(name, Some(shown), poll, &logs);
+                group.widen(&shown, takes_new_commits);
+                self.groups
+                    .extend((!group.positions.is_empty()).then(|| (Arc::clone(name), group)));
             }
         }
     }

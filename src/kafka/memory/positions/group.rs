@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::positions::{
-    KnownPosition, LogBounds, NextExpiries, Sighting, outlasts_its_offsets, step,
+    KnownPosition, LogBounds, NextExpiries, Sighting, outlasts_its_offsets, step, widen,
 };
 use tidemark_core::retention::{LastPosition, PositionState, Reader, Reading, VanishCause};
 
@@ -66,6 +66,14 @@ impl GroupPoll<'_> {
         let mut positions = self.shown.iter().flat_map(|group| &group.positions);
         positions.any(|position| Sighting::from_commit(position.state).is_some())
     }
+
+    /// What it shows of a partition. An assignment is a position only of a group that `has_commit`.
+    fn sighting(&self, partition: i32, has_commit: bool) -> Option<Sighting> {
+        match self.shown?.position(partition).state {
+            PositionState::Assigned if has_commit => Some(Sighting::NotBegun),
+            state => Sighting::from_commit(state).map(|(seen, _)| seen),
+        }
+    }
 }
 
 impl GroupMemory {
@@ -102,12 +110,10 @@ impl GroupMemory {
             self.committed_after_ms = None;
         }
         if has_moved {
-            self.expiries = NextExpiries::default();
             self.committed_after_ms = poll.former_poll_ms.or(self.committed_after_ms);
         }
         if has_commit {
-            self.last_seen_ms = Some(poll.topic.now_ms);
-            self.activity = self.activity_after(poll, has_moved);
+            self.note_commit(poll, has_moved);
         } else if !self.positions.values().any(KnownPosition::is_present) {
             self.committed_after_ms = None;
         }
@@ -123,6 +129,35 @@ impl GroupMemory {
         }
     }
 
+    /// Takes in an incomplete poll. A commit that its log was cut below always counts, because it may be about to expire.
+    pub fn widen(&mut self, poll: &GroupPoll<'_>, takes_new_commits: bool) {
+        let is_lasting = outlasts_its_offsets(ReaderKind::Group, poll.name, poll.topic.policy);
+        let (has_commit, has_moved) = (poll.has_commit(), self.has_moved(poll));
+        let takes_all = takes_new_commits && is_lasting && has_commit;
+        for (partition, _) in (0..).zip(poll.shown.iter().flat_map(|group| &group.positions)) {
+            let log = poll.logs.get(&partition).copied().unwrap_or((0..i64::MAX).into());
+            let before = self.positions.get(&partition);
+            let is_cut = |seen: &Sighting| seen.is_cut(log) && before.is_some_and(KnownPosition::is_present);
+            let seen = poll
+                .sighting(partition, has_commit)
+                .filter(|seen| takes_all || is_cut(seen));
+            if let Some(position) = seen.and_then(|seen| widen(before.cloned(), seen, log, poll.reading)) {
+                self.positions.insert(partition, position);
+            }
+        }
+        if takes_all {
+            self.note_commit(poll, has_moved);
+        }
+    }
+
+    fn note_commit(&mut self, poll: &GroupPoll<'_>, has_moved: bool) {
+        if has_moved {
+            self.expiries = NextExpiries::default();
+        }
+        self.last_seen_ms = Some(poll.topic.now_ms);
+        self.activity = self.activity_after(poll, has_moved);
+    }
+
     /// Returns the positions whose commit has gone. A partition whose log is unknown waits for a later poll.
     fn step_all(
         &mut self,
@@ -132,12 +167,7 @@ impl GroupMemory {
     ) -> Vec<LastPosition> {
         let (mut vanished, has_commit) = (Vec::new(), poll.has_commit());
         for (&partition, &log) in poll.logs {
-            let seen = match poll.shown.map(|group| group.position(partition).state) {
-                Some(PositionState::Assigned) if has_commit => Sighting::NotBegun,
-                state => state
-                    .and_then(Sighting::from_commit)
-                    .map_or(missing, |(seen, _)| seen),
-            };
+            let seen = poll.sighting(partition, has_commit).unwrap_or(missing);
             let mut before = self.positions.remove(&partition);
             if let Some(KnownPosition::Gone { next, .. }) = &mut before
                 && !self.expiries.releases(partition, poll.topic.now_ms)
