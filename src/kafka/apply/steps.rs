@@ -88,8 +88,6 @@ enum State {
     Checking,
     Storing,
     Altering,
-    /// The change or its rollback was interrupted.
-    Resuming,
     Verifying {
         again: bool,
     },
@@ -117,7 +115,7 @@ impl Apply {
     pub fn resume(note: WriteIntent) -> Self {
         Self {
             note,
-            state: State::Resuming,
+            state: State::Verifying { again: false },
         }
     }
 
@@ -142,7 +140,7 @@ impl Apply {
             State::Checking => Step::Check,
             State::Storing => Step::Store(self.note.clone()),
             State::Altering => Step::Alter(self.edits()),
-            State::Resuming | State::Verifying { .. } | State::ConfirmingRollback => Step::Verify,
+            State::Verifying { .. } | State::ConfirmingRollback => Step::Verify,
             State::Backoff => Step::Wait(VERIFY_AGAIN_MS),
             State::RollingBack { from } => Step::RollBack(self.edits_back(from)),
             State::Withdrawing(edits) => Step::RollBack(edits.clone()),
@@ -169,7 +167,6 @@ impl Apply {
             // After a lost response the change may be in force.
             (State::Altering, _) => State::Verifying { again: false },
             (State::Verifying { again }, StepResult::Verified(found)) => self.verified(*again, found),
-            (State::Resuming, StepResult::Verified(found)) => self.resumed(found),
             (State::Backoff, _) => State::Verifying { again: true },
             (State::RollingBack { .. }, StepResult::Done) => State::ConfirmingRollback,
             (State::Withdrawing(_), StepResult::Done) => State::Dropping(ApplyOutcome::NotApplied),
@@ -179,16 +176,6 @@ impl Apply {
             (state, _) => state.clone(),
         };
         Self { state, ..self }
-    }
-
-    /// A change that is only partly in force may have been rolled back, so it is not taken as applied.
-    fn resumed(&self, found: &Verification) -> State {
-        match &found.overrides {
-            Some(now) if (1..self.undo().len()).contains(&self.edits_back(now).len()) => {
-                State::RollingBack { from: now.clone() }
-            }
-            _ => self.verified(false, found),
-        }
     }
 
     fn verified(&self, again: bool, found: &Verification) -> State {
@@ -207,7 +194,9 @@ impl Apply {
                 false => State::Withdrawing(undo),
             };
         }
-        match (found.readers_are_safe, again) {
+        // Kafka takes all edits or none, so a part of them is the work of another client, or of an interrupted rollback.
+        let is_whole = self.edits_back(overrides) == self.undo();
+        match (is_whole && found.readers_are_safe, again) {
             (false, _) => State::RollingBack {
                 from: overrides.clone(),
             },

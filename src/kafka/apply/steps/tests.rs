@@ -200,15 +200,22 @@ fn a_reader_that_moved_back_in_between_gets_the_old_limit_again() {
 }
 
 #[test]
-fn an_interrupted_change_that_is_partly_in_force_is_rolled_back() {
+fn a_change_that_is_partly_in_force_is_rolled_back() {
     let lag = ("min.compaction.lag.ms", "70");
-    let apply = Apply::resume(WriteIntent {
+    let note = WriteIntent {
         after: overrides(&[("cleanup.policy", "compact"), lag]),
         ..WriteIntent::default()
-    });
-    let apply = apply.report(&StepResult::Verified(Verification {
-        overrides: Some(overrides(&[lag])),
-        readers_are_safe: true,
-    }));
-    assert!(matches!(apply.next(), Step::RollBack(_)));
+    };
+    let unanswered = Apply::new(note.clone())
+        .report(&StepResult::Done)
+        .report(&StepResult::Checked(true))
+        .report(&StepResult::Done)
+        .report(&StepResult::Failed);
+    for apply in [Apply::resume(note), unanswered] {
+        let apply = apply.report(&StepResult::Verified(Verification {
+            overrides: Some(overrides(&[lag])),
+            readers_are_safe: true,
+        }));
+        assert!(matches!(apply.next(), Step::RollBack(_)));
+    }
 }
