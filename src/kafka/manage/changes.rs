@@ -73,6 +73,7 @@ impl Manager {
     /// `retried_at` is the poll that asks for it; without one, it is the edit that an apply has queued.
     pub(super) async fn resume(&self, topic: &str, retried_at: Option<&ClusterState>) {
         let _lock = self.cluster.lock(topic).await;
+        Box::pin(self.trim_controller().store_topic(topic)).await;
         let (topic, mut managed) = (&Arc::from(topic), self.cluster.topics().record(topic));
         let was_queued = matches!(managed.change.wanted, Wanted::Queued(_));
         let run = retried_at.map_or(LoweringRun::Now, LoweringRun::UnlessBlocked);

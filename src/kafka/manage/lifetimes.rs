@@ -206,16 +206,19 @@ impl TrimController<'_> {
         let mut stores = Vec::new();
         for (topic, managed) in topics {
             if managed.lifecycle.guarded_for().is_some() && self.to_remember(topic, managed).is_some() {
-                stores.push(async move { Box::pin(self.store_topic(topic)).await });
+                stores.push(async move {
+                    if let Some(_lock) = self.cluster.try_lock(topic) {
+                        Box::pin(self.store_topic(topic)).await;
+                    }
+                });
             }
         }
         side_by_side(stores, MAX_CONCURRENT_STORES).await;
     }
 
-    async fn store_topic(&self, topic: &str) {
-        let Some(_lock) = self.cluster.try_lock(topic) else {
-            return;
-        };
+    /// Stores what is due of a topic whose lock is held. Each change begins with this, because changes that wait for a
+    /// broker can keep the lock from every poll.
+    pub async fn store_topic(&self, topic: &str) {
         let mut managed = self.cluster.topics().record(topic);
         if managed.lifecycle.guarded_for().is_some()
             && let Some(remembered) = self.to_remember(topic, &managed)

@@ -64,7 +64,6 @@ impl Manager {
         Box::pin(self.end_needless_deletions(&topics, &now.state)).await;
         let has_repaired = Box::pin(self.repair_all(&topics, &now)).await;
         Box::pin(lifetimes.remember(&topics, &now, &start)).await;
-        // Storing needs the lock of a topic, which its pending change is about to take.
         Box::pin(lifetimes.store(&topics)).await;
         let has_resumed = Box::pin(self.resume_all(&topics, &now)).await;
         if has_repaired || has_resumed {

@@ -111,6 +111,7 @@ impl Manager {
 
     pub async fn apply(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
         let _lock = self.cluster.lock(topic).await;
+        Box::pin(self.trim_controller().store_topic(topic)).await;
         let topic = &Arc::from(topic);
         let state = self.cluster.observer.state_with(topic).await?;
         let metadata = known_topic(&state, topic)?;
