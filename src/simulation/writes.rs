@@ -369,7 +369,8 @@ pub fn arrive(
                 let note = world.stored[topic]
                     .as_ref()
                     .and_then(|stored| stored.note.as_ref());
-                if note.is_none_or(|note| note.before != after) {
+                let restores = |before: &Overrides| edited(before, &edits) == *before;
+                if !note.is_some_and(|note| restores(&note.before)) {
                     world.ledgers[topic].follow_table(logs, defaults, &after, read_ms);
                 }
                 for terms in facts.topics[topic].terms_since(read_ms) {

@@ -45,6 +45,19 @@ fn rare_histories_keep_the_guarantee() {
             22_544_523_272,
             "a deposed coordinator answers a poll in which groups move",
         ),
+        (
+            939_513_842_613,
+            "changes that wait for a broker keep polls from storing",
+        ),
+        (
+            939_513_780_815,
+            "another client repeats a part of a change that is late",
+        ),
+        (
+            939_513_803_116,
+            "compaction is rolled back after another client's edit",
+        ),
+        (939_513_697_801, "the last records come amid every poll"),
     ] {
         play(Setup::traced(seed)).assert_sound(what);
     }

@@ -70,7 +70,11 @@ impl Team<'_> {
                     Breach::NeverSettled.because(format_args!("{what} after {polls} polls: {conditions:?}"));
                 return self.simulation.world().check(topic, Err(violation));
             }
-            self.simulation.wait(10).await;
+            // Records that always came amid a poll would always look unread.
+            let is_uneven = self.needs_further_commits();
+            self.simulation
+                .wait(if is_uneven { 9 + polls % 2 * 2 } else { 10 })
+                .await;
         }
     }
 
@@ -135,12 +139,16 @@ impl Team<'_> {
             })
     }
 
+    /// Only a commit of another offset shows that an outdated epoch is no sign of a cut. The same holds for a truncated
+    /// commit that was stored among bounds, which leave its offset out.
+    fn needs_further_commits(&self) -> bool {
+        let has = |step| self.taken.contains(&step);
+        has(Step::OutdateEpochs) || (has(Step::Crowd) && has(Step::ElectUnclean))
+    }
+
     /// Has the readers catch up and the Topic declared. Returns what has not come about yet.
     fn missing(&mut self, topic: usize, old_before_ms: i64) -> Option<&'static str> {
-        // Only a commit of another offset shows that an outdated epoch is no sign of a cut. The same holds for a
-        // truncated commit that was stored among bounds, which leave its offset out.
-        let has = |step| self.taken.contains(&step);
-        if has(Step::OutdateEpochs) || (has(Step::Crowd) && has(Step::ElectUnclean)) {
+        if self.needs_further_commits() {
             for partition in partitions(topic) {
                 self.simulation.world().produce(partition, 1, 0);
             }
