@@ -9,7 +9,7 @@ use tidemark_core::telemetry::text::{self, escaped, truncated, without_topic};
 use tidemark_core::{keys, units};
 use tidemark_operator::backend::engine::segment;
 use tidemark_operator::backend::storage_view;
-use tidemark_operator::resource::conditions::{READY, RECONCILING, RETENTION_APPLIED, STALLED};
+use tidemark_operator::resource::conditions::{READY, RETENTION_APPLIED, without_advice};
 
 use crate::address::PageAddress;
 
@@ -269,11 +269,14 @@ pub fn ready(topic: &ObservedTopic) -> (Tone, Reason, String) {
         Progress::Reconciling => Tone::Partly,
         Progress::Settled | Progress::Stalled => Tone::Bad,
     };
-    // These have the same message without the advice for the command line.
-    let twins = [RETENTION_APPLIED, STALLED, RECONCILING].into_iter();
-    let mut twins = twins.filter_map(|kind| shown.status.as_ref()?.condition(kind));
-    let twin = twins.find(|twin| twin.reason == ready.reason);
-    (tone, reason, twin.unwrap_or(ready).message.clone())
+    // Only `RetentionApplied` has the whole verdict. The advice of `Ready` is for the command line.
+    let whole = shown
+        .status
+        .as_ref()
+        .and_then(|status| status.condition(RETENTION_APPLIED));
+    let whole = whole.filter(|whole| whole.reason == ready.reason);
+    let message = whole.map_or_else(|| without_advice(&ready.message), |whole| &whole.message);
+    (tone, reason, message.to_owned())
 }
 
 /// The mark of a topic that its deleted Topic is to take with it: after `deletionDelay`, or once its readers allow that.

@@ -129,8 +129,8 @@ pub(crate) fn with_advice(message: &str, reason: Reason) -> String {
     }
 }
 
-/// The message without what [`with_advice`] has added.
-pub(crate) fn without_advice(message: &str) -> &str {
+/// The message without its last sentence, which says where to read what to do.
+pub fn without_advice(message: &str) -> &str {
     let advised = message.rsplit_once(ADVICE);
     advised.map_or(message, |(start, _)| start.trim_end_matches([' ', '.']))
 }
