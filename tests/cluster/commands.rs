@@ -43,7 +43,8 @@ pub async fn of_the_readme(bootstrap: &str) {
     };
     until_printed(&typed(&topics), 0, "billing");
     until_printed(&typed(&readers), 0, "orders 0 billing 20 20");
-    until_printed(&typed(&plan), 0, "readers without commits, or reset meanwhile");
+    let unseen = "readers without commits, or reset meanwhile; with --kafka, expired groups";
+    until_printed(&typed(&plan), 0, unseen);
     let exporter = typed(&exporter);
     let _exporter = exporter.env("TIDEMARK_METRICS", &metrics).spawn(home.path());
     until("the metrics of a reader", TIMEOUT, || {
@@ -64,8 +65,9 @@ pub async fn of_the_readme(bootstrap: &str) {
         "there is no topic clicks",
     );
 
-    let _running = run.spawn(home.path());
+    let running = run.spawn(home.path());
     until_printed(&typed("tidemark status"), 0, "clicks 1 3d unlimited True Applied");
+    assert!(running.log().contains("data is new"), "{}", running.log());
 }
 
 /// `billing` has unread records, the broker's default is an hour, and so is its check interval.

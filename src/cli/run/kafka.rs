@@ -97,7 +97,15 @@ impl KafkaRun<'_> {
         let cluster = with_progress(self.bootstrap, client.describe_cluster()).await?;
         fs::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
         let _in_use = lock(data).with_context(|| format!("--data {}", data.display()))?;
-        let managed = ManagedTopics::open(&data.join("cluster.store"))?;
+        let store = data.join("cluster.store");
+        if !store.exists() {
+            tracing::warn!(
+                "the data directory {} is new, so no group whose offsets have expired is known or blocks a change; if \
+                 Tidemark has run for this cluster before, give its directory with --data",
+                std::path::absolute(data)?.display()
+            );
+        }
+        let managed = ManagedTopics::open(&store)?;
         confirm_cluster(&managed, &cluster.id)
             .await
             .with_context(|| format!("--data {}", data.display()))?;

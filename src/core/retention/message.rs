@@ -262,6 +262,9 @@ impl GuardVerdict {
                 kind.noun(),
                 text::name(name)
             ));
+            if *kind == ReaderKind::Group {
+                verdict.add_next_step("Restore its offsets before you start it, or it may skip to the end");
+            }
         }
         if !self.already_lost.is_empty() {
             let lost = self

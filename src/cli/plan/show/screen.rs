@@ -72,7 +72,8 @@ fn caveat_line(output: &PlanOutput, caveats: &[String], layout: Layout) -> Optio
             .iter()
             .any(|one| one.verdict.verdict != Outcome::Refused)
         {
-            caveats.push("Not checked: readers without commits, or reset meanwhile".to_owned());
+            let unseen = "readers without commits, or reset meanwhile; with --kafka, expired groups";
+            caveats.push(format!("Not checked: {unseen}"));
         }
     }
     (!caveats.is_empty()).then(|| format!("{} (`tidemark explain guarantee`).", caveats.join(". ")))
