@@ -58,6 +58,7 @@ fn rare_histories_keep_the_guarantee() {
             "compaction is rolled back after another client's edit",
         ),
         (939_513_697_801, "the last records come amid every poll"),
+        (578_866_797_418, "a broker that lags hides compaction from trim"),
     ] {
         play(Setup::traced(seed)).assert_sound(what);
     }

@@ -27,6 +27,19 @@ fn trim_does_not_believe_the_limit_of_a_broker_that_lags() {
 }
 
 #[test]
+fn trim_does_not_believe_the_policy_of_a_broker_that_lags() {
+    for broker in BROKERS {
+        play(UNTRIMMED, async |simulation| {
+            simulation.kill();
+            simulation.world().cluster.set_health(broker, Health::Lagging);
+            simulation.world().set(ORDERS, "cleanup.policy", "compact,delete");
+            simulation.command(ORDERS, TRIMMED).unwrap().trim().await;
+            assert_eq!(simulation.log_start(0), 0, "{broker}");
+        });
+    }
+}
+
+#[test]
 fn the_end_of_an_epoch_that_a_lagging_broker_has_reported_is_forgotten() {
     for (broker, elections) in BROKERS.into_iter().flat_map(|broker| [(broker, 1), (broker, 2)]) {
         play(UNTRIMMED, async |simulation| {

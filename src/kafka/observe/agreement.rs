@@ -146,24 +146,23 @@ pub(crate) async fn confirm_missing(
     missing
 }
 
-/// Asks every broker for the override of `key`, which the poll has read from only one. Returns the `topics` on which a
+/// Asks every broker for the overrides of `keys`, which the poll has read from only one. Returns the `topics` on which a
 /// broker differs or does not answer, each with the reason.
-pub(crate) async fn confirm_override(
+pub(crate) async fn confirm_overrides(
     client: &impl ClusterClient,
     snapshot: &Snapshot,
     topics: &[Arc<str>],
-    key: &str,
+    keys: &[&str],
 ) -> BTreeMap<Arc<str>, ClusterError> {
     let (brokers, mut unconfirmed) = (&snapshot.state.cluster.brokers, BTreeMap::new());
     if brokers.len() < 2 {
         return unconfirmed;
     }
-    let keys = [key];
     for topics in topics.chunks(MAX_TOPICS) {
         let resources = topic_resources(topics);
         let mut requests = Vec::new();
         for broker in brokers {
-            requests.push(client.settings(broker.id, &resources, &keys));
+            requests.push(client.settings(broker.id, &resources, keys));
         }
         for (broker, response) in brokers.iter().zip(join_all(requests).await) {
             let response = response.unwrap_or_else(|error| vec![Err(error); topics.len()]);
@@ -173,8 +172,13 @@ pub(crate) async fn confirm_override(
                     .for_topic(topic)
                     .map(SettingsByBroker::overrides);
                 let error = match (ours, theirs) {
-                    (Ok(ours), Ok(theirs)) if ours.get(key) == overrides(&theirs).get(key) => continue,
-                    (Ok(_), Ok(_)) => disagreement(broker.id, key),
+                    (Ok(ours), Ok(theirs)) => {
+                        let theirs = overrides(&theirs);
+                        match keys.iter().find(|key| ours.get(**key) != theirs.get(**key)) {
+                            Some(key) => disagreement(broker.id, key),
+                            None => continue,
+                        }
+                    }
                     (Err(error), _) | (_, Err(error)) => error,
                 };
                 unconfirmed.insert(Arc::clone(topic), error);

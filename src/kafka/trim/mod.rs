@@ -33,7 +33,7 @@ use self::topic::TrimReaders;
 use crate::ages::LifetimeSettings;
 use crate::apply::change::ChangeError;
 use crate::client::{Answers, ClusterClient, ClusterError, TopicPartition};
-use crate::observe::agreement::confirm_override;
+use crate::observe::agreement::confirm_overrides;
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
 use crate::observe::truncation::is_unsupported;
@@ -92,12 +92,13 @@ impl TrimRound {
             .collect()
     }
 
-    /// Whether a record keeps retention from unread ones depends on `retention.ms`, which a broker that lags reports
-    /// as it was. So nothing is deleted of a topic on whose value the brokers differ.
-    async fn confirm_retention(&mut self, client: &impl ClusterClient, snapshot: &Snapshot) {
+    /// Whether a record keeps retention from unread ones depends on `retention.ms`, and a compacted topic is not
+    /// trimmed. A broker that lags reports both as they were, so nothing is deleted where the brokers differ on them.
+    async fn confirm_settings(&mut self, client: &impl ClusterClient, snapshot: &Snapshot) {
         let deleting = self.0.iter().filter(|(_, round)| !round.deletions.is_empty());
         let topics = Vec::from_iter(deleting.map(|(topic, _)| Arc::clone(topic)));
-        for (topic, error) in confirm_override(client, snapshot, &topics, "retention.ms").await {
+        let keys = ["retention.ms", "cleanup.policy"];
+        for (topic, error) in confirm_overrides(client, snapshot, &topics, &keys).await {
             if let Some(round) = self.0.get_mut(&topic)
                 && let Some(partition) = std::mem::take(&mut round.deletions).into_keys().next()
             {
@@ -202,7 +203,7 @@ impl Trimmer {
         }
         let examined = examine(client, state, &candidates).await;
         self.note_examined(&mut round, &candidates, examined);
-        round.confirm_retention(client, snapshot).await;
+        round.confirm_settings(client, snapshot).await;
         // A reconciliation may have found a new id meanwhile.
         round.0.retain(|topic, _| self.memory(topic).is_some());
         for readers in &polled {
