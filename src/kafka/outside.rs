@@ -3,11 +3,12 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::keys::effects::{KeyEffect, deciding_keys, effect, keeps_as_long, rank};
-use tidemark_core::retention::{CountedPosition, counted_readers};
+use tidemark_core::positions::add_gone;
+use tidemark_core::retention::{CountedPosition, Reader, counted_readers};
 use tidemark_core::settings::Overrides;
 use tidemark_core::write_intent::NotedLog;
 
-use crate::apply::rollback::{DeletedUnread, lost_since};
+use crate::apply::rollback::{DeletedUnread, lost_by};
 use crate::check::tightening::Tightening;
 use crate::observe::settings::SettingsByBroker;
 use crate::observe::state::ClusterState;
@@ -104,6 +105,8 @@ pub struct LogStarts {
     logs: Vec<NotedLog>,
     /// By partition, the next offset of the live group that is furthest behind, and its name.
     slowest_live: Vec<Option<(i64, Arc<str>)>>,
+    /// The readers that were gone. One whose last record is deleted is in no later poll.
+    gone: Vec<Reader>,
 }
 
 impl LogStarts {
@@ -131,6 +134,7 @@ impl LogStarts {
         (logs.len() == state.metadata(topic)?.partitions.len()).then(|| Self {
             logs: noted.collect(),
             slowest_live: slowest_live.collect(),
+            gone: state.groups.gone.get(topic).cloned().unwrap_or_default(),
         })
     }
 
@@ -160,10 +164,9 @@ impl LogStarts {
         topic: &Arc<str>,
         policy: &ReadersPolicy,
     ) -> Vec<DeletedUnread> {
-        lost_since(&self.logs, now, topic, policy)
-            .into_iter()
-            .flatten()
-            .collect()
+        let mut readers = now.readers(topic);
+        add_gone(&mut readers, &self.gone);
+        lost_by(readers, &self.logs, now, topic, policy).unwrap_or_default()
     }
 }
 

@@ -3,7 +3,7 @@ use tidemark_core::contract::{EventKind, OnLoss};
 use tidemark_simulation::cluster::{Health, ORDERS, TAIL};
 use tidemark_simulation::hidden::{Copied, MIRROR};
 use tidemark_simulation::history::crowd;
-use tidemark_simulation::log::DAY_MS;
+use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
 use tidemark_simulation::{Simulation, Spec};
 
 use crate::ten_days::{MONTH, TRIMMED_MONTH, assert_ready, commit, declare, play, settle, skip};
@@ -363,5 +363,22 @@ fn a_group_is_stored_only_while_it_has_stopped() {
         commit(simulation, "billing", 30);
         simulation.wait(11).await;
         assert_eq!(stored(), healthy);
+    });
+}
+
+#[test]
+fn a_lowering_by_others_that_takes_all_that_a_gone_group_had_left_is_set_back() {
+    play(10, async |simulation| {
+        commit(simulation, "slow", 8);
+        settle(simulation).await;
+        expire(simulation, "slow");
+        settle(simulation).await;
+        simulation.world().set(ORDERS, RETENTION_MS, DAY_MS);
+        simulation.world().purge(0, 10);
+        settle(simulation).await;
+        let events = simulation.events(EventKind::LoweredBehindReader);
+        let names_it = matches!(&events[..], [only] if only.contains("slow"));
+        assert!(names_it, "{events:?}\n{}", simulation.trace());
+        assert_eq!(simulation.retention_days(), Some(30));
     });
 }

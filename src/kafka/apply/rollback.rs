@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidemark_core::contract::{ReadersPolicy, Verdict};
 use tidemark_core::keys::shortened;
-use tidemark_core::retention::{CountedPosition, counted_readers};
+use tidemark_core::retention::{CountedPosition, Reader, counted_readers};
 use tidemark_core::write_intent::NotedLog;
 
 use crate::observe::state::ClusterState;
@@ -109,7 +109,18 @@ pub fn lost_since(
     topic: &Arc<str>,
     policy: &ReadersPolicy,
 ) -> Option<Vec<DeletedUnread>> {
-    let readers = counted_readers(state.readers(topic), policy);
+    lost_by(state.readers(topic), noted, state, topic, policy)
+}
+
+/// As [`lost_since`], for these readers.
+pub(crate) fn lost_by(
+    readers: Vec<Reader>,
+    noted: &[NotedLog],
+    state: &ClusterState,
+    topic: &Arc<str>,
+    policy: &ReadersPolicy,
+) -> Option<Vec<DeletedUnread>> {
+    let readers = counted_readers(readers, policy);
     let logs: BTreeMap<_, _> = state.logs_of(topic).into_iter().collect();
     let mut lost = Vec::new();
     for (partition, before) in (0..).zip(noted) {

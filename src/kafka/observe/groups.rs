@@ -111,7 +111,7 @@ pub struct ClusterGroups {
     /// By topic, when its records arrived, where that is remembered. Declared readers are located by it.
     pub(super) arrivals: BTreeMap<Arc<str>, Arrivals>,
     /// By topic whose readers are remembered, those that count where the cluster does not show them.
-    pub(super) gone: BTreeMap<Arc<str>, Vec<Reader>>,
+    pub(crate) gone: BTreeMap<Arc<str>, Vec<Reader>>,
     /// Why the list is not complete, if so: the first reason of each kind of request.
     pub incomplete: Vec<ReadersIncomplete>,
 }
