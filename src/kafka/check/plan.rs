@@ -20,6 +20,7 @@ use super::topic::TopicCheck;
 use crate::client::{ClusterClient, ClusterError};
 use crate::edits::edits;
 use crate::observe::state::ClusterState;
+use crate::planned::partition_count;
 
 /// The way around the block of an edit that [`SettingsChange::in_transition`] makes a lowering.
 const POLICY_FIRST: &str = "Remove delete from cleanup.policy first, and change the limit in a later edit: a retention \
@@ -109,10 +110,7 @@ pub(crate) fn verdict_on(decision: &Decision, state: &ClusterState) -> Verdict {
         .alteration()
         .map(|one| one.changes.clone())
         .unwrap_or_default();
-    let partitions = state
-        .metadata(&facts.topic)
-        .map_or(0, |found| found.partitions.len());
-    verdict.partition_count = i32::try_from(partitions).unwrap_or(i32::MAX);
+    verdict.partition_count = i32::try_from(partition_count(state, &facts.topic)).unwrap_or(i32::MAX);
     verdict
 }
 

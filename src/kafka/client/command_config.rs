@@ -54,7 +54,7 @@ pub struct CommandConfigError {
 }
 
 impl CommandConfigError {
-    fn of_file(file: &Path, problem: impl Into<String>) -> Self {
+    fn in_file(file: &Path, problem: impl Into<String>) -> Self {
         Self {
             file: file.to_owned(),
             line: None,
@@ -83,7 +83,7 @@ impl CommandConfig {
         let read = ClientProperties::read(bootstrap, file)?;
         if read.connector.login.is_some() {
             let problem = "its login does not fit into ConnectOptions; use a password or a token file";
-            return Err(CommandConfigError::of_file(file, problem));
+            return Err(CommandConfigError::in_file(file, problem));
         }
         Ok(Self {
             options: read.connector.options,
@@ -104,7 +104,7 @@ impl ClientProperties {
             own.ok_or_else(|| unused.missing(BOOTSTRAP_KEYS[0], "set it, or name a broker with --kafka"))?
         } else {
             unused.discard(&BOOTSTRAP_KEYS);
-            bootstrap_addresses(bootstrap).map_err(|problem| CommandConfigError::of_file(file, problem))?
+            bootstrap_addresses(bootstrap).map_err(|problem| CommandConfigError::in_file(file, problem))?
         };
         let mut connector = Connector::from(ConnectOptions::new(addresses));
         let (has_tls, has_sasl) = unused.protocol()?;
@@ -162,11 +162,11 @@ fn shown_key(key: &str) -> &str {
 
 impl<'a> UnusedProperties<'a> {
     fn read(file: &'a Path) -> Result<Self, CommandConfigError> {
-        let content = read_small(file).map_err(|problem| CommandConfigError::of_file(file, problem))?;
+        let content = read_small(file).map_err(|problem| CommandConfigError::in_file(file, problem))?;
         let read = properties(&content);
         if read.iter().any(|property| property.key.contains('\0')) {
             let problem = "it is not a text file of properties; a store belongs into ssl.truststore.location";
-            return Err(CommandConfigError::of_file(file, problem));
+            return Err(CommandConfigError::in_file(file, problem));
         }
         let mut properties = read
             .into_iter()
@@ -228,7 +228,7 @@ impl<'a> UnusedProperties<'a> {
     }
 
     fn missing(&self, key: &str, why: &str) -> CommandConfigError {
-        CommandConfigError::of_file(self.file, format!("{key} is missing: {why}"))
+        CommandConfigError::in_file(self.file, format!("{key} is missing: {why}"))
     }
 
     fn bootstrap_servers(&mut self) -> Result<Option<Vec<String>>, CommandConfigError> {

@@ -60,7 +60,7 @@ pub struct TrimRound(BTreeMap<Arc<str>, TopicRound>);
 struct TopicRound {
     /// By partition.
     deletions: BTreeMap<i32, Range<i64>>,
-    /// Those of the deletions that the leaders have carried out.
+    /// The deletions that the leaders have carried out.
     trimmed: BTreeMap<i32, Range<i64>>,
     /// The first partition that failed.
     failure: Option<(i32, ClusterError)>,

@@ -274,7 +274,7 @@ impl UnusedProperties<'_> {
             .map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()));
         Extensions::new(all.collect()).map_err(|problem| match listed.as_ref().or(jaas.property.as_ref()) {
             Some(property) => self.error(property, problem),
-            None => CommandConfigError::of_file(self.file, problem),
+            None => CommandConfigError::in_file(self.file, problem),
         })
     }
 }
