@@ -47,6 +47,11 @@ fn a_topic_outlasts_its_delay_a_restart_and_its_slowest_reader() {
         simulation.restart();
         simulation.wait(DELAY_S + AFTERWARDS_S).await;
         assert!(has_records(simulation) && is_pending(simulation));
+        let refusals = simulation.events(EventKind::Refused);
+        assert!(
+            matches!(&refusals[..], [only] if only.contains("billing")),
+            "{refusals:?}"
+        );
         let storage = &simulation.manager().unwrap().storage;
         let shown = storage.topic(TOPICS[ORDERS]).await.unwrap().unwrap();
         assert_eq!(shown.pending.unwrap().verdict.readers_at_risk[0].name, "billing");

@@ -11,6 +11,7 @@ use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
 use tidemark_core::write_intent::WriteIntent;
+use tokio::sync::OwnedMutexGuard;
 use tokio::time::Instant;
 
 use super::cluster::Cluster;
@@ -69,11 +70,18 @@ impl Cluster {
 }
 
 impl Manager {
+    /// Takes the lock of a topic, and stores what is due of it: changes that wait for a broker can keep the lock from
+    /// every poll.
+    pub(super) async fn lock_for_change(&self, topic: &str) -> OwnedMutexGuard<()> {
+        let lock = self.cluster.lock(topic).await;
+        Box::pin(self.trim_controller().store_topic(topic)).await;
+        lock
+    }
+
     /// Ends a change that was interrupted, then tries the pending one, and has the Topic reconciled.
     /// `retried_at` is the poll that asks for it; without one, it is the edit that an apply has queued.
     pub(super) async fn resume(&self, topic: &str, retried_at: Option<&ClusterState>) {
-        let _lock = self.cluster.lock(topic).await;
-        Box::pin(self.trim_controller().store_topic(topic)).await;
+        let _lock = self.lock_for_change(topic).await;
         let (topic, mut managed) = (&Arc::from(topic), self.cluster.topics().record(topic));
         let was_queued = matches!(managed.change.wanted, Wanted::Queued(_));
         let run = retried_at.map_or(LoweringRun::Now, LoweringRun::UnlessBlocked);

@@ -216,8 +216,7 @@ impl TrimController<'_> {
         side_by_side(stores, MAX_CONCURRENT_STORES).await;
     }
 
-    /// Stores what is due of a topic whose lock is held. Each change begins with this, because changes that wait for a
-    /// broker can keep the lock from every poll.
+    /// Stores what is due of a topic whose lock is held.
     pub async fn store_topic(&self, topic: &str) {
         let mut managed = self.cluster.topics().record(topic);
         if managed.lifecycle.guarded_for().is_some()

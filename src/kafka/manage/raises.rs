@@ -14,7 +14,7 @@ impl Manager {
     /// Ends a clamp, which cannot follow its readers now, and applies the declared limits that keep records longer.
     /// Returns whether settings may have changed.
     pub(super) async fn raise(&self, topic: &str, desired: &DesiredTopic) -> Result<bool, StorageError> {
-        let (_lock, topic) = (self.cluster.lock(topic).await, &Arc::from(topic));
+        let (_lock, topic) = (self.lock_for_change(topic).await, &Arc::from(topic));
         let cluster = &self.cluster;
         let mut managed = cluster.topics().record(topic);
         let state = cluster.observer.state_with(topic).await?;

@@ -110,8 +110,7 @@ impl Manager {
     }
 
     pub async fn apply(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
-        let _lock = self.cluster.lock(topic).await;
-        Box::pin(self.trim_controller().store_topic(topic)).await;
+        let _lock = self.lock_for_change(topic).await;
         let topic = &Arc::from(topic);
         let state = self.cluster.observer.state_with(topic).await?;
         let metadata = known_topic(&state, topic)?;

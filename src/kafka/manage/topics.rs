@@ -83,7 +83,11 @@ impl Manager {
 
     /// Deletes a topic once a delay is over and every reader has read all of it, or takes its owner off it.
     pub(super) async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
-        let (_lock, topic) = (self.cluster.lock(topic).await, &Arc::from(topic));
+        let _lock = match request.dry_run {
+            true => self.cluster.lock(topic).await,
+            false => self.lock_for_change(topic).await,
+        };
+        let topic = &Arc::from(topic);
         let mut managed = self.topics().record(topic);
         let lifetimes = self.trim_controller();
         let is_owner = managed
@@ -201,8 +205,13 @@ impl Manager {
                 return Ok(verdict);
             }
         };
+        let former_reason = managed.deletion.pending.as_ref().map(|one| one.verdict.reason);
         managed.postpone_deletion(verdict.clone(), allowed_since_ms, now_ms);
         self.topics().store(topic, &managed).await?;
+        if allowed_since_ms.is_none() && former_reason != Some(verdict.reason) {
+            self.cluster
+                .emit(EventKind::Refused, topic, &managed, verdict.message.clone());
+        }
         Ok(verdict)
     }
 
