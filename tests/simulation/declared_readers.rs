@@ -1,8 +1,9 @@
 //! A reader that commits nothing, and counts by the age and the arrival of records.
+use tidemark_core::contract::EventKind;
 use tidemark_simulation::log::DAY_MS;
 use tidemark_simulation::{Simulation, Spec};
 
-use crate::common::{LOWERED, UNTRIMMED, commit, play};
+use crate::common::{LOWERED, TRIMMED, UNTRIMMED, after_requests, commit, play};
 
 fn behind(ms: i64, spec: Spec) -> Spec {
     Spec {
@@ -26,6 +27,21 @@ fn a_clock_that_is_ahead_does_not_make_its_records_read() {
         simulation.world().set_clock_ahead(30 * DAY_MS);
         assert_blocked(simulation, 25 * DAY_MS, "ClockInDoubt").await;
     });
+}
+
+#[test]
+fn a_clock_that_comes_back_at_any_moment_of_a_poll_lets_trim_take_no_unread_record() {
+    for requests in 1..30 {
+        play(behind(25 * DAY_MS, TRIMMED), async |simulation| {
+            commit(simulation, "billing", 10);
+            simulation.world().set_clock_ahead(30 * DAY_MS);
+            simulation.wait(100).await;
+            after_requests(simulation, requests).await;
+            simulation.world().set_clock_ahead(0);
+            simulation.wait(30).await;
+            assert_eq!(simulation.events(EventKind::Trimmed), [""; 0]);
+        });
+    }
 }
 
 #[test]

@@ -25,7 +25,7 @@ use crate::outside::defaults_to_store;
 use crate::topic::record::TopicRecord;
 use crate::topic::reported::LifetimeReport;
 use crate::topic::state::{TopicState, TopicStates};
-use crate::trim::{TrimRound, TrimmedTopic, TrimmedTopics, Trimmer};
+use crate::trim::{TrimRound, TrimmedTopic, TrimmedTopics, Trimmer, was_ahead};
 
 /// So few that the write intent of a change does not queue behind them.
 const MAX_CONCURRENT_STORES: usize = 8;
@@ -140,6 +140,11 @@ impl TrimController<'_> {
     /// Until when the wall clock is in doubt as of now, if it is, ms.
     pub fn clock_doubted_until_ms(&self) -> Option<i64> {
         self.memory.trimmer.clock_doubted_until_ms(self.cluster.clock())
+    }
+
+    /// Whether the wall clock is right, and was when `state` was read. One that was ahead has declared readers too far on.
+    pub fn trusts_clock(&self, state: &ClusterState) -> bool {
+        self.clock_doubted_until_ms().is_none() && !was_ahead(state.groups.located_ms, self.cluster.now_ms())
     }
 
     /// Adds to a survey of `state` what trim changes in it.

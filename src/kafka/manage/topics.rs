@@ -144,7 +144,7 @@ impl Manager {
             return self.delay((topic, metadata), managed, delay_ms).await;
         }
         let (change, now_ms) = ((topic, CheckedChange::Deletion), self.cluster.now_ms());
-        let is_clock_trusted = self.trusted_now_ms().is_some();
+        let is_clock_trusted = lifetimes.trusts_clock(&state);
         let policy = readers.with_history(ChangeHistory {
             awaits_reader: managed.remembered.deletion_awaits_reader,
             sets_back: false,

@@ -50,7 +50,7 @@ impl TrimController<'_> {
             let mut facts = declared.facts(&now.state, &topic, &below);
             facts
                 .doubts
-                .extend(self.clock_doubted_until_ms().map(|_| Doubt::Clock));
+                .extend((!self.trusts_clock(&now.state)).then_some(Doubt::Clock));
             match Permit::trim(&decide(facts), &evidence) {
                 Ok(permit) => permits.push(permit),
                 Err(why) => tracing::debug!(%topic, why = why.message, "a round of trim is put off"),

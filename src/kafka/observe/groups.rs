@@ -112,6 +112,8 @@ pub struct ClusterGroups {
     pub(super) arrivals: BTreeMap<Arc<str>, Arrivals>,
     /// By topic whose readers are remembered, those that count where the cluster does not show them.
     pub(crate) gone: BTreeMap<Arc<str>, Vec<Reader>>,
+    /// The wall time by which gone and declared readers were located, ms.
+    pub(crate) located_ms: i64,
     /// Why the list is not complete, if so: the first reason of each kind of request.
     pub incomplete: Vec<ReadersIncomplete>,
 }

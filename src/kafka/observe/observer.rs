@@ -249,10 +249,10 @@ impl<S: PollScope> Observer<S> {
         };
         self.scope.confirm_cluster(&state.cluster.id).await?;
         state.verdicts = Arc::clone(&self.verdicts);
-        state.recall(&self.states, self.clock.wall_ms());
-        state
-            .read_declared(&self.client, &declared, self.clock.wall_ms())
-            .await;
+        let now_ms = self.clock.wall_ms();
+        state.groups.located_ms = now_ms;
+        state.recall(&self.states, now_ms);
+        state.read_declared(&self.client, &declared, now_ms).await;
         Ok(Arc::new(state))
     }
 }

@@ -6,6 +6,11 @@ const TOLERANCE_MS: i64 = 60_000;
 /// How long it is doubted unless it comes back, ms.
 const HOLD_MS: i64 = 3_600_000;
 
+/// Whether a time that the wall clock showed earlier was ahead, now that it shows `now_ms`.
+pub fn was_ahead(earlier_ms: i64, now_ms: i64) -> bool {
+    earlier_ms.saturating_sub(now_ms) > TOLERANCE_MS
+}
+
 #[derive(Debug, Default)]
 pub struct ClockWatch {
     /// Wall minus monotonic time when it was last trusted, ms.

@@ -25,7 +25,7 @@ use tidemark_core::trim::{TrimObstacle, TrimRecord, trim_state};
 pub use topic::TrimmedTopic;
 
 use self::clock::ClockWatch;
-pub(crate) use self::clock::TrustedPeriod;
+pub(crate) use self::clock::{TrustedPeriod, was_ahead};
 use self::decide::TrimStep;
 use self::examine::{ExaminedPartition, TrimCandidate, examine};
 use self::memory::{TrimMemory, TrimTime, not_begun};
