@@ -195,7 +195,9 @@ fn costs(sizes: &[usize]) {
 
 /// Topics of one partition on a KafkaCluster: settled, lowered, and after all have reported that its broker is down.
 fn kafka(topics: usize) {
-    let (kube, mut kafka) = (KubeApi::start(), Kafka::start(&[]));
+    // With the limit of the Topics as the broker's default, their adoption lowers nothing.
+    let mut kafka = Kafka::start(&[("log.retention.bytes", "1073741824")]);
+    let kube = KubeApi::start();
     running::install(&kube);
     let names: Vec<String> = (0..topics).map(|number| format!("topic-{number}")).collect();
     let created = support::many_topics::create_topics(kafka.bootstrap(), &names, 1);
