@@ -119,7 +119,7 @@ spec:
             periodSeconds: 5
           resources:
             requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 512Mi}
+            limits: {memory: 768Mi}
           securityContext: *restricted
           volumeMounts:
             - {name: api-access, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}

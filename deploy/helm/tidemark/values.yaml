@@ -66,10 +66,10 @@ operator:
   env: []
   # Mounts of extraVolumes in the container. For sasl.tokenFile of a KafkaCluster: [{name: kafka, mountPath: /var/run/secrets/tidemark}]
   extraVolumeMounts: []
-  # Allow 13 KiB of memory for each Topic on the engine, and about 30 KiB for one with a single partition on a KafkaCluster.
+  # Allow 13 KiB of memory for each Topic on the engine, and 50 KiB for one with a single partition on a KafkaCluster.
   resources:
     requests: {cpu: 10m, memory: 32Mi}
-    limits: {memory: 512Mi}
+    limits: {memory: 768Mi}
 
 # The operator's account.
 serviceAccount:
