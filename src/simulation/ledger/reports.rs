@@ -92,6 +92,8 @@ pub struct Reports {
     accepted_ms: i64,
     has_lost_a_topic: bool,
     cut_ms: [i64; PARTITIONS],
+    /// Until when a new coordinator last served the commit before the last.
+    stale_until_ms: i64,
 }
 
 impl Owed {
@@ -240,7 +242,9 @@ impl Reports {
         let last_seen = self.polls.iter().filter(is_earlier).rfind(has_group);
         let since_ms = last_seen.map_or(0, |poll| poll.began_ms);
         let earlier = commits.partition_point(|(at_ms, _)| *at_ms < since_ms);
-        let was_behind = commits[earlier.saturating_sub(1)..]
+        // A poll cannot tell the commit before the last from a reset, so that bounds a position too.
+        let was_stale = self.stale_until_ms > since_ms && !loss.certain;
+        let was_behind = commits[earlier.saturating_sub(1 + usize::from(was_stale))..]
             .iter()
             .any(|(_, offset)| *offset <= loss.offsets.start);
         // Then an earlier commit or the log start stands in for its position.
@@ -322,6 +326,11 @@ impl Ledger {
     /// No manager polls the topic any more, so the next one has only what is stored, as after a restart.
     pub fn forget_polls(&mut self) {
         self.reports.polls.clear();
+    }
+
+    /// A new coordinator serves the commit before the last until then.
+    pub fn serve_former_commit(&mut self, until_ms: i64) {
+        self.reports.stale_until_ms = until_ms.max(self.reports.stale_until_ms);
     }
 
     /// Nothing guards the topic for a while.
