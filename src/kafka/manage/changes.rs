@@ -26,7 +26,7 @@ use crate::apply::rollback::describe_losses;
 use crate::apply::steps::{Apply, ApplyOutcome};
 use crate::check::settings::SettingsChange;
 use crate::check::tightening::Tightening;
-use crate::edits::{CLEANUP_POLICY, config_edits, edits, restore};
+use crate::edits::{config_edits, edits, restore};
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::topic::change::Wanted;
 use crate::topic::record::TopicRecord;
@@ -294,16 +294,16 @@ impl Manager {
             }
             (ChangeAction::Yield(competitor), _) => Ok(competitor.verdict(topic)),
             (ChangeAction::RaiseOnly(competitor), _) => {
-                // Nothing would remember that the topic was a table.
-                let mut limits = intent.clone();
-                restore(&mut limits.after, &intent.before, CLEANUP_POLICY);
                 if let Some((permit, after)) = self
                     .cluster
                     .changing(topic)
-                    .permit_raises(&limits, read_at)
+                    .permit_raises(intent, read_at)
                     .await?
                 {
-                    let raised = WriteIntent { after, ..limits };
+                    let raised = WriteIntent {
+                        after,
+                        ..intent.clone()
+                    };
                     self.send_raise(managed, &raised, permit).await?;
                     // A declared value that has replaced a clamp stays when the clamp ends.
                     if let Some(clamped) = &mut managed.change.clamp {

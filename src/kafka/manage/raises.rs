@@ -6,7 +6,7 @@ use tidemark_core::storage::StorageError;
 use tokio::time::Instant;
 
 use super::{Manager, known_topic};
-use crate::edits::{CLEANUP_POLICY, edits, restore};
+use crate::edits::{edits, restore};
 use crate::topic::change::intent;
 use crate::topic::settings::CompetingWriter;
 
@@ -32,8 +32,7 @@ impl Manager {
         self.unclamp(topic, &mut managed).await?;
         let read_at = Instant::now();
         let before = cluster.newest_overrides(topic).await?;
-        let mut after = managed.overrides_after(&before, &desired.config);
-        restore(&mut after, &before, CLEANUP_POLICY);
+        let after = managed.overrides_after(&before, &desired.config);
         let declared = intent(before, after);
         let Some((permit, after)) = cluster.changing(topic).permit_raises(&declared, read_at).await? else {
             return Ok(was_clamped);

@@ -120,6 +120,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     }
 
     /// The `present` overrides, with those of `wanted` that keep records longer on the brokers that are up.
+    /// They never end compaction.
     ///
     /// # Errors
     /// When one of these does not answer.

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use crate::check::settings::{SettingsChange, with_raises};
 use crate::client::TopicMetadata;
-use crate::edits::{config_edits, edits, restore_policy};
+use crate::edits::{CLEANUP_POLICY, config_edits, edits, restore_policy};
 use crate::observe::settings::SettingsByBroker;
 use crate::topic::settings::CompetingWriter;
 use crate::{ClusterState, PlanError};
@@ -215,7 +215,11 @@ impl Permit {
         settings: &SettingsByBroker,
         read_at: Instant,
     ) -> Result<Option<(Self, Overrides)>, PlanError> {
-        let after = with_raises(settings, &change.before, &edits(&change.before, &change.after))?;
+        let mut wanted = edits(&change.before, &change.after);
+        // Compaction ends only with a whole change, which remembers that the topic was a table.
+        let compacts = |policy: &String| policy.contains("compact");
+        wanted.retain(|edit| edit.name != CLEANUP_POLICY || edit.value.as_ref().is_some_and(compacts));
+        let after = with_raises(settings, &change.before, &wanted)?;
         let write = Write::Alter(AlterKind::Raise, edits(&change.before, &after));
         let permit = Self::new(topic, write, "it has only the values that keep more", read_at);
         Ok((after != change.before).then(|| (permit.replacing(&change.before), after)))
