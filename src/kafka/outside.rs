@@ -157,16 +157,16 @@ impl LogStarts {
     }
 
     /// What was deleted behind counted readers since then. A reader that a pass has overtaken has nothing more to
-    /// lose, so no verdict names it.
+    /// lose, so no verdict names it. `None` where a reader or a log is unknown, then or now.
     pub fn overtaken(
         &self,
         now: &ClusterState,
         topic: &Arc<str>,
         policy: &ReadersPolicy,
-    ) -> Vec<DeletedUnread> {
+    ) -> Option<Vec<DeletedUnread>> {
         let mut readers = now.readers(topic);
         add_gone(&mut readers, &self.gone);
-        lost_by(readers, &self.logs, now, topic, policy).unwrap_or_default()
+        lost_by(readers, &self.logs, now, topic, policy)
     }
 }
 

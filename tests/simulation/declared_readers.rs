@@ -45,6 +45,22 @@ fn a_clock_that_comes_back_at_any_moment_of_a_poll_lets_trim_take_no_unread_reco
 }
 
 #[test]
+fn a_clock_that_comes_back_at_any_moment_of_a_poll_lets_no_unread_topic_be_deleted() {
+    for requests in 1..30 {
+        play(behind(25 * DAY_MS, UNTRIMMED), async |simulation| {
+            simulation.world().catch_up("billing", 0);
+            simulation.world().set_clock_ahead(30 * DAY_MS);
+            simulation.delete(0);
+            simulation.wait(100).await;
+            after_requests(simulation, requests).await;
+            simulation.world().set_clock_ahead(0);
+            simulation.wait(200).await;
+            assert_eq!(simulation.retention_days(), Some(50), "after {requests} requests");
+        });
+    }
+}
+
+#[test]
 fn a_backfill_into_an_idle_topic_is_unread_although_a_new_record_follows() {
     play(behind(90_000, UNTRIMMED), async |simulation| {
         commit(simulation, "billing", 10);

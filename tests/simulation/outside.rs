@@ -222,3 +222,39 @@ fn the_loss_of_a_required_group_that_is_gone_is_counted_once() {
         assert_eq!(metric(simulation, "reader_lost_records_total"), Some(3.0));
     });
 }
+
+#[test]
+fn during_a_conflict_a_table_loses_its_limit_but_not_its_compaction() {
+    let spec = |days, policy| Spec {
+        cleanup_policy: Some(policy),
+        ..Spec::days(days)
+    };
+    for (declared, in_force) in [("delete", "compact,delete"), ("compact", "compact")] {
+        Simulation::scene(async |simulation| {
+            declare(simulation, spec(30, "compact,delete")).await;
+            fill(simulation, 0, 0);
+            for _ in 0..3 {
+                set(simulation, RETENTION_MS, HOUR_MS).await;
+            }
+            declare(simulation, spec(40, declared)).await;
+            assert_ready(simulation, "Conflict");
+            assert_eq!(setting(simulation, RETENTION_MS), Some(40 * DAY_MS));
+            let topic = simulation.world().cluster.image.topics[ORDERS].clone().unwrap();
+            assert_eq!(topic.overrides["cleanup.policy"], in_force);
+        });
+    }
+}
+
+#[test]
+fn a_lowering_while_no_process_ran_is_not_called_safe() {
+    play(10, async |simulation| {
+        simulation.kill();
+        simulation.world().set(ORDERS, RETENTION_MS, 20 * DAY_MS);
+        simulation.world().purge(0, 2);
+        simulation.start();
+        simulation.wait(20).await;
+        let events = simulation.events(EventKind::TopicChanged);
+        let says_so = |event: &String| event.contains("whether a reader has lost records by it is unknown");
+        assert!(events.iter().any(says_so), "{events:?}");
+    });
+}

@@ -360,14 +360,19 @@ impl Cluster {
                     None if verdict.reason == Reason::NoReadersKnown => {
                         Some("no lasting reader is known".to_owned())
                     }
-                    None => (verdict.reason == Reason::LossAccepted)
-                        .then(|| "readers.onLoss accepts its loss".to_owned()),
+                    None if verdict.reason == Reason::LossAccepted => {
+                        Some("readers.onLoss accepts its loss".to_owned())
+                    }
+                    None => (lost.is_none() && state.logs_of(topic).iter().any(|(_, log)| log.log_start > 0))
+                        .then(|| "whether a reader has lost records by it is unknown".to_owned()),
                 };
                 let is_blocked = verdict.verdict == Outcome::Refused;
                 OutsideVerdict {
                     is_blocked: Some(is_blocked),
                     why: is_blocked.then_some(verdict.message),
-                    losses: (!lost.is_empty()).then(|| describe_losses(&lost)),
+                    losses: lost
+                        .filter(|lost| !lost.is_empty())
+                        .map(|lost| describe_losses(&lost)),
                     doubt,
                 }
             }
