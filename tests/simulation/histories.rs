@@ -60,6 +60,7 @@ fn rare_histories_keep_the_guarantee() {
         (939_513_697_801, "the last records come amid every poll"),
         (578_866_797_418, "a broker that lags hides compaction from trim"),
         (502_839_886_365, "a clock comes back amid the poll of a trim"),
+        (585_034_159_228, "an unstored group expires between two Topics"),
         (861_934_067_693, "compaction is to end during a conflict"),
         (
             861_933_885_654,

@@ -227,6 +227,13 @@ impl Positions {
         }
     }
 
+    /// A group that expires from now on counts only if it is stored ("Unstored commit").
+    pub fn forget_unstored(&mut self) {
+        for position in self.0.values_mut() {
+            position.is_in_memory &= matches!(position.now(), Progress::Expired(_));
+        }
+    }
+
     /// Nothing is remembered of a group while it is ignored.
     pub fn forget_group(&mut self, group: &str, now_ms: i64) {
         if let Some(position) = self.0.get_mut(group) {
