@@ -10,7 +10,7 @@ use tidemark_kafka::apply::managed::ManagedTopic;
 use tidemark_operator::resource::topic::Topic;
 use uuid::Uuid;
 
-use crate::cluster::{BEGIN_MS, Cluster, Commit, Partition, TOPICS, coordinator_of, partitions};
+use crate::cluster::{BEGIN_MS, Cluster, Commit, Groups, Partition, TOPICS, coordinator_of, partitions};
 use crate::faults::Network;
 use crate::hidden::HiddenReaders;
 use crate::ledger::{Checked, Ledger, Totals, Violation};
@@ -167,6 +167,19 @@ impl World {
         }
     }
 
+    /// Those of the `served` offsets that are no longer the commit of their group.
+    pub(crate) fn stale_commits(&self, served: &Groups) -> Vec<(Arc<str>, Partition, i64)> {
+        let mut stale = Vec::new();
+        for (group, commits) in served {
+            let current = |partition| Some(self.cluster.commits_of(group)?.get(partition)?.offset);
+            let former = commits
+                .iter()
+                .filter(|(partition, commit)| current(*partition) != Some(commit.offset));
+            stale.extend(former.map(|(partition, commit)| (Arc::clone(group), *partition, commit.offset)));
+        }
+        stale
+    }
+
     /// How far the next record of a group lies above its commit.
     fn read_ahead(&self, group: &str) -> i64 {
         i64::from(self.last_read_group == Some(group))
@@ -214,8 +227,7 @@ impl World {
         let exists = |group: &&Arc<str>| self.cluster.commits_of(group).is_some();
         let (groups, now_ms) = (Vec::from_iter(groups.iter().filter(exists)), self.now_ms());
         let Some(first) = groups.first() else { return };
-        let remove =
-            |all: &mut crate::cluster::Groups| groups.iter().for_each(|group| _ = all.remove(*group));
+        let remove = |all: &mut Groups| groups.iter().for_each(|group| _ = all.remove(*group));
         if self.cluster.write_groups(coordinator_of(first), remove) {
             for (ledger, logs) in self.ledgers.iter_mut().zip(&self.cluster.logs) {
                 groups

@@ -61,6 +61,14 @@ fn rare_histories_keep_the_guarantee() {
         (578_866_797_418, "a broker that lags hides compaction from trim"),
         (502_839_886_365, "a clock comes back amid the poll of a trim"),
         (585_034_159_228, "an unstored group expires between two Topics"),
+        (
+            585_034_244_448,
+            "a log is cut amid the last poll that can read it",
+        ),
+        (
+            585_034_277_286,
+            "a deposed coordinator shows a group that has expired",
+        ),
         (861_934_067_693, "compaction is to end during a conflict"),
         (
             861_933_885_654,

@@ -229,8 +229,14 @@ impl SimulatedClient {
                 }
                 commits
             };
-            Ok(groups.iter().map(of_group).collect())
+            Ok::<_, ClusterError>((groups.iter().map(of_group).collect(), world.stale_commits(all)))
         };
-        self.read(broker, at_coordinator).await?
+        let (commits, stale) = self.read(broker, at_coordinator).await??;
+        let world = &mut *self.world.lock();
+        let now_ms = world.now_ms();
+        for (group, Partition { topic, number }, offset) in stale {
+            world.ledgers[topic].serve_former_commit(&group, number, offset, now_ms);
+        }
+        Ok(commits)
     }
 }

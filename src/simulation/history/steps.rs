@@ -407,12 +407,6 @@ impl Team<'_> {
                 world
                     .cluster
                     .elect_coordinator(random.index(COORDINATORS), until_ms);
-                if until_ms > world.now_ms() {
-                    world
-                        .ledgers
-                        .iter_mut()
-                        .for_each(|ledger| ledger.serve_former_commit(until_ms));
-                }
             }
             Step::ElectLeader => world.cluster.elect_leader(partition),
             Step::ElectUnclean => {

@@ -39,6 +39,8 @@ pub struct Position {
     is_stored_as_idle: bool,
     /// Whether this manager has seen the last commit.
     is_in_memory: bool,
+    /// When its log was last cut below its commit. A poll that was under way may not have seen that.
+    cut_ms: i64,
     /// The commits that its log was cut below. Each is in doubt also when the group commits it again.
     doubted: Vec<i64>,
     /// Whether its commit is one of those, or it has none.
@@ -250,7 +252,7 @@ impl Positions {
         for (group, commit) in beyond {
             let position = self.0.get_mut(group).unwrap();
             // What is remembered has no epoch, so a poll has to see the cut before the commit expires.
-            position.is_unknown = true;
+            (position.is_unknown, position.cut_ms) = (true, now_ms);
             position.forget_polls();
             position.doubted.push(commit.offset);
             if commit.epoch.is_none() {
@@ -266,7 +268,7 @@ impl Positions {
             let Some(&(_, progress)) = position
                 .history
                 .last()
-                .filter(|(at_ms, _)| *at_ms < poll.began_ms)
+                .filter(|(at_ms, _)| position.cut_ms.max(*at_ms) < poll.began_ms)
             else {
                 continue;
             };

@@ -92,8 +92,8 @@ pub struct Reports {
     accepted_ms: i64,
     has_lost_a_topic: bool,
     cut_ms: [i64; PARTITIONS],
-    /// Until when a new coordinator last served the commit before the last.
-    stale_until_ms: i64,
+    /// By partition, the former commits that a new or a deposed coordinator has served.
+    served_stale: [Commits; PARTITIONS],
 }
 
 impl Owed {
@@ -242,11 +242,12 @@ impl Reports {
         let last_seen = self.polls.iter().filter(is_earlier).rfind(has_group);
         let since_ms = last_seen.map_or(0, |poll| poll.began_ms);
         let earlier = commits.partition_point(|(at_ms, _)| *at_ms < since_ms);
-        // A poll cannot tell the commit before the last from a reset, so that bounds a position too.
-        let was_stale = self.stale_until_ms > since_ms && !loss.certain;
-        let was_behind = commits[earlier.saturating_sub(1 + usize::from(was_stale))..]
+        let was_behind = commits[earlier.saturating_sub(1)..]
             .iter()
             .any(|(_, offset)| *offset <= loss.offsets.start);
+        // A poll cannot tell a former commit from a reset, so that bounds a position too.
+        let mut stale = self.served_stale[partition].get(group).into_iter().flatten();
+        let seemed_behind = stale.any(|(at_ms, offset)| *at_ms >= since_ms && *offset <= loss.offsets.start);
         // Then an earlier commit or the log start stands in for its position.
         let was_unknown =
             earlier == 0 || self.cut_ms[partition] > 0 || reporter.outdated_group == Some(group);
@@ -255,7 +256,7 @@ impl Reports {
             self.removed.contains_key(group) && (reporter.groups_subscribe || self.required.contains(group));
         group != TAIL
             && loss.offsets.end <= self.highest_starts[partition]
-            && (was_behind || ((was_unknown || may_start_over) && !loss.certain))
+            && (was_behind || ((seemed_behind || was_unknown || may_start_over) && !loss.certain))
     }
 
     fn is_true(&self, kind: EventKind, facts: &EventFacts, reporter: Reporter, now_ms: i64) -> bool {
@@ -329,9 +330,10 @@ impl Ledger {
         self.reports.polls.clear();
     }
 
-    /// A new coordinator serves the commit before the last until then.
-    pub fn serve_former_commit(&mut self, until_ms: i64) {
-        self.reports.stale_until_ms = until_ms.max(self.reports.stale_until_ms);
+    /// A coordinator answers with an `offset` that is no longer the commit of the group.
+    pub fn serve_former_commit(&mut self, group: &Arc<str>, partition: usize, offset: i64, now_ms: i64) {
+        let served = self.reports.served_stale[partition].entry(Arc::clone(group));
+        served.or_default().push((now_ms, offset));
     }
 
     /// Nothing guards the topic for a while.
