@@ -20,7 +20,7 @@ use crate::flags::engine_flags::{address, duration};
 use crate::flags::kafka::KafkaConnection;
 use crate::flags::readers::IgnoredGroups;
 use crate::flags::rules::{RulesFile, note_unmatched, topics_of};
-use crate::flags::shared::{runtime, stop_signal};
+use crate::flags::shared::{StopSignals, runtime};
 use crate::surveying::LastReadGroups;
 
 const EXAMPLES: &str = "\
@@ -101,7 +101,7 @@ impl ExporterCommand {
             .route("/", get(|| async { "tidemark exporter: see /metrics\n" }))
             .route("/healthz", get(|| async { "ok\n" }))
             .route("/metrics", get(scrape));
-        let stop = CancellationToken::new();
+        let (mut signals, stop) = (StopSignals::watch()?, CancellationToken::new());
         let policy = self.last_read.over(self.ignored.policy());
         let exporter = Exporter::new(client, metrics, Arc::new(SystemClock::new()))
             .with_policy(policy)
@@ -109,12 +109,10 @@ impl ExporterCommand {
         let serving = axum::serve(listener, router).with_graceful_shutdown(stop.clone().cancelled_owned());
         let serving = tokio::spawn(serving.into_future());
         let signalled = async {
-            let signalled = stop_signal().await;
+            signals.come().await;
             stop.cancel();
-            signalled
         };
-        let ((), signalled) = tokio::join!(exporter.run(self.poll, stop.clone()), signalled);
-        signalled?;
+        tokio::join!(exporter.run(self.poll, stop.clone()), signalled);
         // A scraper that keeps its connection open is not waited for.
         let _ended = tokio::time::timeout(Duration::from_secs(2), serving).await;
         Ok(())

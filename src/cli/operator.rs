@@ -20,7 +20,7 @@ use super::console::ConsoleFlags;
 use super::output::Tip;
 use crate::flags::admission_flags::AdmissionFlags;
 use crate::flags::given::GivenFlags;
-use crate::flags::shared::{EngineAddress, read_token, runtime, stop_signal};
+use crate::flags::shared::{EngineAddress, StopSignals, read_token, runtime};
 use crate::kubernetes_client;
 
 const EXAMPLES: &str = "\
@@ -233,10 +233,11 @@ impl Operator {
 
 /// Runs `work` until SIGTERM or SIGINT, then cancels `stop` and gives it [`STOP_WITHIN`] to finish.
 async fn run_until_signal(work: impl Future<Output = ()>, stop: &CancellationToken) -> anyhow::Result<()> {
+    let mut signals = StopSignals::watch()?;
     tokio::pin!(work);
     tokio::select! {
         () = &mut work => bail!("the operator stopped unexpectedly"),
-        signal = stop_signal() => signal?,
+        () = signals.come() => {}
     }
     tracing::info!("operator stopping");
     stop.cancel();

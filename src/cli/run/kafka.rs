@@ -33,6 +33,7 @@ use crate::ExitStatus;
 use crate::console::BoundConsole;
 use crate::flags::kafka::with_progress;
 use crate::flags::rules::{note_unmatched, topics_in, topics_of};
+use crate::flags::shared::StopSignals;
 use crate::output::{Tip, show};
 
 /// How often new events are stored.
@@ -130,6 +131,7 @@ impl KafkaRun<'_> {
             .showing_all_topics();
         let storage = Arc::new(storage);
         self.first_poll(&storage).await?;
+        let signals = StopSignals::watch()?;
 
         let opening = KafkaOpening {
             cluster: format!("{} at {}", text::escaped(&cluster.id), self.bootstrap),
@@ -162,7 +164,7 @@ impl KafkaRun<'_> {
         };
         let rules = source.rules();
         let reconciling = tokio::spawn(source.run(stop.clone()));
-        super::follow_rules_until_stopped(rules, |rules| storage.set_rules(rules)).await?;
+        super::follow_rules_until_stopped(signals, rules, |rules| storage.set_rules(rules)).await;
         stop.cancel();
         reconciling.await.context("the operator stopped unexpectedly")?;
         polling

@@ -30,7 +30,7 @@ use crate::flags::engine_flags::EngineFlags;
 use crate::flags::given::GivenFlags;
 use crate::flags::kafka::KafkaConnection;
 use crate::flags::rules::{RulesFile, note_undeclared};
-use crate::flags::shared::{runtime, stop_signal};
+use crate::flags::shared::{StopSignals, runtime};
 use crate::output::progress_line::ProgressLine;
 
 mod kafka;
@@ -193,33 +193,37 @@ impl Run {
         let source = DirectorySource::new(settings, client, clock, reporter());
         let rules = source.rules();
         let reconcile = source.run(stop.clone());
-        let loading = load(starting);
+        let loading = async {
+            let engine = load(starting).await.map_err(|error| self.engine.helped(error))?;
+            // A signal ends a recovery at once, and stops an engine that is ready cleanly.
+            anyhow::Ok((engine, StopSignals::watch()?))
+        };
         tokio::pin!(loading);
-        let (engine, reconciling) = match tokio::time::timeout(STARTS_WITHIN, &mut loading).await {
+        let (engine, signals, reconciling) = match tokio::time::timeout(STARTS_WITHIN, &mut loading).await {
             Ok(loaded) => {
-                let engine = loaded.map_err(|error| self.engine.helped(error))?;
+                let (engine, signals) = loaded?;
                 announce(&engine, browse, &self.topics, &data);
                 note_control();
-                (engine, tokio::spawn(reconcile))
+                (engine, signals, tokio::spawn(reconcile))
             }
             // The logs are being recovered, and the statuses are those of the last run.
             Err(_) => {
                 note_control();
                 let reconciling = tokio::spawn(reconcile);
                 match loading.await {
-                    Ok(engine) => {
+                    Ok((engine, signals)) => {
                         announce(&engine, browse, &self.topics, &data);
-                        (engine, reconciling)
+                        (engine, signals, reconciling)
                     }
                     Err(error) => {
                         stop.cancel();
                         reconciling.await.context("the operator stopped unexpectedly")?;
-                        return Err(self.engine.helped(error));
+                        return Err(error);
                     }
                 }
             }
         };
-        follow_rules_until_stopped(rules, |rules| engine.set_rules(rules)).await?;
+        follow_rules_until_stopped(signals, rules, |rules| engine.set_rules(rules)).await;
         announce_stop();
         stop.cancel();
         if let Some(browsing) = browsing {
@@ -234,14 +238,14 @@ impl Run {
 
 /// Hands the rules and each change of them to storage, until the process is told to stop.
 async fn follow_rules_until_stopped(
+    mut signals: StopSignals,
     mut rules: watch::Receiver<FollowedRules>,
     set: impl Fn(FollowedRules),
-) -> anyhow::Result<()> {
-    let mut stopped = std::pin::pin!(stop_signal());
+) {
     loop {
         set(rules.borrow_and_update().clone());
         tokio::select! {
-            stopped = &mut stopped => return stopped,
+            () = signals.come() => return,
             Ok(()) = rules.changed() => {}
         }
     }

@@ -3,6 +3,7 @@ use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::Output;
+use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 
@@ -324,6 +325,25 @@ fn an_interrupted_demonstration_leaves_nothing() {
             "{}",
             demo.log()
         );
+    }
+}
+
+#[test]
+fn a_run_that_has_just_become_ready_stops_cleanly() {
+    for _ in 0..10 {
+        let home = TempDir::new("stop-at-once");
+        let mut running = tidemark(["run", "--topics", ".", "--data", ".data"])
+            .args(["--listen", "127.0.0.1:0", "--control", "127.0.0.1:0"])
+            .directory(home.path())
+            .spawn(home.path());
+        // The pauses of `until` would miss the moment.
+        let deadline = Instant::now() + TIMEOUT;
+        while !running.log().contains(" ready ") {
+            assert!(Instant::now() < deadline, "{}", running.log());
+            std::thread::sleep(Duration::from_micros(100));
+        }
+        let status = running.stop();
+        assert!(status.success(), "{status}\n{}", running.log());
     }
 }
 
