@@ -167,7 +167,7 @@ impl World {
         }
     }
 
-    /// Those of the `served` offsets that are no longer the commit of their group.
+    /// Returns the group, partition and offset of each `served` commit that has since been replaced or removed.
     pub(crate) fn stale_commits(&self, served: &Groups) -> Vec<(Arc<str>, Partition, i64)> {
         let mut stale = Vec::new();
         for (group, commits) in served {
