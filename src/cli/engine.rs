@@ -44,7 +44,7 @@ impl EngineCommand {
         }
         let config = self.flags.config()?;
         shared::runtime()?.block_on(async move {
-            // One for all tries: a signal that comes during a start is not forgotten.
+            // A signal ends the first recovery at once. During a later try it waits for that to end.
             let stop = shared::stop_signal();
             tokio::pin!(stop);
             loop {
