@@ -168,9 +168,13 @@ impl World {
     }
 
     /// Returns the group, partition and offset of each `served` commit that has since been replaced or removed.
-    pub(crate) fn stale_commits(&self, served: &Groups) -> Vec<(Arc<str>, Partition, i64)> {
+    pub(crate) fn stale_commits(
+        &self,
+        served: &Groups,
+        asked: &[&Arc<str>],
+    ) -> Vec<(Arc<str>, Partition, i64)> {
         let mut stale = Vec::new();
-        for (group, commits) in served {
+        for (group, commits) in asked.iter().filter_map(|group| served.get_key_value(*group)) {
             let current = |partition| Some(self.cluster.commits_of(group)?.get(partition)?.offset);
             let former = commits
                 .iter()

@@ -229,7 +229,10 @@ impl SimulatedClient {
                 }
                 commits
             };
-            Ok::<_, ClusterError>((groups.iter().map(of_group).collect(), world.stale_commits(all)))
+            Ok::<_, ClusterError>((
+                groups.iter().map(of_group).collect(),
+                world.stale_commits(all, groups),
+            ))
         };
         let (commits, stale) = self.read(broker, at_coordinator).await??;
         let world = &mut *self.world.lock();
