@@ -50,6 +50,9 @@ pub struct Remembered {
     /// The number of partitions that the topic had when the positions were stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partitions: Option<i32>,
+    /// By partition, the leader epoch in which those positions were seen, or -1.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub leader_epochs: Vec<i32>,
     /// When the groups of those positions were last seen, and when they last committed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub group_times: Vec<GroupTimes>,

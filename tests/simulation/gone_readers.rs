@@ -137,6 +137,62 @@ fn a_commit_that_comes_and_expires_during_incomplete_polls_counts() {
 }
 
 #[test]
+fn a_group_that_expires_between_two_topics_counts_where_it_stopped() {
+    for position in [2, 10] {
+        play(10, async |simulation| {
+            simulation.retain(ORDERS);
+            simulation.delete(ORDERS);
+            settle(simulation).await;
+            assert!(simulation.world().resources[ORDERS].is_none());
+            commit(simulation, "slow", position);
+            skip(simulation, 7 * DAY_MS).await;
+            expire(simulation, "slow");
+            settle(simulation).await;
+            declare(simulation, LOWERED).await;
+            simulation.restart();
+            settle(simulation).await;
+            match position {
+                2 => assert_blocked_by_gone(simulation, "group slow"),
+                _ => assert_eq!(simulation.retention_days(), Some(3)),
+            }
+        });
+    }
+}
+
+/// The group stands at 8. An election keeps the log up to `kept`, and old records fill it again before any poll.
+#[test]
+fn an_expired_group_keeps_the_records_that_replace_what_it_had_read() {
+    for (kept, is_down, expires_first) in [7, 8].into_iter().flat_map(|kept| {
+        [(false, false), (false, true), (true, false), (true, true)].map(|(down, first)| (kept, down, first))
+    }) {
+        play(10, async |simulation| {
+            simulation.world().commit(&["slow".into()], 0, 8, true);
+            declare(simulation, TRIMMED_MONTH).await;
+            if expires_first {
+                expire(simulation, "slow");
+            }
+            settle(simulation).await;
+            if is_down {
+                simulation.kill();
+            }
+            simulation
+                .world()
+                .cut(0, kept, &["slow".into(), "billing".into()]);
+            simulation.world().produce(0, 5, 9);
+            commit(simulation, "billing", kept + 5);
+            expire(simulation, "slow");
+            simulation.start();
+            settle(simulation).await;
+            simulation.restart();
+            skip(simulation, 7 * DAY_MS).await;
+            settle(simulation).await;
+            let start = if kept < 8 { 6 } else { 8 };
+            assert_eq!(simulation.log_start(0), start, "{}", simulation.trace());
+        });
+    }
+}
+
+#[test]
 fn a_deletion_waits_for_an_expired_group() {
     for deletion_delay_s in [None, Some(30)] {
         play(10, async |simulation| {

@@ -65,6 +65,8 @@ pub struct LogBounds {
     pub former_start: i64,
     pub start: i64,
     pub end: i64,
+    /// The offsets from here on may have other records than at the step before. It is `end` unless the log has a new leader.
+    pub intact_end: i64,
 }
 
 /// Offsets that were deleted while their reader was away.
@@ -205,7 +207,7 @@ impl KnownPosition {
     fn unseen(self, last_seen_ms: Option<i64>, log: LogBounds, reading: Reading) -> Stepped {
         let (mut least, mut most) = self.next(reading).into_inner();
         // After a cut, other records will have the offsets that the reader had read.
-        let is_cut = least > log.end;
+        let is_cut = least > log.intact_end;
         if is_cut {
             (least, most) = (log.start, log.end);
         }
@@ -281,6 +283,7 @@ impl From<Range<i64>> for LogBounds {
             former_start: start,
             start,
             end,
+            intact_end: end,
         }
     }
 }

@@ -28,7 +28,7 @@ use crate::edits::CLEANUP_POLICY;
 use crate::observe::newest::{OverridesByBroker, agreed};
 pub use crate::observe::settings::overrides;
 use crate::observe::settings::{SettingsByBroker, describe_topic};
-use crate::observe::state::ClusterState;
+use crate::observe::state::{ClusterState, Polled};
 use crate::observe::verdict_counts::VerdictCounts;
 use crate::topic::record::TopicRecord;
 use crate::topic::store::ManagedTopics;
@@ -333,7 +333,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     async fn observe(&self, topics: Vec<Arc<str>>) -> Vec<Result<Arc<ClusterState>, ClusterError>> {
         let count = topics.len();
         let topics: BTreeSet<Arc<str>> = topics.into_iter().collect();
-        let state = ClusterState::observe(self.client, Some(&topics))
+        let state = ClusterState::read(self.client, Polled::Named(&topics), &self.topics.states)
             .await
             .map(|mut state| {
                 state.verdicts = Arc::clone(self.verdicts);

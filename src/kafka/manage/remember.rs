@@ -1,4 +1,4 @@
-//! Keeps the memory of the readers of each guarded topic, feeds it the polls, and emits its events.
+//! Keeps the memory of the readers of each guarded or retained topic, feeds it the polls, and emits its events.
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -79,12 +79,14 @@ impl TrimController<'_> {
         let deleted = confirm_missing(cluster.client(), &now.state, &unlisted).await;
         let (states, mut kept) = (cluster.states(), BTreeSet::new());
         for (topic, managed) in topics {
-            if !declared.is_guarded(topic, managed) {
+            let is_guarded = declared.is_guarded(topic, managed);
+            if !is_guarded && managed.lifecycle.former_owner().is_none() {
                 continue;
             }
             let has_resource = managed.lifecycle.guarded_for().is_some()
                 || declared.watched.lock().readers.contains_key(topic);
-            let stored = has_resource.then_some(&managed.remembered);
+            // A retained topic without stored positions may still get those of its Topic.
+            let stored = Some(&managed.remembered).filter(|stored| has_resource || stored.topic_id.is_some());
             let doubt = stored.and_then(|stored| stored.clock_doubted_until_ms);
             let is_recalled = || {
                 states.read(topic, |state| {
@@ -107,7 +109,10 @@ impl TrimController<'_> {
             let clock_doubt = self.clock_doubted_until_ms();
             let news = states.update(topic, |state| {
                 let known = state.readers.get_or_insert_default();
-                let news = known.observe(poll);
+                let news = match is_guarded {
+                    true => known.observe(poll),
+                    false => known.observe_unguarded(poll),
+                };
                 if clock_doubt.is_none() && !now.state.groups.may_hide_groups() {
                     known.expire(poll.ended_ms);
                 }

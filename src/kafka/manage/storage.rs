@@ -30,6 +30,7 @@ use crate::apply::batching_client::BatchingClient;
 use crate::client::{ClusterClient, ClusterError};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
+use crate::observe::state::Polled;
 use crate::topic::reported::LifetimeReport;
 use crate::topic::store::{ManagedTopics, NotDurable, Unstored};
 use crate::{ClusterState, EventListener, Leadership};
@@ -196,7 +197,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// # Errors
     /// When the cluster as a whole cannot be asked.
     pub async fn observe_now(&self, topics: &BTreeSet<Arc<str>>) -> Result<ClusterState, ClusterError> {
-        let mut state = ClusterState::observe(self.client(), Some(topics)).await?;
+        let mut state =
+            ClusterState::read(self.client(), Polled::Named(topics), self.cluster().states()).await?;
         state.recall(self.cluster().states(), self.cluster().now_ms());
         Ok(state)
     }

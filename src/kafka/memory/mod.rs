@@ -109,14 +109,13 @@ impl<'p> PolledTopic<'p> {
         readers: &'a [Reader],
         logs: &'a [(i32, LogOffsets)],
     ) -> PolledPositions<'a> {
-        let partitions = self
-            .state
-            .metadata(self.topic)
-            .map(|found| found.partitions.len());
+        let metadata = self.state.metadata(self.topic);
+        let partitions = metadata.map(|found| found.partitions.len());
         PolledPositions {
             readers,
             groups: &self.state.groups,
             topic: self.topic,
+            metadata,
             logs,
             policy: self.policy,
             offsets_retention_ms: self.offsets_retention_ms,
@@ -217,6 +216,17 @@ impl TopicMemory {
             Arc::make_mut(&mut self.positions).widen(poll.positions(&readers, &logs));
         }
         news
+    }
+
+    /// Takes in a poll of a topic that waits for its next Topic. Nothing guards it, so no deletion is reported.
+    pub fn observe_unguarded(&mut self, poll: PolledTopic<'_>) -> TopicNews {
+        self.purges = None;
+        let mut events = self.observe(poll).events;
+        events.retain(|event| event.kind == EventKind::ReaderVanished);
+        TopicNews {
+            events,
+            ..TopicNews::default()
+        }
     }
 
     fn observe_readers(&mut self, poll: PolledTopic<'_>, news: &mut TopicNews) {
@@ -475,6 +485,7 @@ impl TopicMemory {
             positions: positions.exact,
             position_bounds: positions.bounds,
             partitions: positions.partitions,
+            leader_epochs: positions.leader_epochs,
             group_times: positions.times,
             uncommitted: uncommitted.0,
             log_ends,

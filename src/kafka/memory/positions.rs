@@ -7,12 +7,13 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries};
+use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting};
 use tidemark_core::retention::{LastPosition, Reader, Reading, Role, VanishCause};
 use tidemark_core::survey::TopicSurvey;
 
 use self::group::{GroupMemory, GroupPoll, Source};
 use super::stopped_after_ms;
+use crate::client::TopicMetadata;
 use crate::{ClusterGroups, LogOffsets};
 
 /// The most commits that are followed on one topic after they are gone.
@@ -31,6 +32,7 @@ pub struct PolledPositions<'a> {
     /// It tells which of them have members.
     pub groups: &'a ClusterGroups,
     pub topic: &'a str,
+    pub metadata: Option<&'a TopicMetadata>,
     /// The logs whose bounds are known, sorted by partition.
     pub logs: &'a [(i32, LogOffsets)],
     pub policy: &'a ReadersPolicy,
@@ -41,13 +43,15 @@ pub struct PolledPositions<'a> {
 }
 
 impl PolledPositions<'_> {
-    fn groups_by_name(&self) -> BTreeMap<&Arc<str>, &Reader> {
-        let groups = self
-            .readers
-            .iter()
-            .filter(|reader| reader.kind == ReaderKind::Group);
-        groups.map(|group| (&group.name, group)).collect()
+    fn leader_epoch(&self, partition: i32) -> Option<i32> {
+        let found = self.metadata?.partitions.get(&partition)?;
+        Some(found.leader_epoch).filter(|epoch| *epoch >= 0)
     }
+}
+
+fn groups_by_name(readers: &[Reader]) -> BTreeMap<&Arc<str>, &Reader> {
+    let groups = readers.iter().filter(|reader| reader.kind == ReaderKind::Group);
+    groups.map(|group| (&group.name, group)).collect()
 }
 
 /// What has happened since the poll before.
@@ -69,6 +73,8 @@ pub struct LastPositions {
     starts: BTreeMap<i32, i64>,
     /// By partition, the last high watermark that is known.
     ends: BTreeMap<i32, i64>,
+    /// By partition, a leader epoch in or after which all positions were seen. A later leader may have cut the log below them.
+    epochs: BTreeMap<i32, i32>,
     /// The most partitions that a poll has shown.
     partitions: Option<i32>,
     /// When the last poll with every log began, ms.
@@ -82,12 +88,13 @@ pub struct LastPositions {
 impl LastPositions {
     /// Takes in a poll that hides no group.
     pub fn observe(&mut self, poll: PolledPositions<'_>) -> PositionNews {
-        let (shown, logs) = (poll.groups_by_name(), self.bounds_of(poll));
+        let (shown, logs) = (groups_by_name(poll.readers), self.bounds_of(poll));
         let (mut groups, mut news) = (std::mem::take(&mut self.groups), PositionNews::default());
         for name in shown.keys() {
             groups.entry(Arc::clone(name)).or_default();
         }
         groups.retain(|name, _| counts(name, poll.policy));
+        let mut has_skipped = false;
         for (name, group) in &mut groups {
             // The groups that have no name may all be there.
             let news = match **name == *OTHER_GROUPS {
@@ -95,7 +102,7 @@ impl LastPositions {
                 false => &mut news,
             };
             if group.source == Source::Check && !shown.contains_key(name) {
-                group.source = Source::Poll;
+                (group.source, has_skipped) = (Source::Poll, true);
             } else {
                 group.observe(
                     &self.group_poll(name, shown.get(name).copied(), poll, &logs),
@@ -105,7 +112,10 @@ impl LastPositions {
         }
         groups.retain(|_, group| !group.positions.is_empty());
         (self.groups, self.incomplete_since_ms) = (groups, None);
-        self.fold_excess();
+        self.fold_excess(|_, group| group.positions.values().any(KnownPosition::is_present));
+        self.epochs
+            .retain(|partition, _| has_skipped || !logs.contains_key(partition));
+        self.note_first_epochs(poll);
         for (partition, log) in logs {
             self.starts.insert(partition, log.start);
             self.ends.insert(partition, log.end);
@@ -126,8 +136,8 @@ impl LastPositions {
         // A commit cannot expire soon after it was made, and a deposed coordinator may show a group that was deleted.
         let since_ms = *self.incomplete_since_ms.get_or_insert(poll.now_ms);
         let takes_new_commits = poll.now_ms - since_ms >= stopped_after_ms(poll.offsets_retention_ms);
-        let logs = self.bounds_of(poll);
-        for (name, shown) in poll.groups_by_name() {
+        let (all_shown, logs) = (groups_by_name(poll.readers), self.bounds_of(poll));
+        for (&name, shown) in &all_shown {
             if counts(name, poll.policy) {
                 let mut group = self.groups.remove(name).unwrap_or_default();
                 let shown = self.group_poll(name, Some(shown), poll, &logs);
@@ -136,6 +146,10 @@ impl LastPositions {
                     .extend((!group.positions.is_empty()).then(|| (Arc::clone(name), group)));
             }
         }
+        if takes_new_commits {
+            self.fold_excess(|name, _| all_shown.contains_key(name));
+        }
+        self.note_first_epochs(poll);
     }
 
     /// Takes in a group that a check has seen before any poll has.
@@ -151,7 +165,41 @@ impl LastPositions {
             for (partition, log) in logs {
                 self.ends.entry(partition).or_insert(log.end);
             }
+            self.note_first_epochs(poll);
         }
+    }
+
+    fn note_first_epochs(&mut self, poll: PolledPositions<'_>) {
+        let topic = poll.metadata.filter(|_| !self.groups.is_empty());
+        for &partition in topic.iter().flat_map(|topic| topic.partitions.keys()) {
+            if let Some(epoch) = poll.leader_epoch(partition) {
+                self.epochs.entry(partition).or_insert(epoch);
+            }
+        }
+    }
+
+    /// By partition, the past epochs with a position whose commit `groups` lack. Only the end of such an epoch shows
+    /// whether the log was cut below that position.
+    pub fn past_epochs(
+        &self,
+        topic: &Arc<str>,
+        metadata: &TopicMetadata,
+        groups: &ClusterGroups,
+    ) -> BTreeMap<i32, i32> {
+        let past = |partition: &i32| {
+            let (epoch, now) = (*self.epochs.get(partition)?, metadata.partitions.get(partition)?);
+            (epoch < now.leader_epoch).then_some((*partition, epoch))
+        };
+        if self.epochs.keys().find_map(past).is_none() {
+            return BTreeMap::new();
+        }
+        let readers = groups.readers(topic, metadata.partitions.len());
+        let shown = groups_by_name(&readers);
+        let missing = self.positions().filter(|(name, partition, _)| {
+            let state = shown.get(name).map(|group| group.position(*partition).state);
+            state.and_then(Sighting::from_commit).is_none()
+        });
+        missing.filter_map(|(_, partition, _)| past(&partition)).collect()
     }
 
     /// Takes from a survey when retention reaches the groups that are gone.
@@ -170,7 +218,7 @@ impl LastPositions {
     /// The groups that count as gone on a topic of so many partitions, by a poll that is not taken in. Where that may
     /// hide groups, none goes with it.
     pub fn gone_in(&self, poll: PolledPositions<'_>, partitions: usize) -> Vec<Reader> {
-        let (shown, logs) = (poll.groups_by_name(), self.bounds_of(poll));
+        let (shown, logs) = (groups_by_name(poll.readers), self.bounds_of(poll));
         let gone = self.groups.iter().filter_map(|(name, group)| {
             let reader = shown.get(name).copied();
             let mut group = Some(group).filter(|group| !group.is_shown_by(reader))?.clone();
@@ -187,10 +235,20 @@ impl LastPositions {
 
     fn bounds_of(&self, poll: PolledPositions<'_>) -> BTreeMap<i32, LogBounds> {
         let bounds = |(partition, log): &(i32, LogOffsets)| {
+            let intact_end = match self.epochs.get(partition) {
+                Some(&epoch) if Some(epoch) < poll.leader_epoch(*partition) => {
+                    // Where the poll has not asked, any record may be a new one.
+                    let ends = poll.groups.past_epoch_ends.get(poll.topic);
+                    ends.and_then(|ends| ends.get(&(*partition, epoch)))
+                        .map_or(log.log_start, |end| log.log_start.max(*end))
+                }
+                _ => log.high_watermark,
+            };
             let bounds = LogBounds {
                 former_start: self.starts.get(partition).copied().unwrap_or(log.log_start),
                 start: log.log_start,
                 end: log.high_watermark,
+                intact_end: intact_end.min(log.high_watermark),
             };
             (*partition, bounds)
         };
@@ -215,11 +273,11 @@ impl LastPositions {
         }
     }
 
-    /// Beyond [`MAX_EXPIRED_COMMITS`], one position for each partition stands for the groups that are gone.
-    fn fold_excess(&mut self) {
+    /// Beyond [`MAX_EXPIRED_COMMITS`], one position for each partition stands for the groups that are out of view.
+    fn fold_excess(&mut self, is_in_view: impl Fn(&Arc<str>, &GroupMemory) -> bool) {
         let (mut count, mut others) = (0, self.groups.remove(OTHER_GROUPS).unwrap_or_default());
-        self.groups.retain(|_, group| {
-            if group.positions.values().any(KnownPosition::is_present) {
+        self.groups.retain(|name, group| {
+            if is_in_view(name, group) {
                 return true;
             }
             count += group.positions.len();

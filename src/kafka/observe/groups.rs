@@ -104,6 +104,8 @@ pub struct ClusterGroups {
     pub(super) epoch_commits: Vec<EpochCommit>,
     /// Commits at the very end of a past epoch. If one names the last record that was read, that record was cut off.
     pub(super) at_epoch_end: Vec<EpochCommit>,
+    /// By topic, partition and epoch, the ends of the past epochs in which groups that are now gone were seen.
+    pub(crate) past_epoch_ends: BTreeMap<Arc<str>, BTreeMap<(i32, i32), i64>>,
     lacks_barrier: bool,
     pub(super) lacks_epoch_ends: bool,
     /// The topics that streams groups restore their stores from.

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::declared::DeclaredByTopic;
 use super::settings::ClusterSettings;
 use super::snapshot::Snapshot;
-use super::state::ClusterState;
+use super::state::{ClusterState, Polled};
 use super::verdict_counts::VerdictCounts;
 use crate::apply::batching_client::BatchingClient;
 use crate::batcher::Batcher;
@@ -242,11 +242,11 @@ impl<S: PollScope> Observer<S> {
 
     async fn observe(&self, declared: DeclaredByTopic, is_wide: bool) -> StateOrError {
         let topics: BTreeSet<Arc<str>> = declared.keys().cloned().collect();
-        let mut state = if is_wide {
-            Box::pin(ClusterState::observe_all(&self.client, &topics)).await?
-        } else {
-            Box::pin(ClusterState::observe(&self.client, Some(&topics))).await?
+        let polled = match is_wide {
+            true => Polled::ExternalAnd(&topics),
+            false => Polled::Named(&topics),
         };
+        let mut state = Box::pin(ClusterState::read(&self.client, polled, &self.states)).await?;
         self.scope.confirm_cluster(&state.cluster.id).await?;
         state.verdicts = Arc::clone(&self.verdicts);
         let now_ms = self.clock.wall_ms();

@@ -23,6 +23,7 @@ use crate::client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, ListedOffset, OffsetAt, Term, TopicMetadata,
     TopicPartition,
 };
+use crate::topic::state::TopicStates;
 
 /// How often a poll is made before partitions whose leader changes under it count as unknown.
 const ATTEMPTS: usize = 3;
@@ -66,7 +67,12 @@ impl ClusterState {
         client: &impl ClusterClient,
         topics: Option<&BTreeSet<Arc<str>>>,
     ) -> Result<Self, ClusterError> {
-        Self::read(client, topics.map_or(Polled::Listed, Polled::Named)).await
+        Self::read(
+            client,
+            topics.map_or(Polled::Listed, Polled::Named),
+            &TopicStates::default(),
+        )
+        .await
     }
 
     /// Polls the cluster for all topics but the internal ones, and for `named`. Kafka leaves out of its list
@@ -78,10 +84,15 @@ impl ClusterState {
         client: &impl ClusterClient,
         named: &BTreeSet<Arc<str>>,
     ) -> Result<Self, ClusterError> {
-        Self::read(client, Polled::ExternalAnd(named)).await
+        Self::read(client, Polled::ExternalAnd(named), &TopicStates::default()).await
     }
 
-    pub(crate) async fn read(client: &impl ClusterClient, topics: Polled<'_>) -> Result<Self, ClusterError> {
+    /// It also asks whether logs were cut below the positions that are `remembered`.
+    pub(crate) async fn read(
+        client: &impl ClusterClient,
+        topics: Polled<'_>,
+        remembered: &TopicStates,
+    ) -> Result<Self, ClusterError> {
         let cluster = client.describe_cluster().await?;
         let memory = client.memory();
         let known = memory.and_then(|memory| memory.mirrors.sync_topics());
@@ -102,7 +113,7 @@ impl ClusterState {
                 ))
             );
             let mut logs = log_offsets(client, &before.topics).await;
-            let doubted = doubt_truncated(client, &before.topics, &mut groups, &mut logs, began);
+            let doubted = doubt_truncated(client, &before.topics, &mut groups, &mut logs, remembered, began);
             let mut sightings = Box::pin(doubted).await;
             let sync_topics = Some(before.sync_topics.keys().cloned().collect());
             let mut after = read_started(client, &cluster, topics, sync_topics).await?;

@@ -15,8 +15,9 @@ use uuid::Uuid;
 
 use super::groups::ClusterGroups;
 use super::outdated_epochs::SeenCommit;
-use super::state::{ClusterState, LogOffsets, is_unknown};
+use super::state::{ClusterState, LogOffsets, answered, is_unknown};
 use crate::client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
+use crate::topic::state::TopicStates;
 
 /// The most ends that are remembered; beyond that all are requested anew.
 const MAX_ENDS: usize = 100_000;
@@ -113,12 +114,18 @@ pub(super) async fn doubt_truncated(
     topics: &Answers<Arc<str>, TopicMetadata>,
     groups: &mut ClusterGroups,
     logs: &mut Answers<TopicPartition, LogOffsets>,
+    remembered: &TopicStates,
     began: Instant,
 ) -> Vec<SeenCommit> {
     let (mut commits, mut sightings) = (Vec::new(), Vec::new());
     let mut wanted: BTreeMap<TopicPartition, BTreeSet<PastEpoch>> = BTreeMap::new();
     for commit in std::mem::take(&mut groups.epoch_commits) {
-        let Some(mut past) = past_epoch(&commit, topics, logs) else {
+        let Some(mut past) = past_epoch(
+            &commit.partition,
+            (commit.leader_epoch, commit.offset),
+            topics,
+            logs,
+        ) else {
             continue;
         };
         let outdated = client.memory().map(|memory| &memory.outdated_epochs);
@@ -129,7 +136,16 @@ pub(super) async fn doubt_truncated(
         }
         commits.push((commit, past, made_in.is_some()));
     }
+    let of_gone = epochs_of_gone(remembered, topics, groups, logs);
+    for (partition, past) in &of_gone {
+        wanted.entry(partition.clone()).or_default().insert(*past);
+    }
     let ends = read_ends(client, wanted).await;
+    for (key, past) in of_gone {
+        let end = ends.get(&(key.clone(), past)).and_then(|end| *end.as_ref().ok()?);
+        let of_topic = groups.past_epoch_ends.entry(key.topic).or_default();
+        of_topic.insert((key.partition, past.epoch), end.unwrap_or(i64::MAX));
+    }
     for (commit, past, mut is_watched) in commits {
         let log = logs.get(&commit.partition).and_then(|log| log.as_ref().ok());
         let is_at_start = log.is_some_and(|log| log.log_start == commit.offset);
@@ -141,8 +157,6 @@ pub(super) async fn doubt_truncated(
                 groups.doubt_epoch(&commit);
                 is_watched = true;
             }
-            Some(Err(error)) if is_unsupported(error) => groups.lacks_epoch_ends = true,
-            Some(Err(error)) => _ = logs.insert(commit.partition.clone(), Err(error.clone())),
             _ => {}
         }
         sightings.extend(is_watched.then_some(SeenCommit {
@@ -152,23 +166,52 @@ pub(super) async fn doubt_truncated(
             made_in: past.epoch,
         }));
     }
+    for ((partition, _), end) in ends {
+        match end {
+            Err(error) if is_unsupported(&error) => groups.lacks_epoch_ends = true,
+            Err(error) => _ = logs.insert(partition, Err(error)),
+            Ok(_) => {}
+        }
+    }
     sightings
+}
+
+/// The past epochs of the `remembered` positions whose commits are gone.
+fn epochs_of_gone(
+    remembered: &TopicStates,
+    topics: &Answers<Arc<str>, TopicMetadata>,
+    groups: &ClusterGroups,
+    logs: &Answers<TopicPartition, LogOffsets>,
+) -> Vec<(TopicPartition, PastEpoch)> {
+    let (states, mut wanted) = (remembered.lock(), Vec::new());
+    for (topic, metadata) in answered(topics) {
+        let noted = states.get(&**topic).and_then(|state| state.noted.as_ref());
+        for (partition, epoch) in noted
+            .iter()
+            .flat_map(|noted| noted.positions.past_epochs(topic, metadata, groups))
+        {
+            let key = TopicPartition::new(topic, partition);
+            wanted.extend(past_epoch(&key, (epoch, i64::MAX), topics, logs).map(|past| (key, past)));
+        }
+    }
+    wanted
 }
 
 /// The epoch of a commit, if a later leader may have cut the log before a record that the commit passes or names.
 fn past_epoch(
-    commit: &EpochCommit,
+    key: &TopicPartition,
+    (epoch, offset): (i32, i64),
     topics: &Answers<Arc<str>, TopicMetadata>,
     logs: &Answers<TopicPartition, LogOffsets>,
 ) -> Option<PastEpoch> {
-    let topic = topics.get(&commit.partition.topic)?.as_ref().ok()?;
-    let current_epoch = topic.partitions.get(&commit.partition.partition)?.leader_epoch;
-    let log = logs.get(&commit.partition)?.as_ref().ok()?;
-    (commit.leader_epoch < current_epoch && commit.offset >= log.log_start).then_some(PastEpoch {
+    let topic = topics.get(&key.topic)?.as_ref().ok()?;
+    let current_epoch = topic.partitions.get(&key.partition)?.leader_epoch;
+    let log = logs.get(key)?.as_ref().ok()?;
+    (epoch < current_epoch && offset >= log.log_start).then_some(PastEpoch {
         topic_id: topic.id,
-        partition: commit.partition.partition,
+        partition: key.partition,
         current_epoch,
-        epoch: commit.leader_epoch,
+        epoch,
     })
 }
 

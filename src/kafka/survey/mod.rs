@@ -163,7 +163,11 @@ impl Surveyor {
             .topics
             .as_ref()
             .map_or(Polled::ExternalAnd(&none), Polled::Named);
-        let mut state = Box::pin(ClusterState::settled(|| ClusterState::read(client, topics))).await?;
+        let nothing = Default::default();
+        let mut state = Box::pin(ClusterState::settled(|| {
+            ClusterState::read(client, topics, &nothing)
+        }))
+        .await?;
         let polled_at = Instant::now();
         for topic in request.topics.iter().flatten() {
             match state.topics.get(topic) {

@@ -39,8 +39,6 @@ pub struct Position {
     is_stored_as_idle: bool,
     /// Whether this manager has seen the last commit.
     is_in_memory: bool,
-    /// When its log was last cut below its commit. A poll that was under way may not have seen that.
-    cut_ms: i64,
     /// The commits that its log was cut below. Each is in doubt also when the group commits it again.
     doubted: Vec<i64>,
     /// Whether its commit is one of those, or it has none.
@@ -229,13 +227,6 @@ impl Positions {
         }
     }
 
-    /// A group that expires from now on counts only if it is stored ("Unstored commit").
-    pub fn forget_unstored(&mut self) {
-        for position in self.0.values_mut() {
-            position.is_in_memory &= matches!(position.now(), Progress::Expired(_));
-        }
-    }
-
     /// Nothing is remembered of a group while it is ignored.
     pub fn forget_group(&mut self, group: &str, now_ms: i64) {
         if let Some(position) = self.0.get_mut(group) {
@@ -251,11 +242,10 @@ impl Positions {
         self.0.values_mut().for_each(|position| position.stir(now_ms));
         for (group, commit) in beyond {
             let position = self.0.get_mut(group).unwrap();
-            // What is remembered has no epoch, so a poll has to see the cut before the commit expires.
-            (position.is_unknown, position.cut_ms) = (true, now_ms);
-            position.forget_polls();
+            position.is_unknown = true;
             position.doubted.push(commit.offset);
             if commit.epoch.is_none() {
+                position.forget_polls();
                 position.history.push((now_ms, Progress::Misled));
             }
         }
@@ -268,7 +258,7 @@ impl Positions {
             let Some(&(_, progress)) = position
                 .history
                 .last()
-                .filter(|(at_ms, _)| position.cut_ms.max(*at_ms) < poll.began_ms)
+                .filter(|(at_ms, _)| *at_ms < poll.began_ms)
             else {
                 continue;
             };

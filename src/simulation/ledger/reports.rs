@@ -324,9 +324,8 @@ impl Debt {
 }
 
 impl Ledger {
-    /// No manager polls the topic any more, so the next one has only what is stored, as after a restart.
+    /// The topic has lost its Topic, so a later report may rest on what is stored, as after a restart.
     pub fn forget_polls(&mut self) {
-        self.positions.iter_mut().for_each(Positions::forget_unstored);
         self.reports.polls.clear();
     }
 

@@ -2145,6 +2145,12 @@ spec:
                       - name
                       type: object
                     type: array
+                  leaderEpochs:
+                    description: By partition, the leader epoch in which those positions were seen, or -1.
+                    items:
+                      format: int32
+                      type: integer
+                    type: array
                   logEnds:
                     description: With declared readers, where the logs ended at some moments, the earliest first.
                     items:

@@ -294,12 +294,13 @@ impl GroupMemory {
         })
     }
 
-    /// Makes it count wherever `other` does as a group that is gone.
+    /// Makes it count as a group that is gone wherever `other` counts.
     pub fn stand_for(&mut self, other: &Self) {
         for (partition, position) in &other.positions {
-            let KnownPosition::Gone { next, .. } = position else {
+            if matches!(position, KnownPosition::Released { .. }) {
                 continue;
-            };
+            }
+            let next = position.next(Reading::NextOffset);
             let own = self
                 .positions
                 .get(partition)

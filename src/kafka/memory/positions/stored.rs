@@ -27,7 +27,7 @@ const SPREAD_BYTES: usize = 24;
 /// and partitions.
 const MOST_GROUP_BYTES: usize = 20 << 10;
 const GROUP_BYTES: usize = 28;
-/// The partitions that have bounds. On the others, a group that vanishes unseen may have been anywhere.
+/// The partitions that have bounds and a leader epoch. On the others, a group that vanishes unseen may have been anywhere.
 const MOST_BOUNDED: usize = 1_500;
 /// The most commits that are recalled. Anybody may have edited what is stored.
 const MOST_RECALLED: usize = 2_000_000;
@@ -57,6 +57,7 @@ pub struct StoredPositions {
     pub bounds: Vec<PositionBounds>,
     pub times: Vec<GroupTimes>,
     pub partitions: Option<i32>,
+    pub leader_epochs: Vec<i32>,
 }
 
 impl StoredPositions {
@@ -129,6 +130,10 @@ impl LastPositions {
             .filter(|_| is_whole)
             .map(|last| last.saturating_add(1));
         self.partitions = self.partitions.or(stored.partitions).or(followed);
+        for (partition, &epoch) in (0..).zip(&stored.leader_epochs).filter(|(_, epoch)| **epoch >= 0) {
+            let earliest = self.epochs.entry(partition).or_insert(epoch);
+            *earliest = epoch.min(*earliest);
+        }
         for (name, group) in groups {
             self.groups.entry(Arc::from(name)).or_insert(group);
         }
@@ -152,6 +157,8 @@ impl LastPositions {
             }
             times.extend((needed.len() > count).then(|| group.times(name)).flatten());
         }
+        let partitions = 0..=needed.iter().map(|row| row.partition).max().unwrap_or(-1);
+        let epochs = partitions.map(|partition| self.epochs.get(&partition).copied().unwrap_or(-1));
         let (exact, bounds) = fit(needed, released);
         // A status can only say when a group was last seen if that is stored.
         times.sort_by_key(|times| times.last_seen_ms.is_none());
@@ -167,6 +174,7 @@ impl LastPositions {
             exact,
             bounds,
             times,
+            leader_epochs: epochs.take(MOST_BOUNDED).collect(),
         }
     }
 

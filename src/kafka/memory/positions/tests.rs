@@ -1,3 +1,5 @@
+use std::sync::LazyLock;
+
 use tidemark_core::contract::IgnoredReader;
 use tidemark_core::remembered::{CommitState, Remembered, RememberedPosition};
 use tidemark_core::retention::PositionState;
@@ -15,23 +17,33 @@ fn all_expired(known: &mut LastPositions) -> &mut LastPositions {
     known
 }
 
-/// A poll on this day, with `billing` at `position` or gone.
-fn poll(known: &mut LastPositions, day: i64, position: Option<i64>, log: Range<i64>) -> PositionNews {
-    let billing = position.map(|offset| Reader::group("billing", [PositionState::At(offset)]));
+fn logs(partitions: i32, log: Range<i64>) -> Vec<(i32, LogOffsets)> {
     let log = LogOffsets {
         log_start: log.start,
         high_watermark: log.end,
     };
-    all_expired(known).observe(PolledPositions {
-        groups: &ClusterGroups::default(),
+    (0..partitions).map(|partition| (partition, log)).collect()
+}
+
+fn on_day<'a>(day: i64, readers: &'a [Reader], logs: &'a [(i32, LogOffsets)]) -> PolledPositions<'a> {
+    static DEFAULTS: LazyLock<(ClusterGroups, ReadersPolicy)> = LazyLock::new(Default::default);
+    PolledPositions {
+        groups: &DEFAULTS.0,
+        policy: &DEFAULTS.1,
         topic: "orders",
-        readers: billing.as_slice(),
-        logs: &[(0, log)],
-        policy: &ReadersPolicy::default(),
+        metadata: None,
+        readers,
+        logs,
         offsets_retention_ms: Some(7 * DAY),
         has_all_since_ms: Some(day * DAY),
         now_ms: day * DAY,
-    })
+    }
+}
+
+/// A poll on this day, with `billing` at `position` or gone.
+fn poll(known: &mut LastPositions, day: i64, position: Option<i64>, log: Range<i64>) -> PositionNews {
+    let billing = position.map(|offset| Reader::group("billing", [PositionState::At(offset)]));
+    all_expired(known).observe(on_day(day, billing.as_slice(), &logs(1, log)))
 }
 
 /// The positions that count otherwise than a poll shows them.
@@ -111,11 +123,13 @@ fn stored(known: &LastPositions) -> Remembered {
         bounds,
         times,
         partitions,
+        leader_epochs,
     } = known.to_store(&ReadersPolicy::default(), |_| true);
     Remembered {
         positions: exact,
         position_bounds: bounds,
         group_times: times,
+        leader_epochs,
         partitions,
         ..Remembered::default()
     }
@@ -134,19 +148,10 @@ fn poll_wide(
     partitions: i32,
     log: Range<i64>,
 ) -> PositionNews {
-    let log = LogOffsets {
-        log_start: log.start,
-        high_watermark: log.end,
-    };
     all_expired(known).observe(PolledPositions {
-        groups: &ClusterGroups::default(),
-        topic: "orders",
-        readers,
-        logs: &Vec::from_iter((0..partitions).map(|partition| (partition, log))),
-        policy: &ReadersPolicy::default(),
         offsets_retention_ms: None,
         has_all_since_ms: None,
-        now_ms: 0,
+        ..on_day(0, readers, &logs(partitions, log))
     })
 }
 
@@ -373,15 +378,7 @@ fn a_commit_that_goes_while_its_group_stays_has_vanished() {
 #[test]
 fn a_commit_is_not_young_because_its_group_was_ignored_until_now() {
     let mut known = LastPositions::default();
-    let log = LogOffsets {
-        log_start: 0,
-        high_watermark: 10,
-    };
     known.observe(PolledPositions {
-        groups: &ClusterGroups::default(),
-        topic: "orders",
-        readers: &[group_at("billing", 4, 1)],
-        logs: &[(0, log)],
         policy: &ReadersPolicy {
             ignored: vec![IgnoredReader {
                 group: "billing".to_owned(),
@@ -389,9 +386,7 @@ fn a_commit_is_not_young_because_its_group_was_ignored_until_now() {
             }],
             ..ReadersPolicy::default()
         },
-        offsets_retention_ms: Some(7 * DAY),
-        has_all_since_ms: Some(5 * DAY),
-        now_ms: 5 * DAY,
+        ..on_day(5, &[group_at("billing", 4, 1)], &logs(1, 0..10))
     });
     poll(&mut known, 5, Some(4), 0..10);
     poll(&mut known, 7, None, 0..10);
@@ -438,20 +433,12 @@ fn a_vanished_group_that_commits_what_it_has_read_keeps_the_first_record_of_all(
         commit_last_read: vec!["billing".to_owned()],
         ..ReadersPolicy::default()
     };
-    let log = LogOffsets {
-        log_start: 0,
-        high_watermark: 10,
-    };
     let poll = |known: &mut LastPositions, readers: &[Reader]| {
         known.observe(PolledPositions {
-            groups: &ClusterGroups::default(),
-            topic: "orders",
-            readers,
-            logs: &[(0, log), (1, log)],
             policy: &policy,
             offsets_retention_ms: None,
             has_all_since_ms: None,
-            now_ms: 0,
+            ..on_day(0, readers, &logs(2, 0..10))
         })
     };
     for state in [PositionState::Assigned, PositionState::BeyondEpoch(8)] {
@@ -525,4 +512,14 @@ fn a_stored_commit_time_shows_a_deletion_only_of_a_group_that_this_process_has_s
         poll(&mut known, 2, None, 0..10);
         assert_eq!(held_at(&known), held);
     }
+}
+
+#[test]
+fn incomplete_polls_fold_the_groups_that_are_too_many() {
+    let (mut known, logs) = (LastPositions::default(), logs(1_000, 0..900));
+    let groups = Vec::from_iter((100..310).map(|n| group_at(&format!("job-{n}"), 400 - n, 1_000)));
+    for (day, readers) in [(0, &[][..]), (1, &groups), (2, &[])] {
+        known.widen(on_day(day, readers, &logs));
+    }
+    assert_eq!((known.groups.len(), held_at(&known)), (201, Some(91)));
 }
