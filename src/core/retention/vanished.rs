@@ -56,7 +56,7 @@ impl fmt::Display for VanishedGroup<'_> {
         write!(
             formatter,
             "group {} vanished with up to {} unread records of topic {topic}: {cause}. Its last positions, each a \
-             line of a file for kafka-consumer-groups.sh --reset-offsets --from-file:",
+             line of a file for kafka-consumer-groups.sh --group GROUP --reset-offsets --execute --from-file:",
             text::name(self.group),
             self.unread(),
         )?;

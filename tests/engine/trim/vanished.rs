@@ -51,7 +51,7 @@ async fn trim_waits_for_an_expired_group_until_the_ceiling_takes_its_next_record
         vanished.starts_with("group billing vanished with up to 75 unread records"),
         "{vanished}"
     );
-    assert!(vanished.ends_with("--from-file: t,0,25"), "{vanished}");
+    assert!(vanished.ends_with("--execute --from-file: t,0,25"), "{vanished}");
     scene.restart(|_| {}).await;
     assert_eq!(after_pass(&scene).await, (20, Reason::KeptForReader));
     let kept = metric(
