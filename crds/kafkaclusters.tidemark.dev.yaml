@@ -887,6 +887,13 @@ spec:
                   Topic needs spec.adopt to take it over.
                 type: object
                 x-kubernetes-map-type: atomic
+              topicReaders:
+                description: >-
+                  By topic, the positions of stopped and expired groups, which its next Topic
+                  takes over.
+                type: object
+                x-kubernetes-map-type: atomic
+                x-kubernetes-preserve-unknown-fields: true
             type: object
         required:
         - spec

@@ -313,24 +313,10 @@ pub fn partition_decrease(declared: i32, count: i32) -> Option<NotApplied> {
 
 #[cfg(test)]
 mod tests {
-    use tidemark_core::retention::Rules;
-
     use super::*;
+    use crate::check::bounds::tests::settings;
 
     const HOUR: i64 = 3_600_000;
-
-    fn settings(retention_ms: i64, retention_bytes: i64) -> ReplicaSettings {
-        ReplicaSettings {
-            rules: Rules {
-                retention_ms,
-                retention_bytes,
-                ..Rules::default()
-            },
-            compact: false,
-            log_append_time: false,
-            remote: false,
-        }
-    }
 
     fn lowering(before: ReplicaSettings, after: ReplicaSettings) -> Option<Lowering> {
         Lowering::of(&[(before, after)])

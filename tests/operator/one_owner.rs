@@ -7,7 +7,7 @@ use crate::running::{
     ready, topic,
 };
 use crate::support::kafka::Kafka;
-use crate::support::kcat::produce;
+use crate::support::kcat::{kcat, produce};
 use crate::support::kube::KubeApi;
 use crate::support::process::Start;
 use crate::support::tidemark::binary;
@@ -76,10 +76,13 @@ impl Site {
     }
 
     fn commit(&self, topic: &str, offset: &str) {
-        let line = format!(
-            "--bootstrap-server {} --group billing --topic {topic} --reset-offsets --execute --to-offset {offset}",
-            self.kafka.bootstrap()
-        );
+        self.groups(&format!(
+            "--group billing --topic {topic} --reset-offsets --execute --to-offset {offset}"
+        ));
+    }
+
+    fn groups(&self, arguments: &str) {
+        let line = format!("--bootstrap-server {} {arguments}", self.kafka.bootstrap());
         self.kafka.tool(
             "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
             line.split(' '),
@@ -119,6 +122,7 @@ fn a_topic_has_one_owner_and_its_deletion_a_visible_end() {
         site.status("old")["overdueDeletions"].is_null()
     });
     a_min_age_is_compared_across_a_restart(&mut site);
+    a_gone_group_outlasts_its_topics(&mut site);
     a_deleted_cluster_reports_its_pending_deletions(&site);
     old_crds_lift_no_block(&mut site);
 }
@@ -284,6 +288,45 @@ fn a_min_age_is_compared_across_a_restart(site: &mut Site) {
         assert!(event(kube, name, "MinAgeWeakened").contains("5d"));
         ready(kube, name, "True/Applied");
     }
+}
+
+/// A group that is deleted while no operator runs looks as if its offsets had expired.
+fn a_gone_group_outlasts_its_topics(site: &mut Site) {
+    let kube = &site.kube;
+    let spec = |limit: &str| {
+        format!(
+            "{{clusterRef: {{name: new}}, readers: {{whenNone: Allow}}, config: {{retention.ms: {limit}}}}}"
+        )
+    };
+    let is_stored_as = |site: &Site, state: &str| {
+        site.status("new")["topicReaders"]["kept"]["positions"][0]["standing"] == state
+    };
+    apply(kube, "kept", &spec("7d"));
+    ready(kube, "kept", "True/Applied");
+    delete(kube, "kept");
+    gone(kube, "kept");
+    produce(site.kafka.bootstrap(), "kept", 0, &["a", "b"].map(str::to_owned));
+    let read = "-G slow -X auto.offset.reset=earliest -c 1 kept";
+    kcat(site.kafka.bootstrap(), read.split(' ')).run();
+    until("the position to be stored", TIMEOUT, || {
+        is_stored_as(site, "Committed")
+    });
+    site.operator.kill();
+    site.groups("--delete --group slow");
+    // The second time, the Topic goes with its status while no operator runs.
+    for _ in 0..2 {
+        apply(kube, "kept", &spec("1s"));
+        site.operator.start_again();
+        let status = site.until_in(NAMESPACE, "kept", "False/SlowReader");
+        assert!(status.contains("group slow is gone"), "{status}");
+        until("the gone group to be copied", TIMEOUT, || {
+            is_stored_as(site, "Vanished")
+        });
+        site.operator.kill();
+        delete(kube, "kept");
+        gone(kube, "kept");
+    }
+    site.operator.start_again();
 }
 
 fn a_deleted_cluster_reports_its_pending_deletions(site: &Site) {

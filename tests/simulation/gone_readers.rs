@@ -138,8 +138,10 @@ fn a_commit_that_comes_and_expires_during_incomplete_polls_counts() {
 
 #[test]
 fn a_group_that_expires_between_two_topics_counts_where_it_stopped() {
-    for position in [2, 10] {
+    for (former, position, restarts) in [(10, 2, false), (10, 2, true), (2, 10, false), (2, 10, true)] {
         play(10, async |simulation| {
+            commit(simulation, "slow", former);
+            settle(simulation).await;
             simulation.retain(ORDERS);
             simulation.delete(ORDERS);
             settle(simulation).await;
@@ -148,6 +150,9 @@ fn a_group_that_expires_between_two_topics_counts_where_it_stopped() {
             skip(simulation, 7 * DAY_MS).await;
             expire(simulation, "slow");
             settle(simulation).await;
+            if restarts {
+                simulation.restart();
+            }
             declare(simulation, LOWERED).await;
             simulation.restart();
             settle(simulation).await;

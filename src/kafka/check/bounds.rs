@@ -256,4 +256,4 @@ impl ReaderCheck {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

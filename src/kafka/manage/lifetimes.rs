@@ -206,11 +206,24 @@ impl TrimController<'_> {
         (due != *stored).then_some(due)
     }
 
-    /// Stores what is remembered of the topics of Topics. What fails is tried again with the next poll.
+    /// The same for the record of a topic. What is remembered of a watched one is stored by its resource.
+    fn to_record(&self, topic: &str, managed: &TopicRecord) -> Option<Remembered> {
+        if managed.lifecycle.guarded_for().is_some() {
+            return self.to_remember(topic, managed);
+        }
+        managed.lifecycle.former_owner()?;
+        let (states, now_ms) = (self.cluster.states(), self.cluster.now_ms());
+        let known = states.part(topic, |state| state.readers.as_deref_mut());
+        let mut known = known.filter(|known| known.is_retained())?;
+        let due = known.due(&managed.remembered, &managed.readers, false, now_ms);
+        (due != managed.remembered).then_some(due)
+    }
+
+    /// Stores what is remembered of the topics of present and former Topics. What fails is tried again with the next poll.
     pub async fn store(&self, topics: &PolledTopics) {
         let mut stores = Vec::new();
         for (topic, managed) in topics {
-            if managed.lifecycle.guarded_for().is_some() && self.to_remember(topic, managed).is_some() {
+            if self.to_record(topic, managed).is_some() {
                 stores.push(async move {
                     if let Some(_lock) = self.cluster.try_lock(topic) {
                         Box::pin(self.store_topic(topic)).await;
@@ -224,9 +237,7 @@ impl TrimController<'_> {
     /// Stores what is due of a topic whose lock is held.
     pub async fn store_topic(&self, topic: &str) {
         let mut managed = self.cluster.topics().record(topic);
-        if managed.lifecycle.guarded_for().is_some()
-            && let Some(remembered) = self.to_remember(topic, &managed)
-        {
+        if let Some(remembered) = self.to_record(topic, &managed) {
             managed.remembered = remembered;
             if let Err(error) = self.cluster.topics().store(topic, &managed).await {
                 tracing::warn!(topic, %error, "cannot store the positions of the readers of a topic");

@@ -85,8 +85,7 @@ impl TrimController<'_> {
             }
             let has_resource = managed.lifecycle.guarded_for().is_some()
                 || declared.watched.lock().readers.contains_key(topic);
-            // A retained topic without stored positions may still get those of its Topic.
-            let stored = Some(&managed.remembered).filter(|stored| has_resource || stored.topic_id.is_some());
+            let stored = has_resource.then_some(&managed.remembered);
             let doubt = stored.and_then(|stored| stored.clock_doubted_until_ms);
             let is_recalled = || {
                 states.read(topic, |state| {
@@ -111,7 +110,7 @@ impl TrimController<'_> {
                 let known = state.readers.get_or_insert_default();
                 let news = match is_guarded {
                     true => known.observe(poll),
-                    false => known.observe_unguarded(poll),
+                    false => known.observe_retained(poll, &managed.remembered),
                 };
                 if clock_doubt.is_none() && !now.state.groups.may_hide_groups() {
                     known.expire(poll.ended_ms);

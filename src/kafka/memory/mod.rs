@@ -63,11 +63,20 @@ pub struct TopicMemory {
     partitions: usize,
     arrivals: Arrivals,
     purges: Option<Box<TopicPurges>>,
-    /// Whether what was stored of it is in here.
-    is_recalled: bool,
+    recalled: Recalled,
     /// The hash of what was last seen to be stored, and since when, ms.
     stored: Option<(u64, i64)>,
     offsets_retention_ms: Option<i64>,
+}
+
+/// Which stored positions a memory has taken in.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Recalled {
+    #[default]
+    Nothing,
+    /// The topic has no resource, and the next one may bring further positions.
+    Retained,
+    Resource,
 }
 
 /// A poll, and what is declared of one of its topics.
@@ -155,7 +164,6 @@ impl TopicMemory {
     }
 
     fn recall(&mut self, stored: &Remembered, policy: &ReadersPolicy) {
-        self.is_recalled = true;
         let id = stored.topic_id.as_ref();
         if let Some(id) = id.filter(|id| self.topic_id.is_empty() || self.topic_id == **id) {
             self.topic_id.clone_from(id);
@@ -170,12 +178,20 @@ impl TopicMemory {
     }
 
     pub fn is_recalled(&self) -> bool {
-        self.is_recalled
+        self.recalled == Recalled::Resource
+    }
+
+    pub fn is_retained(&self) -> bool {
+        self.recalled == Recalled::Retained
     }
 
     /// Whether nothing of `stored` is still to be recalled.
     pub fn includes(&self, stored: &Remembered) -> bool {
-        self.is_recalled || stored.topic_id.is_none()
+        let has_all = || {
+            let is_known = |one: &UncommittedReader| self.uncommitted.contains(one.kind, &one.name);
+            self.positions.has_groups_of(stored) && stored.uncommitted.iter().all(is_known)
+        };
+        self.is_recalled() || stored.topic_id.is_none() || (self.recalled == Recalled::Retained && has_all())
     }
 
     /// The id that the topic had at the last poll.
@@ -189,7 +205,7 @@ impl TopicMemory {
         // A broker that lags may have an earlier topic of this name, or none yet.
         let is_confirmed = !state.groups.is_unconfirmed();
         let id = state.metadata(topic).map(|metadata| format_id(metadata.id));
-        if let Some(stored) = poll.stored.filter(|_| !self.is_recalled) {
+        if let Some(stored) = poll.stored.filter(|_| !self.is_recalled()) {
             let ids = stored.declared_topic_id.as_ref().zip(id.as_ref());
             // With stored positions the loss is reported in figures.
             if is_confirmed && ids.is_some_and(|(was, is)| was != is) && !stored.has_positions() {
@@ -199,7 +215,10 @@ impl TopicMemory {
                 );
                 news.events.push(lost_with_topic(message, &[]));
             }
-            self.recall(stored, poll.policy);
+            if !self.includes(stored) {
+                self.recall(stored, poll.policy);
+            }
+            self.recalled = Recalled::Resource;
         }
         let is_deleted = state.topics.contains_key(topic) && state.lacks(topic);
         if is_confirmed && (is_deleted || id.as_ref().is_some_and(|id| *id != self.topic_id)) {
@@ -219,8 +238,11 @@ impl TopicMemory {
     }
 
     /// Takes in a poll of a topic that waits for its next Topic. Nothing guards it, so no deletion is reported.
-    pub fn observe_unguarded(&mut self, poll: PolledTopic<'_>) -> TopicNews {
-        self.purges = None;
+    pub fn observe_retained(&mut self, poll: PolledTopic<'_>, stored: &Remembered) -> TopicNews {
+        if self.recalled == Recalled::Nothing {
+            self.recall(stored, poll.policy);
+        }
+        (self.recalled, self.purges) = (Recalled::Retained, None);
         let mut events = self.observe(poll).events;
         events.retain(|event| event.kind == EventKind::ReaderVanished);
         TopicNews {
@@ -367,7 +389,7 @@ impl TopicMemory {
     /// Starts over, and reports what the groups had not read of the topic. They may have read on since the last poll.
     pub fn end(&mut self, topic: &str, policy: &ReadersPolicy, by: DeletedBy, news: &mut TopicNews) {
         let mut former = std::mem::take(self);
-        (self.is_recalled, self.stored) = (former.is_recalled, former.stored);
+        (self.recalled, self.stored) = (former.recalled, former.stored);
         self.offsets_retention_ms = former.offsets_retention_ms;
         if by == DeletedBy::Tidemark {
             Arc::make_mut(&mut former.positions).keep_gone();

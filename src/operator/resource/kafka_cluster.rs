@@ -318,6 +318,10 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
     pub topic_min_ages: BTreeMap<String, i64>,
+    /// By topic, the positions of stopped and expired groups, which its next Topic takes over.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "schema::any_object", extend("x-kubernetes-map-type" = "atomic"))]
+    pub topic_readers: BTreeMap<String, Value>,
     /// By topic, the deletions of Topics with spec.deletionDelay that are still to come. If an entry is lost,
     /// its topic is kept.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -11,7 +11,7 @@ const HOUR: i64 = 60 * MINUTE;
 const DAY: i64 = 24 * HOUR;
 const MIB: i64 = 1 << 20;
 
-fn settings(retention_ms: i64, retention_bytes: i64) -> ReplicaSettings {
+pub fn settings(retention_ms: i64, retention_bytes: i64) -> ReplicaSettings {
     ReplicaSettings {
         rules: Rules {
             retention_ms,

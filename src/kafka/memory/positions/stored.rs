@@ -139,6 +139,12 @@ impl LastPositions {
         }
     }
 
+    pub fn has_groups_of(&self, stored: &Remembered) -> bool {
+        stored_rows(stored)
+            .take(MOST_RECALLED)
+            .all(|row| self.contains(row.group))
+    }
+
     /// What is worth storing, sorted by group and partition. A group that reads on is stored only if it `is_wanted`.
     pub fn to_store(&self, policy: &ReadersPolicy, is_wanted: impl Fn(&str) -> bool) -> StoredPositions {
         let (mut needed, mut released, mut times) = (Vec::new(), Vec::new(), Vec::new());

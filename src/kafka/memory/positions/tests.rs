@@ -4,7 +4,6 @@ use tidemark_core::contract::IgnoredReader;
 use tidemark_core::remembered::{CommitState, Remembered, RememberedPosition};
 use tidemark_core::retention::PositionState;
 
-use super::stored::StoredPositions;
 use super::*;
 
 const DAY: i64 = 86_400_000;
@@ -118,19 +117,13 @@ fn a_commit_beyond_the_end_stays_unknown_until_the_next() {
 }
 
 fn stored(known: &LastPositions) -> Remembered {
-    let StoredPositions {
-        exact,
-        bounds,
-        times,
-        partitions,
-        leader_epochs,
-    } = known.to_store(&ReadersPolicy::default(), |_| true);
+    let all = known.to_store(&ReadersPolicy::default(), |_| true);
     Remembered {
-        positions: exact,
-        position_bounds: bounds,
-        group_times: times,
-        leader_epochs,
-        partitions,
+        positions: all.exact,
+        position_bounds: all.bounds,
+        group_times: all.times,
+        leader_epochs: all.leader_epochs,
+        partitions: all.partitions,
         ..Remembered::default()
     }
 }

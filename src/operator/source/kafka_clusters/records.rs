@@ -188,7 +188,8 @@ impl DurableTopics for StatusRecords {
         async move {
             let deletion = after.and_then(pending_deletions::stored);
             // A release also takes back a record whose write has failed and was made.
-            let is_release = after.is_some_and(|managed| managed.guarded_for().is_none());
+            let is_retained = |managed: &ManagedTopic| managed.guarded_for().is_none();
+            let is_release = after.is_some_and(is_retained) && !before.is_some_and(is_retained);
             if is_release || deletion != before.and_then(pending_deletions::stored) {
                 let updated = self
                     .status

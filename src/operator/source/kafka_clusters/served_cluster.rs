@@ -6,6 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use kube::ResourceExt as _;
 use parking_lot::Mutex;
+use serde_json::{Value, json};
 use tidemark_core::contract::{
     DeclaredReader, DesiredTopic, Outcome, Owner, PendingChange, ReadersPolicy, Verdict,
 };
@@ -36,6 +37,8 @@ const AT_ONCE: usize = 32;
 const MOST_OWNER_BYTES: usize = 512 << 10;
 /// The names in `status.topicMinAges` have at most this many bytes.
 const MAX_MIN_AGE_BYTES: usize = 64 << 10;
+/// `status.topicReaders` has at most this many bytes.
+const MAX_READER_BYTES: usize = 256 << 10;
 
 /// A cluster that has topics of Topics.
 pub struct ServedCluster {
@@ -141,7 +144,7 @@ impl ServedCluster {
                 mirrored.entry(topic.topic_name().to_owned()).or_default(),
             );
             if known.owner.is_none() && !needs_adoption(known, &topic, &us) {
-                *known = recalled(&self.with_defaults(&topic), &us);
+                *known = succeeding(known, &self.with_defaults(&topic), &us);
             }
         }
         let managed = self.reconciler.storage().topics();
@@ -168,7 +171,10 @@ impl ServedCluster {
             None => !needs_adoption(&known, stored, &us),
         };
         if is_ours {
-            managed.recall(stored.topic_name(), recalled(&self.with_defaults(stored), &us));
+            managed.recall(
+                stored.topic_name(),
+                succeeding(&known, &self.with_defaults(stored), &us),
+            );
         }
     }
 
@@ -181,6 +187,23 @@ impl ServedCluster {
     /// Returns `status.topicMinAges`.
     pub(super) fn min_ages(&self) -> BTreeMap<String, i64> {
         self.fitting(MAX_MIN_AGE_BYTES, |managed| managed.last_min_age_ms(), |_| 0)
+    }
+
+    /// Returns `status.topicReaders`. A Topic stores its own, but may be deleted while no operator runs, so the groups
+    /// that the brokers have forgotten are copied.
+    pub(super) fn readers(&self) -> BTreeMap<String, Value> {
+        let readers = |ManagedTopic {
+                           owner,
+                           deletion_due_ms,
+                           remembered,
+                           ..
+                       }| {
+            let is_in_topic = owner.is_some() && remembered.declared_topic_id.is_some();
+            let is_needed = !is_in_topic || !remembered.vanished_groups().is_empty();
+            (is_needed && deletion_due_ms.is_none() && remembered.has_positions())
+                .then(|| json!(positions(remembered)))
+        };
+        self.fitting(MAX_READER_BYTES, readers, |value| value.to_string().len())
     }
 
     /// A value of each topic that has one. Where not all fit, the topics whose Topic is gone come first.
@@ -231,14 +254,7 @@ impl ServedCluster {
             Some(_) => first_owners.remove(name),
             None => first_owners.insert(name.to_owned(), created(topic)),
         };
-        let mut managed = recalled(topic, us);
-        if topic
-            .status
-            .as_ref()
-            .is_none_or(|status| status.remembered.is_none())
-        {
-            managed.remembered.min_age_ms = former.last_min_age_ms();
-        }
+        let mut managed = succeeding(&former, topic, us);
         managed.note = managed.note.or(former.note);
         if is_unreadable {
             // For an owner, any write of the stored fields would replace this one, and a corrected one would not be
@@ -295,6 +311,13 @@ pub(super) fn recorded(status: &KafkaClusterStatus, topic: &str) -> ManagedTopic
             .topic_owners
             .get(topic)
             .and_then(|owner| owner.split_once('/'));
+        let readers = status.topic_readers.get(topic).and_then(|stored| {
+            let read = serde_json::from_value(stored.clone());
+            read.inspect_err(
+                |error| tracing::warn!(topic, %error, "cannot read status.topicReaders of a KafkaCluster"),
+            )
+            .ok()
+        });
         ManagedTopic {
             retained_for: owner.map(|(namespace, name)| Owner {
                 uid: String::new(),
@@ -303,11 +326,38 @@ pub(super) fn recorded(status: &KafkaClusterStatus, topic: &str) -> ManagedTopic
             }),
             remembered: Remembered {
                 min_age_ms: status.topic_min_ages.get(topic).copied(),
-                ..Remembered::default()
+                ..readers.map(positions).unwrap_or_default()
             },
             ..ManagedTopic::default()
         }
     })
+}
+
+/// Keeps the positions of groups, which belong to a topic and not to its Topic.
+fn positions(all: Remembered) -> Remembered {
+    Remembered {
+        topic_id: all.topic_id,
+        positions: all.positions,
+        position_bounds: all.position_bounds,
+        partitions: all.partitions,
+        leader_epochs: all.leader_epochs,
+        group_times: all.group_times,
+        ..Remembered::default()
+    }
+}
+
+/// As [`recalled`]. A Topic that has stored nothing yet takes the positions and the `minAge` from the `former` record.
+fn succeeding(former: &ManagedTopic, topic: &Topic, us: &Owner) -> ManagedTopic {
+    let mut managed = recalled(topic, us);
+    if topic
+        .status
+        .as_ref()
+        .is_none_or(|status| status.remembered.is_none())
+    {
+        managed.remembered = positions(former.remembered.clone());
+        managed.remembered.min_age_ms = former.last_min_age_ms();
+    }
+    managed
 }
 
 /// The recorded owners first, then the oldest.

@@ -535,6 +535,7 @@ impl Worker {
         if let Some(served) = &self.served {
             status.topic_owners = served.owners();
             status.topic_min_ages = served.min_ages();
+            status.topic_readers = served.readers();
             status.overdue_deletions = served.overdue.lock().iter().take(MAX_OVERDUE).cloned().collect();
         }
         let updated = self.status.update(|written| {
