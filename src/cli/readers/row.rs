@@ -148,3 +148,21 @@ fn state(reader: &ReaderSurvey) -> Option<String> {
         },
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reader_is_not_at_risk_where_it_has_read_everything() {
+        let mut reader = ReaderSurvey::new(ReaderKind::Group, "billing", Vec::new());
+        reader.at_risk = true;
+        for (lag, at_risk) in [(Some(0), false), (Some(1), true), (None, true)] {
+            let position = PositionSurvey {
+                lag,
+                ..PositionSurvey::default()
+            };
+            assert_eq!(row("orders", &reader, &position).at_risk, at_risk, "{lag:?}");
+        }
+    }
+}
