@@ -96,7 +96,7 @@ pub(crate) fn remembered(object: &DynamicObject) -> Option<Remembered> {
     })
 }
 
-/// The edit that stores this. Positions take at most 184 KiB of the 256 KiB that annotations may have.
+/// The edit that stores this. Positions and their epochs take at most 201 KiB of the 256 KiB that annotations may have.
 pub(crate) fn remembering(remembered: Remembered) -> StatusEdit {
     let text = serde_json::to_string(&remembered).unwrap_or_default();
     StatusEdit {

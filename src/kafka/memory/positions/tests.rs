@@ -184,7 +184,7 @@ fn a_hundred_groups_on_a_thousand_partitions_take_little_space_and_none_is_forgo
     let mut known = restarted(&known);
     let news = poll_wide(&mut known, &groups[..99], 1_000, 0..end);
     assert_eq!((news.vanished.len(), news.bounded.len()), (1, 1));
-    assert!(serde_json::to_string(&stored(&known)).unwrap().len() < 70 << 10);
+    assert!(serde_json::to_string(&stored(&known)).unwrap().len() < 73 << 10);
     for (log_start, held) in [
         (0, Some(BASE)),
         (BASE + 9_900_000, Some(BASE + 9_900_000)),
