@@ -69,6 +69,7 @@ fn rare_histories_keep_the_guarantee() {
             585_034_277_286,
             "a deposed coordinator shows a group that has expired",
         ),
+        (806_586_380_337, "a fenced leader answers beside the last broker"),
         (861_934_067_693, "compaction is to end during a conflict"),
         (
             861_933_885_654,

@@ -13,7 +13,7 @@ use tidemark_core::telemetry::defences::Defence;
 use super::groups::{OFFSETS_TOPIC, coordinators};
 use super::settings::{MAX_TOPICS, SettingsByBroker, overrides, topic_resources};
 use super::snapshot::Snapshot;
-use super::state::{ClusterState, is_unknown};
+use super::state::{ClusterState, answered, is_unknown};
 use crate::client::{Answers, ClusterClient, ClusterDescription, ClusterError, Coordinators, TopicMetadata};
 
 /// Brokers hear of a change some milliseconds apart, so one that differs is asked once more after this pause.
@@ -55,7 +55,12 @@ impl Reported<'_> {
         silent: Option<i32>,
     ) -> Unconfirmed {
         let mut all = Unconfirmed::default();
-        if cluster.brokers.len() < 2 || Defence::Agreement.is_removed() {
+        // Beside a single broker there may be a fenced one, which still answers and names itself as a leader.
+        let is_listed = |id: i32| cluster.brokers.iter().any(|broker| broker.id == id);
+        let are_leaders_listed = answered(self.topics)
+            .flat_map(|(_, topic)| topic.terms())
+            .all(|(_, term)| term.is_none_or(|term| is_listed(term.leader)));
+        if (cluster.brokers.len() < 2 && are_leaders_listed) || Defence::Agreement.is_removed() {
             return all;
         }
         let mut names: BTreeSet<Arc<str>> = self.topics.keys().cloned().collect();
