@@ -1,5 +1,7 @@
 //! A blocked change stays blocked while its reader is away, and goes in for each positive reason.
-use tidemark_core::contract::{EventKind, OnLoss};
+use tidemark_core::contract::{EventKind, OnLoss, ReadersPolicy};
+use tidemark_core::retention::PositionState;
+use tidemark_kafka::ClusterState;
 use tidemark_simulation::cluster::{Health, ORDERS, TAIL};
 use tidemark_simulation::hidden::{Copied, MIRROR};
 use tidemark_simulation::history::crowd;
@@ -162,6 +164,35 @@ fn a_group_that_expires_between_two_topics_counts_where_it_stopped() {
             }
         });
     }
+}
+
+/// The status of a Topic from a backup knows `slow` on partition 0, and the manager knows it only on partition 1.
+#[test]
+fn a_restored_topic_adds_its_positions_to_those_that_were_followed() {
+    play(10, async |simulation| {
+        simulation.retain(ORDERS);
+        simulation.delete(ORDERS);
+        settle(simulation).await;
+        simulation.world().commit(&["slow".into()], 1, 0, false);
+        commit(simulation, "late", 4);
+        skip(simulation, 7 * DAY_MS).await;
+        expire(simulation, "late");
+        settle(simulation).await;
+
+        let storage = &simulation.manager().unwrap().storage;
+        let mut backup = storage.topics().get("orders").remembered;
+        backup
+            .positions
+            .retain(|one| one.group == "late" && one.partition == 0);
+        (backup.positions[0].group, backup.positions[0].offset) = ("slow".to_owned(), 2);
+        let mut state = ClusterState::observe(&simulation.client(), None).await.unwrap();
+        storage.recall(&mut state, "orders", &ReadersPolicy::default(), &backup);
+        let readers = state.readers(&"orders".into());
+        for (group, next) in [("slow", 2), ("late", 4)] {
+            let reader = readers.iter().find(|one| *one.name == *group).expect(group);
+            assert_eq!(reader.position(0).state, PositionState::Gone(next), "{group}");
+        }
+    });
 }
 
 /// The group stands at 8. An election keeps the log up to `kept`, and old records fill it again before any poll.

@@ -156,9 +156,13 @@ pub enum DeletedBy {
 }
 
 impl TopicMemory {
-    /// As a process that has not polled yet has it.
-    pub fn recalled(stored: &Remembered, policy: &ReadersPolicy) -> Self {
-        let mut memory = Self::default();
+    /// What counts until a poll takes `stored` in, with the readers that were `known` while the topic had no resource.
+    pub fn recalled(known: Option<&Self>, stored: &Remembered, policy: &ReadersPolicy) -> Self {
+        let (mut memory, id) = (Self::default(), stored.topic_id.as_deref());
+        if let Some(known) = known.filter(|known| known.is_retained() && known.topic_id() == id) {
+            memory.positions = Arc::clone(&known.positions);
+            memory.uncommitted = known.uncommitted.clone();
+        }
         memory.recall(stored, policy);
         memory
     }
@@ -187,11 +191,9 @@ impl TopicMemory {
 
     /// Whether nothing of `stored` is still to be recalled.
     pub fn includes(&self, stored: &Remembered) -> bool {
-        let has_all = || {
-            let is_known = |one: &UncommittedReader| self.uncommitted.contains(one.kind, &one.name);
-            self.positions.has_groups_of(stored) && stored.uncommitted.iter().all(is_known)
-        };
-        self.is_recalled() || stored.topic_id.is_none() || (self.recalled == Recalled::Retained && has_all())
+        let is_known = |one: &UncommittedReader| self.uncommitted.contains(one.kind, &one.name);
+        let has_all = || self.positions.includes(stored) && stored.uncommitted.iter().all(is_known);
+        self.is_recalled() || stored.topic_id.is_none() || (self.is_retained() && has_all())
     }
 
     /// The id that the topic had at the last poll.

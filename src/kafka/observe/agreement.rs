@@ -82,11 +82,8 @@ impl Reported<'_> {
                 Err(error) => all.coordinators = all.coordinators.or(Some(error)),
             }
         }
-        for (topic, _) in self
-            .topics
-            .iter()
-            .filter(|(_, ours)| witnesses < 2 && is_unknown(ours))
-        {
+        let missing = self.topics.iter().filter(|(_, ours)| is_unknown(ours));
+        for (topic, _) in missing.filter(|_| witnesses < 2) {
             let error =
                 ClusterError::Unsettled("one broker lacks the topic, and no other one answers".to_owned());
             all.topics.insert(Arc::clone(topic), error);

@@ -82,9 +82,9 @@ impl TopicState {
         policy: &ReadersPolicy,
         read: impl FnOnce(&TopicMemory) -> T,
     ) -> T {
-        match self.readers.as_ref().filter(|known| known.includes(stored)) {
-            Some(known) => read(known),
-            None => read(&TopicMemory::recalled(stored, policy)),
+        match self.readers.as_deref() {
+            Some(known) if known.includes(stored) => read(known),
+            known => read(&TopicMemory::recalled(known, stored, policy)),
         }
     }
 

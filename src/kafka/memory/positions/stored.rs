@@ -82,7 +82,7 @@ impl StoredPositions {
 }
 
 impl LastPositions {
-    /// Adds the stored groups of which nothing newer is known.
+    /// Adds the stored positions of which nothing newer is known.
     pub fn recall(&mut self, stored: &Remembered, policy: &ReadersPolicy) {
         let times = BTreeMap::from_iter(
             stored
@@ -134,15 +134,18 @@ impl LastPositions {
             let earliest = self.epochs.entry(partition).or_insert(epoch);
             *earliest = epoch.min(*earliest);
         }
-        for (name, group) in groups {
-            self.groups.entry(Arc::from(name)).or_insert(group);
+        for (name, mut group) in groups {
+            let mut positions = std::mem::take(&mut group.positions);
+            let known = self.groups.entry(Arc::from(name)).or_insert(group);
+            positions.append(&mut known.positions);
+            known.positions = positions;
         }
     }
 
-    pub fn has_groups_of(&self, stored: &Remembered) -> bool {
-        stored_rows(stored)
-            .take(MOST_RECALLED)
-            .all(|row| self.contains(row.group))
+    pub fn includes(&self, stored: &Remembered) -> bool {
+        let known = |row: Row<'_>| self.groups.get(row.group)?.positions.get(&row.partition);
+        let mut rows = stored_rows(stored).take(MOST_RECALLED);
+        rows.all(|row| row.state == CommitState::Released || known(row).is_some())
     }
 
     /// What is worth storing, sorted by group and partition. A group that reads on is stored only if it `is_wanted`.
