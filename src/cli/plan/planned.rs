@@ -156,8 +156,9 @@ impl Planned {
             ));
         }
         let readers = &self.verdict.readers;
-        let can_catch_up =
-            !readers.is_empty() && readers.iter().all(|reader| reader.kind != ReaderKind::Declared);
+        let can_catch_up = !readers.is_empty()
+            && !self.verdict.is_blocked_by_gone_reader()
+            && readers.iter().all(|reader| reader.kind != ReaderKind::Declared);
         if self.verdict.reason != Reason::SlowReader || !can_catch_up {
             return None;
         }

@@ -18,6 +18,15 @@ const MAX_NAMED: usize = 3;
 const MAX_NAME: usize = 48;
 const ONLY_PASSING: &str = "only mirrors, throw-away groups or consumers without a group";
 const FROM_START: &str = "reads from the log start at each restart (behindAtMost: -1)";
+const STILL_COUNTS: &str = "is gone and still counts";
+
+impl Verdict {
+    /// Whether its next steps are for a reader that is gone, which does not catch up by itself.
+    pub fn is_blocked_by_gone_reader(&self) -> bool {
+        let mut steps = self.explanation.next_steps.iter();
+        steps.any(|step| step.contains(STILL_COUNTS))
+    }
+}
 
 impl fmt::Display for Unknown {
     /// Why the position is unknown.
@@ -258,7 +267,7 @@ impl GuardVerdict {
             .filter(|_| self.decision != Decision::Apply)
         {
             verdict.add_next_step(&format!(
-                "The {} {} is gone and still counts: if it will not return, list it under spec.readers.ignored",
+                "The {} {} {STILL_COUNTS}: if it will not return, list it under spec.readers.ignored",
                 kind.noun(),
                 text::name(name)
             ));
