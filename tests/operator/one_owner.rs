@@ -312,6 +312,11 @@ fn a_gone_group_outlasts_its_topics(site: &mut Site) {
         is_stored_as(site, "Committed")
     });
     site.operator.kill();
+    let typo = json!({"status": {"topicReaders": {"kept": {"positions": "slow"}}}}).to_string();
+    let patch = "patch kafkacluster new --subresource=status --type=merge -p";
+    let refusal = kubectl(kube, patch.split(' ').chain([&*typo])).output().stderr;
+    let refusal = String::from_utf8(refusal).unwrap();
+    assert!(refusal.contains("must be of type array"), "{refusal}");
     site.groups("--delete --group slow");
     // The second time, the Topic goes with its status while no operator runs.
     for _ in 0..2 {

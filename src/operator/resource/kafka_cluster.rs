@@ -5,6 +5,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use tidemark_core::remembered::Remembered;
 
 use super::overdue_deletion::OverdueDeletion;
 use super::reader_rules::{TopicDefaults, TopicRule};
@@ -320,7 +321,7 @@ pub struct KafkaClusterStatus {
     pub topic_min_ages: BTreeMap<String, i64>,
     /// By topic, the positions of stopped and expired groups, which its next Topic takes over.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(schema_with = "schema::any_object", extend("x-kubernetes-map-type" = "atomic"))]
+    #[schemars(with = "BTreeMap<String, Remembered>", extend("x-kubernetes-map-type" = "atomic"))]
     pub topic_readers: BTreeMap<String, Value>,
     /// By topic, the deletions of Topics with spec.deletionDelay that are still to come. If an entry is lost,
     /// its topic is kept.

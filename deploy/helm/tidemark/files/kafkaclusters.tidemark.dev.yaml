@@ -888,12 +888,262 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               topicReaders:
+                additionalProperties:
+                  description: What is remembered of a topic of a Kafka cluster over a restart.
+                  properties:
+                    applied:
+                      additionalProperties:
+                        type: string
+                      description: The declared settings that decide what is deleted, as they were last applied.
+                      type: object
+                    changeAwaitsReader:
+                      description: |-
+                        Whether the pending change was blocked because no reader was known. Only a required or declared reader
+                        lets it go on.
+                      type: boolean
+                    clockDoubtedUntilMs:
+                      description: >-
+                        With trim, the time until which a clock that jumped ahead is in doubt, in ms
+                        since 1970 by that clock.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    declaredTopicId:
+                      description: >-
+                        The id that the topic had when its Topic was last valid. No other topic of that
+                        name is deleted for it.
+                      nullable: true
+                      type: string
+                    defaults:
+                      additionalProperties:
+                        type: string
+                      description: The brokers' defaults of the main limits, as they were last checked.
+                      type: object
+                    deletionAwaitsReader:
+                      description: Whether the pending deletion was blocked because no reader was known.
+                      type: boolean
+                    groupTimes:
+                      description: When the groups of those positions were last seen, and when they last committed.
+                      items:
+                        description: The times that are known of one group.
+                        properties:
+                          committedAfterMs:
+                            description: >-
+                              A time before its newest commit, in ms since 1970. Offsets that go soon after
+                              it were deleted.
+                            format: int64
+                            nullable: true
+                            type: integer
+                          lastSeenMs:
+                            description: >-
+                              When a poll last showed the offsets of a group that has stopped or is gone, in
+                              ms since 1970.
+                            format: int64
+                            nullable: true
+                            type: integer
+                          name:
+                            description: The id of the group.
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      type: array
+                    leaderEpochs:
+                      description: By partition, the leader epoch in which those positions were seen, or -1.
+                      items:
+                        format: int32
+                        type: integer
+                      type: array
+                    logEnds:
+                      description: With declared readers, where the logs ended at some moments, the earliest first.
+                      items:
+                        description: The ends of the logs of a topic at one moment.
+                        properties:
+                          atMs:
+                            description: The moment, ms since 1970.
+                            format: int64
+                            type: integer
+                          epochs:
+                            description: The leader epoch of each partition, or -1.
+                            items:
+                              format: int32
+                              type: integer
+                            type: array
+                          offsets:
+                            description: The high watermark of each partition.
+                            items:
+                              format: int64
+                              type: integer
+                            type: array
+                        required:
+                        - atMs
+                        - offsets
+                        type: object
+                      type: array
+                    minAgeMs:
+                      description: The minAge that was last in force, in ms.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    partitions:
+                      description: The number of partitions that the topic had when the positions were stored.
+                      format: int32
+                      nullable: true
+                      type: integer
+                    positionBounds:
+                      description: >-
+                        Bounds that replace the positions where those are too many, with one entry for
+                        each state of the commits.
+                      items:
+                        description: >-
+                          Between which offsets some groups were. A partition that the lists lack has no
+                          bounds.
+                        properties:
+                          groups:
+                            description: The groups.
+                            items:
+                              description: The partitions on which a group had committed.
+                              properties:
+                                name:
+                                  description: The id of the group.
+                                  type: string
+                                partitions:
+                                  description: Numbers and ranges, such as 0-11,14.
+                                  type: string
+                              required:
+                              - name
+                              - partitions
+                              type: object
+                            type: array
+                          lags:
+                            description: By partition, how far the end of the log lay above the least offset.
+                            items:
+                              format: int64
+                              type: integer
+                            type: array
+                          least:
+                            description: By partition, the least offset that any of them had committed.
+                            items:
+                              format: int64
+                              type: integer
+                            type: array
+                          spreads:
+                            description: By partition, how far the greatest offset lay above the least.
+                            items:
+                              format: int64
+                              type: integer
+                            type: array
+                          standing:
+                            description: What has become of their commits.
+                            enum:
+                            - Committed
+                            - BeyondEnd
+                            - Vanished
+                            - Released
+                            type: string
+                        required:
+                        - groups
+                        - standing
+                        type: object
+                      maxItems: 3
+                      type: array
+                    positions:
+                      description: |-
+                        Where groups were last seen, up to an hour ago. With trim it has all groups, and otherwise those that have
+                        stopped, block a change, are gone, or are beyond the end of the log.
+                      items:
+                        description: A group on one partition.
+                        properties:
+                          end:
+                            description: The end of the log when the commit was last seen.
+                            format: int64
+                            type: integer
+                          group:
+                            description: The id of the group.
+                            type: string
+                          offset:
+                            description: What the group had committed, or the least position that it may have had.
+                            format: int64
+                            type: integer
+                          partition:
+                            description: The number of the partition.
+                            format: int32
+                            type: integer
+                          spread:
+                            description: How much greater the position may have been, where it is not known exactly.
+                            format: int64
+                            nullable: true
+                            type: integer
+                          standing:
+                            description: What has become of the commit.
+                            enum:
+                            - Committed
+                            - BeyondEnd
+                            - Vanished
+                            - Released
+                            type: string
+                        required:
+                        - end
+                        - group
+                        - offset
+                        - partition
+                        - standing
+                        type: object
+                      maxItems: 1000
+                      type: array
+                    topicId:
+                      description: The id of the topic that the positions are on.
+                      nullable: true
+                      type: string
+                    uncommitted:
+                      description: The readers that have blocked a change and have no commit.
+                      items:
+                        description: A reader without a commit that has blocked a change.
+                        properties:
+                          kind:
+                            description: The kind of the reader, such as Group or Mirror.
+                            type: string
+                          name:
+                            description: The name of the reader.
+                            type: string
+                          positions:
+                            description: Its last positions, sorted by partition.
+                            items:
+                              description: Where a reader without a commit was last seen on one partition.
+                              properties:
+                                lastSeenMs:
+                                  description: When it was last seen there, in ms since 1970.
+                                  format: int64
+                                  type: integer
+                                next:
+                                  description: The first offset that it had not read. Without one, it reads from the log start.
+                                  format: int64
+                                  nullable: true
+                                  type: integer
+                                partition:
+                                  description: The number of the partition.
+                                  format: int32
+                                  type: integer
+                              required:
+                              - lastSeenMs
+                              - partition
+                              type: object
+                            type: array
+                        required:
+                        - kind
+                        - name
+                        - positions
+                        type: object
+                      type: array
+                    wasCompacted:
+                      description: Whether the topic was compacted and has had no limit since.
+                      type: boolean
+                  type: object
                 description: >-
                   By topic, the positions of stopped and expired groups, which its next Topic
                   takes over.
                 type: object
                 x-kubernetes-map-type: atomic
-                x-kubernetes-preserve-unknown-fields: true
             type: object
         required:
         - spec

@@ -1,6 +1,6 @@
 //! A cluster whose Topics are reconciled, and which Topic owns each of its topics.
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -48,6 +48,8 @@ pub struct ServedCluster {
     pub permits: Semaphore,
     /// By topic, when its first owner was created. Only from that one can an older Topic take it.
     first_owners: Mutex<BTreeMap<String, Option<Timestamp>>>,
+    /// The fields of the status that have no room for all topics, so that each is logged once.
+    full_fields: Mutex<BTreeSet<&'static str>>,
     resource: watch::Receiver<Arc<KafkaCluster>>,
     role: WorkerRole,
     watched: WatchedResources,
@@ -66,6 +68,7 @@ impl ServedCluster {
             reconciler: Reconciler::new(Arc::new(storage), Arc::clone(&shared.clock)),
             permits: Semaphore::new(AT_ONCE),
             first_owners: Mutex::default(),
+            full_fields: Mutex::default(),
             resource,
             role: shared.role,
             watched: shared.watched.clone(),
@@ -181,12 +184,13 @@ impl ServedCluster {
     /// What [`Self::restore`] needs.
     pub(super) fn owners(&self) -> BTreeMap<String, String> {
         let owner = |managed: ManagedTopic| Some(qualified(&managed.owner.or(managed.retained_for)?));
-        self.fitting(MOST_OWNER_BYTES, owner, String::len)
+        self.fitting("topicOwners", MOST_OWNER_BYTES, owner, String::len)
     }
 
     /// Returns `status.topicMinAges`.
     pub(super) fn min_ages(&self) -> BTreeMap<String, i64> {
-        self.fitting(MAX_MIN_AGE_BYTES, |managed| managed.last_min_age_ms(), |_| 0)
+        let min_age = |managed: ManagedTopic| managed.last_min_age_ms();
+        self.fitting("topicMinAges", MAX_MIN_AGE_BYTES, min_age, |_| 0)
     }
 
     /// Returns `status.topicReaders`. A Topic stores its own, but may be deleted while no operator runs, so the groups
@@ -203,12 +207,14 @@ impl ServedCluster {
             (is_needed && deletion_due_ms.is_none() && remembered.has_positions())
                 .then(|| json!(positions(remembered)))
         };
-        self.fitting(MAX_READER_BYTES, readers, |value| value.to_string().len())
+        let size = |value: &Value| value.to_string().len();
+        self.fitting("topicReaders", MAX_READER_BYTES, readers, size)
     }
 
     /// A value of each topic that has one. Where not all fit, the topics whose Topic is gone come first.
     fn fitting<T>(
         &self,
+        field: &'static str,
         max_bytes: usize,
         value: fn(ManagedTopic) -> Option<T>,
         size: fn(&T) -> usize,
@@ -219,11 +225,22 @@ impl ServedCluster {
         );
         entries.sort_by_key(|(is_owned, _)| *is_owned);
         let (entries, mut bytes) = (entries.into_iter().map(|(_, entry)| entry), 0);
-        let fitting = entries.take_while(|(topic, value)| {
+        let (fitting, left_out): (BTreeMap<_, _>, _) = entries.partition(|(topic, value)| {
             bytes += topic.len() + size(value);
             bytes <= max_bytes
         });
-        fitting.collect()
+        if left_out.is_empty() {
+            self.full_fields.lock().remove(field);
+        } else if self.full_fields.lock().insert(field) {
+            tracing::warn!(
+                cluster = qualified(&owner(&*self.resource())),
+                left_out = left_out.len(),
+                first = left_out.keys().next(),
+                "status.{field} is full at {max_bytes} bytes; a restart forgets it for the topics that are left \
+                 out and have no Topic, so declare those again or delete them"
+            );
+        }
+        fitting
     }
 
     /// Makes `topic` the owner of its topic if it has the right to, with what its status has kept. Of Topics
