@@ -391,12 +391,12 @@ pub fn arrive(
         _ => return Err(ErrorCode::UnknownTopicOrPartition.into()),
     }
     if in_flight.accepts_loss && is_calm {
-        let alterations = world.ledgers[topic].alterations();
+        let revision = world.ledgers[topic].revision();
         tokio::spawn(expect_acceptance(
             Arc::clone(shared),
             process,
             topic,
-            alterations,
+            revision,
             now_ms,
         ));
     }
@@ -404,11 +404,12 @@ pub fn arrive(
 }
 
 /// A write with an accepted loss has arrived. Unless something interferes, its process has to report that.
+/// If another client deletes the topic, the change is never verified, and `RecordsLost` is owed instead.
 async fn expect_acceptance(
     shared: Shared,
     process: usize,
     topic: usize,
-    alterations: usize,
+    revision: (usize, bool),
     arrived_ms: i64,
 ) {
     tokio::time::sleep(ACCEPTANCE).await;
@@ -416,7 +417,7 @@ async fn expect_acceptance(
     let ledger = &world.ledgers[topic];
     if world.processes[process].is_running
         && world.cluster.is_calm_since(arrived_ms + 1)
-        && ledger.alterations() == alterations
+        && ledger.revision() == revision
     {
         world.check(topic, ledger.has_reported_acceptance(arrived_ms));
     }

@@ -40,6 +40,10 @@ fn rare_histories_keep_the_guarantee() {
             993_287_260_692,
             "only a required group counts at a delayed deletion",
         ),
+        (
+            45_060_628_088,
+            "the topic is deleted before an accepted loss is verified",
+        ),
         (993_287_236_675, "a group expires while no Topic owns its topic"),
         (
             22_544_523_272,

@@ -1,7 +1,7 @@
 //! An interrupted change: its response is lost, it cannot be verified or rolled back, or a broker dies.
 use std::time::Duration;
 
-use tidemark_core::contract::EventKind;
+use tidemark_core::contract::{EventKind, OnLoss};
 use tidemark_simulation::cluster::{BROKERS, Health, ORDERS};
 use tidemark_simulation::{Fault, Moment, Simulation, Spec};
 use tidemark_testkit::random::is_long;
@@ -55,6 +55,29 @@ fn only_a_lowering_is_rolled_back_unverified() {
             assert_eq!(alterations(simulation), writes);
         });
     }
+}
+
+#[test]
+fn an_accepted_loss_is_reported_with_a_topic_that_is_deleted_before_the_verification() {
+    play(2, async |simulation| {
+        simulation.declare(Spec {
+            on_loss: Some(OnLoss::Allow),
+            ..LOWERED
+        });
+        while simulation.retention_days() != Some(5) {
+            after_requests(simulation, 1).await;
+        }
+        simulation.world().purge(0, 6);
+        simulation.world().delete_topic(ORDERS);
+        settle(simulation).await;
+        let lost = simulation.events(EventKind::RecordsLost).concat();
+        assert!(
+            lost.contains("8 records that were unread by group billing"),
+            "{}",
+            simulation.trace()
+        );
+        assert_ended(simulation, "Applied", 5);
+    });
 }
 
 #[test]

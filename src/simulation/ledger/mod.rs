@@ -233,6 +233,11 @@ impl Ledger {
         self.settings.len()
     }
 
+    /// It changes when the topic is altered, created or deleted.
+    pub fn revision(&self) -> (usize, bool) {
+        (self.alterations(), self.exists)
+    }
+
     /// The earliest log start of a partition that the check of a write may have seen.
     fn start_seen_by(&self, sent: &Sent, partition: usize) -> i64 {
         sent.may_have_seen(&self.starts[partition])
