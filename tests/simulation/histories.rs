@@ -44,6 +44,10 @@ fn rare_histories_keep_the_guarantee() {
             45_060_628_088,
             "the topic is deleted before an accepted loss is verified",
         ),
+        (
+            45_060_736_368,
+            "a partition without a commit is purged while polls are incomplete",
+        ),
         (993_287_236_675, "a group expires while no Topic owns its topic"),
         (
             22_544_523_272,

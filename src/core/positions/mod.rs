@@ -102,10 +102,13 @@ pub fn step(before: Option<KnownPosition>, seen: Sighting, log: LogBounds, readi
         }
         Sighting::NotBegun => {
             // The end of a former commit is reported, but the group does not go on from there.
-            let former = before.filter(|before| !before.may_not_have_begun(log));
+            let former = before.filter(|before| *before != KnownPosition::NotBegun);
+            let had_commit = former.as_ref().is_some_and(|one| !one.may_not_have_begun(log));
+            let ended = step(former, Sighting::Ended, log, reading);
             return Stepped {
                 position: Some(KnownPosition::NotBegun),
-                ..step(former, Sighting::Ended, log, reading)
+                vanished_at: ended.vanished_at.filter(|_| had_commit),
+                lost: ended.lost,
             };
         }
         Sighting::Missing { last_seen_ms } => {
@@ -192,12 +195,9 @@ impl KnownPosition {
         }
     }
 
-    /// What is stored does not tell a group that had not begun from a commit at the log start.
+    /// Bounds do not tell a group that had not begun from a commit at the log start.
     fn may_not_have_begun(&self, log: LogBounds) -> bool {
-        match self {
-            Self::Bounded { offsets } => *offsets.start() <= log.start && log.start <= log.former_start,
-            other => *other == Self::NotBegun,
-        }
+        matches!(self, Self::Bounded { offsets } if *offsets.start() <= log.former_start)
     }
 
     fn released(unread: Range<i64>, is_certain: bool) -> Option<Self> {

@@ -24,6 +24,18 @@ fn follow<const N: usize>(steps: [(Sighting, Range<i64>); N]) -> ([Option<i64>; 
 }
 
 #[test]
+fn a_group_that_had_not_begun_in_an_incomplete_poll_loses_records_but_does_not_vanish() {
+    let (seen, reading) = (Sighting::NotBegun, Reading::NextOffset);
+    let bounded = widen(None, seen, (4..15).into(), reading);
+    let purged = LogBounds {
+        former_start: 4,
+        ..(9..15).into()
+    };
+    let stepped = step(bounded, seen, purged, reading);
+    assert_eq!((stepped.vanished_at, stepped.lost.unwrap().offsets), (None, 4..9));
+}
+
+#[test]
 fn a_missing_reader_counts_until_its_next_record_is_deleted() {
     let steps = [
         (Sighting::Commit(4), 0..10),
