@@ -182,7 +182,7 @@ impl Presence {
             Some(format!("but {doubt}"))
         } else if oldest.0.is_none_or(|since| since >= missing.since) {
             let all = "and none of the other Topics is declared any more: nothing is deleted for an emptied directory. \
-                       Restart `tidemark run` to release the topic and keep its data";
+                       To remove the Topic, restore its manifest, and remove that while another Topic stays";
             Some(all.to_owned())
         } else {
             None

@@ -24,6 +24,24 @@ fn assert_handed_over(storage: &FakeStorage, uid: &str) {
 }
 
 #[tokio::test]
+async fn the_advice_for_an_emptied_directory_removes_the_topic_and_keeps_its_data() {
+    let mut scene = Scene::start(&[("a.yaml", ORDERS)]);
+    scene.ready("default/orders", "Applied").await;
+    fs::remove_file(scene.topics().join("a.yaml")).expect("removes");
+    let advice = scene.error("a.yaml").await;
+    assert!(
+        advice.contains("restore its manifest, and remove that while another Topic stays"),
+        "{advice}"
+    );
+    scene.write("a.yaml", ORDERS);
+    scene.outlast_the_grace().await;
+    fs::remove_file(scene.topics().join("a.yaml")).expect("removes");
+    gone(&mut scene, "default/orders").await;
+    assert_eq!(names(&scene.storage), ["orders", "watched"]);
+    scene.stop().await;
+}
+
+#[tokio::test]
 async fn what_is_no_manifest_removes_nothing() {
     let commented = format!(
         "{}# {}",
