@@ -346,7 +346,10 @@ fn slowest(topic: &TopicSurvey, readers: &ShortNames) -> String {
             Some(_) => "none behind".to_owned(),
         };
     };
-    let name = text::name(&readers.shorten(&reader.name));
+    let mut name = text::name(&readers.shorten(&reader.name));
+    if reader.positions.iter().all(|position| position.is_gone) {
+        name.push_str(" (gone)");
+    }
     match (reader.behind_ms(), reader.lag()) {
         (Some(ms), Some(_)) if !reader.is_age_bound() => format!("{name}, {} behind", about_duration_ms(ms)),
         (Some(ms), lag) if lag.is_some() || !reader.is_headroom_unknown() => {

@@ -260,6 +260,7 @@ async fn a_silent_mirror_counts_until_it_is_ignored(peers: &Peers) {
         printed.contains("if it will not return") && !printed.contains("Wait for"),
         "{printed}"
     );
+    until_printed(&command(peers, "topics views"), 0, "retired (gone)");
     until_printed(
         &lowering(peers, "views", "--ignore-group retired"),
         0,
