@@ -18,6 +18,7 @@ use tidemark_broker::groups::stored::{
 };
 use tidemark_core::contract::{EngineEvent, ReaderKind};
 use tidemark_core::positions::UncommittedReaders;
+use tidemark_core::remembered::Remembered;
 use tidemark_core::telemetry::clock::Uptime;
 use tidemark_core::telemetry::metrics::TopicReader;
 use tidemark_engine::events::event_file::EventFile;
@@ -71,7 +72,9 @@ fn all_that_is_stored_is_read_back_unchanged() {
         assert_eq!(files.read(&key), Some(topic));
 
         let mut cluster = KafkaCluster::new("prod", KafkaClusterSpec::default());
-        cluster.status = Some(draw.any());
+        for readers in cluster.status.insert(draw.any()).topic_readers.values_mut() {
+            *readers = json!(draw.any::<Remembered>());
+        }
         assert_eq!(through_schema(&of_cluster, &cluster).status, cluster.status);
     }
     check_run_on_kafka(&managed, &home.path().join("kafka.redb"));
