@@ -1,7 +1,7 @@
 //! Histories on the real engine: random ones on fixed seeds, and the faults that such histories have found.
 use tidemark_core::contract::{DeletionPolicy, IgnoredReader, OnLoss, WhenNone};
 use tidemark_simulation::engine::{Manifest, Place, Step, play, scene};
-use tidemark_simulation::log::{DAY_MS, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS};
+use tidemark_simulation::log::{CLEANUP_POLICY, DAY_MS, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS};
 use tidemark_simulation::search::search;
 use tidemark_simulation::{Setup, Totals};
 use tidemark_testkit::random::rounds;
@@ -94,6 +94,28 @@ fn what_a_clamp_has_raised_is_not_lowered_again_without_a_check() {
         Step::Wait(0),
     ]);
     assert_eq!((outcome.totals.blocked, outcome.totals.losses_reported), (1, 0));
+}
+
+#[test]
+fn a_clamp_does_not_make_a_table_of_a_partition_that_a_client_adds() {
+    let mut first = Manifest::new(1);
+    first.readers.on_loss = OnLoss::Clamp;
+    let mut second = first.clone();
+    for (partition, policy) in [(None, "compact"), (Some(0), "delete")] {
+        second
+            .config
+            .set(partition, CLEANUP_POLICY, Some(policy.to_owned()));
+    }
+    let outcome = scene(&[
+        declare(&first),
+        produce(0, &[9, 6, 0]),
+        Step::CommitAll("billing", 0),
+        set(&mut second, &[(0, RETENTION_MS, DAY_MS)]),
+        Step::AddPartition,
+        Step::CommitAll("billing", 100),
+    ]);
+    let totals = outcome.totals;
+    assert_eq!((totals.blocked, totals.clamped, totals.lowered), (1, 0, 1));
 }
 
 #[test]

@@ -21,7 +21,7 @@ pub(crate) struct CompactionChange {
     lag_ms: Option<i64>,
     /// The new `delete.retention.ms`, where it is lower.
     tombstones_ms: Option<i64>,
-    adds_compact: bool,
+    pub adds_compact: bool,
 }
 
 impl CompactionChange {

@@ -10,7 +10,7 @@ use tidemark_log::fs::checkpoints::format_id;
 
 use super::checker::Proposal;
 use super::compaction::{CompactionCheck, CompactionFacts, DataTimes};
-use super::layers::might_lower_any;
+use super::layers::{compacts_new_partitions, might_lower_any};
 use super::min_age::MinAgeFacts;
 use crate::topics::record::TopicRecord;
 
@@ -36,8 +36,11 @@ impl ProposedChange<'_> {
         let mut last_data = |partition: i32, range: Range<i64>| self.data.last_data(partition, range);
         let mut losses =
             check_size_limit(&projections, self.readers, policy, &mut last_data).on(&record.name);
+        // Under a clamp, a new partition would be a table until the next check takes that back.
+        let after = self.proposal.layers();
+        let compacts_later = after.is_some_and(|after| compacts_new_partitions(record.baseline(), after));
         // No limit by age or size protects a record from the cleaner, or the keys of a table.
-        if compaction.logs.cleans_sooner || compaction.logs.table_loss.is_some() {
+        if compaction.logs.cleans_sooner || compaction.logs.table_loss.is_some() || compacts_later {
             losses = losses.without_clamp();
         }
         // The cleaner moves no log start, so that stays exact.
@@ -51,7 +54,7 @@ impl ProposedChange<'_> {
             let young = MinAgeFacts {
                 min_age_ms,
                 now_ms: self.period.now_ms,
-                settings: self.proposal.layers().map(|after| (record.baseline(), after)),
+                settings: after.map(|after| (record.baseline(), after)),
                 data: self.data,
             };
             young.breach(&projections)

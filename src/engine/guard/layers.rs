@@ -190,6 +190,11 @@ pub fn might_lower_on(old: &Layers, new: &Layers, partition: i32) -> bool {
             .is_some()
 }
 
+/// Whether a partition that is added later is compacted under `new` and not under `old`.
+pub fn compacts_new_partitions(old: &Layers, new: &Layers) -> bool {
+    CompactionChange::between(old, new, ANY_OTHER).is_some_and(|change| change.adds_compact)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -61,6 +61,11 @@ impl Config {
         layers.map(|partition| self.limits_on(*partition))
     }
 
+    /// The limits of a partition without overrides.
+    pub fn limits_of_topic(&self) -> Limits {
+        self.limits_on(MAX_PARTITIONS)
+    }
+
     fn limits_on(&self, partition: usize) -> Limits {
         let number = |key: &str, default: i64| match self.value(partition, key) {
             Some("-1") => UNLIMITED,

@@ -90,15 +90,6 @@ impl Ledger {
         if asked.is_some() && limits(asked) != limits(pending_config(&before)) {
             topic.awaits_reader = None;
         }
-        // A clamp can add compaction only for partitions that do not exist yet. They have no records, so its end may
-        // bring their limits back.
-        let absent =
-            (topic.former.iter_mut().zip(topic.in_force).zip(in_force)).skip(before.partitions.len());
-        for ((former, clamped), now) in absent {
-            if clamped.compacts() && !former.compacts() && !now.compacts() {
-                *former = now;
-            }
-        }
         match pending_config(found).filter(|_| actor != Actor::Client) {
             _ if in_force == topic.former => {}
             Some(wanted) => self.clamp(&in_force, &wanted.limits())?,
@@ -270,7 +261,10 @@ impl Ledger {
                 possible.has_reader_on(partition) || topic.in_force[partition] == wanted[partition]
             };
             let is_clamped = verdict.verdict == Outcome::Clamped && (0..topic.logs.len()).all(is_done);
-            let cannot_clamp = possible.cleans_sooner || possible.loses_later;
+            let compacts = |config: Config| config.limits_of_topic().compacts();
+            let adds_compaction = pending_config(&topic.observed).is_some_and(compacts)
+                && !compacts(Config::from(&topic.observed.in_force));
+            let cannot_clamp = possible.cleans_sooner || possible.loses_later || adds_compaction;
             ensure(
                 is_clamped || cannot_clamp,
                 Breach::NeedlessBlock,
