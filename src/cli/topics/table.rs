@@ -347,7 +347,7 @@ fn slowest(topic: &TopicSurvey, readers: &ShortNames) -> String {
         };
     };
     let mut name = text::name(&readers.shorten(&reader.name));
-    if reader.positions.iter().all(|position| position.is_gone) {
+    if reader.is_gone() {
         name.push_str(" (gone)");
     }
     match (reader.behind_ms(), reader.lag()) {

@@ -300,6 +300,11 @@ impl ReaderSurvey {
         }
     }
 
+    /// Whether all its positions are only remembered.
+    pub fn is_gone(&self) -> bool {
+        self.positions.iter().all(|position| position.is_gone)
+    }
+
     /// [`Self::clients`] of these client ids and addresses.
     pub fn list_clients<'a>(members: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
         const MAX_CLIENTS: usize = 20;

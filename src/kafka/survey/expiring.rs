@@ -49,7 +49,7 @@ impl StoppedGroups {
             let stopped = topic.readers.iter_mut().filter(|reader| {
                 reader.kind == ReaderKind::Group
                     && !reader.required
-                    && !reader.positions.iter().all(|one| one.is_gone)
+                    && !reader.is_gone()
                     && reader.ignored.is_none()
                     && !now.state.groups.is_subscribed(&reader.name, &topic.name)
             });
