@@ -182,7 +182,8 @@ impl Presence {
             Some(format!("but {doubt}"))
         } else if oldest.0.is_none_or(|since| since >= missing.since) {
             let all = "and none of the other Topics is declared any more: nothing is deleted for an emptied directory. \
-                       To remove the Topic, restore its manifest, and remove that while another Topic stays";
+                       To remove the Topic, restore its manifest, and remove that while another Topic stays. \
+                       Under deletionPolicy: Delete, that also deletes the topic";
             Some(all.to_owned())
         } else {
             None

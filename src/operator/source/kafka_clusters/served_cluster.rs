@@ -226,7 +226,9 @@ impl ServedCluster {
         entries.sort_by_key(|(is_owned, _)| *is_owned);
         let (entries, mut bytes) = (entries.into_iter().map(|(_, entry)| entry), 0);
         let (fitting, left_out): (BTreeMap<_, _>, _) = entries.partition(|(topic, value)| {
-            bytes += topic.len() + size(value);
+            if bytes <= max_bytes {
+                bytes += topic.len() + size(value);
+            }
             bytes <= max_bytes
         });
         if left_out.is_empty() {
@@ -237,7 +239,7 @@ impl ServedCluster {
                 left_out = left_out.len(),
                 first = left_out.keys().next(),
                 "status.{field} is full at {max_bytes} bytes; a restart forgets it for the topics that are left \
-                 out and have no Topic, so declare those again or delete them"
+                 out and have no Topic, so declare those again"
             );
         }
         fitting

@@ -30,7 +30,8 @@ async fn the_advice_for_an_emptied_directory_removes_the_topic_and_keeps_its_dat
     fs::remove_file(scene.topics().join("a.yaml")).expect("removes");
     let advice = scene.error("a.yaml").await;
     assert!(
-        advice.contains("restore its manifest, and remove that while another Topic stays"),
+        advice.contains("restore its manifest, and remove that while another Topic stays")
+            && advice.contains("that also deletes the topic"),
         "{advice}"
     );
     scene.write("a.yaml", ORDERS);
