@@ -210,9 +210,10 @@ fn kafka(topics: usize) {
     kube.apply(&cluster.to_string());
     fleet::create_with(&kube, 0..topics, "clusterRef: {name: prod}");
     let mut operator = Operator::start(&kube, "off");
+    let timeout = fleet::FLEET_TIMEOUT.max(Duration::from_secs(topics as u64));
     let when_all_are = |operator: &Operator, ready: &str, reason: &str| {
         let series = format!("tidemark_operator_topics{{ready=\"{ready}\",reason=\"{reason}\"}}");
-        support::wait::until(&series, fleet::FLEET_TIMEOUT, || {
+        support::wait::until(&series, timeout, || {
             // A scrape of so many topics is no small work.
             std::thread::sleep(Duration::from_secs(15));
             operator.metric(&series) >= topics as f64
@@ -230,7 +231,7 @@ fn kafka(topics: usize) {
     kube.kubectl(["apply", "--server-side", "--force-conflicts", "-f", "-"])
         .run_with(lowered.as_bytes());
     operator.start_again();
-    support::wait::until("the lowerings", fleet::FLEET_TIMEOUT, || {
+    support::wait::until("the lowerings", timeout, || {
         std::thread::sleep(Duration::from_secs(30));
         let table = running::kubectl(&kube, ["get", "topics"]).run();
         table.matches(" 5d ").count() == topics
