@@ -11,6 +11,8 @@ use crate::plan::planned::Planned;
 const MAX_NAMED: usize = 3;
 /// A warning that fewer topics have stays with each.
 const MIN_SHARING: usize = 3;
+/// No verdict says this, because the same check counts such groups where a process remembers them.
+const EXPIRED_GROUPS: &str = "With --kafka, groups whose offsets have expired are not checked";
 
 #[derive(Debug, Default)]
 pub struct SharedSentences {
@@ -28,12 +30,13 @@ impl SharedSentences {
         let standing = standing_caveats();
         let caveats = caveats
             .filter(|(caveat, names)| names.len() > 1 || listed.len() == 1 || standing.contains(caveat));
+        let mut caveats: Vec<String> = caveats.map(|(caveat, _)| caveat).collect();
+        if caveats.iter().any(|caveat| caveat == NOT_ATOMIC) {
+            caveats.push(EXPIRED_GROUPS.to_owned());
+        }
         let mut of_trims = grouped(listed, of_trim);
         of_trims.retain(|(_, names)| names.len() >= MIN_SHARING && !is_verbose);
-        Self {
-            caveats: caveats.map(|(caveat, _)| caveat).collect(),
-            of_trims,
-        }
+        Self { caveats, of_trims }
     }
 
     pub fn own_caveats(&self, one: &Planned) -> Vec<String> {
@@ -58,8 +61,12 @@ impl SharedSentences {
 }
 
 /// The caveats that every lowering on a Kafka cluster has.
-pub fn standing_caveats() -> [String; 2] {
-    [format!("Not checked: {WITHOUT_COMMITS}"), NOT_ATOMIC.to_owned()]
+pub fn standing_caveats() -> [String; 3] {
+    [
+        format!("Not checked: {WITHOUT_COMMITS}"),
+        NOT_ATOMIC.to_owned(),
+        EXPIRED_GROUPS.to_owned(),
+    ]
 }
 
 /// As [`super::render::body`] words them. What is blocked keeps all its words.
