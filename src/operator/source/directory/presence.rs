@@ -43,6 +43,8 @@ struct Missing {
     since: Instant,
     /// When the grace began, with its end as text; `None` while the absence proves nothing.
     grace: Option<(Instant, String)>,
+    /// Whether all other Topics have been missing too. Manifests may return one by one, so only its own ends the doubt.
+    were_all_missing: bool,
 }
 
 impl Missing {
@@ -130,6 +132,7 @@ impl Presence {
         self.missing.get_or_insert(Missing {
             since: grace.now,
             grace: None,
+            were_all_missing: false,
         })
     }
 
@@ -178,10 +181,11 @@ impl Presence {
     ) -> Absence {
         let doubt = meant.or_else(|| self.unseen(topic, scan));
         let missing = self.missing(grace);
+        missing.were_all_missing |= oldest.0.is_none_or(|since| since >= missing.since);
         let reason = if let Some(doubt) = doubt {
             Some(format!("but {doubt}"))
-        } else if oldest.0.is_none_or(|since| since >= missing.since) {
-            let all = "and none of the other Topics is declared any more: nothing is deleted for an emptied directory. \
+        } else if missing.were_all_missing {
+            let all = "and no other Topic stayed declared: nothing is deleted for an emptied directory. \
                        To remove the Topic, restore its manifest, and remove that while another Topic stays. \
                        Under deletionPolicy: Delete, that also deletes the topic";
             Some(all.to_owned())

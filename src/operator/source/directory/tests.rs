@@ -321,15 +321,11 @@ async fn removal_follows_the_deletion_policy() {
 /// A checkout of nothing, a volume that is not mounted, a branch without Topics.
 #[tokio::test]
 async fn an_emptied_directory_deletes_nothing() {
-    deletes_nothing(
-        "a.yaml",
-        "none of the other Topics is declared any more",
-        |topics| {
-            for name in ["a.yaml", "b.yaml"] {
-                fs::remove_file(topics.join(name)).expect("removes");
-            }
-        },
-    )
+    deletes_nothing("a.yaml", "no other Topic stayed declared", |topics| {
+        for name in ["a.yaml", "b.yaml"] {
+            fs::remove_file(topics.join(name)).expect("removes");
+        }
+    })
     .await;
 }
 

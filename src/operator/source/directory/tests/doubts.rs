@@ -43,6 +43,20 @@ async fn the_advice_for_an_emptied_directory_removes_the_topic_and_keeps_its_dat
 }
 
 #[tokio::test]
+async fn the_first_manifest_that_returns_to_an_emptied_directory_deletes_no_other_topic() {
+    let clicks = deleting().replace("orders", "clicks");
+    let mut scene = Scene::start(&[("all.yaml", &format!("{clicks}\n---\n{}", deleting()))]);
+    scene.all_applied(&["default/clicks", "default/orders"]).await;
+    fs::remove_file(scene.topics().join("all.yaml")).expect("removes");
+    scene.error("all.yaml").await;
+    scene.write("all.yaml", &clicks);
+    scene.ready("default/clicks", "Applied").await;
+    scene.outlast_the_grace().await;
+    assert_eq!(names(&scene.storage), ["clicks", "orders", "watched"]);
+    scene.stop().await;
+}
+
+#[tokio::test]
 async fn what_is_no_manifest_removes_nothing() {
     let commented = format!(
         "{}# {}",
