@@ -5,7 +5,7 @@ use tidemark_engine::{Engine, serve_error};
 
 use super::ExitStatus;
 use crate::flags::engine_flags::EngineFlags;
-use crate::flags::shared;
+use crate::flags::shared::{self, StopSignals};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -44,13 +44,11 @@ impl EngineCommand {
         }
         let config = self.flags.config()?;
         shared::runtime()?.block_on(async move {
-            // A signal ends the first recovery at once. During a later try it waits for that to end.
-            let stop = shared::stop_signal();
-            tokio::pin!(stop);
+            let mut signals = StopSignals::watch()?;
             loop {
-                match Engine::start(config.clone()).await {
+                match signals.exit_during(Engine::start(config.clone())).await {
                     Ok(engine) => {
-                        stop.await?;
+                        signals.come().await;
                         engine.shutdown().await;
                         return Ok(ExitStatus::Done);
                     }
@@ -65,10 +63,7 @@ impl EngineCommand {
                         );
                         tokio::select! {
                             explained = serve_error(&config, &error) => explained.context("serve the control API")?,
-                            stopped = &mut stop => {
-                                stopped?;
-                                return Err(self.flags.helped(error));
-                            }
+                            () = signals.come() => return Err(self.flags.helped(error)),
                         }
                     }
                 }

@@ -80,7 +80,10 @@ impl ExporterCommand {
     async fn serve(self) -> anyhow::Result<()> {
         let client = self.connection.client(&self.kafka)?;
         let rules = self.rules.policies()?;
-        note_unmatched(&rules, topics_of(&client)).await;
+        let mut signals = StopSignals::watch()?;
+        signals
+            .exit_during(note_unmatched(&rules, topics_of(&client)))
+            .await;
         let cluster = self.cluster.as_ref().unwrap_or(&self.kafka);
         let metrics = ClusterMetrics::new(cluster, client.traffic());
         let listener = TcpListener::bind(self.listen)
@@ -101,7 +104,7 @@ impl ExporterCommand {
             .route("/", get(|| async { "tidemark exporter: see /metrics\n" }))
             .route("/healthz", get(|| async { "ok\n" }))
             .route("/metrics", get(scrape));
-        let (mut signals, stop) = (StopSignals::watch()?, CancellationToken::new());
+        let stop = CancellationToken::new();
         let policy = self.last_read.over(self.ignored.policy());
         let exporter = Exporter::new(client, metrics, Arc::new(SystemClock::new()))
             .with_policy(policy)

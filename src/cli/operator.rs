@@ -208,22 +208,18 @@ impl Operator {
         }
 
         let (clock, stop) = (Arc::new(SystemClock::new()), CancellationToken::new());
-        let admission = self.admission;
+        let (admission, mut signals) = (self.admission, StopSignals::watch()?);
         if let Some(engine) = engine {
-            admission
-                .start(client.clone(), &engine, &settings, &serving)
-                .await?;
-            run_until_signal(
-                kubernetes::run(client, engine, clock, settings, stop.clone()),
-                &stop,
-            )
-            .await?;
+            let starting = admission.start(client.clone(), &engine, &settings, &serving);
+            signals.exit_during(starting).await?;
+            let work = kubernetes::run(client, engine, clock, settings, stop.clone());
+            run_until_signal(work, signals, &stop).await?;
         } else {
-            admission
-                .start(client.clone(), &Arc::new(NoEngine), &settings, &serving)
-                .await?;
+            let no_engine = Arc::new(NoEngine);
+            let starting = admission.start(client.clone(), &no_engine, &settings, &serving);
+            signals.exit_during(starting).await?;
             let work = kubernetes::run_without_engine(client, clock, settings, stop.clone());
-            run_until_signal(work, &stop).await?;
+            run_until_signal(work, signals, &stop).await?;
         }
         serving.cancel();
         probes.await.context("serve probes")?.context("serve probes")?;
@@ -232,8 +228,11 @@ impl Operator {
 }
 
 /// Runs `work` until SIGTERM or SIGINT, then cancels `stop` and gives it [`STOP_WITHIN`] to finish.
-async fn run_until_signal(work: impl Future<Output = ()>, stop: &CancellationToken) -> anyhow::Result<()> {
-    let mut signals = StopSignals::watch()?;
+async fn run_until_signal(
+    work: impl Future<Output = ()>,
+    mut signals: StopSignals,
+    stop: &CancellationToken,
+) -> anyhow::Result<()> {
     tokio::pin!(work);
     tokio::select! {
         () = &mut work => bail!("the operator stopped unexpectedly"),

@@ -212,6 +212,19 @@ impl StopSignals {
             _ = self.interrupt.recv() => {}
         }
     }
+
+    /// Awaits a start that may be cut off at any point, and exits at a signal with the status that a shell shows for
+    /// a process killed by it. The kernel would not kill process 1 of a container, but drop the signal.
+    pub(crate) async fn exit_during<T>(&mut self, start: impl Future<Output = T>) -> T {
+        let signal = tokio::select! {
+            biased;
+            started = start => return started,
+            _ = self.terminate.recv() => SignalKind::terminate(),
+            _ = self.interrupt.recv() => SignalKind::interrupt(),
+        };
+        tracing::info!("stopping before the start is complete");
+        std::process::exit(128 + signal.as_raw_value())
+    }
 }
 
 /// Resolves at SIGTERM or SIGINT.

@@ -95,7 +95,9 @@ impl KafkaRun<'_> {
     /// When the cluster does not answer at the start or may not be managed, or the data directory cannot be used.
     pub async fn serve(self, client: KafkaClient) -> anyhow::Result<ExitStatus> {
         let data = &self.config.data;
-        let cluster = with_progress(self.bootstrap, client.describe_cluster()).await?;
+        let mut signals = StopSignals::watch()?;
+        let described = with_progress(self.bootstrap, client.describe_cluster());
+        let cluster = signals.exit_during(described).await?;
         fs::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
         let _in_use = lock(data).with_context(|| format!("--data {}", data.display()))?;
         let store = data.join("cluster.store");
@@ -130,8 +132,7 @@ impl KafkaRun<'_> {
             .with_rules(self.rules.policies().clone())
             .showing_all_topics();
         let storage = Arc::new(storage);
-        self.first_poll(&storage).await?;
-        let signals = StopSignals::watch()?;
+        signals.exit_during(self.first_poll(&storage)).await?;
 
         let opening = KafkaOpening {
             cluster: format!("{} at {}", text::escaped(&cluster.id), self.bootstrap),

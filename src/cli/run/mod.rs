@@ -151,6 +151,7 @@ impl Run {
     }
 
     async fn serve_engine(self) -> anyhow::Result<ExitStatus> {
+        let mut signals = StopSignals::watch()?;
         let rules = self.rules.read()?.unwrap_or_default();
         note_undeclared(rules.policies(), &self.topics).await;
         let config = self.engine.config()?;
@@ -194,9 +195,8 @@ impl Run {
         let rules = source.rules();
         let reconcile = source.run(stop.clone());
         let loading = async {
-            let engine = load(starting).await.map_err(|error| self.engine.helped(error))?;
-            // A signal ends a recovery at once, and stops an engine that is ready cleanly.
-            anyhow::Ok((engine, StopSignals::watch()?))
+            let loaded = signals.exit_during(load(starting)).await;
+            anyhow::Ok((loaded.map_err(|error| self.engine.helped(error))?, signals))
         };
         tokio::pin!(loading);
         let (engine, signals, reconciling) = match tokio::time::timeout(STARTS_WITHIN, &mut loading).await {
