@@ -445,6 +445,7 @@ impl<'a> Wiring<'a> {
             events: Arc::clone(&self.events),
             stop: StopSignal::default(),
             damaged: Mutex::default(),
+            closed_and_flushed: 0.into(),
         }
     }
 }

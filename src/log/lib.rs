@@ -9,7 +9,7 @@
 //! | component | what it owns |
 //! |---|---|
 //! | `LocalLog` | the segments: their files and their `LogState`, the flushes, the files of deleted segments |
-//! | `LogWriter` | producers' states and leader epochs |
+//! | `LogWriter` | producers' states, leader epochs and the reserved offsets |
 //! | `LogReader`, `TimestampLookup`, `DataSearch` | nothing: they find records |
 //! | `RetentionPass` | nothing: it deletes what [`retention`](tidemark_core::retention) plans |
 //! | `LogCleaner` | nothing: it replaces closed segments by what [`compaction`] leaves of them |
@@ -35,6 +35,7 @@ pub mod producer;
 pub mod read;
 pub mod record;
 pub mod recovery;
+mod reservation;
 pub mod retain;
 mod retention_pass;
 pub mod segment;

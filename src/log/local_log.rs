@@ -10,7 +10,6 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use tidemark_core::newtypes::{Millis, Offset};
 use tidemark_core::retention::{Plan, Promises, Rules};
 use tidemark_core::settings::TopicSettings;
-use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::failpoints::fail_point;
 
 use crate::compaction::Cleanable;
@@ -206,7 +205,12 @@ impl LocalLog {
     ///
     /// A failed fsync is final: the kernel may have dropped the dirty pages and reports success the next
     /// time, so the log is poisoned.
-    pub fn flush(&self, scope: FlushScope, wanted: i64, clock: &dyn Clock) -> Result<(), LogError> {
+    pub fn flush(
+        &self,
+        scope: FlushScope,
+        wanted: i64,
+        wall_ms: impl FnOnce() -> i64,
+    ) -> Result<(), LogError> {
         let _flushing = self.flushing.lock();
         let plan = {
             let mut state = self.state.lock();
@@ -230,7 +234,7 @@ impl LocalLog {
         let mut state = self.state.lock();
         match synced {
             Ok(()) => {
-                state.set_flushed(Offset(plan.through), Millis(clock.wall_ms()));
+                state.set_flushed(Offset(plan.through), Millis(wall_ms()));
                 state.flushed.unflushed_indexes = plan.active;
             }
             // The files of a deleted partition have nothing left to lose.

@@ -23,8 +23,22 @@ pub struct OffsetBounds {
     pub last_stable_offset: i64,
     /// First offset that may not be read yet.
     pub high_watermark: i64,
-    /// The next record's offset.
+    /// The offset after the last record.
     pub log_end: i64,
+}
+
+impl OffsetBounds {
+    /// The bounds for a reader at `offset` in the gap at the log end. A client knows that it has read everything
+    /// only if the end is its own position.
+    pub(crate) fn reaching(self, offset: i64) -> Self {
+        let reaching = |bound: i64| if bound == self.log_end { offset } else { bound };
+        Self {
+            last_stable_offset: reaching(self.last_stable_offset),
+            high_watermark: reaching(self.high_watermark),
+            log_end: offset,
+            ..self
+        }
+    }
 }
 
 /// Offsets, number of segments, and base offset of the active one.

@@ -1,5 +1,5 @@
-//! What an append needs beside the segments: the producers' states and the leader epochs. Its holder is
-//! the only writer.
+//! What an append needs beside the segments: the producers' states, the leader epochs and the reserved
+//! offsets. Its holder is the only writer.
 use tidemark_core::telemetry::clock::Clock;
 
 use crate::append::Appended;
@@ -10,16 +10,19 @@ use crate::fs::partition_directory::PartitionDirectory;
 use crate::leader_epochs::LeaderEpochs;
 use crate::local_log::LocalLog;
 use crate::log_state::{LogExtent, LogState};
+use crate::open_log::Durability;
 use crate::producer::producer_state::{ProducerStates, SequenceCheck};
 use crate::producer::snapshot;
 use crate::record::batch::BatchHeader;
 use crate::record::stamped_batch::StampedBatch;
+use crate::reservation::Reservation;
 use crate::segment::active_segment::Incoming;
 
 #[derive(Debug)]
 pub(crate) struct LogWriter {
     pub producers: ProducerStates,
     pub epochs: LeaderEpochs,
+    pub reservation: Reservation,
 }
 
 impl LogWriter {
@@ -39,7 +42,7 @@ impl LogWriter {
         let base_offset = {
             let state = log.state.lock();
             state.phase.check_writable(&log.directory.path)?;
-            state.segments.log_end
+            state.segments.next_offset()
         };
         let last_offset = base_offset.saturating_add(i64::from(accepted.last_offset_delta));
         if last_offset >= i64::MAX - 1 {
@@ -78,6 +81,7 @@ impl LogWriter {
                 duplicate: true,
             });
         }
+        self.reservation.cover(log, last_offset, now_ms)?;
         log.write(std::slice::from_ref(&batch))?;
         Ok(self.add(log, &batch.header, now_ms))
     }
@@ -132,6 +136,10 @@ impl LogWriter {
     /// Closes the active segment and begins a new one at the log end.
     pub fn roll(&self, log: &LocalLog, now_ms: i64) -> Result<(), LogError> {
         let directory = &log.directory;
+        if log.state.lock().durability == Durability::Ack {
+            // Then no loss of power shortens a closed segment, and a short one is known to be damaged.
+            log.flush(FlushScope::All, i64::MAX, || now_ms)?;
+        }
         log.roll(now_ms, |base_offset| {
             // Without its snapshot a restart only has to read more of the log.
             let written = snapshot::write(directory.files.as_ref(), &directory.path, base_offset, &self.producers);
@@ -154,7 +162,7 @@ impl LogWriter {
     /// states and epochs written. Nothing is done for a log that is still as it was `opened`: an engine with
     /// a hundred thousand idle partitions stops as fast as any other.
     pub fn close(
-        &self,
+        &mut self,
         log: &LocalLog,
         opened: Option<LogExtent>,
         clock: &dyn Clock,
@@ -178,7 +186,8 @@ impl LogWriter {
             // A failed write can leave a whole batch, which a clean start would take without reading it.
             directory.sync_segment(base_offset, SegmentFile::Log)?;
         }
-        log.flush(FlushScope::All, i64::MAX, clock)?;
+        log.flush(FlushScope::All, i64::MAX, || clock.wall_ms())?;
+        self.reservation.release(log);
         if log_end == 0 {
             return Ok(());
         }

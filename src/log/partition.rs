@@ -9,6 +9,7 @@
 //!   so that no reader sees a record that a power loss could take back.
 //! * Everything below the recovery point has been fsynced, and only a flush moves it. After a crash
 //!   everything from the segment that holds it is read again.
+//! * No offset that a reader has seen is given to another record, also after a power loss.
 //! * A log start is published before the files below it are renamed, and a log start set by DeleteRecords is
 //!   durable before it is acknowledged.
 //! * After a failed fsync the log is *poisoned*: it is read and trimmed, and takes no more writes until it is
@@ -49,6 +50,7 @@ use crate::waiters::{Registration, Waiters};
 
 mod compaction;
 mod data;
+mod gaps;
 mod pipelined;
 mod retention;
 pub mod transactions;
@@ -100,6 +102,7 @@ impl PartitionLog {
             untouched,
             stored_epoch: loaded.stored_epoch,
         };
+        log.check_gaps();
         if log.durability == Durability::Ack && !open.clean {
             // Readers see what a killed process left in the page cache, so it must not be lost any more.
             log.flush()?;
@@ -139,7 +142,7 @@ impl PartitionLog {
         self.bounds().high_watermark
     }
 
-    /// The next record's offset.
+    /// The offset after the last record.
     pub fn log_end(&self) -> i64 {
         self.bounds().log_end
     }
@@ -321,7 +324,7 @@ impl PartitionLog {
     }
 
     fn flush_to(&self, scope: FlushScope, wanted: i64) -> Result<(), LogError> {
-        let flushed = self.log.flush(scope, wanted, &*self.clock);
+        let flushed = self.log.flush(scope, wanted, || self.clock.wall_ms());
         // Either readers may see more, or the log is poisoned.
         if self.durability == Durability::Ack || flushed.is_err() {
             self.waiters.wake();
@@ -351,7 +354,7 @@ impl PartitionLog {
     /// The first failure; the directory must then be opened as after a crash.
     pub fn close(&self) -> Result<(), LogError> {
         let mut deleted = self.log.deleted.lock();
-        let writer = self.writer.lock();
+        let mut writer = self.writer.lock();
         if matches!(self.phase(), Phase::Closed | Phase::Deleted) {
             return Ok(());
         }
@@ -477,12 +480,12 @@ impl PartitionLog {
     }
 
     /// The newest epoch not above `epoch`, and where it ended, as the leader of `leader_epoch` answers
-    /// OffsetForLeaderEpoch: its own epoch begins at the log end, even before it has a record. `(-1, -1)` if
+    /// OffsetForLeaderEpoch: its own epoch begins at the next offset, even before it has a record. `(-1, -1)` if
     /// nothing is known.
     pub fn end_offset_for_epoch(&self, epoch: i32, leader_epoch: i32) -> (i32, i64) {
         let writer = self.writer.lock();
         let mut epochs = writer.epochs.clone();
-        let log_end = self.log_end();
+        let log_end = self.next_offset();
         if epochs.latest().is_none_or(|latest| latest.epoch < leader_epoch) {
             epochs.assign(leader_epoch, log_end);
         }

@@ -2,7 +2,7 @@
 //!
 //! The page cache takes one large write for much less than several small ones. The log is the same, byte for
 //! byte, as after appending them one by one: whatever needs more than a write, such as a roll, a new leader
-//! epoch or a retry, ends a write and is left to `LogWriter::append`.
+//! epoch, a reservation or a retry, ends a write and is left to `LogWriter::append`.
 use std::borrow::Cow;
 
 use tidemark_core::settings::TopicSettings;
@@ -95,7 +95,8 @@ impl LogWriter {
         };
         let settings = log.settings.load();
         let state = log.state.lock();
-        if state.phase.check_writable(&log.directory.path).is_err() {
+        let follows_gap = state.segments.next_offset() > state.segments.log_end;
+        if follows_gap || state.phase.check_writable(&log.directory.path).is_err() {
             return Vec::new();
         }
         let (active, log_end) = (&state.segments.active, state.segments.log_end);
@@ -115,7 +116,7 @@ impl LogWriter {
                 None => matches!(self.producers.check(header), Ok(SequenceCheck::Fresh)),
             };
             if !is_new
-                || all.last_offset >= i64::MAX - 1
+                || all.last_offset >= self.reservation.end.min(i64::MAX - 1)
                 || !active.takes_at_once(at + 1)
                 || active.should_roll(&all, &settings, batch.now_ms)
             {

@@ -10,6 +10,7 @@ use std::time::Duration;
 use rustix::fs::{Dir, FileType, Mode, OFlags, Stat};
 use rustix::io::Errno;
 use rustix::net::SendFlags;
+use rustix::time::{ClockId, clock_gettime};
 
 use crate::MemoryUse;
 
@@ -49,6 +50,18 @@ pub fn start_writeback(_file: BorrowedFd<'_>, _range: Range<u64>) {}
 /// Gives a file a name that no file has yet. The old name stays.
 pub fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
     std::fs::hard_link(from, to)
+}
+
+/// Names the boot by its time, to ten seconds, and the mount by its device. A step of the clock changes the name too.
+pub fn page_cache_id(path: &Path) -> Option<String> {
+    let [wall, uptime] =
+        [ClockId::Realtime, ClockId::Monotonic].map(|clock| Duration::try_from(clock_gettime(clock)));
+    let booted = wall.ok()?.checked_sub(uptime.ok()?)?;
+    Some(format!(
+        "{}:{}",
+        booted.as_secs() / 10,
+        rustix::fs::stat(path).ok()?.st_dev
+    ))
 }
 
 /// Sends bytes at once. Rust's runtime ignores `SIGPIPE`, so a closed socket gives an error.

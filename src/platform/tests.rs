@@ -53,6 +53,14 @@ macro_rules! tests_for {
             }
 
             #[test]
+            fn the_page_cache_is_named_by_one_word_for_each_mount() {
+                let [root, other] = ["/", "/proc"].map(|path| form::page_cache_id(path.as_ref()).unwrap());
+                assert_ne!(root, other);
+                assert_eq!(root.split_whitespace().count(), 1);
+                assert_eq!(form::page_cache_id("/no such folder".as_ref()), None);
+            }
+
+            #[test]
             fn a_new_name_replaces_no_file() {
                 let folder = tempfile::tempdir().unwrap();
                 let [ours, theirs, free] = ["ours", "theirs", "free"].map(|name| folder.path().join(name));

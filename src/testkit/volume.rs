@@ -1,4 +1,4 @@
-//! A small volume of its own for an engine: full, read-only, grown. Needs root.
+//! A small volume of its own for an engine: full, read-only, grown, or without power. Needs root.
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -10,6 +10,8 @@ use super::temp::TempDir;
 /// A mounted file system; unmounted when dropped.
 pub struct Volume {
     path: PathBuf,
+    /// The file that has an ext4 or xfs.
+    image: Option<PathBuf>,
     /// Goes after the mount.
     _home: Option<TempDir>,
 }
@@ -35,6 +37,7 @@ impl Volume {
         );
         Self {
             path: path.to_path_buf(),
+            image: None,
             _home: None,
         }
     }
@@ -54,8 +57,50 @@ impl Volume {
         );
         Self {
             path,
+            image: None,
             _home: Some(home),
         }
+    }
+
+    /// An ext4 or xfs on a folder that is made, in a sparse file `image`.
+    #[track_caller]
+    pub fn on_disk(path: &Path, file_system: &str, image: &Path) -> Self {
+        let file = std::fs::File::create(image).expect("an empty file");
+        // The smallest xfs has 300 MiB.
+        file.set_len(512 << 20).expect("a sparse file");
+        let mkfs = format!("/usr/sbin/mkfs.{file_system}");
+        Start::new("mkfs", mkfs).arg("-q").arg(image).run();
+        std::fs::create_dir(path).expect("a folder in our own");
+        mount(path, &["-o", "loop", &image.display().to_string()]);
+        Self {
+            path: path.to_path_buf(),
+            image: Some(image.to_path_buf()),
+            _home: None,
+        }
+    }
+
+    /// Shuts a volume on a disk down without a flush, and mounts it again once `kill` has ended its users.
+    #[track_caller]
+    pub fn lose_power(&self, kill: impl FnOnce()) {
+        let image = self.image.as_ref().expect("a volume on a disk");
+        // The shutdown acts on whichever file system has the path.
+        Start::new("mountpoint", "mountpoint")
+            .arg("-q")
+            .arg(&self.path)
+            .run();
+        let control = self.path.join("not-synced");
+        std::fs::write(&control, "lost").expect("a new file");
+        let shutdown = Start::new("xfs_io", "/usr/sbin/xfs_io").args(["-x", "-c", "shutdown"]);
+        shutdown.arg(&self.path).run();
+        kill();
+        Start::new("umount", "umount").arg(&self.path).run();
+        mount(&self.path, &["-o", "loop", &image.display().to_string()]);
+        assert_ne!(
+            std::fs::read_to_string(&control).ok().as_deref(),
+            Some("lost"),
+            "the cut takes nothing"
+        );
+        let _ = std::fs::remove_file(control);
     }
 
     pub fn path(&self) -> &Path {

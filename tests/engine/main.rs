@@ -46,6 +46,7 @@ mod named_changes;
 mod open_transaction;
 mod paused;
 mod pending_changes;
+mod power_loss;
 mod promises;
 mod readers;
 mod recovery;

@@ -29,9 +29,8 @@ fn status(home: &Path, wanted: &[&str]) {
     });
 }
 
-#[test]
-fn a_start_that_reads_the_logs_again_says_how_far_it_is() {
-    let home = TempDir::new("recovery");
+/// A `tidemark run` that was killed with three segments, none of which a recovery point covers.
+fn killed_with_three_segments(home: &TempDir) -> Tidemark {
     std::fs::create_dir(home.join("topics")).unwrap();
     std::fs::write(home.join("topics/orders.yaml"), TOPIC).unwrap();
     let mut running = Tidemark::run(home.path(), &["--check-interval", "1h"]);
@@ -44,6 +43,14 @@ fn a_start_that_reads_the_logs_again_says_how_far_it_is() {
         }
     });
     running.kill();
+    let _ = std::fs::remove_file(running.data().join("logs/recovery-point-offset-checkpoint"));
+    running
+}
+
+#[test]
+fn a_start_that_reads_the_logs_again_says_how_far_it_is() {
+    let home = TempDir::new("recovery");
+    let mut running = killed_with_three_segments(&home);
     let topics = home.join("topics").display().to_string();
     let held = tidemark(["run", "--topics", &topics]).env("FAILPOINTS", format!("{POINT}=pause"));
     running.change(held, &[]);
@@ -126,4 +133,40 @@ fn a_topic_is_not_ready_while_its_engine_hangs() {
         stop.cancel();
         reconciling.await.unwrap();
     });
+}
+
+mod needs_root {
+    use rustix::process::{Pid, kill_process};
+
+    use super::*;
+    use crate::support::process::Start;
+
+    /// The kernel drops a signal to process 1 unless that has a handler.
+    #[test]
+    #[ignore = "needs root"]
+    fn process_1_of_a_container_ends_at_a_sigterm_during_recovery() {
+        let home = TempDir::new("process-1");
+        let mut running = killed_with_three_segments(&home);
+        for command in [&["engine"][..], &["run", "--topics", "topics"]] {
+            let container = Start::new("tidemark", "unshare").args(["--pid", "--fork", "--kill-child"]);
+            let held = tidemark(command).env("FAILPOINTS", format!("{POINT}=pause"));
+            running.change(container.running(held), &[]);
+            running.start_unready();
+            eventually("the recovery to begin", TIMEOUT, || {
+                match tidemark_reply(&running)? {
+                    (_, body) if body.contains("1 of 3 segments") => Ok(()),
+                    (_, body) => Err(body),
+                }
+            });
+            let unshare = running.process().pid();
+            let child = std::fs::read_to_string(format!("/proc/{unshare}/task/{unshare}/children")).unwrap();
+            kill_process(
+                Pid::from_raw(child.trim().parse().unwrap()).unwrap(),
+                Signal::TERM,
+            )
+            .unwrap();
+            assert_eq!(running.process().wait(TIMEOUT).code(), Some(143), "{command:?}");
+            running.kill();
+        }
+    }
 }

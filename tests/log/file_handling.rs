@@ -89,13 +89,13 @@ fn s062_indexes_without_their_log_are_removed() {
 }
 
 #[test]
-fn s069_four_files_a_segment_and_one_for_the_epochs() {
+fn s069_four_files_a_segment_and_one_each_for_the_epochs_and_the_reserved_offsets() {
     let bench = Bench::new(&[("retention.bytes", "2000"), ("file.delete.delay.ms", "0")]);
     bench.batches(200, NOW);
     bench.run();
     let names = bench.names();
     assert_eq!(bench.bases().len(), 4);
-    assert_eq!(names.len(), 4 * 4 + 1, "{names:?}");
+    assert_eq!(names.len(), 4 * 4 + 2, "{names:?}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Offsets that are missing where nothing looks damaged: a power loss took whole batches, or compaction did;
+//! Offsets that are missing where nothing looks damaged: whole batches are gone, or compaction took them;
 //! and offsets that are further apart than an index can represent.
 use std::sync::Arc;
 
@@ -12,9 +12,9 @@ use tidemark_log::read::request::{Isolation, ReadError};
 
 use crate::bench::*;
 
-/// Fifteen batches in the segments 0, 5 and 10, of which the second lost its last two in a power loss.
+/// Fifteen flushed batches in the segments 0, 5 and 10, of which the second has lost its last two.
 fn cut_short() -> Bench {
-    let bench = Bench::new(&[]);
+    let bench = Bench::lagging(&[]);
     for stamp in 0..15 {
         bench.append(&one(NOW + stamp)).unwrap();
     }
@@ -23,7 +23,7 @@ fn cut_short() -> Bench {
 }
 
 /// Leaves only so many batches of a segment.
-fn shorten(bench: &Bench, base: i64, batches: i64) {
+pub fn shorten(bench: &Bench, base: i64, batches: i64) {
     let path = bench.file(&format!("{base:020}.log"));
     let file = std::fs::File::options().write(true).open(path).unwrap();
     file.set_len((batches * BATCH) as u64).unwrap();

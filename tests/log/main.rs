@@ -27,6 +27,7 @@ mod power_loss;
 mod random_damage;
 mod reading;
 mod recovery;
+mod reserved_offsets;
 mod rolling;
 mod size_retention;
 mod strange_files;

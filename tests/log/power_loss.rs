@@ -1,5 +1,5 @@
 //! Power losses at random moments of random histories: what was acknowledged under the promised durability is
-//! there, byte for byte; nothing was made up; an acknowledged DeleteRecords holds.
+//! there, byte for byte; nothing was made up; no offset is given twice; an acknowledged DeleteRecords holds.
 //!
 //! Under `Durability::Ack` every acknowledged append is promised, under `Durability::PageCache` what an
 //! acknowledged flush covers. `TIDEMARK_HISTORIES` sets how many histories run (150). A failure prints the
@@ -19,7 +19,7 @@ use tidemark_log::fs::handles::HandleCache;
 use tidemark_log::fs::names;
 use tidemark_log::open_log::{Durability, LogStarts, OpenLog};
 use tidemark_log::partition::PartitionLog;
-use tidemark_log::read::request::{Isolation, ReadError};
+use tidemark_log::read::request::Isolation;
 use tidemark_log::record::batch;
 use tidemark_log::record::batch::CRC_FROM;
 
@@ -69,6 +69,8 @@ struct History {
     deleted: i64,
     /// Offsets that were lost before they were promised, and stay lost.
     lost: BTreeSet<i64>,
+    /// Readers may have seen the offsets below.
+    seen: i64,
     serial: u8,
 }
 
@@ -90,6 +92,7 @@ impl History {
             promised: 0,
             deleted: 0,
             lost: BTreeSet::new(),
+            seen: 0,
             serial: 0,
         }
     }
@@ -131,15 +134,23 @@ impl History {
             maker = maker.record(self.clock.wall_ms(), None, Some(&value));
         }
         let bytes = maker.build();
-        let (base, last) = (log.log_end(), log.log_end() + maker.records.len() as i64 - 1);
-        // From now on it may be there, whatever comes of it.
-        let earlier = self.sent.insert(base, (last, bytes[CRC_FROM..].to_vec()));
-        assert!(
-            earlier.is_none() || base >= self.promised,
-            "a promised offset is given again"
+        let (base, last) = (
+            log.next_offset(),
+            log.next_offset() + maker.records.len() as i64 - 1,
         );
+        // From now on it may be there, whatever comes of it.
+        self.sent.insert(base, (last, bytes[CRC_FROM..].to_vec()));
+        assert!(
+            base >= self.seen,
+            "{base} is given again, readers may be at {}",
+            self.seen
+        );
+        if base > log.log_end() {
+            self.lose(log.log_end(), base);
+        }
         let appended = log.append(&bytes, 0).map_err(drop)?;
         assert_eq!((appended.base_offset, appended.last_offset), (base, last));
+        self.seen = last + 1;
         if self.durability == Durability::Ack {
             self.promised = last + 1;
         }
@@ -190,6 +201,7 @@ impl History {
     /// Works for a while, until the power goes in the middle of something.
     fn live_until_the_power_goes(&mut self) {
         let log = self.open().expect("a disk without faults");
+        log.skip_lost(0);
         self.hold(&log);
         let last_call = self.random.below(400);
         self.files.inject(Fault::any(
@@ -222,6 +234,7 @@ impl History {
     /// Holds what is there against what was promised, and goes on from what is there.
     fn hold(&mut self, log: &PartitionLog) {
         let (start, end) = (log.log_start(), log.log_end());
+        assert_eq!(log.damage(), []);
         assert!(
             start >= self.deleted,
             "log start {start}, DeleteRecords to {} was acknowledged",
@@ -235,16 +248,13 @@ impl History {
         let mut found = BTreeMap::new();
         let mut next = start;
         while next < end {
-            let slice = match log.read(next, whole(1), Isolation::LogEnd) {
-                Ok(slice) => slice,
-                Err(ReadError::Damaged { from, to }) => {
-                    self.lose(from, to);
-                    assert!(to > next);
-                    next = to;
-                    continue;
-                }
-                Err(error) => panic!("{error}"),
-            };
+            let after_gap = log.gaps().skip(next);
+            self.lose(next, after_gap);
+            next = after_gap;
+            if next >= end {
+                break;
+            }
+            let slice = log.read(next, whole(1), Isolation::LogEnd).unwrap();
             let bytes = slice.to_vec().unwrap();
             let batch = batch::batches(&bytes)
                 .next()
@@ -259,18 +269,10 @@ impl History {
                 log.damage()
             );
             let base = batch.header.base_offset;
-            if base > next && next != start {
-                self.lose(next, base);
-                let reported = log
-                    .damage()
-                    .iter()
-                    .any(|range| range.from_offset <= next && base <= range.to_offset);
-                assert!(
-                    reported,
-                    "nothing from {next} to {base}, and the log does not say so: {:?}",
-                    log.damage()
-                );
-            }
+            assert!(
+                base <= next,
+                "nothing from {next} to {base}, and the log does not say so"
+            );
             found.insert(
                 base,
                 (batch.header.last_offset(), batch.bytes[CRC_FROM..].to_vec()),

@@ -7,14 +7,14 @@ use crate::bench::*;
 proptest::proptest! {
     #![proptest_config(proptest::prelude::ProptestConfig { cases: 200, failure_persistence: None, ..Default::default() })]
 
-    /// Whatever is damaged in closed segments, what lies outside of the damage is served, and nothing wrong
+    /// Whatever is damaged in closed and flushed segments, what lies outside of the damage is served, and nothing wrong
     /// is.
     #[test]
     fn random_damage_in_closed_segments_costs_itself_only(
         damage in proptest::collection::vec((0..1_500_usize, 1..60_usize, proptest::prelude::any::<u8>()), 1..5),
         restart in proptest::prelude::any::<bool>(),
     ) {
-        let mut bench = Bench::new(&[("index.interval.bytes", "0")]);
+        let mut bench = Bench::lagging(&[("index.interval.bytes", "0")]);
         for n in 0..17 {
             bench.batches(1, NOW + n);
         }

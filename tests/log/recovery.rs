@@ -191,7 +191,7 @@ fn s111_damage_in_a_closed_segment_costs_nothing_but_itself() {
 
 #[test]
 fn s111_damage_at_the_end_of_a_closed_segment_reaches_to_the_next_one() {
-    let mut bench = Bench::new(&[]);
+    let mut bench = Bench::lagging(&[]);
     bench.batches(15, NOW);
     flip(&bench, 5, 4);
     let file = File::options()

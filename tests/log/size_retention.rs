@@ -1,4 +1,5 @@
 //! Scenarios 19 to 36: the high-watermark guard and size retention.
+use tidemark_core::retention::{PassView, Rules};
 use tidemark_log::delete::DeleteRecordsError;
 
 use crate::bench::*;
@@ -16,25 +17,34 @@ fn guarded(high_watermark: i64) -> Bench {
     bench
 }
 
+/// The log start after a pass and the number of segments that it takes. A roll flushes the log, so only a view can have
+/// its high watermark in a closed segment.
+fn planned(high_watermark: i64) -> (i64, usize) {
+    let bench = guarded(100);
+    let rules = Rules::from(&*bench.resolved());
+    let plan = bench.log().with_pass_view(NOW, |view| {
+        PassView {
+            high_watermark,
+            ..*view
+        }
+        .plan(&rules)
+    });
+    (plan.new_log_start, plan.deleted())
+}
+
 #[test]
 fn s019_nothing_goes_before_the_high_watermark_is_known() {
-    let bench = guarded(0);
-    assert_eq!(bench.run().deleted.len(), 0);
-    assert_eq!(bench.log().log_start(), 0);
+    assert_eq!(planned(0), (0, 0));
 }
 
 #[test]
 fn s020_segments_below_the_high_watermark_go() {
-    let bench = guarded(25);
-    let (start, bases, deleted) = bench.after_run();
-    assert_eq!((start, bases.first().copied(), deleted), (25, Some(25), 5));
+    assert_eq!(planned(25), (25, 5));
 }
 
 #[test]
 fn s021_a_segment_that_the_high_watermark_cuts_through_stays() {
-    let bench = guarded(27);
-    let (start, bases, deleted) = bench.after_run();
-    assert_eq!((start, bases.first().copied(), deleted), (25, Some(25), 5));
+    assert_eq!(planned(27), (25, 5));
 }
 
 #[test]
@@ -49,8 +59,8 @@ fn s023_everything_below_the_high_watermark_goes_the_active_segment_too() {
 
 #[test]
 fn s024_the_start_cannot_be_raised_past_the_high_watermark() {
-    let bench = guarded(25);
-    let refused = bench.log().delete_records(26);
+    let bench = guarded(96);
+    let refused = bench.log().delete_records(97);
     assert!(
         matches!(refused, Err(DeleteRecordsError::OffsetOutOfRange { .. })),
         "{refused:?}"

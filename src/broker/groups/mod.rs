@@ -44,7 +44,7 @@ pub mod stored {
     pub use crate::transactions::locked_id::StoredId;
 }
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -157,9 +157,13 @@ impl Groups {
         let _ = self.runtime.listener.set(listener);
     }
 
+    /// By partition, the highest offset that a group has committed on a topic while the log had it.
+    pub fn highest_commits(&self, topic: &str, id: Uuid) -> BTreeMap<i32, i64> {
+        self.runtime.coordinator().highest_commits(topic, id)
+    }
+
     /// Compares every position with the end of its log, now and at each commit from now on. A position beyond
-    /// the end is unknown until the next commit: a log that lost its end, in a crash or with a restored copy,
-    /// will hold other records there.
+    /// the end is unknown until the next commit: the log will hold records there that its reader has not read.
     pub fn compare_with(&self, log_ends: Arc<dyn LogEnds>) -> Durable {
         let durable = self.mark_beyond_end(&*log_ends);
         let _ = self.log_ends.set(log_ends);

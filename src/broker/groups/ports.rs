@@ -6,7 +6,7 @@ use tidemark_net::principal::Principal;
 /// Log end offsets. A position beyond the end of its log says nothing about the records that the log will
 /// hold there.
 pub trait LogEnds: Send + Sync + 'static {
-    /// The log end offset of a partition; `None` while its log is offline.
+    /// The offset that the next record of a partition gets; `None` while its log is offline.
     fn log_end(&self, topic: &str, partition: i32) -> Option<i64>;
 
     /// The log start offset of a partition; `None` while its log is offline.

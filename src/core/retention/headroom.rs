@@ -124,8 +124,12 @@ impl PassView<'_> {
             .get(index + 1)
             .map_or(self.log_end, |next| next.base_offset);
         let within = profile.get(index).map_or(0, |segment| {
-            let records = end.saturating_sub(segment.base_offset);
-            scaled(segment.size_bytes, end.saturating_sub(offset).max(0), records)
+            let records_from = |offset: i64| profile.gaps.count_outside(offset..end);
+            scaled(
+                segment.size_bytes,
+                records_from(offset),
+                records_from(segment.base_offset),
+            )
         });
         profile.total_bytes() - profile.bytes_in_first(index + 1) + within
     }
@@ -141,13 +145,7 @@ impl PassView<'_> {
     }
 
     fn expires_at(&self, rules: &Rules, index: usize) -> Option<i64> {
-        // The high watermark is on its way to the log end; what it forbids today says nothing about an
-        // outage.
-        let view = Self {
-            high_watermark: self.log_end,
-            ..*self
-        };
-        let expires_at = ExpiryTimes::new(view, *rules).expires_at(index);
+        let expires_at = ExpiryTimes::new(self.flushed(), *rules).expires_at(index);
         (expires_at < i64::MAX).then_some(expires_at)
     }
 

@@ -10,6 +10,7 @@
 mod clamp;
 mod effect;
 mod figures;
+mod gaps;
 mod guard;
 mod headroom;
 mod losses;
@@ -36,6 +37,7 @@ mod declared_tests;
 mod future_tests;
 
 pub use clamp::{Clamped, EarlierClamp, clamp, step};
+pub use gaps::Gaps;
 pub use guard::{AlreadyLost, BlockedPartition, Decision, GuardVerdict, LastData, check_readers};
 pub use headroom::{Headroom, HeadroomLeft, is_short_headroom, size_warning, unread_warning};
 pub use losses::{AtRisk, Loss, Losses};

@@ -127,6 +127,16 @@ impl<'a> PassView<'a> {
         }
     }
 
+    /// The log once the appends that await a flush have it. The high watermark keeps a pass from their segments for
+    /// a moment only, so a projection goes by this.
+    #[must_use]
+    pub fn flushed(self) -> Self {
+        Self {
+            high_watermark: self.log_end,
+            ..self
+        }
+    }
+
     /// What the pass deletes under `rules` alone. The cost is logarithmic in the number of segments.
     pub fn plan(&self, rules: &Rules) -> Plan {
         let Self { profile, now_ms, .. } = *self;

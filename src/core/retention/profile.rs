@@ -4,6 +4,7 @@
 //! sums and times as a tree of maxima, so that both "how many of the oldest make up this many bytes" and
 //! "which is the first that is not old enough" take time logarithmic in the number of segments, also after
 //! deletions from the front.
+use super::gaps::Gaps;
 use super::rules::Rules;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,6 +101,7 @@ pub struct SegmentProfile {
     /// How many slots at the front are popped already; they go when the vector is rebuilt.
     popped: usize,
     latest: MaxTree,
+    pub gaps: Gaps,
 }
 
 impl SegmentProfile {

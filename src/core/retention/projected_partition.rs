@@ -77,7 +77,7 @@ pub struct ProjectedPartition {
     /// Bytes that such a pass would free; an estimate where the start is a bound, 0 without one.
     pub bytes_freed: i64,
     /// The offsets that are taken sooner than under the settings in force, in order: none where the change is
-    /// no lowering here, nearly always one range, at most two.
+    /// no lowering here, nearly always one range.
     pub taken: Vec<Range<i64>>,
     /// What can release the change besides a reader.
     pub release: ReleaseConditions,
@@ -248,15 +248,9 @@ impl ProjectedPartition {
 }
 
 impl<'a> PartitionView<'a> {
-    /// The log at a moment at which nothing else has changed.
+    /// The log at a moment at which its appends are [flushed](PassView::flushed), and nothing else has changed.
     pub(super) fn at(&self, now_ms: i64) -> PassView<'a> {
-        PassView {
-            profile: self.profile,
-            log_start: self.log_start,
-            high_watermark: self.high_watermark,
-            log_end: self.log_end,
-            now_ms,
-        }
+        PassView::new(self.profile, self.log_start..self.log_end, now_ms)
     }
 
     /// Bytes that arrive within `period` if the partition goes on growing as fast.
@@ -295,8 +289,11 @@ fn taken_and_release(view: &PartitionView<'_>, period: CheckPeriod) -> (Vec<Rang
     let start = |deleted| now.start_after(deleted);
     let old = ExpiryTimes::new(now, in_force);
     let all = |first: usize, ranges: [Range<i64>; 2], last_append_ms: Option<i64>| {
-        let taken: Vec<_> = ranges.into_iter().filter(|range| !range.is_empty()).collect();
-        let takes_active = taken.last().is_some_and(|last| last.end == log_end);
+        let takes_active = ranges
+            .iter()
+            .any(|range| !range.is_empty() && range.end == log_end);
+        let gaps = &view.profile.gaps;
+        let taken: Vec<_> = ranges.into_iter().flat_map(|range| gaps.outside(range)).collect();
         let release = if taken.is_empty() {
             ReleaseConditions::default()
         } else {

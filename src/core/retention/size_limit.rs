@@ -66,8 +66,9 @@ impl PassView<'_> {
         let Some((offsets, bytes, after)) = self.extent(index) else {
             return Some(self.log_end);
         };
-        let records = offsets.end.saturating_sub(offsets.start);
+        let gaps = &self.profile.gaps;
+        let records = gaps.count_outside(offsets.clone());
         let fitting = scaled(records, limit.saturating_sub(after), bytes).clamp(0, records.max(0));
-        Some((offsets.end - fitting).max(self.log_start))
+        Some(gaps.start_of_last(fitting, offsets).max(self.log_start))
     }
 }

@@ -525,6 +525,12 @@ impl Guard {
         if offset < HIGH_WATERMARK || offset > high_watermark {
             return Err(Refusal::out_of_range(offset, high_watermark));
         }
+        // The high watermark may rise between the check and the deletion.
+        let offset = if offset == HIGH_WATERMARK {
+            high_watermark
+        } else {
+            offset
+        };
         if self.checker.is_guarded(&topic) {
             let change = Change::DeleteRecords { partition, offset };
             allowed(self.change(&lock, &topic, change, false)?)?;

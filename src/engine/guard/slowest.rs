@@ -86,7 +86,7 @@ impl<'a> SlowestReader<'a> {
     }
 
     fn has_unread(&self) -> bool {
-        let end = self.log.bounds().high_watermark;
+        let end = self.log.log_end();
         self.position < end && self.log.last_data(self.position..end).is_some()
     }
 }

@@ -14,8 +14,8 @@ use tidemark_broker::groups::{Groups, fetchers};
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::{
-    CommitMoves, CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Role, Rules,
-    counted_readers,
+    CommitMoves, CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Reading,
+    Role, Rules, counted_readers,
 };
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::headroom_until_expiry;
@@ -53,7 +53,7 @@ impl TopicReaders {
     /// The readers of the guard and of trim: those that are there or gone, and those that `policy` declares where they
     /// are at `now_ms`.
     pub fn under(&self, topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -> Vec<Reader> {
-        let mut readers = self.observed(topic);
+        let mut readers = self.observed_under(topic, policy);
         recall_expired(&mut readers, policy, |partition| offsets(topic, partition));
         add_gone(&mut readers, &self.consumers_as_gone(topic, policy));
         readers.extend(declared::readers(topic, policy, now_ms));
@@ -62,14 +62,22 @@ impl TopicReaders {
 
     /// The remembered consumers without a group, as they count where they are gone.
     pub fn consumers_as_gone(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
-        self.consumers
-            .as_gone(&topic.record, policy, |partition| offsets(topic, partition))
+        let with_gaps = |partition: i32| Some(topic.log(partition)?.valid_positions());
+        let mut gone = self.consumers.as_gone(&topic.record, policy, with_gaps);
+        cross_gaps(&mut gone, topic, policy);
+        gone
     }
 
     /// The readers that are known by their commits, subscriptions and fetches.
     pub fn observed(&self, topic: &TopicState) -> Vec<Reader> {
+        self.observed_under(topic, &topic.record.readers)
+    }
+
+    fn observed_under(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
         let record = &topic.record;
-        self.groups.readers(&record.name, record.id, record.partitions)
+        let mut readers = self.groups.readers(&record.name, record.id, record.partitions);
+        cross_gaps(&mut readers, topic, policy);
+        readers
     }
 
     pub fn counted(&self, topic: &TopicState) -> Vec<CountedReader> {
@@ -131,6 +139,36 @@ impl TopicReaders {
             ms: by_trim.or(under_settings.ms),
             ..under_settings
         })
+    }
+}
+
+/// Moves each position in a gap to where its reader reads on.
+fn cross_gaps(readers: &mut [Reader], topic: &TopicState, policy: &ReadersPolicy) {
+    for (partition, log) in topic.logs().filter(|(_, log)| !log.gaps().ranges().is_empty()) {
+        for reader in &mut *readers {
+            let reading = Reading::named(reader.kind, &reader.name, policy);
+            let position = usize::try_from(partition)
+                .ok()
+                .and_then(|index| reader.positions.get_mut(index));
+            match position.map(|position| &mut position.state) {
+                Some(PositionState::At(offset) | PositionState::Expired(Some(offset))) => {
+                    *offset = commit_in(log, reading, *offset);
+                }
+                Some(PositionState::Gone(next)) => *next = log.cross_gap(*next),
+                _ => {}
+            }
+        }
+    }
+}
+
+/// The commit that stands for `offset` outside the gaps of a log.
+fn commit_in(log: &PartitionLog, reading: Reading, offset: i64) -> i64 {
+    let next = reading.next_offset(offset);
+    let moved = log.cross_gap(next);
+    match moved == next {
+        true => offset,
+        // What is negative would be no position.
+        false => reading.commit_for(moved).max(0),
     }
 }
 

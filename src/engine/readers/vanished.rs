@@ -18,8 +18,8 @@ use tidemark_core::telemetry::text;
 use tidemark_log::store::{Batch, Store, StoreError, Table};
 use uuid::Uuid;
 
-use crate::readers::offsets;
 use crate::readers::watch::ReaderWatch;
+use crate::readers::{commit_in, offsets};
 use crate::topics::catalog::TopicState;
 
 /// Begins the keys in the store; the id of a topic and a group follow.
@@ -118,8 +118,10 @@ impl VanishedReader {
             if state.is_some_and(|state| CountedPosition::of(state, false, i64::MAX).is_some()) {
                 return false;
             }
-            if let Some(log) = offsets(topic, *partition) {
-                lost = lost.saturating_add(unread.follow(log));
+            if let Some(log) = topic.log(*partition) {
+                let (next, bounds) = (unread.next, log.bounds());
+                let deleted = next..next.saturating_add(unread.follow(bounds.log_start..bounds.log_end));
+                lost = lost.saturating_add(log.gaps().count_outside(deleted));
             }
             unread.is_left()
         });
@@ -279,10 +281,10 @@ impl VanishedReaders {
         let mut positions = Vec::new();
         let mut partitions = BTreeMap::new();
         for RemovedCommit { key, last, .. } in commits {
-            let Some(log) = offsets(topic, key.partition) else {
+            let Some((stored, log)) = topic.log(key.partition).zip(offsets(topic, key.partition)) else {
                 continue;
             };
-            let (offset, end) = (last.offset, log.end);
+            let (offset, end) = (commit_in(stored, reading, last.offset), log.end);
             let before = match last.is_on(record.id) && !last.beyond_end {
                 true => KnownPosition::Committed { offset },
                 false => KnownPosition::NotBegun,
@@ -296,7 +298,7 @@ impl VanishedReaders {
             positions.extend(stepped.vanished_at.map(|next| LastPosition {
                 partition: key.partition,
                 offset: reading.commit_for(next),
-                unread: end - next,
+                unread: stored.gaps().count_outside(next..end),
             }));
             partitions.insert(key.partition, UnreadOffsets::from_position(stepped.position, end));
         }

@@ -244,7 +244,7 @@ impl Catalog {
 
 impl LogEnds for Catalog {
     fn log_end(&self, topic: &str, partition: i32) -> Option<i64> {
-        Some(self.by_name(topic)?.log(partition)?.bounds().log_end)
+        Some(self.by_name(topic)?.log(partition)?.next_offset())
     }
 
     fn log_start(&self, topic: &str, partition: i32) -> Option<i64> {
@@ -255,7 +255,7 @@ impl LogEnds for Catalog {
 impl LogEnds for TopicState {
     fn log_end(&self, topic: &str, partition: i32) -> Option<i64> {
         let log = self.log(partition).filter(|_| topic == self.record.name)?;
-        Some(log.bounds().log_end)
+        Some(log.next_offset())
     }
 }
 

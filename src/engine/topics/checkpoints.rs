@@ -9,6 +9,7 @@ use tidemark_log::fs::checkpoints;
 use tidemark_log::fs::checkpoints::Offsets;
 use tidemark_log::fs::files::Files;
 use tidemark_log::fs::names::{HIGH_WATERMARK_CHECKPOINT, RECOVERY_POINT_CHECKPOINT};
+use tidemark_log::partition::PartitionLog;
 
 use crate::state::log_starts::DurableLogStarts;
 use crate::topics::catalog::Catalog;
@@ -53,22 +54,9 @@ impl Checkpoints {
 
     /// Writes the files that changed. One that cannot be written is reported and tried again the next time.
     pub fn write(&self, catalog: &Catalog) {
+        self.write_recovery_points(catalog);
         let mut written = self.written.lock();
-        // Read under the lock, so that a topic that is about to be created finds nothing of a deleted one.
-        let mut recovery_points = Offsets::new();
-        let mut high_watermarks = Offsets::new();
-        for topic in catalog.snapshot().iter() {
-            for (partition, log) in topic.logs() {
-                let key = || (topic.record.name.clone(), partition);
-                recovery_points.insert(key(), log.recovery_point());
-                high_watermarks.insert(key(), log.high_watermark());
-            }
-        }
-        self.replace(
-            RECOVERY_POINT_CHECKPOINT,
-            &mut written.recovery_points,
-            recovery_points,
-        );
+        let high_watermarks = offsets(catalog, PartitionLog::high_watermark);
         self.replace(
             HIGH_WATERMARK_CHECKPOINT,
             &mut written.high_watermarks,
@@ -78,6 +66,18 @@ impl Checkpoints {
         if let Err(error) = self.log_starts.checkpoint(|known| log_starts(catalog, known)) {
             tracing::warn!(%error, "cannot write the log start offset checkpoint");
         }
+    }
+
+    /// Writes the recovery points alone, if they changed.
+    pub fn write_recovery_points(&self, catalog: &Catalog) {
+        let mut written = self.written.lock();
+        // Read under the lock, so that a topic that is about to be created finds nothing of a deleted one.
+        let recovery_points = offsets(catalog, PartitionLog::recovery_point);
+        self.replace(
+            RECOVERY_POINT_CHECKPOINT,
+            &mut written.recovery_points,
+            recovery_points,
+        );
     }
 
     fn replace(&self, file: &str, written: &mut Offsets, offsets: Offsets) {
@@ -112,6 +112,16 @@ impl Checkpoints {
         }
         Ok(())
     }
+}
+
+/// One offset of each partition that is online.
+fn offsets(catalog: &Catalog, of: fn(&PartitionLog) -> i64) -> Offsets {
+    let mut offsets = Offsets::new();
+    for topic in catalog.snapshot().iter() {
+        let logs = topic.logs();
+        offsets.extend(logs.map(|(partition, log)| ((topic.record.name.clone(), partition), of(log))));
+    }
+    offsets
 }
 
 /// The log starts of all partitions; an offline one keeps what was `known`.

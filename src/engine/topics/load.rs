@@ -191,6 +191,7 @@ impl TopicScan {
         if let Err(error) = registry.store.write_blocking(batch) {
             tracing::warn!(%error, "cannot store the metadata of topics found at start; the next start tries again");
         }
+        registry.skip_lost_offsets(&topics);
         registry.catalog.put_all(topics);
     }
 

@@ -7,6 +7,7 @@ pub(crate) mod directories;
 pub mod inventory;
 mod layers;
 pub(crate) mod load;
+mod losses;
 pub(crate) mod partitions;
 pub mod promises;
 pub mod record;

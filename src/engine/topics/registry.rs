@@ -509,6 +509,8 @@ impl TopicRegistry {
                         partition,
                         "partition reopened after a storage failure"
                     );
+                    let former_end = state.as_ref().map_or(i64::MIN, |former| former.high_watermark());
+                    self.skip_lost_offsets_of(record, &log, former_end);
                     term = Term::Begins;
                     Ok(log)
                 }

@@ -4,6 +4,7 @@
 //! touches no file. A partition that fails is reported and skipped.
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
@@ -50,6 +51,8 @@ pub(crate) struct Housekeeping {
     pub stop: StopSignal,
     /// Topic, partition and its damage, as of the last tick.
     pub damaged: Mutex<HashSet<(String, i32, String)>>,
+    /// The sum of the offsets up to which the closed segments of each log were flushed at the last tick.
+    pub closed_and_flushed: AtomicI64,
 }
 
 #[derive(Debug, Default)]
@@ -145,6 +148,7 @@ impl Housekeeping {
         });
         self.topics.run_removals();
         self.flush(now, &mut due.flush);
+        self.checkpoint_closed_segments();
         if now >= due.checkpoint {
             due.checkpoint = now.saturating_add(CHECKPOINT_EVERY);
             self.topics.checkpoints.write(&self.topics.catalog);
@@ -257,6 +261,21 @@ impl Housekeeping {
                 tracing::warn!(topic, partition, %error, "cannot flush partition");
             }
         });
+    }
+
+    /// Stores the recovery points as soon as a closed segment is flushed. Until then a recovery would take damage
+    /// in it for bytes that never reached the disk.
+    fn checkpoint_closed_segments(&self) {
+        let mut sum = 0_i64;
+        self.each_log(|_, _, log| {
+            let active = log.with_profile(|profile, _| profile.active().map(|active| active.base_offset));
+            sum = sum.wrapping_add(log.recovery_point().min(active.unwrap_or(0)));
+        });
+        if self.closed_and_flushed.swap(sum, Ordering::Relaxed) != sum {
+            self.topics
+                .checkpoints
+                .write_recovery_points(&self.topics.catalog);
+        }
     }
 
     /// Only on a healthy volume: any other error than a transient one ends the retries of a partition.

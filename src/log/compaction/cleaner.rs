@@ -119,7 +119,7 @@ impl<'a> LogCleaner<'a> {
         self.check_known_damage(end)?;
         // A record must not go before the one that supersedes it is durable. Nor does a flush open any of
         // these segments from here on.
-        self.log.flush(FlushScope::Closed, end, self.clock)?;
+        self.log.flush(FlushScope::Closed, end, || self.clock.wall_ms())?;
         let map = self.build_map(cleanable.first_dirty.min(end)..end)?;
         let producers = LastWritten::of_all(&self.writer.lock().producers);
         let mut filter = BatchFilter {

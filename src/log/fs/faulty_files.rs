@@ -326,6 +326,10 @@ impl Files for FaultyFiles {
         self.pass(Operation::SyncDir, directory)?;
         self.inner.sync_dir(directory)
     }
+
+    fn page_cache_id(&self, directory: &Path) -> Option<String> {
+        self.inner.page_cache_id(directory)
+    }
 }
 
 #[derive(Debug)]

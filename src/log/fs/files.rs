@@ -103,6 +103,12 @@ pub trait Files: Debug + Send + Sync + 'static {
 
     /// Makes creations, renames and removals in a directory durable.
     fn sync_dir(&self, directory: &Path) -> io::Result<()>;
+
+    /// One word that stays the same only while no write to `directory` that was not synced can have been lost.
+    /// `None` where nothing shows that.
+    fn page_cache_id(&self, directory: &Path) -> Option<String> {
+        tidemark_platform::page_cache_id(directory)
+    }
 }
 
 /// An open file. All calls are positional and may be made from any thread.

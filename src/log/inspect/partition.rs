@@ -268,6 +268,7 @@ impl Entries {
                     names::LEADER_EPOCH_CHECKPOINT,
                     names::PARTITION_METADATA,
                     damage::DAMAGED_RANGES,
+                    crate::reservation::RESERVED_OFFSETS,
                 ]
                 .contains(&entry.name.as_str()) => {}
                 None if entry.name.ends_with(crate::fs::files::TEMPORARY) => leftovers.push(entry.name),

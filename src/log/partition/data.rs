@@ -46,13 +46,13 @@ impl PartitionLog {
         self.log.state.lock().empty_tail.clone()
     }
 
-    /// The number of these offsets, or 0 if all are in the [empty tail](Self::empty_tail).
+    /// The number of these offsets outside the [gaps](Self::gaps), or 0 if all are in the [empty tail](Self::empty_tail).
     pub fn records_at_most(&self, offsets: Range<i64>) -> i64 {
         let is_within = |tail: Range<i64>| tail.start <= offsets.start && offsets.end <= tail.end;
         if offsets.is_empty() || is_within(self.empty_tail()) {
             return 0;
         }
-        offsets.end.saturating_sub(offsets.start)
+        self.log.state.lock().segments.profile.gaps.count_outside(offsets)
     }
 
     /// Largest timestamp, ms, of the first batch of data at or after `offset`; `None` if there is none, it

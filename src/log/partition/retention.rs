@@ -10,9 +10,10 @@ use crate::retain::{RetentionOutcome, TrimRequest};
 use crate::retention_pass::{PassRules, RetentionPass, plan_trim};
 
 impl PartitionLog {
-    /// Gives the log as a pass at `now_ms` would find it to `read`. Keep it short: appends wait.
+    /// Gives the log to `read` as a pass at `now_ms` would find it once all appends are flushed. Keep it short:
+    /// appends wait.
     pub fn with_pass_view<T>(&self, now_ms: i64, read: impl FnOnce(&PassView<'_>) -> T) -> T {
-        read(&self.log.state.lock().pass_view(now_ms))
+        read(&self.log.state.lock().pass_view(now_ms).flushed())
     }
 
     /// What a pass at `now_ms` under `rules` would do. Nothing is changed and no file is accessed.

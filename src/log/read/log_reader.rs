@@ -51,12 +51,17 @@ impl LogReader<'_> {
         limit: ByteLimit,
         isolation: Isolation,
     ) -> Result<FetchedSlice, ReadError> {
-        let mut from = offset;
+        let (mut offset, mut from) = (offset, offset);
         loop {
             let (bounds, visible_end, segment) = {
                 let state = self.0.state.lock();
                 state.phase.check_readable(&self.0.directory.path)?;
                 let bounds = state.bounds();
+                let within = state.segments.profile.gaps.cross(offset, bounds.log_end);
+                if within < offset {
+                    return Ok(FetchedSlice::empty(bounds.reaching(offset), offset));
+                }
+                (offset, from) = (within, from.max(within));
                 if offset < bounds.log_start || offset > bounds.log_end {
                     return Err(ReadError::OffsetOutOfRange {
                         offset,

@@ -6,7 +6,7 @@ use crate::segment::damage::DamagedRange;
 pub struct LoadReport {
     /// Segments that were read from end to end.
     pub recovered_segments: usize,
-    /// Bytes cut off the end of the active segment.
+    /// Bytes cut off the ends of segments.
     pub truncated_bytes: i64,
     /// Segments whose indexes were rebuilt.
     pub rebuilt_indexes: usize,

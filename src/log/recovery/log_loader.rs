@@ -10,18 +10,20 @@
 //!   follows;
 //! * in the active segment above the recovery point, with good batches after it: cut off there, as in Kafka:
 //!   what was never fsynced may have reached the disk in any order;
-//! * in the active segment below the recovery point, or in a closed segment: these bytes were whole once, so
-//!   this is damage. They stay, the range is reported, later batches and segments are kept. Kafka cuts here
-//!   and drops every later segment;
-//! * a closed segment above the recovery point that ends on the border of a batch before the next one begins:
-//!   a power loss took whole batches, or a whole segment, which is damage as well. Compaction leaves such
-//!   gaps too, and these are none.
+//! * in a closed segment above the recovery point, of a log that had acknowledged records without a flush: a
+//!   power loss took the rest of that segment. Its offsets become a gap, and later segments are kept. While the
+//!   page cache is the same, only a file that ends early counts as that;
+//! * anywhere else: these bytes were whole once, so this is damage. They stay, the range is reported, later
+//!   batches and segments are kept. Kafka cuts here and drops every later segment.
+//!
+//! A closed segment above the recovery point is also bad if it ends on the border of a batch before the next one
+//! begins, unless compaction has left it so.
 //!
 //! Segments of old brokers may hold offsets that are more than 31 bits above their base (KAFKA-6264), which
 //! no index entry can express. Kafka splits them; here they are read from end to end at every start and
 //! served as they are.
 use tidemark_core::newtypes::{Millis, Offset};
-use tidemark_core::retention::SegmentProfile;
+use tidemark_core::retention::{Gaps, SegmentProfile};
 use tidemark_core::telemetry::failpoints::fail_point;
 
 use crate::arrival_rate::ArrivalRate;
@@ -40,6 +42,7 @@ use crate::recovery::leftovers;
 use crate::recovery::load_report::LoadReport;
 use crate::recovery::recovery_progress::RecoveryProgress;
 use crate::recovery::segment_loader::SegmentLoader;
+use crate::reservation::{Reservation, StoredOffsets, Unflushed};
 use crate::segment::active_segment::{ActiveSegment, SegmentLimits};
 use crate::segment::damage::{Damage, DamagedRange};
 use crate::segment::log_segments::LogSegments;
@@ -65,16 +68,20 @@ pub(crate) struct LogLoader<'a> {
     open: &'a OpenLog,
     progress: &'a RecoveryProgress,
     loader: SegmentLoader<'a>,
+    stored: StoredOffsets,
 }
 
 impl<'a> LogLoader<'a> {
     /// Finishes what the last stop left half-done in the directory.
     pub fn new(open: &'a OpenLog, progress: &'a RecoveryProgress) -> Result<Self, LogError> {
         let live = leftovers::tidy(open.files.as_ref(), &open.directory)?;
+        let directory = PartitionDirectory::new(open);
+        let stored = StoredOffsets::load(&directory)?;
         Ok(Self {
             open,
             progress,
-            loader: SegmentLoader::new(open, live),
+            loader: SegmentLoader::new(open, directory, live, &stored),
+            stored,
         })
     }
 
@@ -84,6 +91,10 @@ impl<'a> LogLoader<'a> {
         self.load_epochs()?;
         let stored_epoch = self.loader.epochs.latest().map(|latest| latest.epoch);
         let mut segments = self.load_segments()?;
+        if self.remove_emptied(&segments.profile)? {
+            self.loader.recovered.clear();
+            segments = self.load_segments()?;
+        }
         segments.damage = self.merge_damage(&segments.profile);
         let log_start = open.log_start.max(segments.first_base());
         self.check_end(segments.log_end.max(log_start));
@@ -93,11 +104,13 @@ impl<'a> LogLoader<'a> {
             segments = self.empty(log_start, segments.log_end)?;
         }
         let log_end = segments.log_end;
+        segments.profile.gaps = self.gaps(log_end);
         let SegmentLoader {
             directory,
             live,
             mut epochs,
             recovered,
+            lost,
             mut report,
             ..
         } = self.loader;
@@ -154,10 +167,52 @@ impl<'a> LogLoader<'a> {
         Ok(LoadedLog {
             directory,
             state,
-            writer: LogWriter { producers, epochs },
+            writer: LogWriter {
+                producers,
+                epochs,
+                reservation: Reservation::new(self.stored, lost),
+            },
             report,
             stored_epoch,
         })
+    }
+
+    /// Removes the segments that a loss has left empty, and returns whether there were any. One at the end would keep
+    /// readers from reaching the log end, and any other would hold up retention by the time of its file.
+    fn remove_emptied(&mut self, profile: &SegmentProfile) -> Result<bool, LogError> {
+        let loader = &mut self.loader;
+        let (mut is_last, mut has_removed) = (true, false);
+        for index in (0..profile.len()).rev() {
+            let Some(segment) = profile.get(index) else {
+                continue;
+            };
+            let base_offset = segment.base_offset;
+            let is_lost = |offset: i64| loader.lost.skip(offset) > offset;
+            let goes = match is_last {
+                true => index > 0 && is_lost(base_offset - 1),
+                false => is_lost(base_offset),
+            };
+            if goes && segment.size_bytes == 0 {
+                loader.directory.remove_segment(base_offset)?;
+                loader.live.forget(SegmentFile::Log, base_offset);
+                has_removed = true;
+            } else {
+                is_last = false;
+            }
+        }
+        Ok(has_removed)
+    }
+
+    /// The gaps of the log. All that may have been handed out beyond `log_end` is one.
+    fn gaps(&self, log_end: i64) -> Gaps {
+        let known = self.stored.gaps.ranges().iter().chain(self.loader.lost.ranges());
+        let mut gaps: Gaps = known.cloned().collect();
+        if let Unflushed::MayBeLost { end } = self.loader.unflushed {
+            gaps.add(log_end..end);
+        }
+        let skipped_to = gaps.ranges().last().map_or(log_end, |gap| gap.end);
+        gaps.add(log_end..skipped_to);
+        gaps
     }
 
     /// Reports a log that ends before what was flushed.

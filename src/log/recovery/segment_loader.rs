@@ -1,9 +1,10 @@
 //! Loading one segment at start: taken as a clean stop left it, or read from end to end, repaired and indexed
 //! again.
+use std::ops::Range;
 use std::path::Path;
 
 use tidemark_core::newtypes::{Millis, Offset};
-use tidemark_core::retention::SegmentFacts;
+use tidemark_core::retention::{Gaps, SegmentFacts};
 
 use crate::error::{LogError, PathContext};
 use crate::fs::checkpoints;
@@ -20,6 +21,7 @@ use crate::recovery::leftovers::LiveFiles;
 use crate::recovery::load_report::LoadReport;
 use crate::recovery::scan;
 use crate::recovery::scan::{Extent, Scanned};
+use crate::reservation::{StoredOffsets, Unflushed};
 use crate::segment::active_segment::{ActiveSegment, FirstTimestamp, SegmentLimits};
 use crate::segment::batch_file;
 use crate::segment::batch_file::WalkError;
@@ -37,13 +39,23 @@ pub(crate) struct SegmentLoader<'a> {
     /// From the checkpoint, and from the batches that are read.
     pub epochs: LeaderEpochs,
     pub damage: Vec<DamagedRange>,
+    pub unflushed: Unflushed,
+    /// The gaps that earlier recoveries have left.
+    known_gaps: Gaps,
+    /// The offsets that closed segments have lost with bytes that were never flushed.
+    pub lost: Gaps,
     /// Base offsets of the segments that were read from end to end, rising.
     pub recovered: Vec<i64>,
     pub report: LoadReport,
 }
 
 impl<'a> SegmentLoader<'a> {
-    pub fn new(open: &'a OpenLog, live: LiveFiles) -> Self {
+    pub fn new(
+        open: &'a OpenLog,
+        directory: PartitionDirectory,
+        live: LiveFiles,
+        stored: &StoredOffsets,
+    ) -> Self {
         let report = LoadReport {
             tidied_files: live.tidied,
             left_alone: live.strange.clone(),
@@ -51,7 +63,10 @@ impl<'a> SegmentLoader<'a> {
         };
         Self {
             open,
-            directory: PartitionDirectory::new(open),
+            unflushed: stored.unflushed(&directory),
+            known_gaps: stored.gaps.clone(),
+            lost: Gaps::default(),
+            directory,
             live,
             epochs: LeaderEpochs::default(),
             damage: Vec::new(),
@@ -84,7 +99,7 @@ impl<'a> SegmentLoader<'a> {
         next_base: i64,
         recover: bool,
     ) -> Result<SegmentFacts, LogError> {
-        let (extent, modified_ms) = self.extent(base_offset, next_base)?;
+        let (mut extent, modified_ms) = self.extent(base_offset, next_base)?;
         let indexed = self.live.has(SegmentFile::OffsetIndex, base_offset);
         let trusted = match recover || !indexed || extent.may_outgrow_indexes() {
             true => None,
@@ -92,7 +107,7 @@ impl<'a> SegmentLoader<'a> {
         };
         let largest_timestamp = match trusted {
             Some(largest) => largest.timestamp,
-            None => self.recover_closed(extent, recover)?,
+            None => self.recover_closed(&mut extent, recover)?,
         };
         let times = self.directory.segment_path(base_offset, SegmentFile::TimeIndex);
         let files = self.open.files.as_ref();
@@ -135,28 +150,51 @@ impl<'a> SegmentLoader<'a> {
         })
     }
 
-    /// Reads a closed segment, rebuilds its indexes, and returns its largest timestamp.
-    fn recover_closed(&mut self, extent: Extent, above_recovery_point: bool) -> Result<i64, LogError> {
+    /// Reads a closed segment, cuts off what never reached the disk, rebuilds its indexes, and returns its largest
+    /// timestamp.
+    fn recover_closed(&mut self, extent: &mut Extent, above_recovery_point: bool) -> Result<i64, LogError> {
         let path = self.directory.segment_path(extent.base_offset, SegmentFile::Log);
         let file = self.open.files.open(&path, OpenMode::Read).at("open", &path)?;
-        let scanned = self.scan(file.as_ref(), &path, extent)?;
+        let may_be_short = above_recovery_point && self.unflushed != Unflushed::None;
+        let may_be_lost = above_recovery_point && matches!(self.unflushed, Unflushed::MayBeLost { .. });
+        let scanned = match may_be_lost {
+            true => self.scan_to_unflushed_damage(file.as_ref(), &path, *extent)?,
+            false => self.scan(file.as_ref(), &path, *extent)?,
+        };
         self.damage.extend(&scanned.damage);
-        let lost = |from_offset| DamagedRange {
+        let damaged = |from_offset| DamagedRange {
             base_offset: extent.base_offset,
             from_offset,
             to_offset: extent.next_base,
             from_position: scanned.end,
             to_position: extent.size,
         };
-        if let Some(reason) = &scanned.tail {
-            tracing::error!(path = %path.display(), position = scanned.end, %reason, "a closed segment is damaged at its end");
-            self.damage.push(lost(scanned.next_offset));
-        } else if above_recovery_point {
-            // What was fsynced lacks no offset that it had.
-            let from_offset = scanned.next_offset.max(self.open.recovery_point);
-            if from_offset < extent.next_base && !self.is_compacted(&scanned, from_offset) {
-                self.damage.push(lost(from_offset));
+        let is_unflushed = may_be_short && scanned.next_offset >= self.unflushed_from();
+        let missing = scanned.next_offset..extent.next_base;
+        match &scanned.tail {
+            Some(reason) if is_unflushed && (may_be_lost || matches!(reason, BatchError::Torn { .. })) => {
+                self.truncate(&path, scanned.end..extent.size, reason)?;
+                self.lost.add(missing);
+                extent.size = scanned.end;
             }
+            Some(reason) => {
+                tracing::error!(path = %path.display(), position = scanned.end, %reason, "a closed segment is damaged at its end");
+                self.damage.push(damaged(scanned.next_offset));
+            }
+            None if above_recovery_point => {
+                // What was fsynced lacks no offset that it had.
+                let from_offset = scanned.next_offset.max(self.open.recovery_point);
+                let looks_compacted = self.open.settings.cleanup_policy.compact || scanned.sparse;
+                let is_explained = self.known_gaps.skip(from_offset) >= extent.next_base
+                    || (looks_compacted && !may_be_lost)
+                    || self.was_cleaned(from_offset);
+                match is_explained {
+                    true => {}
+                    false if is_unflushed => self.lost.add(missing),
+                    false => self.damage.push(damaged(from_offset)),
+                }
+            }
+            None => {}
         }
         // Nothing is lost with the indexes of an empty segment, and there may be thousands.
         let durable = !above_recovery_point && scanned.end > 0;
@@ -164,13 +202,18 @@ impl<'a> SegmentLoader<'a> {
         Ok(scanned.largest.timestamp)
     }
 
-    /// Whether a segment may lack the offsets from `offset` on because it was compacted: by its batches, the
-    /// topic's policy, or the checkpoint of a broker's log cleaner, because the policy may have changed
-    /// since.
-    fn is_compacted(&self, scanned: &Scanned, offset: i64) -> bool {
-        if self.open.settings.cleanup_policy.compact || scanned.sparse {
-            return true;
+    /// The first offset that may not have been flushed. A deletion of records raises the recovery point without a
+    /// flush.
+    fn unflushed_from(&self) -> i64 {
+        match self.open {
+            open if open.clean => i64::MAX,
+            open if open.recovery_point <= open.log_start => i64::MIN,
+            open => open.recovery_point,
         }
+    }
+
+    /// Whether the checkpoint of a log cleaner says that `offset` was compacted. The policy may have changed since.
+    fn was_cleaned(&self, offset: i64) -> bool {
         let Some(logs) = self.open.directory.parent() else {
             return false;
         };
@@ -199,6 +242,46 @@ impl<'a> SegmentLoader<'a> {
         self.recovered.push(extent.base_offset);
         self.report.recovered_segments += 1;
         scanned.at("read", path)
+    }
+
+    /// Scans up to the first bad batch that was never flushed, although good ones follow: such bytes may have
+    /// reached the disk in any order.
+    fn scan_to_unflushed_damage(
+        &mut self,
+        file: &dyn FileHandle,
+        path: &Path,
+        extent: Extent,
+    ) -> Result<Scanned, LogError> {
+        let scanned = self.scan(file, path, extent)?;
+        let unflushed_from = self.unflushed_from();
+        let Some(first) = scanned
+            .damage
+            .iter()
+            .find(|range| range.from_offset >= unflushed_from)
+        else {
+            return Ok(scanned);
+        };
+        let size = first.from_position;
+        let mut scanned = self.scan(file, path, Extent { size, ..extent })?;
+        scanned.tail = Some(BatchError::BadHeader(
+            "a batch was never flushed and is damaged".to_owned(),
+        ));
+        Ok(scanned)
+    }
+
+    /// Cuts the `bad` bytes off the end of a segment.
+    fn truncate(&mut self, path: &Path, bad: Range<u64>, reason: &BatchError) -> Result<(), LogError> {
+        let bytes = bad.end.saturating_sub(bad.start).cast_signed();
+        tracing::warn!(path = %path.display(), position = bad.start, bytes, %reason, "log truncated at its last valid batch");
+        let file = self.open.files.open(path, OpenMode::ReadWrite).at("open", path)?;
+        let modified_ms = file.info().at("access", path)?.modified_ms;
+        file.set_len(bad.start).at("truncate", path)?;
+        // The time stands for the arrival of the last record. Only the owner of a file may set it.
+        let _ = file.set_modified(modified_ms);
+        // Else a power loss could bring back what was cut off, behind other records.
+        file.sync_all().at("fsync", path)?;
+        self.report.truncated_bytes += bytes;
+        Ok(())
     }
 
     /// Writes the indexes of a closed segment. That fails on a full or read-only disk; then there is none,
@@ -315,34 +398,10 @@ impl<'a> SegmentLoader<'a> {
             OpenMode::Read
         };
         let file = self.open.files.open(&path, mode).at("open", &path)?;
-        let mut scanned = self.scan(file.as_ref(), &path, extent)?;
-        let trusted = if self.open.clean {
-            i64::MAX
-        } else {
-            self.open.recovery_point
-        };
-        let mut damage = scanned.damage.iter();
-        if let Some(cut) = damage.find(|range| range.from_offset >= trusted).copied() {
-            let size = cut.from_position;
-            scanned = self.scan(file.as_ref(), &path, Extent { size, ..extent })?;
-            scanned.tail = Some(BatchError::BadHeader(
-                "a batch was never flushed and is damaged".to_owned(),
-            ));
-        }
+        let scanned = self.scan_to_unflushed_damage(file.as_ref(), &path, extent)?;
         self.damage.extend(&scanned.damage);
         if let Some(reason) = &scanned.tail {
-            let bytes = extent.size.saturating_sub(scanned.end).cast_signed();
-            tracing::warn!(path = %path.display(), position = scanned.end, bytes, %reason, "log truncated at its last valid batch");
-            let file = self
-                .open
-                .files
-                .open(&path, OpenMode::ReadWrite)
-                .at("open", &path)?;
-            file.set_len(scanned.end).at("truncate", &path)?;
-            // Else a power loss could bring back what was cut off, under offsets that other records have by
-            // then.
-            file.sync_all().at("fsync", &path)?;
-            self.report.truncated_bytes = bytes;
+            self.truncate(&path, scanned.end..extent.size, reason)?;
         }
         self.report.rebuilt_indexes += 1;
         extent.size = scanned.end;

@@ -28,6 +28,12 @@ impl LogSegments {
             .map_or(self.active.base_offset, |first| first.base_offset)
     }
 
+    /// The offset of the next record. A gap at the log end belongs to the segment that gets this record, so that
+    /// the deletion of earlier segments leaves a position in the gap within the log.
+    pub fn next_offset(&self) -> i64 {
+        self.profile.gaps.skip(self.log_end)
+    }
+
     /// The segment that holds `offset`, or would, prepared for a search for `wanted`.
     pub fn view(&self, offset: i64, wanted: i64) -> Option<SegmentView> {
         self.view_at(self.profile.position_of(offset)?, wanted)
@@ -78,7 +84,9 @@ impl LogSegments {
             .profile
             .iter()
             .skip_while(|segment| segment.base_offset < replaced.end);
-        self.profile = before.chain([&cleaned]).chain(after).copied().collect();
+        let mut profile: SegmentProfile = before.chain([&cleaned]).chain(after).copied().collect();
+        profile.gaps = std::mem::take(&mut self.profile.gaps);
+        self.profile = profile;
         self.txn_indexes.remove(replaced);
         if has_txn_index {
             self.txn_indexes.insert(cleaned.base_offset, TxnIndex::Stored);

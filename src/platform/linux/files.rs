@@ -7,7 +7,9 @@ use std::ops::Range;
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::path::Path;
 
-use rustix::fs::{Advice, CWD, FileType, Mode, OFlags, RawDir, RenameFlags, ResolveFlags, Stat};
+use rustix::fs::{
+    Advice, AtFlags, CWD, FileType, Mode, OFlags, RawDir, RenameFlags, ResolveFlags, Stat, StatxFlags,
+};
 use rustix::io::Errno;
 
 /// How a directory is opened only to reach the files in it.
@@ -71,4 +73,14 @@ pub fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
         Err(Errno::INVAL | Errno::NOSYS) => std::fs::hard_link(from, to),
         renamed => Ok(renamed?),
     }
+}
+
+/// One word that names the present boot and the mount of `path`. Writes that were not synced last as long as both.
+///
+/// Before Linux 6.8 a new mount may get the id of an earlier one, and before 5.8 every mount has the id 0.
+pub fn page_cache_id(path: &Path) -> Option<String> {
+    const MNT_ID_UNIQUE: StatxFlags = StatxFlags::from_bits_retain(0x4000);
+    let (boot, _) = super::boot_id_and_uptime()?;
+    let found = rustix::fs::statx(CWD, path, AtFlags::empty(), StatxFlags::MNT_ID | MNT_ID_UNIQUE).ok()?;
+    Some(format!("{boot}:{}", found.stx_mnt_id))
 }

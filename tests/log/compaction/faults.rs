@@ -283,6 +283,8 @@ fn a_damaged_byte_ends_the_cleaning_and_changes_nothing() {
 fn batches_that_were_lost_whole_stop_the_cleaning_until_they_are_deleted() {
     let mut log = CompactedLog::new(&[("cleanup.policy", "delete")]);
     log.segment(&["a=1", "b=1"]).segment(&["a=2", "a=3"]);
+    // All is flushed, so no loss of power explains what is missing.
+    log.restart();
     let path = log.file("00000000000000000000.log");
     let bytes = std::fs::read(&path).unwrap();
     std::fs::write(&path, &bytes[..bytes.len() / 2]).unwrap();

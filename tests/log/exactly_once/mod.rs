@@ -283,7 +283,7 @@ impl History {
             log.admit_transaction(id as i64);
         }
         let first = self.model.records.len();
-        let offsets = log.log_end()..log.log_end() + self.random.between(1, 5);
+        let offsets = log.next_offset()..log.next_offset() + self.random.between(1, 5);
         for offset in offsets.clone() {
             let key = self.random.below(6) as u8;
             let value = self.model.records.len().to_be_bytes();
@@ -346,14 +346,14 @@ impl History {
             },
             only_if_open: producer.attempts > 0,
         };
-        let offset = log.log_end();
+        let offset = log.next_offset();
         let ended = log.end_transaction(&end, 0);
         self.steps.push(format!(
             "producer {id} is {outcome:?} at {offset}: {}",
             ended.is_ok()
         ));
         producer.attempts += 1;
-        producer.markers += log.log_end() - offset;
+        producer.markers += log.next_offset() - offset;
         if producer.markers > 1 {
             return Err(format!("a marker was appended again: {offset}"));
         }

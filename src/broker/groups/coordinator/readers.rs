@@ -146,6 +146,20 @@ impl Coordinator {
         readers.filter(GroupReader::is_reader).collect()
     }
 
+    /// By partition, the highest offset that a group has committed on a topic while the log had it.
+    pub(crate) fn highest_commits(&self, topic: &str, id: Uuid) -> BTreeMap<i32, i64> {
+        let groups = self.offsets.groups_on(topic);
+        let commits = groups.filter_map(|group| self.offsets.group(group)?.topics().get(topic));
+        let mut highest = BTreeMap::new();
+        for (partition, commit) in commits.flatten() {
+            if commit.is_on(id) && !commit.beyond_end {
+                let offset = highest.entry(*partition).or_insert(commit.offset);
+                *offset = commit.offset.max(*offset);
+            }
+        }
+        highest
+    }
+
     pub fn reader(&self, id: &Arc<str>, topic: &str) -> GroupReader {
         let group = self.groups.get(id);
         let interest = self.offsets.interest(id, TopicRef(topic));

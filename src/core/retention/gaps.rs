@@ -1,0 +1,112 @@
+//! Offsets of a partition that have no record, and never get one, because a loss of power took what they had or
+//! may have had.
+//!
+//! Invariant: the ranges are sorted, and neither empty nor adjacent.
+use std::ops::Range;
+
+/// The gaps of one partition. Those that compaction leaves are not among them. Those below the log start stay, so
+/// that no reader is said to have lost records there.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Gaps(Vec<Range<i64>>);
+
+impl Gaps {
+    /// All gaps, by offset.
+    pub fn ranges(&self) -> &[Range<i64>] {
+        &self.0
+    }
+
+    /// The first offset from `offset` on that is in no gap.
+    pub fn skip(&self, offset: i64) -> i64 {
+        let mut gaps = self.0.iter();
+        gaps.find(|gap| gap.contains(&offset))
+            .map_or(offset, |gap| gap.end)
+    }
+
+    /// The parts of `offsets` that are in no gap.
+    pub fn outside(&self, offsets: Range<i64>) -> impl Iterator<Item = Range<i64>> {
+        let starts = [i64::MIN].into_iter().chain(self.0.iter().map(|gap| gap.end));
+        let ends = self.0.iter().map(|gap| gap.start).chain([i64::MAX]);
+        starts
+            .zip(ends)
+            .map(move |(start, end)| start.max(offsets.start)..end.min(offsets.end))
+            .filter(|part| !part.is_empty())
+    }
+
+    /// How many of `offsets` are in no gap.
+    pub fn count_outside(&self, offsets: Range<i64>) -> i64 {
+        let lengths = self
+            .outside(offsets)
+            .map(|part| part.end.saturating_sub(part.start));
+        lengths.fold(0, i64::saturating_add)
+    }
+
+    /// The offset from which `offsets` has `count` that are in no gap.
+    pub(super) fn start_of_last(&self, mut count: i64, offsets: Range<i64>) -> i64 {
+        let parts = Vec::from_iter(self.outside(offsets.clone()));
+        for part in parts.into_iter().rev() {
+            if count <= part.end - part.start {
+                return part.end - count;
+            }
+            count -= part.end - part.start;
+        }
+        offsets.start
+    }
+
+    /// Where a reader at `next` reads on: at the end of the gap that it is in, or at `log_end` if no record has
+    /// followed that gap yet.
+    pub fn cross(&self, next: i64, log_end: i64) -> i64 {
+        match next <= self.skip(log_end) {
+            true => self.skip(next).min(log_end),
+            false => next,
+        }
+    }
+
+    /// Adds a gap, and joins it with those that it touches.
+    pub fn add(&mut self, mut new: Range<i64>) {
+        if new.is_empty() {
+            return;
+        }
+        self.0.retain(|gap| {
+            let is_apart = gap.end < new.start || new.end < gap.start;
+            if !is_apart {
+                new = gap.start.min(new.start)..gap.end.max(new.end);
+            }
+            is_apart
+        });
+        let index = self.0.partition_point(|gap| gap.start < new.start);
+        self.0.insert(index, new);
+    }
+}
+
+impl FromIterator<Range<i64>> for Gaps {
+    fn from_iter<I: IntoIterator<Item = Range<i64>>>(ranges: I) -> Self {
+        let mut gaps = Self::default();
+        ranges.into_iter().for_each(|range| gaps.add(range));
+        gaps
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn gaps_that_touch_become_one() {
+        let gaps = Gaps::from_iter([50..60, 10..20, 7..7, 20..30, 55..70, 0..1]);
+        assert_eq!(gaps.ranges(), [0..1, 10..30, 50..70]);
+        assert_eq!([9, 10, 29, 30].map(|offset| gaps.skip(offset)), [9, 30, 30, 30]);
+        assert_eq!(Vec::from_iter(gaps.outside(5..60)), [5..10, 30..50]);
+        assert_eq!(gaps.count_outside(5..80), 35);
+        assert_eq!(
+            [0, 10, 11, 35].map(|count| gaps.start_of_last(count, 5..80)),
+            [80, 70, 49, 5]
+        );
+    }
+
+    #[test]
+    fn a_position_crosses_a_gap_and_stays_within_the_log() {
+        let gaps = Gaps::from_iter([10..20, 50..70]);
+        let crossed = [9, 10, 19, 35, 50, 70, 71].map(|next| gaps.cross(next, 50));
+        assert_eq!(crossed, [9, 20, 20, 35, 50, 50, 71]);
+    }
+}

@@ -1,0 +1,81 @@
+//! What a loss of power has taken from the logs: their offsets are skipped, and reported once.
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use tidemark_core::contract::EventKind;
+use tidemark_log::partition::PartitionLog;
+
+use crate::threads;
+use crate::topics::catalog::TopicState;
+use crate::topics::record::TopicRecord;
+use crate::topics::registry::TopicRegistry;
+
+/// How many ranges of lost offsets an event names.
+const MAX_RANGES_NAMED: usize = 5;
+
+impl TopicRegistry {
+    /// Completes the recovery of these topics; called before any client can append to them. Blocks.
+    pub(super) fn skip_lost_offsets(&self, topics: &[Arc<TopicState>]) {
+        let mut logs: Vec<(&TopicRecord, &PartitionLog, i64)> = Vec::new();
+        for topic in topics {
+            let commits = self.groups.highest_commits(&topic.record.name, topic.record.id);
+            logs.extend(topic.logs().map(|(_, log)| {
+                let known_end = known_end(&commits, log);
+                (&topic.record, &**log, known_end)
+            }));
+        }
+        logs.retain(|(_, log, known_end)| *known_end > log.log_end() || !log.gaps().ranges().is_empty());
+        let skipped = threads::map(&logs, threads::FOR_FSYNCS, |(record, log, known_end)| {
+            self.skip_lost(record, log, *known_end)
+        });
+        let count = skipped.into_iter().filter(|has_skipped| *has_skipped).count();
+        if count > 0 {
+            let message = format!(
+                "{count} of the partitions may have lost records that were not flushed, as when a machine fails; they \
+                 skip the offsets that such records may have had"
+            );
+            self.events.emit(EventKind::StorageChanged, "", None, message);
+        }
+    }
+
+    /// The same for one log that has been opened again while the engine runs. It had `former_end` before.
+    pub(super) fn skip_lost_offsets_of(&self, record: &TopicRecord, log: &PartitionLog, former_end: i64) {
+        let known_end = known_end(&self.groups.highest_commits(&record.name, record.id), log);
+        self.skip_lost(record, log, known_end.max(former_end));
+    }
+
+    /// Returns whether the log has new gaps.
+    fn skip_lost(&self, record: &TopicRecord, log: &PartitionLog, known_end: i64) -> bool {
+        let Some(lost) = log.skip_lost(known_end) else {
+            return false;
+        };
+        if !lost.is_empty() {
+            let message = lost_message(&record.name, log.partition(), &lost, log.next_offset());
+            self.events.emit(
+                EventKind::RecordsLost,
+                &record.name,
+                record.owner.as_ref(),
+                message,
+            );
+        }
+        true
+    }
+}
+
+/// An offset that a log is known to have reached: a group has committed it, or it was flushed.
+fn known_end(commits: &BTreeMap<i32, i64>, log: &PartitionLog) -> i64 {
+    let committed = commits.get(&log.partition()).copied();
+    let flushed = log.load_report().lost_end.map(|(_, end)| end);
+    committed.max(flushed).unwrap_or(i64::MIN)
+}
+
+fn lost_message(topic: &str, partition: i32, lost: &[Range<i64>], next_offset: i64) -> String {
+    let named = lost.iter().take(MAX_RANGES_NAMED);
+    let named = Vec::from_iter(named.map(|range| format!("{}-{}", range.start, range.end - 1)));
+    format!(
+        "topic {topic} partition {partition} has lost at least the records at offsets {}, which were not on disk when \
+         its log was recovered; no offset is used again, and the next record gets {next_offset}",
+        named.join(", ")
+    )
+}

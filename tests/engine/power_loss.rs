@@ -1,0 +1,179 @@
+//! A machine that fails costs what `--durability` says: no position from before covers a later record, and the loss is
+//! reported. `tests/simulation/power_loss.rs` has the guard and trim after such a loss.
+use serde_json::Value;
+use tidemark_protocol::client::{Client, ClientRecord};
+
+use crate::scene::{T, run};
+use crate::support::temp::TempDir;
+use crate::support::tidemark::Tidemark;
+use crate::support::wait::{TIMEOUT, until};
+
+/// The messages of the events of this kind, also of earlier runs.
+fn events(engine: &Tidemark, kind: &str) -> Vec<String> {
+    let history = engine.get("/v1/events/history");
+    let events = history["events"].as_array().unwrap().iter();
+    let events = events.filter(|event| event["kind"] == kind);
+    events
+        .map(|event| event["message"].as_str().unwrap().to_owned())
+        .collect()
+}
+
+fn health(engine: &Tidemark) -> Value {
+    engine.get("/v1/topics/t")["health"]["reason"].clone()
+}
+
+/// An engine with the segments 0, 3 and 6 of three batches each, which no recovery point covers.
+fn killed_after_two_rolls(home: &TempDir, flags: &[&str]) -> Tidemark {
+    let mut engine = Tidemark::engine(home.path(), flags);
+    let body = r#"{"partitions": 1, "config": {"retention.ms": "-1", "internal.segment.bytes": "600"}}"#;
+    engine.http("PUT", "/v1/topics/t", Some(body)).json(200);
+    run(async {
+        let mut client = Client::connect(engine.bootstrap(), "producer").await.unwrap();
+        for _ in 0..9 {
+            client
+                .produce("t", 0, &[ClientRecord::new(T, vec![b'v'; 130])])
+                .await
+                .unwrap();
+        }
+    });
+    let checkpoint = engine.data().join("logs/recovery-point-offset-checkpoint");
+    until("the checkpoint to cover the closed segments", TIMEOUT, || {
+        let text = std::fs::read_to_string(&checkpoint).unwrap_or_default();
+        text.trim_end()
+            .rsplit(' ')
+            .next()
+            .is_some_and(|point| point.parse().is_ok_and(|point: i64| point >= 6))
+    });
+    engine.kill();
+    let segment = engine.partition("t", 0).join("00000000000000000003.log");
+    let file = std::fs::File::options().write(true).open(segment).unwrap();
+    file.set_len(250).unwrap();
+    engine
+}
+
+fn forget_recovery_points(engine: &Tidemark) {
+    std::fs::remove_file(engine.data().join("logs/recovery-point-offset-checkpoint")).unwrap();
+}
+
+#[test]
+fn a_closed_segment_without_its_unflushed_end_is_read_past_and_reported_once() {
+    let home = TempDir::new("short-segment");
+    let mut engine = killed_after_two_rolls(&home, &[]);
+    forget_recovery_points(&engine);
+    for _ in 0..2 {
+        engine.start_again();
+        assert_eq!(health(&engine), "Healthy");
+        run(async {
+            let mut client = Client::connect(engine.bootstrap(), "reader").await.unwrap();
+            assert_eq!(client.fetch("t", 0, 4, 0).await.unwrap()[0].offset, 6);
+        });
+        let [lost] = &events(&engine, "RecordsLost")[..] else {
+            panic!("not one event")
+        };
+        assert!(
+            lost.contains("topic t partition 0 has lost at least the records at offsets 4-5,"),
+            "{lost}"
+        );
+        engine.stop();
+    }
+}
+
+#[test]
+fn a_closed_segment_that_was_flushed_is_damaged_without_its_end() {
+    for flags in [&[][..], &["--durability", "ack"]] {
+        let home = TempDir::new("damaged-segment");
+        let mut engine = killed_after_two_rolls(&home, flags);
+        if !flags.is_empty() {
+            forget_recovery_points(&engine);
+        }
+        engine.start_again();
+        run(async {
+            let mut client = Client::connect(engine.bootstrap(), "reader").await.unwrap();
+            client.fetch("t", 0, 4, 0).await.unwrap_err();
+        });
+        assert_eq!(health(&engine), "Corrupt", "{flags:?}");
+        assert_eq!(events(&engine, "RecordsLost"), [""; 0]);
+    }
+}
+
+mod needs_root {
+    use rustix::process::Signal;
+
+    use super::*;
+    use crate::support::kcat::{consume, kcat, produce};
+    use crate::support::process::Start;
+    use crate::support::volume::Volume;
+
+    fn values(what: &str, count: usize) -> Vec<String> {
+        (0..count).map(|nth| format!("{what}-{nth}")).collect()
+    }
+
+    /// The values that the group reads from its commit on, which it then commits. It skips to the end from a position
+    /// that the engine rejects, as Kafka's clients do by default.
+    fn read_as_group(engine: &Tidemark, reset: &str) -> Vec<String> {
+        let reset = format!("auto.offset.reset={reset}");
+        let group = kcat(
+            engine.bootstrap(),
+            ["-G", "billing", "-q", "-e", "-X", &reset, "t"],
+        );
+        group.run().lines().map(str::to_owned).collect()
+    }
+
+    fn cut(file_system: &str, durability: &str) {
+        let home = TempDir::new("power-loss");
+        let volume = Volume::on_disk(&home.join("data"), file_system, &home.join("image"));
+        let mut engine = Tidemark::engine(home.path(), &["--durability", durability]);
+        let body = r#"{"partitions": 1, "config": {"retention.ms": "-1"}}"#;
+        engine.http("PUT", "/v1/topics/t", Some(body)).json(200);
+        let (flushed, last, new) = (values("flushed", 50), values("last", 50), values("new", 80));
+        produce(engine.bootstrap(), "t", 0, &flushed);
+        Start::new("sync", "sync").arg("-f").arg(volume.path()).run();
+        let follower = kcat(
+            engine.bootstrap(),
+            ["-C", "-q", "-u", "-E", "-t", "t", "-o", "beginning"],
+        );
+        let follower = follower.spawn(home.path());
+        produce(engine.bootstrap(), "t", 0, &last);
+        assert_eq!(read_as_group(&engine, "earliest").len(), 100);
+        until("the follower to read all", TIMEOUT, || {
+            follower.log().contains("last-49\n")
+        });
+
+        engine.process().signal(Signal::STOP);
+        volume.lose_power(|| engine.kill());
+        engine.start_again();
+        let kept = consume(engine.bootstrap(), "t", 0, "beginning").len();
+        eprintln!("{file_system}, {durability}: {kept} of 100 records are kept");
+        assert!(kept >= if durability == "ack" { 100 } else { 50 }, "{kept}");
+        assert_eq!(read_as_group(&engine, "latest"), [""; 0]);
+        produce(engine.bootstrap(), "t", 0, &new);
+        assert_eq!(read_as_group(&engine, "latest"), new);
+        until("the follower to read on", TIMEOUT, || {
+            follower.log().contains("new-79\n")
+        });
+        let followed = follower.log();
+        assert_eq!(
+            Vec::from_iter(followed.lines().filter(|line| line.starts_with("new-"))),
+            new
+        );
+        assert_eq!(health(&engine), "Healthy");
+        let lost = events(&engine, "RecordsLost");
+        assert_eq!(lost.len(), usize::from(kept < 100), "{lost:?}");
+        let named = format!("partition 0 has lost at least the records at offsets {kept}-99,");
+        assert!(lost.iter().all(|message| message.contains(&named)), "{lost:?}");
+        engine.stop();
+    }
+
+    #[test]
+    #[ignore = "needs root, kcat and xfsprogs"]
+    fn a_group_and_a_running_consumer_read_every_record_that_follows_a_real_cut() {
+        for (file_system, durability) in [
+            ("ext4", "page-cache"),
+            ("xfs", "page-cache"),
+            ("ext4", "interval=1s"),
+            ("xfs", "ack"),
+        ] {
+            cut(file_system, durability);
+        }
+    }
+}
