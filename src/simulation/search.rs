@@ -112,6 +112,7 @@ impl fmt::Display for Findings {
             (totals.rolled_back, "rollbacks"),
             (totals.topics_deleted, "topics deleted"),
             (totals.losses_reported, "losses reported"),
+            (totals.records_lost_with_power, "records lost with the power"),
             (totals.late_trims, "late trims"),
             (
                 totals.intended_differences,

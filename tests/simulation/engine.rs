@@ -33,12 +33,12 @@ fn a_seed_replays_its_history() {
     assert_eq!(first, second);
 }
 
-fn declare(manifest: &Manifest) -> Step {
+pub fn declare(manifest: &Manifest) -> Step {
     Step::Declare(Box::new(manifest.clone()))
 }
 
 /// Edits settings of single partitions.
-fn set(manifest: &mut Manifest, settings: &[(usize, &str, i64)]) -> Step {
+pub fn set(manifest: &mut Manifest, settings: &[(usize, &str, i64)]) -> Step {
     for (partition, key, value) in settings {
         manifest
             .config
@@ -47,7 +47,7 @@ fn set(manifest: &mut Manifest, settings: &[(usize, &str, i64)]) -> Step {
     declare(manifest)
 }
 
-fn produce(partition: usize, days: &[i64]) -> Step {
+pub fn produce(partition: usize, days: &[i64]) -> Step {
     Step::Produce {
         partition,
         ages_ms: days.iter().map(|days| days * DAY_MS).collect(),

@@ -25,6 +25,7 @@ mod keeping;
 mod lagging;
 mod once;
 mod outside;
+mod power_loss;
 mod purges;
 mod races;
 mod ten_days;

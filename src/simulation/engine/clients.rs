@@ -5,16 +5,19 @@ use std::net::SocketAddr;
 
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::{
-    CreatePartitionsRequest, DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest, GroupId,
-    IncrementalAlterConfigsRequest, OffsetCommitRequest, TopicName,
+    CreatePartitionsRequest, DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest, FetchRequest,
+    GroupId, IncrementalAlterConfigsRequest, OffsetCommitRequest, TopicName,
 };
 use kafka_protocol::protocol::{Request, StrBytes};
+use kafka_protocol::records::RecordBatchDecoder;
 use tidemark_protocol::client::{Client, ClientRecord};
+use tokio::task::JoinHandle;
 
 use super::TOPIC;
 
@@ -25,7 +28,25 @@ const TEAM_ID: &str = "team";
 pub(super) const BATCH_RECORDS: i64 = 2;
 /// The size of a batch, divided by its records.
 pub(super) const RECORD_BYTES: i64 = 80;
+/// A commit that lies beyond every log and every gap.
+pub(super) const BEYOND_EVERY_END: i64 = 1_000_000;
 const TOPIC_RESOURCE: i8 = 2;
+
+/// Two records that no others equal.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Batch {
+    pub id: u64,
+    pub timestamp_ms: i64,
+}
+
+impl Batch {
+    fn records(self) -> [ClientRecord; BATCH_RECORDS as usize] {
+        [41, 42].map(|bytes| ClientRecord {
+            key: Some("k".into()),
+            ..ClientRecord::new(self.timestamp_ms, format!("{:0bytes$}", self.id))
+        })
+    }
+}
 
 pub(super) struct Clients {
     address: SocketAddr,
@@ -59,13 +80,55 @@ impl Clients {
         self.client(TEAM_ID).await.call(version, &request).await.unwrap()
     }
 
-    pub async fn produce(&mut self, partition: usize, timestamp_ms: i64) {
-        let records = [41, 42].map(|bytes| ClientRecord {
-            key: Some("k".into()),
-            ..ClientRecord::new(timestamp_ms, vec![b'v'; bytes])
-        });
+    /// Returns the offset of the batch.
+    pub async fn produce(&mut self, partition: usize, batch: Batch) -> i64 {
         let client = self.client(TEAM_ID).await;
-        client.produce(TOPIC, partition as i32, &records).await.unwrap();
+        client
+            .produce(TOPIC, partition as i32, &batch.records())
+            .await
+            .unwrap()
+    }
+
+    /// Sends a batch on a connection of its own. The task ends with the response, which is an error if the topic has
+    /// been deleted meanwhile.
+    pub fn produce_aside(&self, partition: usize, batch: Batch) -> JoinHandle<()> {
+        let address = self.address;
+        tokio::spawn(async move {
+            let mut client = Client::connect(address, TEAM_ID).await.unwrap();
+            let _ = client.produce(TOPIC, partition as i32, &batch.records()).await;
+        })
+    }
+
+    /// The id and the offset of the first batch from `offset` on. It fetches as a replica, which is no reader.
+    pub async fn peek(&mut self, partition: usize, offset: i64) -> Result<Option<(u64, i64)>, String> {
+        let wanted = FetchPartition::default()
+            .with_partition(partition as i32)
+            .with_fetch_offset(offset)
+            .with_partition_max_bytes(1);
+        let request = FetchRequest::default()
+            .with_replica_id(1.into())
+            .with_max_bytes(1)
+            .with_topics(vec![
+                FetchTopic::default()
+                    .with_topic(topic())
+                    .with_partitions(vec![wanted]),
+            ]);
+        let found = self
+            .call(4, request)
+            .await
+            .responses
+            .remove(0)
+            .partitions
+            .remove(0);
+        if found.error_code != 0 {
+            return Err(format!("error {}", found.error_code));
+        }
+        let Some(mut bytes) = found.records.filter(|bytes| !bytes.is_empty()) else {
+            return Ok(None);
+        };
+        let record = RecordBatchDecoder::decode(&mut bytes).unwrap().records.remove(0);
+        let id = str::from_utf8(&record.value.unwrap()).unwrap().parse().unwrap();
+        Ok(Some((id, record.offset)))
     }
 
     pub async fn fetch(&mut self, partition: usize, offset: i64) {

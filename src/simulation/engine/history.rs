@@ -5,9 +5,11 @@ use std::sync::Arc;
 use tidemark_core::contract::{EngineEvent, NotApplied};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::NoStorage;
+use tidemark_log::open_log::Durability;
 use tidemark_operator::reconcile::Next;
+use tokio::task::JoinHandle;
 
-use super::clients::JOB;
+use super::clients::{BATCH_RECORDS, BEYOND_EVERY_END, Batch, JOB};
 use super::ledger::{Actor, Ledger};
 use super::operator::{self, Resource};
 use super::sidecar::{START_MS, Sidecar};
@@ -17,7 +19,6 @@ use crate::ledger::{Breach, Checked, Violation};
 
 /// Neither process needs more rounds than this to settle.
 const MAX_ROUNDS: usize = 8;
-const BEYOND_EVERY_END: i64 = 1_000_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Operator {
@@ -33,18 +34,23 @@ pub(super) struct History {
     pub sidecar: Sidecar,
     operator: Operator,
     resources_made: u32,
+    batches_made: u64,
+    /// The request whose batch awaits its flush.
+    slow_produce: Option<JoinHandle<()>>,
     pub is_settled: bool,
 }
 
 impl History {
-    pub async fn begin(is_traced: bool) -> Self {
+    pub async fn begin(is_traced: bool, durability: Durability) -> Self {
         Self {
-            ledger: Ledger::new(START_MS),
+            ledger: Ledger::new(START_MS, durability),
             resource: None,
             trace: is_traced.then(Vec::new),
-            sidecar: Sidecar::new().await,
+            sidecar: Sidecar::new(durability).await,
             operator: Operator::Running,
             resources_made: 0,
+            batches_made: 0,
+            slow_produce: None,
             is_settled: true,
         }
     }
@@ -58,6 +64,9 @@ impl History {
     pub async fn take(&mut self, step: &Step) -> Checked {
         self.note(format_args!("{step:?}"));
         let checked = async {
+            if !matches!(step, Step::Declare(_) | Step::Alter(..)) {
+                self.finish_flush().await;
+            }
             self.act(step).await?;
             // Neither process reacts to records and positions at once, unless a change waits for them.
             let is_routine = matches!(
@@ -65,7 +74,8 @@ impl History {
                 Step::Produce { .. } | Step::Commit(..) | Step::CommitAll(..)
             );
             self.is_settled = false;
-            if is_routine && !self.ledger.has_pending() {
+            let has_begun_flush = self.awaits_flush() && matches!(step, Step::ProduceSlowly { .. });
+            if has_begun_flush || (is_routine && !self.ledger.has_pending()) {
                 Ok(())
             } else {
                 self.settle().await
@@ -92,7 +102,9 @@ impl History {
                 self.resource.take_if(|resource| resource.is_gone());
             }
             Step::Wait(ms) => self.pass_after(*ms).await?,
-            Step::RestartEngine(stop) => self.restart_engine(*stop).await?,
+            Step::RestartEngine(stop) => self.restart_engine(*stop, self.ledger.durability).await?,
+            Step::RunWith(durability, _) if *durability == self.ledger.durability => {}
+            Step::RunWith(durability, stop) => self.restart_engine(*stop, *durability).await?,
             Step::StopOperator => self.operator = Operator::Stopped,
             Step::StartOperator => self.operator = Operator::Running,
             Step::KillOperator => self.operator = Operator::AboutToBeKilled,
@@ -114,9 +126,12 @@ impl History {
                 ref ages_ms,
             } => {
                 for age_ms in ages_ms {
-                    clients.produce(partition % count, now_ms - age_ms).await;
-                    topic.append(partition % count, now_ms - age_ms, now_ms);
+                    self.produce(partition % count, *age_ms).await?;
                 }
+                self.read_back(partition % count).await?;
+            }
+            Step::ProduceSlowly { partition, age_ms } => {
+                self.produce_slowly(partition % count, age_ms).await?
             }
             Step::Commit(group, place) => {
                 let offsets = [topic.commit_at(group, place.partition % count, place.percent)];
@@ -138,7 +153,8 @@ impl History {
                 }
             }
             Step::Fetch(place) => {
-                let (partition, offset) = topic.offset_at(place);
+                let (partition, next) = topic.index_at(place);
+                let offset = topic.logs[partition].position_at(next);
                 clients.fetch(partition, offset).await;
                 ledger.readers.fetch(partition, offset, now_ms);
             }
@@ -152,8 +168,11 @@ impl History {
                 false => ledger.check_blocked_alteration(key, value.clone())?,
             },
             Step::Purge(place) => {
-                let (partition, offset) = topic.offset_at(place);
-                ledger.purge(partition, offset, clients.purge(partition, offset).await)?;
+                let (partition, first_kept) = topic.index_at(place);
+                let has_succeeded = clients
+                    .purge(partition, topic.logs[partition].offset_of(first_kept))
+                    .await;
+                ledger.purge(partition, first_kept, has_succeeded)?;
                 self.observe(Actor::Engine)?;
             }
             Step::DeleteTopic => match clients.delete_topic().await {
@@ -161,6 +180,54 @@ impl History {
                 false => ledger.check_blocked_deletion()?,
             },
             _ => unreachable!("{step:?} is no request"),
+        }
+        Ok(())
+    }
+
+    fn next_batch(&mut self, age_ms: i64) -> Batch {
+        self.batches_made += 1;
+        Batch {
+            id: self.batches_made,
+            timestamp_ms: self.ledger.now_ms - age_ms,
+        }
+    }
+
+    async fn produce(&mut self, partition: usize, age_ms: i64) -> Checked {
+        let batch = self.next_batch(age_ms);
+        let offset = self.sidecar.clients.produce(partition, batch).await;
+        self.ledger.append(partition, batch, offset)
+    }
+
+    async fn produce_slowly(&mut self, partition: usize, age_ms: i64) -> Checked {
+        if self.ledger.durability != Durability::Ack {
+            return self.produce(partition, age_ms).await;
+        }
+        let batch = self.next_batch(age_ms);
+        self.sidecar.machine.hold_flushes(true);
+        self.slow_produce = Some(self.sidecar.clients.produce_aside(partition, batch));
+        self.sidecar.machine.flush_waits.notified().await;
+        let found = self.sidecar.observe().unwrap().partitions.remove(partition);
+        assert!(found.high_watermark < found.log_end, "{found:?}");
+        self.ledger
+            .append(partition, batch, found.log_end - BATCH_RECORDS)
+    }
+
+    pub fn awaits_flush(&self) -> bool {
+        self.slow_produce.is_some()
+    }
+
+    async fn finish_flush(&mut self) {
+        if let Some(request) = self.slow_produce.take() {
+            self.sidecar.machine.hold_flushes(false);
+            request.await.unwrap();
+        }
+    }
+
+    /// Whoever comes back with a position gets the first record that it has not read.
+    async fn read_back(&mut self, partition: usize) -> Checked {
+        for offset in self.ledger.positions_to_read_from(partition) {
+            let found = self.sidecar.clients.peek(partition, offset).await;
+            self.ledger.check_read(partition, offset, found)?;
         }
         Ok(())
     }
@@ -182,21 +249,39 @@ impl History {
         self.ledger.now_ms += ms;
         self.settle_engine()?;
         self.sidecar.engine.run_periodic_work().await;
+        if let Durability::Interval(_) = self.ledger.durability {
+            self.ledger.flush(false);
+        }
         self.observe(Actor::Pass).map(drop)
     }
 
     /// After a crash, the operator finds the engine unreachable once.
-    async fn restart_engine(&mut self, stop: Stop) -> Checked {
-        if let (Some(resource), Stop::Crash, Operator::Running) = (&mut self.resource, stop, self.operator) {
+    async fn restart_engine(&mut self, stop: Stop, durability: Durability) -> Checked {
+        if let (Some(resource), Stop::Crash | Stop::PowerLoss(_), Operator::Running) =
+            (&mut self.resource, stop, self.operator)
+        {
             let unreachable = NoStorage(NotApplied::new(Reason::EngineUnreachable, "it has crashed"));
             let done = resource
                 .reconcile(Arc::new(unreachable), self.sidecar.clock.clone())
                 .await;
             resource.write(done);
         }
-        self.sidecar.restart(stop).await;
-        self.ledger.restart();
-        self.observe(Actor::Engine).map(drop)
+        let kept = self.sidecar.restart(stop, durability).await;
+        if stop == Stop::Clean {
+            self.ledger.flush(true);
+        }
+        for (partition, kept) in &kept {
+            self.note(format_args!(
+                "  the segments of partition {partition} keep {kept:?} records"
+            ));
+            self.ledger.lose_power(*partition, kept)?;
+        }
+        self.ledger.restart(durability);
+        self.observe(Actor::Engine)?;
+        for partition in kept.into_keys() {
+            self.read_back(partition).await?;
+        }
+        Ok(())
     }
 
     fn take_events(&mut self) -> Vec<EngineEvent> {
@@ -229,6 +314,7 @@ impl History {
             self.settle_operator().await?;
             self.ledger.check_reconciled(self.resource.as_ref())?;
         }
+        self.finish_flush().await;
         self.sidecar.engine.tick().await;
         let events = self.take_events();
         self.ledger.tick(&events)

@@ -4,13 +4,15 @@
 //! |---|---|
 //! | `manifest`, `steps` | what a careless team declares and does, by a seed |
 //! | `sidecar`, `operator`, `clients` | the two processes of Tidemark, and Kafka clients |
+//! | `disk` | the page cache, which a loss of power empties |
 //! | `history` | one play of the steps |
 //! | `limits`, `ledger` | what must hold, checked after every act |
 //! | `restarts` | the comparison with a second play that has further restarts |
 //!
-//! One thing happens at a time, and the cleaner does not run. `tests/engine` has races, kills in the middle of a change,
+//! One thing happens at a time, except that an append may await its flush, and the cleaner does not run. `tests/engine` has races, kills in the middle of a change,
 //! transactions, members of groups and cleaning.
 mod clients;
+mod disk;
 mod history;
 mod ledger;
 mod limits;
@@ -21,6 +23,7 @@ mod sidecar;
 mod steps;
 
 use tidemark_core::random::Random;
+pub use tidemark_log::open_log::Durability;
 
 use self::history::History;
 pub use self::limits::{Config, Limits};
@@ -45,9 +48,14 @@ pub fn play(setup: Setup) -> Outcome {
 }
 
 /// Plays written steps, with a restart after each in the second play. It fails if the ledger finds anything.
+/// A scene with a loss of power has no further restarts, because they would flush what it is meant to lose.
 #[track_caller]
 pub fn scene(steps: &[Step]) -> Outcome {
-    let outcome = play_steps(Setup::traced(1), steps, [1, 1]);
+    let has_power_loss = steps
+        .iter()
+        .any(|step| matches!(step, Step::RestartEngine(Stop::PowerLoss(_))));
+    let steps_per_restart = if has_power_loss { u64::MAX } else { 1 };
+    let outcome = play_steps(Setup::traced(1), steps, [steps_per_restart; 2]);
     outcome.assert_sound("the scene");
     outcome
 }
@@ -59,21 +67,29 @@ fn play_steps(setup: Setup, steps: &[Step], steps_per_restart: [u64; 2]) -> Outc
         .build()
         .unwrap();
     runtime.block_on(async {
+        let durability = match steps.first() {
+            Some(Step::RunWith(durability, _)) => *durability,
+            _ => Durability::default(),
+        };
         let (mut plain, mut restarted) = (
-            History::begin(setup.is_traced).await,
-            History::begin(setup.is_traced).await,
+            History::begin(setup.is_traced, durability).await,
+            History::begin(setup.is_traced, durability).await,
         );
         let mut difference = None;
         let mut take_all = async || -> Checked {
             for step in steps {
                 plain.take(step).await?;
                 restarted.take(step).await?;
-                if random.one_in(steps_per_restart[usize::from(plain.ledger.has_pending())]) {
+                let is_due = random.one_in(steps_per_restart[usize::from(plain.ledger.has_pending())]);
+                if is_due && !plain.awaits_flush() {
                     plain.settle().await?;
                     restarted.settle().await?;
-                    restarted
-                        .take(&Step::RestartEngine(random.pick(&[Stop::Clean, Stop::Crash])))
-                        .await?;
+                    let stop = random.pick(&[Stop::Clean, Stop::Crash]);
+                    restarted.take(&Step::RestartEngine(stop)).await?;
+                    if stop == Stop::Clean {
+                        // A later loss of power takes the same from both.
+                        plain.sidecar.write_back();
+                    }
                 }
                 if difference.is_none() && plain.is_settled {
                     difference = restarts::compare(&mut plain, &mut restarted)?;

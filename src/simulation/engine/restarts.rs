@@ -26,12 +26,15 @@ pub(super) enum IntendedDifference {
     AppendRate,
     /// No file has the time of a segment's first append, so an idle segment is closed `segment.ms` after its last one.
     IdleRoll,
+    /// A clean stop ends the reservation of offsets, so a loss of power leaves no gap before the next append. A
+    /// position just beyond the log end is then unknown, and not within a gap.
+    NoGap,
 }
 
 /// What is compared.
 #[derive(Debug, PartialEq)]
 struct State<'a> {
-    /// The start and the bytes of each log.
+    /// The first record and the bytes of each log. Offsets differ with the gaps.
     logs: Vec<(i64, i64)>,
     in_force: Option<&'a InForce>,
     pending_since_ms: Option<i64>,
@@ -43,7 +46,8 @@ struct State<'a> {
 impl<'a> State<'a> {
     fn new(history: &'a History, is_trim_waiting: bool) -> Self {
         let observed = history.ledger.topic.as_ref().map(|topic| &topic.observed);
-        let partitions = observed.into_iter().flat_map(|topic| &topic.partitions);
+        let logs = history.ledger.topic.iter().flat_map(|topic| &topic.logs);
+        let partitions = logs.zip(observed.into_iter().flat_map(|topic| &topic.partitions));
         let conditions = conditions(history).filter(|[kind, ..]| !(is_trim_waiting && *kind == TRIM_ACTIVE));
         let conditions = conditions.map(|[kind, status, reason]| {
             let is_of_last_apply = status == "True" && reason == Reason::NoReadersKnown.as_str();
@@ -58,7 +62,7 @@ impl<'a> State<'a> {
             ]
         });
         Self {
-            logs: partitions.map(|one| (one.log_start, one.size_bytes)).collect(),
+            logs: partitions.map(|(log, one)| (log.start, one.size_bytes)).collect(),
             in_force: observed.map(|topic| &topic.in_force),
             pending_since_ms: observed.and_then(|topic| Some(topic.pending.as_ref()?.since_ms)),
             deletion_due_ms: observed.and_then(|topic| topic.deletion_due_ms),
@@ -116,6 +120,8 @@ pub(super) struct Volatile {
     pub has_append_rate: bool,
     /// The partitions and offsets at which a pass has closed an idle segment, also in earlier steps.
     pub idle_rolls: BTreeSet<(usize, i64)>,
+    /// The partitions and records after which a loss of power has left a gap, also in earlier steps.
+    pub gaps: BTreeSet<(usize, i64)>,
 }
 
 impl Volatile {
@@ -129,6 +135,7 @@ impl Volatile {
                 IntendedDifference::TrimMargin,
             ),
             (self.idle_rolls != other.idle_rolls, IntendedDifference::IdleRoll),
+            (self.gaps != other.gaps, IntendedDifference::NoGap),
         ];
         causes
             .into_iter()

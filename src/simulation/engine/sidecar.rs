@@ -1,4 +1,5 @@
 //! The real engine on real files, with a clock and periodic work that the history drives.
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,10 +11,12 @@ use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_core::telemetry::manual_clock::ManualClock;
 use tidemark_engine::config::EngineConfig;
 use tidemark_engine::{Engine, Platform, Starting};
+use tidemark_log::open_log::Durability;
 use tidemark_operator::backend::engine::ControlClient;
 
 use super::TOPIC;
 use super::clients::Clients;
+use super::disk::{CachedFiles, Machine, is_segment};
 use super::steps::Stop;
 
 /// A history ends years before the real time, so a file with a later time has been written since the last step.
@@ -26,28 +29,44 @@ pub(super) struct Sidecar {
     pub control: Arc<ControlClient>,
     pub clients: Clients,
     pub clock: Arc<ManualClock>,
+    pub machine: Arc<Machine>,
     volume: Arc<TempDir>,
     last_event: u64,
 }
 
 impl Sidecar {
-    pub async fn new() -> Self {
+    pub async fn new(durability: Durability) -> Self {
         let volume = new_volume();
         // The engine would fill it with a mebibyte, which only a full disk needs.
         File::create(volume.path().join("state.redb.reserve")).unwrap();
-        Self::start(volume, Arc::new(ManualClock::at(START_MS))).await
+        Self::start(
+            Arc::default(),
+            volume,
+            Arc::new(ManualClock::at(START_MS)),
+            durability,
+        )
+        .await
     }
 
-    async fn start(volume: Arc<TempDir>, clock: Arc<ManualClock>) -> Self {
+    async fn start(
+        machine: Arc<Machine>,
+        volume: Arc<TempDir>,
+        clock: Arc<ManualClock>,
+        durability: Durability,
+    ) -> Self {
         let any_port = ([127, 0, 0, 1], 0).into();
         let config = EngineConfig {
             listen: any_port,
             control: Some(any_port),
             clock: clock.clone(),
             memory: Some(1 << 30),
+            durability,
             ..EngineConfig::new(volume.path())
         };
-        let platform = Platform::of(&config);
+        let platform = Platform {
+            files: Arc::new(CachedFiles::new(Arc::clone(&machine), volume.path())),
+            ..Platform::of(&config)
+        };
         let starting = Starting::begin(config, platform).await.unwrap();
         let engine = starting.without_upkeep().finish().await.unwrap();
         let control = ControlClient::new(&engine.control_address().unwrap().to_string(), None).unwrap();
@@ -56,28 +75,43 @@ impl Sidecar {
             clients: Clients::new(engine.listening().unwrap()),
             engine,
             clock,
+            machine,
             volume,
             last_event: 0,
         }
     }
 
     pub async fn stop(&mut self) {
+        self.machine.hold_flushes(false);
         self.clients.disconnect();
         self.engine.shutdown().await;
     }
 
-    /// A copy of the files of a running engine is what `kill -9` would leave.
-    pub async fn restart(&mut self, stop: Stop) {
-        if stop == Stop::Crash {
-            let copy = new_volume();
-            copy_files(self.volume.path(), copy.path());
-            self.stop().await;
-            self.volume = copy;
-        } else {
-            self.stop().await;
+    /// A copy of the files of a running engine is what `kill -9` would leave. After a loss of power, returns by
+    /// partition how many records each segment has kept.
+    pub async fn restart(&mut self, stop: Stop, durability: Durability) -> BTreeMap<usize, Vec<i64>> {
+        let (mut machine, mut volume) = (Arc::clone(&self.machine), Arc::clone(&self.volume));
+        if stop != Stop::Clean {
+            (machine, volume) = (Arc::new(self.machine.copy()), new_volume());
+            copy_files(self.volume.path(), volume.path());
         }
+        self.stop().await;
+        let mut kept: BTreeMap<usize, Vec<i64>> = BTreeMap::new();
+        if let Stop::PowerLoss(seed) = stop {
+            for (segment, records) in machine.lose_power(volume.path(), seed) {
+                let directory = segment.parent().unwrap().to_str().unwrap();
+                let partition = directory.rsplit('-').next().unwrap().parse().unwrap();
+                kept.entry(partition).or_default().push(records);
+            }
+        }
+        self.volume = Arc::clone(&volume);
         self.stamp_segments();
-        *self = Self::start(Arc::clone(&self.volume), Arc::clone(&self.clock)).await;
+        *self = Self::start(machine, volume, Arc::clone(&self.clock), durability).await;
+        kept
+    }
+
+    pub fn write_back(&self) {
+        self.machine.write_back(self.volume.path());
     }
 
     pub fn advance(&self, ms: i64) {
@@ -122,10 +156,6 @@ fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     fs::read_dir(directory)
         .unwrap()
         .map(|entry| entry.unwrap().path())
-}
-
-fn is_segment(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "log")
 }
 
 fn copy_files(from: &Path, to: &Path) {

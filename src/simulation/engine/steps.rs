@@ -1,17 +1,27 @@
 //! The steps of a history. They are drawn before it begins, so that both of its plays take the same ones.
+use std::time::Duration;
+
 use tidemark_core::random::Random;
+use tidemark_log::open_log::Durability;
 
 use super::manifest::{Edit, LIMIT_KEYS, Manifest, RETENTIONS_MS, draw_value};
 use super::{GROUPS, HOUR_MS, MAX_PARTITIONS, MINUTE_MS};
 use crate::log::{DAY_MS, RETENTION_MS};
 
 const STEPS: usize = 16;
+const DURABILITIES: [Durability; 3] = [
+    Durability::PageCache,
+    Durability::Interval(Duration::from_secs(1)),
+    Durability::Ack,
+];
 
 /// How the engine ends before it starts again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stop {
     Clean,
     Crash,
+    /// The machine fails. The seed decides what each file keeps of the bytes that were not synced.
+    PowerLoss(u64),
 }
 
 /// A place in a log, as a percentage of the way from its start to its end.
@@ -32,6 +42,12 @@ pub enum Step {
         partition: usize,
         ages_ms: Vec<i64>,
     },
+    /// A batch of this age is appended. Under `--durability ack` it awaits its flush until the next step is done, if
+    /// that edits the Topic or a setting.
+    ProduceSlowly {
+        partition: usize,
+        age_ms: i64,
+    },
     /// A group reads on, or is reset.
     Commit(&'static str, Place),
     CommitBeyondEnd(&'static str, usize),
@@ -51,6 +67,8 @@ pub enum Step {
     /// So many milliseconds pass, and then a retention pass runs.
     Wait(i64),
     RestartEngine(Stop),
+    /// The engine starts again with this `--durability`, unless it has it.
+    RunWith(Durability, Stop),
     StopOperator,
     StartOperator,
     /// The operator is killed after its next reconciliation has acted and before it has written anything.
@@ -75,11 +93,13 @@ enum Trouble {
     /// Two weeks pass without an edit, in which only one group reads.
     QuietWeeks,
     RestartEngine,
+    PowerLoss,
+    ChangeDurability,
     StopOperator,
     KillOperator,
 }
 
-const TROUBLES: [Trouble; 14] = {
+const TROUBLES: [Trouble; 17] = {
     use Trouble::*;
     [
         Replay,
@@ -94,6 +114,9 @@ const TROUBLES: [Trouble; 14] = {
         ShortWait,
         QuietWeeks,
         RestartEngine,
+        PowerLoss,
+        PowerLoss,
+        ChangeDurability,
         StopOperator,
         KillOperator,
     ]
@@ -105,11 +128,13 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let share = random.pick(&[2, 4, 6]);
     let troubles = Edit::OPTIONAL.map(Trouble::Edit).into_iter().chain(TROUBLES);
     let troubles = Vec::from_iter(troubles.filter(|_| random.one_in(share)));
+    let durability = random.pick(&DURABILITIES);
     let mut team = Team {
+        durability,
         manifest: Manifest::new(1 + random.index(MAX_PARTITIONS - 1)),
         per_partition: !random.one_in(4),
         groups: random.pick(&[&GROUPS[..1], &GROUPS[..1], &GROUPS[..2], &GROUPS[1..]]),
-        steps: Vec::new(),
+        steps: vec![Step::RunWith(durability, Stop::Clean)],
         random,
     };
     team.begin(&troubles);
@@ -136,6 +161,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
 struct Team {
     random: Random,
     manifest: Manifest,
+    durability: Durability,
     /// Whether its Topic has settings per partition.
     per_partition: bool,
     groups: &'static [&'static str],
@@ -208,7 +234,15 @@ impl Team {
             },
             4 | 5 => Step::Commit(group, place),
             6 => Step::CommitAll(group, 100),
-            7..=10 => return self.declare(&vec![Edit::Limit; count]),
+            7..=10 => {
+                if self.durability == Durability::Ack && self.random.one_in(2) {
+                    self.steps.push(Step::ProduceSlowly {
+                        partition: place.partition,
+                        age_ms: self.random.pick(&[0, 2, 9, 9]) * DAY_MS,
+                    });
+                }
+                return self.declare(&vec![Edit::Limit; count]);
+            }
             _ => {
                 let hours = self.random.pick(&[1, 3, 12, 24, 24, 48, 192]);
                 let ms = hours * HOUR_MS + self.random.pick(&[0, 0, 1, -2 * MINUTE_MS]);
@@ -216,6 +250,20 @@ impl Team {
             }
         };
         self.steps.push(step);
+    }
+
+    /// Mostly a producer has just begun segments and a group has read them, and more records come afterwards.
+    fn lose_power(&mut self, group: &'static str, partition: usize) {
+        let days = [5, 3, 1, 0].into_iter().filter(|_| !self.random.one_in(3));
+        let ages_ms = days.map(|days| days * DAY_MS).collect();
+        self.steps.push(Step::Produce { partition, ages_ms });
+        if !self.random.one_in(3) {
+            self.steps.push(Step::CommitAll(group, 100));
+        }
+        self.steps
+            .push(Step::RestartEngine(Stop::PowerLoss(self.random.any())));
+        let ages_ms = vec![self.random.pick(&[0, 0, 2 * DAY_MS]); self.random.index(4)];
+        self.steps.push(Step::Produce { partition, ages_ms });
     }
 
     fn cause(&mut self, trouble: Trouble) {
@@ -254,6 +302,15 @@ impl Team {
                 return;
             }
             Trouble::RestartEngine => Step::RestartEngine(random.pick(&[Stop::Clean, Stop::Crash])),
+            Trouble::PowerLoss => return self.lose_power(group, place.partition),
+            Trouble::ChangeDurability => {
+                self.durability = random.pick(&DURABILITIES);
+                let power_loss = Stop::PowerLoss(random.any());
+                Step::RunWith(
+                    self.durability,
+                    random.pick(&[Stop::Clean, Stop::Crash, power_loss]),
+                )
+            }
             Trouble::StopOperator => Step::StopOperator,
             Trouble::KillOperator => Step::KillOperator,
         };

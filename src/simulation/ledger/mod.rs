@@ -73,6 +73,12 @@ pub enum Breach {
     /// The engine has dropped a pending change or a part of a declaration by itself.
     Forgotten,
     ChangedByRestart,
+    /// A record has an offset that an earlier one had, so a position from before a loss of power covers it.
+    OffsetReused,
+    /// A loss of power has taken a record that `--durability` promises.
+    FlushedRecordLost,
+    /// A reader does not get the record that follows its position.
+    Unreadable,
     Panicked,
 }
 
@@ -97,6 +103,7 @@ pub struct Totals {
     /// On the engine, the changes that became pending, and the steps of clamps.
     pub blocked: u64,
     pub clamped: u64,
+    pub records_lost_with_power: u64,
     /// On the engine, the histories in which a restart has made an intended difference, which ends their comparison.
     pub intended_differences: u64,
 }
@@ -176,6 +183,7 @@ impl std::ops::AddAssign for Totals {
         self.late_trims += other.late_trims;
         self.blocked += other.blocked;
         self.clamped += other.clamped;
+        self.records_lost_with_power += other.records_lost_with_power;
         self.intended_differences += other.intended_differences;
     }
 }

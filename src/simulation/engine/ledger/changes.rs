@@ -78,6 +78,9 @@ impl Ledger {
         let has_changed = is_redeclared || was_pending != is_pending || before.in_force != found.in_force;
 
         topic.logs.resize(found.partitions.len(), Log::new());
+        for (log, found) in topic.logs.iter_mut().zip(&found.partitions) {
+            log.observed = found.log_start..found.log_end;
+        }
         topic.has_drifted |= actor == Actor::Client;
         if older_than_ms(&before) != older_than_ms(found) {
             topic.trim_looks.clear();
@@ -364,6 +367,7 @@ impl Ledger {
             .iter_mut()
             .for_each(|log| log.start = log.end());
         self.count_vanished_losses();
+        self.allow_for_gaps();
         self.readers.end_topic(self.now_ms);
         self.topic = None;
         self.totals.topics_deleted += 1;

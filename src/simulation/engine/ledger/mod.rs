@@ -3,6 +3,7 @@
 //! The ledger computes logs and positions by itself. Settings it takes from the engine after each act, and checks that
 //! the actor had asked for them and that nothing spoke against them.
 mod changes;
+mod durability;
 mod log;
 mod objections;
 mod passes;
@@ -15,6 +16,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use tidemark_core::contract::{EngineEvent, ObservedTopic, ReadersPolicy};
+use tidemark_log::open_log::Durability;
 
 use self::log::Log;
 use self::objections::{Certainty, Change, Objections, Trial};
@@ -40,6 +42,7 @@ pub enum Actor {
 
 pub struct Ledger {
     pub now_ms: i64,
+    pub durability: Durability,
     pub topic: Option<Topic>,
     pub readers: Readers,
     pub totals: Totals,
@@ -56,9 +59,10 @@ fn ensure(holds: bool, breach: Breach, detail: fmt::Arguments<'_>) -> Checked {
 }
 
 impl Ledger {
-    pub fn new(now_ms: i64) -> Self {
+    pub fn new(now_ms: i64, durability: Durability) -> Self {
         Self {
             now_ms,
+            durability,
             topic: None,
             readers: Readers::default(),
             totals: Totals::default(),
@@ -114,13 +118,17 @@ impl Ledger {
         self.readers.remembered = self.readers.fetches(self.now_ms).collect();
         let mut fetches = self.readers.remembered.iter();
         ensure(
-            fetches.any(|(partition, fetch)| fetch.offset < self.topic().logs[*partition].end()),
+            fetches.any(|(partition, fetch)| {
+                let log = &self.topic().logs[*partition];
+                log.place(fetch.offset) < Some(log.end())
+            }),
             Breach::NeedlessBlock,
             format_args!("a consumer is remembered that cannot have blocked a change"),
         )
     }
 
-    pub fn restart(&mut self) {
+    pub fn restart(&mut self, durability: Durability) {
+        self.durability = durability;
         self.readers.restart(self.now_ms);
         if let Some(topic) = &mut self.topic {
             let twins = topic.promises.iter_mut().flat_map(|promise| &mut promise.twins);
@@ -167,11 +175,16 @@ impl Ledger {
             .zip(&topic.observed.partitions)
             .try_for_each(|(log, found)| {
                 let expected = (
-                    log.offsets(),
+                    [log.start, log.end()].map(Some),
                     log.bytes_from(log.bases[0]),
                     log.bases.len() as i32,
                 );
-                let is_equal = expected == (found.log_start..found.log_end, found.size_bytes, found.segments);
+                let is_equal = expected
+                    == (
+                        [found.log_start, found.log_end].map(|offset| log.place(offset)),
+                        found.size_bytes,
+                        found.segments,
+                    );
                 ensure(
                     is_equal,
                     Breach::Mispredicted,
@@ -206,6 +219,7 @@ impl Ledger {
     pub fn take_volatile(&mut self) -> Volatile {
         let next = Volatile {
             idle_rolls: self.volatile.idle_rolls.clone(),
+            gaps: self.volatile.gaps.clone(),
             ..Volatile::default()
         };
         let ended = std::mem::replace(&mut self.volatile, next);

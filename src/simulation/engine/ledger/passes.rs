@@ -133,8 +133,7 @@ impl Ledger {
 impl Topic {
     /// The first offset that the engine has on disk.
     fn on_disk_from(&self, partition: usize) -> i64 {
-        let found = &self.observed.partitions[partition];
-        found.log_end - found.size_bytes / RECORD_BYTES
+        self.logs[partition].end() - self.observed.partitions[partition].size_bytes / RECORD_BYTES
     }
 
     /// The time of trim's last look at or before `at_ms`, and the lowest position since.

@@ -12,6 +12,7 @@ use crate::log::DAY_MS;
 const OFFSETS_RETENTION_MS: i64 = 7 * DAY_MS;
 const FETCH_RETENTION_MS: i64 = 10 * MINUTE_MS;
 
+/// Its offsets are the engine's, as are those of a [`Fetch`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Position {
     #[default]
@@ -88,13 +89,14 @@ pub fn commit_lag(policy: &ReadersPolicy, group: &str) -> i64 {
     is_listed(&policy.commit_last_read, group).into()
 }
 
-/// A position that is not in the log counts as the log start.
+/// The first unread record of a reader at the engine's offset `next`. One that is not in the log counts as its start.
 fn within(log: &Log, next: i64) -> i64 {
-    if next > log.end() {
-        log.start
-    } else {
-        next.max(log.start)
-    }
+    log.place(next).map_or(log.start, |next| next.max(log.start))
+}
+
+/// Whether the record that follows the engine's offset `next` has been deleted.
+fn is_overtaken(log: &Log, next: i64) -> bool {
+    log.place(next).is_some_and(|next| next < log.start)
 }
 
 impl Group {
@@ -146,6 +148,12 @@ impl Readers {
             ended.for_each(|gone| gone.unread.end = 0);
         }
         group.commits().collect()
+    }
+
+    /// The offsets that groups have committed on a partition.
+    pub fn commits_on(&self, partition: usize) -> impl Iterator<Item = i64> {
+        let commits = self.groups.values().flat_map(Group::commits);
+        commits.filter_map(move |(on, offset)| (on == partition).then_some(offset))
     }
 
     pub fn delete_group(&mut self, name: &'static str, logs: &[Log], policy: &ReadersPolicy) {
@@ -204,7 +212,7 @@ impl Readers {
                 self.vanished.extend(group.unread(name, logs, policy));
                 for (partition, log) in logs.iter().enumerate() {
                     if has_commits && group.has_not_begun(partition) {
-                        group.positions[partition] = Position::Committed(log.start);
+                        group.positions[partition] = Position::Committed(log.observed.start);
                         self.vanished.push(Vanished {
                             group: name,
                             partition,
@@ -214,8 +222,11 @@ impl Readers {
                 }
                 for (partition, offset) in group.commits() {
                     let log = &logs[partition];
-                    group.positions[partition] =
-                        Position::Expired(Some(if offset > log.end() { log.start } else { offset }));
+                    group.positions[partition] = Position::Expired(Some(if log.place(offset).is_none() {
+                        log.observed.start
+                    } else {
+                        offset
+                    }));
                 }
                 group.first_partitions = None;
             }
@@ -232,7 +243,9 @@ impl Readers {
     /// The readers that a change and trim have to wait for.
     pub fn counted(&self, logs: &[Log], policy: &ReadersPolicy, now_ms: i64) -> Vec<Counted> {
         let mut fetches = self.remembered.clone();
-        fetches.retain(|partition, fetch| !is_ignored(policy, JOB) && fetch.offset >= logs[*partition].start);
+        fetches.retain(|partition, fetch| {
+            !is_ignored(policy, JOB) && !is_overtaken(&logs[*partition], fetch.offset)
+        });
         fetches.extend(self.fetches(now_ms));
         let fetches = fetches.into_iter().map(|(partition, fetch)| Counted {
             name: JOB.to_owned(),
@@ -278,8 +291,10 @@ impl Readers {
             Position::EarlierTopic(_) => (log.start, false),
             _ if is_required || group?.has_not_begun(partition) => (log.start, false),
             _ if is_throw_away => return None,
-            Position::Expired(Some(offset)) if offset == log.start => (offset, true),
-            Position::Expired(Some(offset)) if offset + lag >= log.start => (within(log, offset + lag), true),
+            Position::Expired(Some(offset)) if offset == log.observed.start => (log.start, true),
+            Position::Expired(Some(offset)) if !is_overtaken(log, offset + lag) => {
+                (within(log, offset + lag), true)
+            }
             Position::Expired(_) | Position::Absent => return None,
         };
         Some(Counted {

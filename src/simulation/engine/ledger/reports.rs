@@ -4,6 +4,7 @@ use std::mem::take;
 
 use tidemark_core::contract::{EngineEvent, EventKind};
 
+use super::durability::LostOffsets;
 use super::readers::is_ignored;
 use super::{Ledger, ensure};
 use crate::ledger::{Breach, Checked};
@@ -13,6 +14,7 @@ use crate::ledger::{Breach, Checked};
 pub(super) struct Reports {
     pub must_accept_loss: bool,
     pub may_accept_loss: bool,
+    pub lost_offsets: LostOffsets,
     /// By counted reader, the unread records that the pass has deleted.
     lost: BTreeMap<String, i64>,
     vanished: BTreeMap<String, VanishedLosses>,
@@ -60,12 +62,22 @@ impl Ledger {
         }
     }
 
+    /// The gaps of a topic go with it, so the bound that is reported for its deletion may count their offsets.
+    pub(super) fn allow_for_gaps(&mut self) {
+        for gone in &self.readers.vanished {
+            let log = &self.topic.as_ref().unwrap().logs[gone.partition];
+            let losses = self.reports.vanished.entry(gone.group.to_owned()).or_default();
+            losses.at_most += log.given_to.max(log.observed.end) - log.end();
+        }
+    }
+
     pub(super) fn check_reports(&mut self, events: &[EngineEvent]) -> Checked {
         self.count_vanished_losses();
+        let losses = events.iter().filter(|event| event.kind == EventKind::RecordsLost);
+        let losses = self.check_lost_offsets(losses)?;
         let reports = &mut self.reports;
         let expected = take(&mut reports.lost);
-        for EngineEvent { message, .. } in events.iter().filter(|event| event.kind == EventKind::RecordsLost)
-        {
+        for EngineEvent { message, .. } in losses {
             let (reader, records) = (
                 word_after(message, " that ").to_owned(),
                 word_after(message, "up to ").parse::<i64>().unwrap(),

@@ -1,7 +1,7 @@
 //! What the ledger knows of the topic that exists now.
 use tidemark_core::contract::{ObservedTopic, ReadersPolicy};
 
-use super::log::Log;
+use super::log::{Log, Record};
 use super::objections::Certainty;
 use super::readers::commit_lag;
 use crate::engine::limits::{Config, TopicLimits};
@@ -69,17 +69,17 @@ impl Topic {
         }
     }
 
-    pub fn append(&mut self, partition: usize, timestamp_ms: i64, now_ms: i64) {
-        self.logs[partition].append(self.in_force[partition], timestamp_ms, now_ms);
+    pub fn append(&mut self, partition: usize, first: Record) {
+        self.logs[partition].append(self.in_force[partition], first);
         for promise in &mut self.promises {
             if let Some(twin) = promise.twins.get_mut(partition) {
-                twin.append(promise.limits[partition], timestamp_ms, now_ms);
+                twin.append(promise.limits[partition], first);
             }
         }
     }
 
-    /// The partition and offset of a place.
-    pub fn offset_at(&self, place: Place) -> (usize, i64) {
+    /// The partition and record of a place.
+    pub fn index_at(&self, place: Place) -> (usize, i64) {
         let partition = place.partition % self.logs.len();
         let offsets = self.logs[partition].offsets();
         (
@@ -90,10 +90,10 @@ impl Topic {
 
     /// The partition and offset that a group commits when it has read up to a place.
     pub fn commit_at(&self, group: &str, partition: usize, percent: i64) -> (usize, i64) {
-        let (_, next) = self.offset_at(Place { partition, percent });
+        let (_, next) = self.index_at(Place { partition, percent });
         (
             partition,
-            0.max(next - commit_lag(&self.observed.readers_policy, group)),
+            0.max(self.logs[partition].position_at(next) - commit_lag(&self.observed.readers_policy, group)),
         )
     }
 }

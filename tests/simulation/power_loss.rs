@@ -1,0 +1,82 @@
+//! The guard, trim and readers on the real engine around a loss of power, and while a flush is outstanding.
+use tidemark_simulation::engine::{Durability, Manifest, Step, Stop, scene};
+use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
+
+use crate::engine::{declare, produce, set};
+
+/// Plays the steps with each of several losses. Some must take records.
+#[track_caller]
+fn with_losses(steps: impl Fn(Step) -> Vec<Step>) -> Vec<tidemark_simulation::Totals> {
+    let outcomes = (0..6).map(|seed| scene(&steps(Step::RestartEngine(Stop::PowerLoss(seed)))).totals);
+    let lossy = Vec::from_iter(outcomes.filter(|totals| totals.records_lost_with_power > 0));
+    assert!(!lossy.is_empty());
+    lossy
+}
+
+#[test]
+fn a_commit_from_before_a_loss_covers_no_later_record() {
+    let totals = with_losses(|power_loss| {
+        let mut topic = Manifest::new(1);
+        vec![
+            declare(&topic),
+            produce(0, &[5, 5, 5]),
+            Step::CommitAll("billing", 100),
+            power_loss,
+            produce(0, &[5, 5, 5, 5]),
+            set(&mut topic, &[(0, RETENTION_MS, DAY_MS)]),
+            Step::Wait(DAY_MS),
+        ]
+    });
+    assert!(totals.iter().all(|one| (one.blocked, one.lowered) == (1, 0)));
+}
+
+#[test]
+fn a_group_that_had_read_everything_blocks_nothing_after_a_loss() {
+    let totals = with_losses(|power_loss| {
+        let mut topic = Manifest::new(1);
+        vec![
+            declare(&topic),
+            produce(0, &[9, 7, 5, 5]),
+            Step::CommitAll("billing", 100),
+            power_loss,
+            set(&mut topic, &[(0, RETENTION_MS, DAY_MS)]),
+            Step::Wait(DAY_MS),
+            produce(0, &[0]),
+        ]
+    });
+    assert!(totals.iter().all(|one| (one.blocked, one.lowered) == (0, 1)));
+}
+
+#[test]
+fn readers_pass_what_closed_segments_have_lost_also_after_further_stops() {
+    with_losses(|power_loss| {
+        vec![
+            declare(&Manifest::new(1)),
+            produce(0, &[9, 9, 7, 7, 5, 5, 3]),
+            Step::CommitAll("billing", 30),
+            power_loss.clone(),
+            Step::RestartEngine(Stop::Crash),
+            produce(0, &[1, 0]),
+            power_loss,
+            Step::RestartEngine(Stop::Clean),
+            produce(0, &[0]),
+        ]
+    });
+}
+
+#[test]
+fn a_lowering_is_blocked_while_the_active_segment_awaits_its_flush() {
+    let mut topic = Manifest::new(1);
+    let outcome = scene(&[
+        Step::RunWith(Durability::Ack, Stop::Clean),
+        declare(&topic),
+        produce(0, &[3]),
+        Step::CommitAll("billing", 0),
+        Step::ProduceSlowly {
+            partition: 0,
+            age_ms: 3 * DAY_MS,
+        },
+        set(&mut topic, &[(0, RETENTION_MS, DAY_MS)]),
+    ]);
+    assert_eq!((outcome.totals.blocked, outcome.totals.lowered), (1, 0));
+}
