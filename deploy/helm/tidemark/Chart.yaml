@@ -2,8 +2,8 @@ apiVersion: v2
 name: tidemark
 description: Blocks changes of Kafka topic retention that would delete unread records
 type: application
-version: 0.6.0
-appVersion: 0.6.0
+version: 0.7.0
+appVersion: 0.7.0
 # The rules of the Topic's schema compare with the stored object, which API servers do from 1.30 on.
 kubeVersion: ">=1.30.0-0"
 keywords: [kafka, retention, operator, event streaming]
@@ -18,7 +18,7 @@ annotations:
       description: Events report purges that a reader has passed, or that cut into minAge
   artifacthub.io/images: |
     - name: tidemark
-      image: tidemark:0.6.0
+      image: tidemark:0.7.0
   artifacthub.io/crds: |
     - kind: Topic
       version: v1alpha1

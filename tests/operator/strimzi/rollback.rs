@@ -15,7 +15,7 @@ use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, binary};
 use crate::support::wait::until;
 
-const RELEASE_BEFORE: &str = "790469cc";
+const RELEASE_BEFORE: &str = "452e4513";
 
 /// The source tree of that release, with its binary in `bin`. It is kept for the next run.
 fn build_release_before() -> PathBuf {
