@@ -23,7 +23,7 @@ use tidemark_core::decision::{Doubt, decide};
 use tidemark_core::names::collide;
 use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{CheckPeriod, PositionState, Reader};
+use tidemark_core::retention::{CheckPeriod, Gaps, PositionState, Reader};
 use tidemark_core::spec_rules::SpecFacts;
 use tidemark_core::telemetry::clock::{Clock, millis};
 use tidemark_log::error::LogError;
@@ -225,21 +225,28 @@ impl AtRest {
             now_ms,
             headroom_ms: headroom_ms.unwrap_or_else(|| millis(self.check_interval)),
         };
-        let mut reports = BTreeMap::new();
+        let (mut reports, mut gaps) = (BTreeMap::new(), BTreeMap::new());
         for number in 0..record.partitions {
-            reports.insert(number, self.inspect(&record.name, number)?);
+            let (report, skipped) = self.inspect(&record.name, number)?;
+            reports.insert(number, report);
+            gaps.insert(number, skipped);
         }
-        let mut readers = self.groups.readers(&record.name, record.id, record.partitions);
+        let cross_gaps = |mut readers: Vec<Reader>| {
+            for ((partition, report), gaps) in reports.iter().zip(gaps.values()) {
+                gaps.move_readers(&mut readers, &desired.readers, *partition, report.log_end);
+            }
+            readers
+        };
+        let mut readers = cross_gaps(self.groups.readers(&record.name, record.id, record.partitions));
         let log = |partition| {
             reports
                 .get(&partition)
                 .map(|report| report.log_start..report.log_end)
         };
         recall_expired(&mut readers, &desired.readers, log);
-        add_gone(
-            &mut readers,
-            &self.consumers.as_gone(record, &desired.readers, log),
-        );
+        let with_gaps = |partition| Some(gaps.get(&partition)?.around(log(partition)?));
+        let gone = self.consumers.as_gone(record, &desired.readers, with_gaps);
+        add_gone(&mut readers, &cross_gaps(gone));
         readers.extend(desired.readers.declared.iter().map(|declared| {
             let since_ms = declared.unread_since_ms(now_ms).unwrap_or(i64::MIN);
             let positions = reports.values().map(|report| first_unread(report, since_ms));
@@ -255,6 +262,7 @@ impl AtRest {
                 // The flags of the next start are not known: without `--kafka-exact` is the default.
                 keeps_tombstones: true,
                 data: &reports,
+                gaps: &|partition| gaps.get(&partition).cloned().unwrap_or_default(),
             },
             proposed,
             reports: &reports,
@@ -304,19 +312,22 @@ impl AtRest {
         })
     }
 
-    fn inspect(&self, topic: &str, number: i32) -> Result<PartitionReport, OfflineError> {
+    fn inspect(&self, topic: &str, number: i32) -> Result<(PartitionReport, Gaps), OfflineError> {
         let directory = self.data.join("logs").join(partition_directory(topic, number));
         let depth = Depth {
             batches: true,
             now_ms: self.clock.wall_ms(),
             ..Depth::default()
         };
-        let mut report = partition::inspect(DiskFiles::shared().as_ref(), &directory, depth, &|_| {})?;
+        let files = DiskFiles::shared();
+        let mut report = partition::inspect(files.as_ref(), &directory, depth, &|_| {})?;
         report.log_start = report
             .log_start
             .max(self.log_starts.get(topic, number))
             .min(report.log_end);
-        Ok(report)
+        let gaps = partition::stored_gaps(files.as_ref(), &directory)?;
+        let gaps = gaps.without_records(|gap| last_data(&report, &gap));
+        Ok((report, gaps))
     }
 }
 

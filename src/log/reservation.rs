@@ -10,10 +10,12 @@
 //! The file has the form of Kafka's checkpoints, with the lines `reserved END CACHE` and `gap START END`. Kafka
 //! ignores it. A clean stop removes the reservation, and the file too if there is no gap.
 use std::ops::Range;
+use std::path::Path;
 
 use tidemark_core::retention::Gaps;
 
 use crate::error::LogError;
+use crate::fs::files::Files;
 use crate::fs::partition_directory::PartitionDirectory;
 use crate::fs::{checkpoints, files};
 use crate::local_log::LocalLog;
@@ -41,9 +43,9 @@ pub(crate) struct StoredOffsets {
 
 impl StoredOffsets {
     /// A missing file is empty, and so is a malformed one.
-    pub fn load(directory: &PartitionDirectory) -> Result<Self, LogError> {
-        let path = directory.path.join(RESERVED_OFFSETS);
-        let read = checkpoints::read_text(directory.files.as_ref(), &path, checkpoints::CHECKPOINT_LIMIT);
+    pub fn load(files: &dyn Files, directory: &Path) -> Result<Self, LogError> {
+        let path = directory.join(RESERVED_OFFSETS);
+        let read = checkpoints::read_text(files, &path, checkpoints::CHECKPOINT_LIMIT);
         let parsed = read.and_then(|text| {
             Self::parse(text.as_deref().unwrap_or("")).map_err(|what| LogError::malformed(&path, what))
         });

@@ -5,7 +5,7 @@ use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::{T, run};
 use crate::support::temp::TempDir;
-use crate::support::tidemark::Tidemark;
+use crate::support::tidemark::{Tidemark, tidemark};
 use crate::support::wait::{TIMEOUT, until};
 
 /// The messages of the events of this kind, also of earlier runs.
@@ -93,6 +93,37 @@ fn a_closed_segment_that_was_flushed_is_damaged_without_its_end() {
         });
         assert_eq!(health(&engine), "Corrupt", "{flags:?}");
         assert_eq!(events(&engine, "RecordsLost"), [""; 0]);
+    }
+}
+
+#[test]
+fn a_plan_at_rest_knows_that_a_position_in_a_gap_has_read_everything() {
+    let home = TempDir::new("gap-at-rest");
+    let mut engine = Tidemark::engine(home.path(), &[]);
+    let body = r#"{"partitions": 1, "config": {"retention.ms": "-1"}}"#;
+    engine.http("PUT", "/v1/topics/t", Some(body)).json(200);
+    let segment = engine.partition("t", 0).join("00000000000000000000.log");
+    let kept_bytes = run(async {
+        let mut client = Client::connect(engine.bootstrap(), "app").await.unwrap();
+        let batch = vec![ClientRecord::new(1_000, "old"); 5];
+        client.produce("t", 0, &batch).await.unwrap();
+        let kept_bytes = segment.metadata().unwrap().len();
+        client.produce("t", 0, &batch).await.unwrap();
+        client.commit("billing", "t", 0, 10).await.unwrap();
+        kept_bytes
+    });
+    engine.kill();
+    let file = std::fs::File::options().write(true).open(segment).unwrap();
+    file.set_len(kept_bytes).unwrap();
+    engine.start_again();
+    let plan = |source: [&str; 2]| {
+        let plan = tidemark("plan --topic t --set retention.ms=1d".split(' '));
+        plan.args(source).directory(home.path()).run()
+    };
+    let running = plan(["--control", engine.control()]);
+    engine.stop();
+    for output in [running, plan(["--data", "data"])] {
+        assert!(output.contains("5 of 5 records"), "{output}");
     }
 }
 

@@ -4,6 +4,9 @@
 //! Invariant: the ranges are sorted, and neither empty nor adjacent.
 use std::ops::Range;
 
+use super::{PositionState, Reader, Reading};
+use crate::contract::ReadersPolicy;
+
 /// The gaps of one partition. Those that compaction leaves are not among them. Those below the log start stay, so
 /// that no reader is said to have lost records there.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -59,6 +62,58 @@ impl Gaps {
             true => self.skip(next).min(log_end),
             false => next,
         }
+    }
+
+    /// The commit that stands for `offset` outside the gaps.
+    pub fn cross_commit(&self, reading: Reading, offset: i64, log_end: i64) -> i64 {
+        let next = reading.next_offset(offset);
+        let moved = self.cross(next, log_end);
+        match moved == next {
+            true => offset,
+            // What is negative would be no position.
+            false => reading.commit_for(moved).max(0),
+        }
+    }
+
+    /// Moves each position that `readers` have in a gap of this partition to where its reader reads on.
+    pub fn move_readers(&self, readers: &mut [Reader], policy: &ReadersPolicy, partition: i32, log_end: i64) {
+        let Some(index) = usize::try_from(partition).ok().filter(|_| !self.0.is_empty()) else {
+            return;
+        };
+        for reader in readers {
+            let reading = Reading::named(reader.kind, &reader.name, policy);
+            match reader
+                .positions
+                .get_mut(index)
+                .map(|position| &mut position.state)
+            {
+                Some(PositionState::At(offset) | PositionState::Expired(Some(offset))) => {
+                    *offset = self.cross_commit(reading, *offset, log_end);
+                }
+                Some(PositionState::Gone(next)) => *next = self.cross(*next, log_end),
+                _ => {}
+            }
+        }
+    }
+
+    /// The first and the last position from which a reader reads on in a log with these offsets: the log, and the
+    /// gaps at its two ends.
+    pub fn around(&self, log: Range<i64>) -> Range<i64> {
+        let before = self
+            .0
+            .iter()
+            .find(|gap| (gap.start..=gap.end).contains(&log.start));
+        before.map_or(log.start, |gap| gap.start)..self.skip(log.end)
+    }
+
+    /// Takes out the offsets that have records after all: a broker that ignores the gaps has written to the
+    /// directory, or someone has restored a segment. `last_data` finds the last record among some offsets.
+    #[must_use]
+    pub fn without_records(&self, last_data: impl Fn(Range<i64>) -> Option<i64>) -> Self {
+        let empty = |gap: &Range<i64>| {
+            last_data(gap.clone()).map_or(gap.start, |last| last.saturating_add(1))..gap.end
+        };
+        self.0.iter().map(empty).collect()
     }
 
     /// Adds a gap, and joins it with those that it touches.

@@ -192,12 +192,9 @@ impl Checker {
             period,
             keeps_tombstones: self.keeps_tombstones,
             data: topic,
+            gaps: &|partition| topic.log(partition).map(|log| log.gaps()).unwrap_or_default(),
         };
-        let records = count_records(topic, &projections);
         let (mut facts, was_compacted) = change.facts(projections);
-        if let Some(effect) = &mut facts.readers.losses.effect {
-            (effect.records, effect.of_records) = records;
-        }
         let doubt = self.state_check.doubt(topic.record.id);
         let doubt = doubt.filter(|_| proposal.might_lower_any(topic));
         facts
@@ -256,22 +253,6 @@ impl Checker {
             .filter_map(|slowest| slowest.unread_bytes(now_ms))
             .collect();
     }
-}
-
-/// The records that these projections delete, and all that their logs have. The offsets of gaps are none.
-fn count_records(topic: &TopicState, projections: &[ProjectedPartition]) -> (i64, i64) {
-    let below = |end: fn(&ProjectedPartition) -> i64| {
-        let counts = projections.iter().filter_map(|one| {
-            Some(
-                topic
-                    .log(one.partition)?
-                    .gaps()
-                    .count_outside(one.log_start..end(one)),
-            )
-        });
-        counts.fold(0, i64::saturating_add)
-    };
-    (below(|one| one.start_proposed), below(|one| one.log_end))
 }
 
 /// A clamp whose reader has stopped is raised once in this time, and not at every pass, ms.

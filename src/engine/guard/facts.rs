@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::decision::{self, Action, Alteration, Facts};
-use tidemark_core::retention::{CheckPeriod, ProjectedPartition, Reader, check_size_limit};
+use tidemark_core::retention::{CheckPeriod, Gaps, ProjectedPartition, Reader, check_size_limit};
 use tidemark_core::survey::restores_table;
 use tidemark_log::fs::checkpoints::format_id;
 
@@ -25,6 +25,7 @@ pub(crate) struct ProposedChange<'a> {
     /// Whether the tombstones of guarded topics stay until they are read.
     pub keeps_tombstones: bool,
     pub data: &'a dyn DataTimes,
+    pub gaps: &'a dyn Fn(i32) -> Gaps,
 }
 
 impl ProposedChange<'_> {
@@ -47,6 +48,10 @@ impl ProposedChange<'_> {
         for partition in &mut losses.partitions {
             (partition.exact, partition.would_be_start_at_least) = (true, None);
         }
+        if let Some(effect) = &mut losses.effect {
+            effect.records = self.records_below(&projections, |one| one.start_proposed);
+            effect.of_records = self.records_below(&projections, |one| one.log_end);
+        }
         let mut facts = Facts::new(format_id(record.id), self.action(), policy, losses);
         facts.former_min_age_ms = record.readers.min_age_ms;
         facts.logs = compaction.logs;
@@ -63,6 +68,13 @@ impl ProposedChange<'_> {
         // What cannot be read may still be a table.
         let was_compacted = compaction.was_compacted || (record.was_compacted && projections.is_empty());
         (facts, was_compacted)
+    }
+
+    /// The offsets from each log start up to its `end`, without those of gaps.
+    fn records_below(&self, projections: &[ProjectedPartition], end: fn(&ProjectedPartition) -> i64) -> i64 {
+        let count =
+            |one: &ProjectedPartition| (self.gaps)(one.partition).count_outside(one.log_start..end(one));
+        projections.iter().map(count).fold(0, i64::saturating_add)
     }
 
     fn action(&self) -> Action {

@@ -144,7 +144,8 @@ impl CheckAtRest<'_> {
                 .map(|settings| Rules::from(&settings))
                 .map_err(|error| Refusal::invalid("config", &error))
         };
-        let profile: SegmentProfile = report.segments.iter().map(plan::facts).collect();
+        let mut profile: SegmentProfile = report.segments.iter().map(plan::facts).collect();
+        profile.gaps = (self.change.gaps)(number);
         let active = report.segments.last().filter(|segment| segment.size_bytes > 0);
         let view = PartitionView {
             partition: number,

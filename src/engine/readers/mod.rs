@@ -14,8 +14,8 @@ use tidemark_broker::groups::{Groups, fetchers};
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::{
-    CommitMoves, CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Reading,
-    Role, Rules, counted_readers,
+    CommitMoves, CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Role, Rules,
+    counted_readers,
 };
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::headroom_until_expiry;
@@ -62,7 +62,8 @@ impl TopicReaders {
 
     /// The remembered consumers without a group, as they count where they are gone.
     pub fn consumers_as_gone(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
-        let with_gaps = |partition: i32| Some(topic.log(partition)?.valid_positions());
+        let with_gaps =
+            |partition: i32| Some(topic.log(partition)?.gaps().around(offsets(topic, partition)?));
         let mut gone = self.consumers.as_gone(&topic.record, policy, with_gaps);
         cross_gaps(&mut gone, topic, policy);
         gone
@@ -144,31 +145,12 @@ impl TopicReaders {
 
 /// Moves each position in a gap to where its reader reads on.
 fn cross_gaps(readers: &mut [Reader], topic: &TopicState, policy: &ReadersPolicy) {
-    for (partition, log) in topic.logs().filter(|(_, log)| !log.gaps().ranges().is_empty()) {
-        for reader in &mut *readers {
-            let reading = Reading::named(reader.kind, &reader.name, policy);
-            let position = usize::try_from(partition)
-                .ok()
-                .and_then(|index| reader.positions.get_mut(index));
-            match position.map(|position| &mut position.state) {
-                Some(PositionState::At(offset) | PositionState::Expired(Some(offset))) => {
-                    *offset = commit_in(log, reading, *offset);
-                }
-                Some(PositionState::Gone(next)) => *next = log.cross_gap(*next),
-                _ => {}
-            }
-        }
-    }
-}
-
-/// The commit that stands for `offset` outside the gaps of a log.
-fn commit_in(log: &PartitionLog, reading: Reading, offset: i64) -> i64 {
-    let next = reading.next_offset(offset);
-    let moved = log.cross_gap(next);
-    match moved == next {
-        true => offset,
-        // What is negative would be no position.
-        false => reading.commit_for(moved).max(0),
+    for (partition, log) in topic.logs() {
+        log.with_profile(|profile, bounds| {
+            profile
+                .gaps
+                .move_readers(readers, policy, partition, bounds.log_end)
+        });
     }
 }
 

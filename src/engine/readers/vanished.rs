@@ -18,8 +18,8 @@ use tidemark_core::telemetry::text;
 use tidemark_log::store::{Batch, Store, StoreError, Table};
 use uuid::Uuid;
 
+use crate::readers::offsets;
 use crate::readers::watch::ReaderWatch;
-use crate::readers::{commit_in, offsets};
 use crate::topics::catalog::TopicState;
 
 /// Begins the keys in the store; the id of a topic and a group follow.
@@ -281,10 +281,11 @@ impl VanishedReaders {
         let mut positions = Vec::new();
         let mut partitions = BTreeMap::new();
         for RemovedCommit { key, last, .. } in commits {
-            let Some((stored, log)) = topic.log(key.partition).zip(offsets(topic, key.partition)) else {
+            let gaps = topic.log(key.partition).map(|log| log.gaps());
+            let Some((gaps, log)) = gaps.zip(offsets(topic, key.partition)) else {
                 continue;
             };
-            let (offset, end) = (commit_in(stored, reading, last.offset), log.end);
+            let (offset, end) = (gaps.cross_commit(reading, last.offset, log.end), log.end);
             let before = match last.is_on(record.id) && !last.beyond_end {
                 true => KnownPosition::Committed { offset },
                 false => KnownPosition::NotBegun,
@@ -298,7 +299,7 @@ impl VanishedReaders {
             positions.extend(stepped.vanished_at.map(|next| LastPosition {
                 partition: key.partition,
                 offset: reading.commit_for(next),
-                unread: stored.gaps().count_outside(next..end),
+                unread: gaps.count_outside(next..end),
             }));
             partitions.insert(key.partition, UnreadOffsets::from_position(stepped.position, end));
         }

@@ -3,6 +3,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde::Serialize;
+use tidemark_core::retention::Gaps;
 use tidemark_core::settings::TopicSettings;
 
 use crate::error::{LogError, PathContext};
@@ -14,6 +15,7 @@ use crate::inspect::plan::{PlanReport, plan_report};
 use crate::inspect::segment::SegmentReport;
 use crate::inspect::{Depth, segment};
 use crate::leader_epochs::{EpochStart, LeaderEpochs};
+use crate::reservation::{RESERVED_OFFSETS, StoredOffsets};
 use crate::segment::damage;
 
 /// What lies in a partition directory. Offsets, bytes, and ms since the epoch.
@@ -152,6 +154,14 @@ pub fn inspect(
     })
 }
 
+/// The gaps that a partition directory has stored. Hold them [against its records](Gaps::without_records).
+///
+/// # Errors
+/// If their file cannot be read.
+pub fn stored_gaps(files: &dyn Files, directory: &Path) -> Result<Gaps, LogError> {
+    Ok(StoredOffsets::load(files, directory)?.gaps)
+}
+
 /// How often a partition is read while passes or cleanings change its files.
 const MAX_ATTEMPTS: usize = 4;
 
@@ -268,7 +278,7 @@ impl Entries {
                     names::LEADER_EPOCH_CHECKPOINT,
                     names::PARTITION_METADATA,
                     damage::DAMAGED_RANGES,
-                    crate::reservation::RESERVED_OFFSETS,
+                    RESERVED_OFFSETS,
                 ]
                 .contains(&entry.name.as_str()) => {}
                 None if entry.name.ends_with(crate::fs::files::TEMPORARY) => leftovers.push(entry.name),

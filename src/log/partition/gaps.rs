@@ -17,19 +17,6 @@ impl PartitionLog {
         self.log.state.lock().segments.next_offset()
     }
 
-    /// The first and the last position from which a reader reads on: the log, and the gaps at its two ends.
-    pub fn valid_positions(&self) -> Range<i64> {
-        let state = self.log.state.lock();
-        let mut gaps = state.segments.profile.gaps.ranges().iter();
-        let before = gaps.find(|gap| (gap.start..=gap.end).contains(&state.log_start));
-        before.map_or(state.log_start, |gap| gap.start)..state.segments.next_offset()
-    }
-
-    /// See [`Gaps::cross`].
-    pub fn cross_gap(&self, next: i64) -> i64 {
-        self.with_profile(|profile, bounds| profile.gaps.cross(next, bounds.log_end))
-    }
-
     /// Completes a recovery before the first append. `known_end` is an offset that the log is known to have
     /// reached, as by a commit; no offset below it is given again.
     ///
@@ -39,15 +26,9 @@ impl PartitionLog {
         self.writer.lock().reservation.skip_lost(&self.log, known_end)
     }
 
-    /// Takes the offsets out of the gaps that have records after all: a broker that ignores the gaps has written
-    /// to the directory, or someone has restored a segment.
+    /// See [`Gaps::without_records`].
     pub(super) fn check_gaps(&self) {
-        let gaps = self.gaps();
-        let checked = gaps.ranges().iter().map(|gap| {
-            let last = self.last_data(gap.clone());
-            last.map_or(gap.start, |last| last.saturating_add(1))..gap.end
-        });
-        let checked = checked.collect();
+        let checked = self.gaps().without_records(|gap| self.last_data(gap));
         self.log.state.lock().segments.profile.gaps = checked;
     }
 }

@@ -76,7 +76,7 @@ impl<'a> LogLoader<'a> {
     pub fn new(open: &'a OpenLog, progress: &'a RecoveryProgress) -> Result<Self, LogError> {
         let live = leftovers::tidy(open.files.as_ref(), &open.directory)?;
         let directory = PartitionDirectory::new(open);
-        let stored = StoredOffsets::load(&directory)?;
+        let stored = StoredOffsets::load(open.files.as_ref(), &open.directory)?;
         Ok(Self {
             open,
             progress,
