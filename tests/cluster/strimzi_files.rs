@@ -34,6 +34,7 @@ async fn manifests_are_read_by_the_rules_of_strimzi_and_of_the_broker() {
     orders.commit(0).await;
     let shell = Shell::new("strimzi").replacing("BROKER", kafka.bootstrap());
     pull_requests(&shell);
+    a_renamed_kafka_topic(&shell);
     templates(&shell);
     settings_of_the_broker(&shell, &kafka);
 }
@@ -189,6 +190,32 @@ fn pull_requests(shell: &Shell) {
         write(shell, "new/orders.yaml", &new);
         until_printed(&plan, code, text);
     }
+}
+
+fn a_renamed_kafka_topic(shell: &Shell) {
+    let named = |name: &str, annotations: &str| {
+        kafka_topic(annotations, WEEK).replace("name: orders", &format!("name: {name}"))
+            + "  topicName: orders\n"
+    };
+    let plan = |annotations: &str| {
+        write(shell, "before/orders.yaml", &named("orders", annotations));
+        write(shell, "after/orders.yaml", &named("shop-orders", ""));
+        let output = shell
+            .start("tidemark plan --kafka BROKER -f after --base before")
+            .output();
+        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    };
+    let (code, printed) = plan("");
+    assert_eq!(code, Some(2), "{printed}");
+    assert!(
+        printed.contains("first commit the annotation strimzi.io/managed: \"false\" on orders"),
+        "{printed}"
+    );
+    for useless in ["Wait for", "accept-loss", "deletionPolicy"] {
+        assert!(!printed.contains(useless), "{printed}");
+    }
+    let (code, printed) = plan(UNMANAGED);
+    assert!(code == Some(0) && printed.contains("keeps its data"), "{printed}");
 }
 
 fn templates(shell: &Shell) {

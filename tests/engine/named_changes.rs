@@ -1,5 +1,5 @@
 //! An edit of several limits is named whole: by a plan, by admission, by a status and by an event.
-use tidemark_core::contract::{EventKind, Outcome};
+use tidemark_core::contract::{EventKind, OnLoss, Outcome};
 use tidemark_operator::admission::answer::Answer;
 use tidemark_operator::backend::storage::Storage as _;
 
@@ -28,16 +28,80 @@ async fn is_named(before: &Desired, after: &Desired, words: &str) {
     let pending = scene.observe("t").await.pending.unwrap().verdict;
     let mut events = scene.engine.recent_events(0).into_iter();
     let event = events.find(|event| event.kind == EventKind::Refused).unwrap();
+    let lead = match words.contains(", ") {
+        true => format!("t: changes blocked ({words}): group g"),
+        false => format!("t: {words} blocked: group g"),
+    };
     for message in [&plan.message, &applied.message, &pending.message, &event.message] {
-        assert!(
-            message.starts_with(&format!("t: {words} blocked: group g")),
-            "{message}"
-        );
+        assert!(message.starts_with(&lead), "{message}");
     }
     let loss = plan.readers[0].loss();
     let warnings = Answer::from(Ok(plan)).warnings;
     assert!(warnings[0].ends_with(&loss), "{warnings:?}");
     assert!(warnings[..2].concat().contains(words), "{warnings:?}");
+    assert_eq!(warnings.concat().matches(&loss).count(), 1, "{warnings:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn too_few_partitions_hide_nothing_that_a_plan_says_of_a_lowering() {
+    let mut scene = Scene::new().await;
+    scene.apply("t", &base()).await;
+    scene.ten_days("t", 0).await;
+    scene.kafka.commit("g", "t", 0, 25).await.unwrap();
+    for (days, summary) in [
+        (8, "applies in part"),
+        (2, "applies in part, and deletes unread records"),
+    ] {
+        let mut lowered = base().set("retention.ms", days * DAY);
+        lowered.0.readers.on_loss = OnLoss::Allow;
+        let alone = scene.control.plan("t", &lowered.0).await.unwrap();
+        let plan = scene.control.plan("t", &lowered.partitions(1).0).await.unwrap();
+        assert_eq!(
+            (plan.verdict, plan.reason.as_str()),
+            (Outcome::Refused, "PartitionDecrease")
+        );
+        assert_eq!(plan.summary().1, summary);
+        assert!(
+            plan.message.starts_with("spec.partitions is 1"),
+            "{}",
+            plan.message
+        );
+        assert!(
+            plan.message.ends_with(&alone.message),
+            "{}\n{}",
+            plan.message,
+            alone.message
+        );
+        let warnings = Answer::from(Ok(plan)).warnings;
+        assert!(
+            warnings[0].starts_with("applies in part: spec.partitions is 1"),
+            "{warnings:?}"
+        );
+        assert_eq!(warnings[1..], Answer::from(Ok(alone)).warnings);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_topic_is_warned_of_a_retention_without_its_unit() {
+    let scene = Scene::new().await;
+    for (ms, warning) in [
+        (7, "retention.ms is only 7ms"),
+        (604_800, "did you mean seconds?"),
+        (60_000, ""),
+    ] {
+        let desired = Desired::new().set("retention.ms", ms);
+        let warnings = scene
+            .control
+            .plan("new", &desired.0)
+            .await
+            .unwrap()
+            .warnings
+            .concat();
+        assert!(
+            warnings.contains(warning) && warnings.is_empty() == warning.is_empty(),
+            "{warnings}"
+        );
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -45,7 +109,7 @@ async fn other_limits_on_two_partitions() {
     let after = base()
         .partition(0, "retention.ms", 5 * DAY)
         .partition(1, "retention.bytes", 4_096);
-    let words = "retention.ms of partition 0 30d → 5d, retention.bytes of partition 1 unlimited → 4Ki";
+    let words = "retention.ms 30d → 5d on partition 0, retention.bytes unlimited → 4Ki on partition 1";
     is_named(&base(), &after, words).await;
 }
 
@@ -54,7 +118,7 @@ async fn the_same_limit_on_two_partitions() {
     let after = base()
         .partition(0, "retention.ms", 5 * DAY)
         .partition(2, "retention.ms", 5 * DAY);
-    is_named(&base(), &after, "retention.ms of partitions 0,2 30d → 5d").await;
+    is_named(&base(), &after, "retention.ms 30d → 5d on partitions 0,2").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -83,7 +147,7 @@ async fn more_changes_than_a_message_holds_are_counted() {
         };
         after.partition(partition, "retention.ms", days * DAY)
     });
-    let words = "retention.ms of 20 partitions 30d → 5d, retention.ms of partition 1 30d → 101d, \
-                 retention.ms of partition 3 30d → 103d, and 18 more changes";
+    let words = "retention.ms 30d → 5d on 20 partitions, retention.ms 30d → 101d on partition 1, \
+                 retention.ms 30d → 103d on partition 3, and 18 more changes";
     is_named(&before, &after, words).await;
 }

@@ -284,6 +284,13 @@ fn kubectl_has_a_plugin(kube: &KubeApi) {
         everywhere.contains("orders") && everywhere.contains("doomed"),
         "{everywhere}"
     );
+    let mut rows = everywhere.lines();
+    let (headers, first) = (rows.next().unwrap(), rows.next().unwrap());
+    assert!(
+        headers.starts_with("NAME ") && headers.ends_with(" NAMESPACE"),
+        "{headers}"
+    );
+    assert!(first.ends_with(" tidemark"), "{first}");
     let one = run("kubectl-tidemark", "status orders -n tidemark -o json");
     let one: serde_json::Value = serde_json::from_str(&one).expect("JSON");
     assert_eq!(one["metadata"]["name"], "orders");

@@ -36,6 +36,8 @@ fn new_ones_are_refused(kube: &KubeApi) {
             "log.retention.ms: 5",
             "is not a topic setting: that is the broker's name",
         ),
+        ("retension.ms: 7d", "retension.ms"),
+        ("retension.bytes: 5", "did you mean retention.bytes?"),
         ("log.preallocate: true", "on a topic write preallocate"),
         (
             "retention.sm: 7d",

@@ -28,7 +28,7 @@ pub struct ClusterFlags {
     namespace: Option<String>,
     /// All namespaces
     #[arg(short = 'A', long, global = true, conflicts_with = "namespace")]
-    all_namespaces: bool,
+    pub(super) all_namespaces: bool,
     /// Context of the kubeconfig
     #[arg(long, global = true, value_name = "NAME")]
     context: Option<String>,

@@ -83,7 +83,8 @@ pub(super) async fn show_status(view: &StatusView, cluster: &ClusterFlags) -> an
             return Ok(());
         }
     }
-    view.show_beside(&named, async || cluster.topics().await).await
+    view.show_beside(&named, cluster.all_namespaces, async || cluster.topics().await)
+        .await
 }
 
 fn screen(rows: &[KafkaTopicRow]) -> String {

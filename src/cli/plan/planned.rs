@@ -40,6 +40,9 @@ pub struct Planned {
     /// Whether the change is the deletion of the topic with its records.
     #[serde(skip)]
     pub is_deletion: bool,
+    /// Whether its verdict names the only step that helps.
+    #[serde(skip)]
+    pub has_way_out: bool,
     #[serde(skip)]
     pub written_in: WrittenIn,
     /// Lines of its settings, by key.
@@ -145,6 +148,9 @@ impl Planned {
 
     /// What to do about slow or unknown readers, in the fields that this user has.
     pub fn next_step(&self) -> Option<String> {
+        if self.has_way_out {
+            return None;
+        }
         if self.is_refused() && self.verdict.reason == Reason::NoReadersKnown {
             let place = match self.written_in {
                 WrittenIn::Topic => "spec.readers.whenNone: Allow".to_owned(),
@@ -311,6 +317,7 @@ pub(super) mod examples {
             address: None,
             replaced: None,
             is_deletion: false,
+            has_way_out: false,
             written_in: WrittenIn::Topic,
             setting_lines: [("retention.ms".to_owned(), 9)].into(),
             verdict: Verdict::of(verdict, reason, message.to_owned()),

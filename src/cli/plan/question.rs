@@ -34,6 +34,8 @@ pub struct TopicReplacement {
     pub cause: String,
     /// The topic that is created, as far as it is known.
     pub created: Option<Box<Declared>>,
+    /// The step that keeps the topic, where its deletion cannot be meant. It replaces all other advice.
+    pub way_out: Option<String>,
 }
 
 impl TopicReplacement {
@@ -116,6 +118,7 @@ impl Question {
                 }
                 Self::Declared(_) | Self::Settled(..) => false,
             },
+            has_way_out: matches!(self, Self::Replaced(_, replacement) if replacement.way_out.is_some()),
             written_in: match manifest.origin {
                 Origin::Topic => WrittenIn::Topic,
                 Origin::KafkaTopic => WrittenIn::KafkaTopic,

@@ -119,13 +119,14 @@ impl StatusView {
     /// # Errors
     /// When `read` fails, or a name matches no Topic.
     pub async fn show(&self, read: impl AsyncFn() -> anyhow::Result<Vec<Topic>>) -> anyhow::Result<()> {
-        self.show_beside(&[], read).await
+        self.show_beside(&[], false, read).await
     }
 
     /// The same where a name may also be that of one of the `others`, which are shown already.
     pub(crate) async fn show_beside(
         &self,
         others: &[ObjectMeta],
+        has_namespaces: bool,
         read: impl AsyncFn() -> anyhow::Result<Vec<Topic>>,
     ) -> anyhow::Result<()> {
         let read = async || {
@@ -138,7 +139,7 @@ impl StatusView {
             output::note("there is no Topic");
             return Ok(());
         }
-        let mut screen = self.screen();
+        let mut screen = self.screen().with_namespaces(has_namespaces);
         let mut read_on = output::show(&screen.first(&shown)?)?;
         while self.watch && read_on {
             tokio::time::sleep(POLL).await;

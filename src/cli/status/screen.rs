@@ -76,6 +76,7 @@ pub struct StatusTable {
     name_room: usize,
     /// Whether a block is shown by its first sentence only.
     is_brief: bool,
+    has_namespaces: bool,
 }
 
 impl Screen {
@@ -93,6 +94,15 @@ impl Screen {
         }
     }
 
+    /// Has a table name the namespace of each Topic.
+    #[must_use]
+    pub fn with_namespaces(mut self, has_namespaces: bool) -> Self {
+        if let Self::Table(table) | Self::Wide(table) = &mut self {
+            table.has_namespaces = has_namespaces;
+        }
+        self
+    }
+
     /// The first text.
     ///
     /// # Errors
@@ -100,7 +110,7 @@ impl Screen {
     pub fn first(&mut self, topics: &Shown) -> anyhow::Result<String> {
         Ok(match self {
             Self::Table(table) => {
-                table.fitted_rows(topics)? + &reasons(topics, table.is_brief) + &notes(topics)
+                table.fitted_rows(topics)? + &reasons(topics, table) + &notes(topics, table)
             }
             Self::Wide(table) => table.used_rows(topics)?,
             Self::Yaml => topics
@@ -143,6 +153,7 @@ impl StatusTable {
             first: Vec::new(),
             name_room: usize::MAX,
             is_brief: false,
+            has_namespaces: false,
         }
     }
 
@@ -198,7 +209,7 @@ impl StatusTable {
                 "Size" if output::columns().is_some() => "SIZE LIMIT".to_owned(),
                 name => name.to_uppercase(),
             });
-            all.push(std::iter::once("NAME".to_owned()).chain(names).collect());
+            all.push(self.cells("NAMESPACE".to_owned(), "NAME".to_owned(), names));
         }
         all.extend(rows);
         let short = shortened(&all, &NAMES, self.name_room);
@@ -210,35 +221,52 @@ impl StatusTable {
 
     fn row(&self, topic: &Topic) -> anyhow::Result<Vec<String>> {
         let name = topic.metadata.name.clone().unwrap_or_default();
+        let namespace = topic.metadata.namespace.clone().unwrap_or_default();
         let topic = serde_json::to_value(topic).context("read a Topic")?;
         let cells = self.columns.iter().map(|column| match column.cell(&topic) {
             state if column.name == "Ready" && !state.is_empty() => ready_in_colour(&state),
             cell => cell,
         });
-        Ok(std::iter::once(name).chain(cells).collect())
+        Ok(self.cells(namespace, name, cells))
+    }
+
+    /// A terminal has the namespace first, as kubectl does. Piped, it comes last, because scripts count columns.
+    fn cells(&self, namespace: String, name: String, others: impl Iterator<Item = String>) -> Vec<String> {
+        let mut cells: Vec<String> = std::iter::once(name).chain(others).collect();
+        if self.has_namespaces {
+            cells.insert(output::columns().map_or(cells.len(), |_| 0), namespace);
+        }
+        cells
+    }
+
+    /// What begins a paragraph about a Topic.
+    fn lead(&self, (namespace, name): &(String, String)) -> String {
+        match self.has_namespaces {
+            true => format!("{namespace}/{name}: "),
+            false => format!("{name}: "),
+        }
     }
 }
 
 /// The messages of Topics that are not ready, each in a paragraph below the table.
-fn reasons(topics: &Shown, is_brief: bool) -> String {
+fn reasons(topics: &Shown, table: &StatusTable) -> String {
     let (mut text, mut is_cut) = (String::new(), false);
-    for topic in topics.values() {
+    for (key, topic) in topics {
         let Some(ready) = topic.status.as_ref().and_then(|status| status.condition("Ready")) else {
             continue;
         };
         if ready.status == "True" || ready.message.is_empty() {
             continue;
         }
-        let name = topic.metadata.name.as_deref().unwrap_or_default();
         text.push('\n');
         let whole = topic
             .status
             .as_ref()
             .and_then(TopicStatus::whole_message)
             .unwrap_or_default();
-        let message = if is_brief { &ready.message } else { &whole };
+        let message = if table.is_brief { &ready.message } else { &whole };
         is_cut |= *message != whole;
-        text.push_str(&paragraph(&format!("{name}: "), message));
+        text.push_str(&paragraph(&table.lead(key), message));
     }
     if is_cut {
         text.push_str("\nName a Topic for its whole verdict.\n");
@@ -247,11 +275,11 @@ fn reasons(topics: &Shown, is_brief: bool) -> String {
 }
 
 /// Floor, ceiling and kept bytes of each trimmed Topic, what is amiss with a `maxAge`, and the warnings of its storage.
-fn notes(topics: &Shown) -> String {
+fn notes(topics: &Shown, table: &StatusTable) -> String {
     let mut text = String::new();
     // A warning on the volume is the same for every Topic.
     let mut warned = BTreeSet::new();
-    for ((_, name), topic) in topics {
+    for (key, topic) in topics {
         let Some(status) = &topic.status else { continue };
         let failed = [TRIM_ACTIVE, MAX_AGE_OK]
             .into_iter()
@@ -279,7 +307,7 @@ fn notes(topics: &Shown) -> String {
             .chain(warnings)
             .chain(status.weakened_min_age().map(str::to_owned))
         {
-            text.push_str(&paragraph(&format!("{name}: "), &sentence));
+            text.push_str(&paragraph(&table.lead(key), &sentence));
         }
     }
     if text.is_empty() {

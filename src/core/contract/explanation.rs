@@ -202,6 +202,10 @@ impl Verdict {
         let mut trimmed = self.trim.iter().flat_map(|trim| &trim.partitions);
         match self.verdict {
             Outcome::Refused if self.reason == Reason::ObserveOnly => (Attention::Blocked, "is not applied"),
+            Outcome::Refused if self.applies_the_rest() => match self.readers.is_empty() {
+                true => (Attention::Blocked, "applies in part"),
+                false => (Attention::Blocked, "applies in part, and deletes unread records"),
+            },
             Outcome::Refused => (Attention::Blocked, "is blocked"),
             Outcome::Clamped => (Attention::Blocked, "applies in part"),
             _ if broken_max_age(self).is_some() => (Attention::Blocked, "lets records outlive maxAge"),

@@ -425,7 +425,7 @@ impl SettingChange {
     }
 
     /// Each of `changes` in words, in their order. The same change of several partitions is one item:
-    /// `retention.ms of partitions 0-2,5 30d → 5d`.
+    /// `retention.ms 30d → 5d on partitions 0-2,5`.
     pub fn all_shown<'a>(changes: impl IntoIterator<Item = &'a Self>) -> Vec<String> {
         let mut alike = BTreeMap::new();
         for (index, change) in changes.into_iter().enumerate() {
@@ -449,17 +449,17 @@ impl SettingChange {
             (Some("policy"), _) if value.is_empty() => "empty".to_owned(),
             _ => value.to_owned(),
         };
-        let of = match (partitions, text::ranges(partitions)) {
+        let on = match (partitions, text::ranges(partitions)) {
             ([], _) => String::new(),
-            ([only], _) => format!(" of partition {only}"),
-            (_, ranges) if ranges.len() <= MAX_RANGES_LENGTH => format!(" of partitions {ranges}"),
-            _ => format!(" of {} partitions", partitions.len()),
+            ([only], _) => format!(" on partition {only}"),
+            (_, ranges) if ranges.len() <= MAX_RANGES_LENGTH => format!(" on partitions {ranges}"),
+            _ => format!(" on {} partitions", partitions.len()),
         };
         let from = match (self.key.as_str(), self.from.parse()) {
             ("retention.ms", Ok(ms)) => show_former_duration_ms(ms),
             _ => value(&self.from),
         };
-        format!("{}{of} {from} → {}", self.key, value(&self.to))
+        format!("{} {from} → {}{on}", self.key, value(&self.to))
     }
 }
 

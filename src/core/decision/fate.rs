@@ -23,6 +23,33 @@ impl Verdict {
         self.restate(finding);
     }
 
+    /// Makes a plan whose settings pass a refusal by the first part that is not applied. Its finding on the settings
+    /// becomes a note.
+    pub(crate) fn refuse_part(&mut self) {
+        let passes = matches!(self.verdict, Outcome::Applied | Outcome::Unchanged);
+        let Some(part) = self.not_applied.first().filter(|_| passes).cloned() else {
+            return;
+        };
+        (self.verdict, self.reason) = (Outcome::Refused, part.reason);
+        let mut words = self.parts();
+        let of_settings = std::mem::replace(&mut words.finding, part.message);
+        if !self.changes.is_empty() {
+            let notes = ["The settings are applied all the same".to_owned(), of_settings];
+            words.notes.splice(..0, notes);
+        }
+        (words.cause, words.sums_up_readers) = (String::new(), false);
+        self.explanation = words;
+        self.render();
+    }
+
+    /// Whether it is refused for a part that is not applied, such as fewer partitions, while other changes are.
+    pub fn applies_the_rest(&self) -> bool {
+        let mut parts = self.not_applied.iter();
+        self.verdict == Outcome::Refused
+            && parts.any(|part| part.reason == self.reason && part.message == self.explanation.finding)
+            && self.changes.iter().any(|change| change.key != "partitions")
+    }
+
     /// With changes that need no check, such as more partitions.
     #[must_use]
     pub fn with_changes(mut self, changes: Vec<SettingChange>) -> Self {

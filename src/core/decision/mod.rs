@@ -14,6 +14,7 @@ mod words;
 pub use checks::Rule;
 pub use checks::min_age_weakened::shorter_min_age;
 pub(crate) use checks::readers::rule_on_losses;
+pub(crate) use checks::seconds::meant_in_seconds;
 pub use facts::{
     Action, Alteration, Doubt, Edits, Facts, LogFacts, ReaderFacts, TableLoss, Unchecked, UnreadBytes, edits,
 };

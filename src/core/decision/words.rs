@@ -1,7 +1,7 @@
 //! From a decision to its verdict: the figures, and the sentences of the rules in one order.
 use super::facts::deciding;
 use super::finding::Finding;
-use super::{Action, Decision, Facts, Rule, Unchecked, WarningKind};
+use super::{Action, Alteration, Decision, Facts, Rule, Unchecked, WarningKind};
 use crate::contract::{Explanation, MOST_READERS_LISTED, Outcome, ReaderTotal, SettingChange, Verdict};
 use crate::keys::effects::LIMIT_KEYS;
 use crate::reason::Reason;
@@ -35,6 +35,9 @@ impl Decision {
         self.findings
             .iter()
             .for_each(|finding| finding.add_to(&mut verdict));
+        if self.findings.is_blocked() {
+            facts.put_verdict_first(&mut verdict.explanation);
+        }
         for unchecked in facts.unchecked.iter().filter(|_| !self.findings.is_overruled()) {
             unchecked.add_to(&mut verdict);
         }
@@ -133,6 +136,18 @@ impl Unchecked {
 }
 
 impl Facts {
+    /// Rewords the finding on several blocked changes, at whose end the verdict is overlooked.
+    fn put_verdict_first(&self, words: &mut Explanation) {
+        let Action::Alter(Alteration { changes, .. }) = &self.action else {
+            return;
+        };
+        let (topic, listed) = (&self.topic, deciding_in_words(changes));
+        let is_list = SettingChange::all_shown(deciding(changes)).len() > 1;
+        if is_list && words.finding == format!("{topic}: {listed} blocked: {}", words.cause) {
+            words.finding = format!("{topic}: changes blocked ({listed}): {}", words.cause);
+        }
+    }
+
     /// The action in words: `orders: retention.ms 30d → 5d`.
     pub(super) fn subject(&self) -> String {
         let (topic, losses) = (&self.topic, &self.readers.losses);

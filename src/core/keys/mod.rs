@@ -387,7 +387,7 @@ pub struct WrongName {
 }
 
 /// Every wrong name that is known by heart, in alphabetical order: broker names that are not topic names as
-/// well, dropped settings, and the camel-case forms of other resources.
+/// well, dropped settings, frequent misspellings, and the camel-case forms of other resources.
 pub fn wrong_names() -> &'static [WrongName] {
     static NAMES: LazyLock<Vec<WrongName>> = LazyLock::new(collect_wrong_names);
     &NAMES
@@ -417,6 +417,10 @@ fn collect_wrong_names() -> Vec<WrongName> {
             hint: (*hint).to_owned(),
         });
     }
+    wrong.extend(table::MISSPELT.iter().map(|(name, meant)| WrongName {
+        name: (*name).to_owned(),
+        hint: format!("did you mean {meant}?"),
+    }));
     wrong.sort_by(|one, other| one.name.cmp(&other.name));
     wrong.dedup_by(|one, other| one.name == other.name);
     wrong

@@ -192,6 +192,16 @@ topic_keys! {
         "Whether an out-of-sync replica may become leader.";
 }
 
+/// Frequent misspellings, each with the setting that is meant. The API server can name only a key that it is told of.
+pub(super) const MISSPELT: &[(&str, &str)] = &[
+    ("rentention.ms", "retention.ms"),
+    ("retenion.ms", "retention.ms"),
+    ("retension.bytes", "retention.bytes"),
+    ("retension.ms", "retention.ms"),
+    ("retetion.ms", "retention.ms"),
+    ("segement.ms", "segment.ms"),
+];
+
 /// Names that are no topic settings, with what to write instead: settings that Kafka removed, and other
 /// spellings.
 pub const DROPPED: &[(&str, &str)] = &[

@@ -171,6 +171,7 @@ impl SpecFacts<'_> {
             .current
             .and_then(|current| current.policies?.readers.min_age_ms);
         let brief_min_age = warnings::brief_min_age(min_age_ms, desired.readers.min_age_ms);
+        let odd_retention = warnings::odd_retention(desired).filter(|_| self.current.is_none());
         let state = StateOwner::of_topic(self.name).and_then(|owner| {
             let mut unmet = now.map_or_else(|| owner.unmet_by_new(&desired.config), |_| Vec::new());
             if partitions > now.unwrap_or(1) && owner.needs_one_partition(self.name) {
@@ -191,7 +192,12 @@ impl SpecFacts<'_> {
             has_owner: desired.owner.is_some(),
             changes: changes::setting_changes(self.current.as_ref(), desired),
             not_applied: not_applied.collect(),
-            warnings: warnings.into_iter().chain(brief_min_age).chain(state).collect(),
+            warnings: warnings
+                .into_iter()
+                .chain(brief_min_age)
+                .chain(odd_retention)
+                .chain(state)
+                .collect(),
         })
     }
 
@@ -250,7 +256,7 @@ impl CurrentTopic<'_> {
 
 impl Review {
     /// The answer to a plan, from the verdict on the settings: what an apply would report as a Topic that is
-    /// not ready is a refusal here, with its reason.
+    /// not ready is a refusal here, with its reason. All that is said of the settings stays.
     pub fn planned(mut self, mut verdict: Verdict) -> Verdict {
         let mut below = warnings::unkept_min_age(self.min_age_ms, &verdict);
         // Where no status is to be predicted, a step towards `minAge` is not held back.
@@ -260,14 +266,6 @@ impl Review {
         for part in self.not_applied.into_iter().chain(below) {
             if !verdict.not_applied.contains(&part) {
                 verdict.not_applied.push(part);
-            }
-        }
-        if let Some(part) = verdict.not_applied.first().cloned()
-            && matches!(verdict.verdict, Outcome::Applied | Outcome::Unchanged)
-        {
-            verdict.refuse(part.reason, part.message);
-            if !verdict.changes.is_empty() {
-                verdict.add_sentence("The settings are applied all the same");
             }
         }
         if let Some(deleted) = verdict.deleted_by_lowering() {
@@ -281,6 +279,7 @@ impl Review {
         }
         warnings::describe_max_age(&self.topic, &mut verdict);
         warnings::bound_losses(&mut verdict);
+        verdict.refuse_part();
         verdict.with_changes(self.changes)
     }
 }

@@ -3,6 +3,7 @@ use crate::contract::{
     DesiredTopic, KeptBytes, NotApplied, ObservedMaxAge, ObservedTrim, Outcome, PartitionConfig,
     SettingChange, Verdict,
 };
+use crate::decision::meant_in_seconds;
 use crate::keys::effects::keeps_as_long;
 use crate::min_age::below_min_age_on;
 use crate::reason::Reason;
@@ -190,6 +191,22 @@ pub(super) fn brief_min_age(before_ms: Option<i64>, after_ms: Option<i64>) -> Op
     Some(format!(
         "minAge is only {brief}: a number without a unit is milliseconds, and m is minutes"
     ))
+}
+
+/// The warning of a `retention.ms` that looks like days, hours or seconds without a unit. An edit gets such warnings from
+/// the guard, which a new topic does not pass.
+pub(super) fn odd_retention(desired: &DesiredTopic) -> Option<String> {
+    let of_partitions = desired.partition_config.iter().map(|own| &own.config);
+    let all = std::iter::once(&desired.config).chain(of_partitions);
+    let mut limits = all.filter_map(|config| config.get("retention.ms")?.parse::<i64>().ok());
+    limits.find_map(|ms| match ms {
+        ..=0 => None,
+        1..1_000 => Some(format!(
+            "retention.ms is only {}, so a reader that stops for longer loses records: a number without a unit is milliseconds",
+            show_duration_ms(ms)
+        )),
+        _ => meant_in_seconds("retention.ms", ms),
+    })
 }
 
 /// The finding where a change passes, and yet leaves a `retention.ms` below `minAge`.

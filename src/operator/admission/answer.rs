@@ -11,7 +11,7 @@ use tidemark_core::units::about_duration_ms;
 use crate::backend::storage::StorageError;
 use crate::resource::desired::Violation;
 
-/// The most characters of the first warning.
+/// The most characters of a first warning that names a reader.
 const FIRST: usize = 120;
 /// The most characters of every other one.
 const LONGEST: usize = 256;
@@ -89,6 +89,17 @@ impl Answer {
     }
 
     fn of_verdict(verdict: &Verdict) -> Self {
+        if verdict.applies_the_rest() {
+            let mut warnings = first("applies in part", &verdict.explanation.finding, verdict.reason);
+            let rest = Verdict {
+                verdict: Outcome::Applied,
+                reason: Reason::LossAccepted,
+                ..verdict.clone()
+            };
+            warnings.extend(Self::of_verdict(&rest).warnings);
+            let check = Check::Blocked;
+            return Self { check, warnings };
+        }
         let (check, lead) = match verdict.verdict {
             Outcome::Refused => (Check::Blocked, "blocked"),
             Outcome::Clamped => (Check::Notable, "applies in part"),
@@ -172,18 +183,23 @@ fn of_totals(lead: &str, verdict: &Verdict) -> Vec<String> {
             ],
         }
     });
-    let listed = verdict.readers.iter().take(MOST_LINES).map(|reader| {
-        let behind = reader
-            .behind_ms
-            .map(|ms| format!(", {} behind", about_duration_ms(ms)));
-        let rest = format!(
-            " ({}{}) {}",
-            reader.state(),
-            behind.unwrap_or_default(),
-            reader.loss()
-        );
-        fit(&reader.name, LONGEST.saturating_sub(rest.len())) + &rest
-    });
+    let listed = verdict
+        .readers
+        .iter()
+        .take(MOST_LINES)
+        .enumerate()
+        .map(|(index, reader)| {
+            let behind = reader
+                .behind_ms
+                .map(|ms| format!(", {} behind", about_duration_ms(ms)));
+            let state = format!("{}{}", reader.state(), behind.unwrap_or_default());
+            let rest = match index {
+                // The first line has its loss.
+                0 => format!(": {state}"),
+                _ => format!(" ({state}) {}", reader.loss()),
+            };
+            fit(&reader.name, LONGEST.saturating_sub(rest.len())) + &rest
+        });
     let more = match verdict.readers.len().saturating_sub(MOST_LINES) + verdict.more_readers as usize {
         0 => String::new(),
         more => format!("{more} more readers are at risk; "),
@@ -192,15 +208,14 @@ fn of_totals(lead: &str, verdict: &Verdict) -> Vec<String> {
     worst.chain(listed).chain([last]).collect()
 }
 
-/// The message, and all of it in a second line where it does not fit.
+/// The message after its verdict, or below it where the API server would cut that line.
 fn first(lead: &str, message: &str, reason: Reason) -> Vec<String> {
-    let rest = format!("; tidemark explain {reason}");
-    let available = available(lead, &rest);
-    let mut lines = vec![format!("{lead}: {}{rest}", fit(message, available))];
-    if text::escaped(message).chars().count() > available {
-        lines.push(fit(message, LONGEST));
+    let whole = format!("{lead}: {}; tidemark explain {reason}", text::escaped(message));
+    if whole.chars().count() <= LONGEST {
+        return vec![whole];
     }
-    lines
+    let verdict = format!("{lead}: see tidemark explain {reason}");
+    std::iter::once(verdict).chain(clauses(message)).collect()
 }
 
 /// A note in one warning, or in two where it is too long: its advice comes last, and must not be cut off.

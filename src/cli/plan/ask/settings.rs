@@ -293,6 +293,7 @@ pub(super) fn planned(topic: &str, verdict: Verdict) -> Planned {
         address: None,
         replaced: None,
         is_deletion: false,
+        has_way_out: false,
         written_in: WrittenIn::Flags,
         verdict,
     }

@@ -4,9 +4,9 @@ use std::hash::Hash;
 use std::path::Path;
 
 use kube::ResourceExt as _;
-use tidemark_core::contract::Outcome;
+use tidemark_core::contract::{DeletionPolicy, Outcome};
 use tidemark_operator::resource::contents::TopicKind;
-use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
+use tidemark_operator::resource::kafka_topic::{CLUSTER_LABEL, MANAGED_ANNOTATION};
 use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::resource::waiver::WAIVER_ANNOTATION;
 
@@ -16,7 +16,7 @@ use super::manifests::{DeploymentId, ForeignFile, InvalidManifest, Read, Resourc
 use super::selector::{ENGINE_LABEL, TopicSelector};
 use super::{containers, hooks};
 use crate::plan::declared::{Declared, EarlierVersion, ManifestError, Origin};
-use crate::plan::question::{PlanNote, Question, Subject};
+use crate::plan::question::{PlanNote, Question, Subject, TopicReplacement};
 
 /// The two sides of a change.
 #[derive(Debug)]
@@ -146,6 +146,9 @@ impl<'a> ManifestComparison<'a> {
         for (id, gone) in base.valid.iter().filter(|(id, _)| !now.named.contains(*id)) {
             let topic = gone.declared.topic.topic_name();
             let candidates = by_topic.get(topic).into_iter().flatten().copied();
+            let new_name = candidates
+                .clone()
+                .find(|other| self.is_renamed_kafka_topic(id, other));
             let heir = candidates
                 .filter(|heir| self.can_take_over(id, heir))
                 .filter(|heir| heir.deployment == id.deployment || !predecessors.contains_key(*heir))
@@ -184,7 +187,10 @@ impl<'a> ManifestComparison<'a> {
                 }
                 None if !is_hidden => {
                     let removed = self.removed(gone);
-                    questions.push(hooks::kept(&removed).unwrap_or(Question::Deleted(removed)));
+                    questions.push(hooks::kept(&removed).unwrap_or_else(|| match new_name {
+                        Some(new) => Question::Replaced(removed, renamed(&id.key.1, &new.key.1)),
+                        None => Question::Deleted(removed),
+                    }));
                 }
                 _ => {}
             }
@@ -199,6 +205,16 @@ impl<'a> ManifestComparison<'a> {
         let mut unmatched = Unmatched::new(self.base.foreign.iter().map(identity));
         let files = now.foreign.iter();
         files.filter(|file| !unmatched.take(&identity(file))).collect()
+    }
+
+    /// Whether `other`, which has the same topic, is a KafkaTopic that Strimzi deletes under its former name.
+    fn is_renamed_kafka_topic(&self, gone: &ResourceId, other: &ResourceId) -> bool {
+        let [before, after] = [&self.base.valid[gone], &self.now.valid[other]].map(|one| &one.declared.topic);
+        [gone.kind, other.kind] == [TopicKind::KafkaTopic; 2]
+            && gone.deployment == other.deployment
+            && gone.key != other.key
+            && before.labels().get(CLUSTER_LABEL) == after.labels().get(CLUSTER_LABEL)
+            && before.deletion_policy() == DeletionPolicy::Delete
     }
 
     /// Whether `heir`, which has the same topic, takes the place of `gone`, so that nothing deletes that topic.
@@ -337,6 +353,18 @@ impl<'a> ManifestComparison<'a> {
             return Some(shown(now));
         }
         Some(shown(&now.join(within)))
+    }
+}
+
+/// What becomes of the topic of a KafkaTopic that gets another name.
+fn renamed(from: &str, to: &str) -> TopicReplacement {
+    TopicReplacement {
+        effect: TopicReplacement::COMES_BACK_EMPTY.to_owned(),
+        cause: format!("Strimzi deletes it with KafkaTopic {from}, although {to} names it too"),
+        created: None,
+        way_out: Some(format!(
+            "To keep the topic, first commit the annotation {MANAGED_ANNOTATION}: \"false\" on {from}, and then rename it"
+        )),
     }
 }
 

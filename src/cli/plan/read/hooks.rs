@@ -115,6 +115,7 @@ pub fn replacement(declared: &Declared) -> Option<Question> {
                 effect: "deleted".to_owned(),
                 cause: format!("a resource that gets {HELM_HOOK} leaves its release"),
                 created: None,
+                way_out: None,
             };
             let deleted = Declared {
                 file: declared.file.clone(),
@@ -139,6 +140,7 @@ pub fn replacement(declared: &Declared) -> Option<Question> {
         effect: TopicReplacement::COMES_BACK_EMPTY.to_owned(),
         cause: why_recurring(&declared.topic).or(forced)?,
         created: Some(Box::new(declared.clone())),
+        way_out: None,
     };
     // It is the resource in Kubernetes that is deleted, with the topic that it names.
     let mut deleted = declared.clone();

@@ -100,7 +100,11 @@ pub(super) fn body(
     let mut text = String::new();
     if words.sums_up_readers {
         text.push_str(&totals(layout, verdict));
-    } else if layout.is_verbose || !verdict.is_in_parts() || verdict.endangered_reader().is_none() {
+    } else if layout.is_verbose
+        || !verdict.is_in_parts()
+        || verdict.endangered_reader().is_none()
+        || verdict.applies_the_rest()
+    {
         text.push_str(&layout.sentences(&[finding.to_owned()]));
     }
     text.push_str(&layout.sentences(&words.notes));

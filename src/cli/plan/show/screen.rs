@@ -70,7 +70,7 @@ fn caveat_line(output: &PlanOutput, caveats: &[String], layout: Layout) -> Optio
         if output
             .planned
             .iter()
-            .any(|one| one.verdict.verdict != Outcome::Refused)
+            .any(|one| one.verdict.verdict != Outcome::Refused || one.verdict.applies_the_rest())
         {
             let unseen = "readers without commits, or reset meanwhile; with --kafka, expired groups";
             caveats.push(format!("Not checked: {unseen}"));

@@ -6,7 +6,7 @@ use crate::units::{MINUTE_MS, about_duration_ms, show_duration_ms};
 
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     Finding::of_warnings(match facts.action {
-        Action::Trim(trim, _) => warning("trim.olderThan", trim.older_than_ms),
+        Action::Trim(trim, _) => meant_in_seconds("trim.olderThan", trim.older_than_ms),
         _ => of_lowering(facts.readers.losses.effect.as_ref()?),
     })
 }
@@ -14,10 +14,10 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
 /// The check of the readers itself warns of a thousandth of the value in force.
 pub(in crate::decision) fn of_lowering(effect: &LoweringEffect) -> Option<String> {
     let ms = effect.to_retention_ms?;
-    warning("retention.ms", ms).filter(|_| ms.checked_mul(1_000) != effect.from_retention_ms)
+    meant_in_seconds("retention.ms", ms).filter(|_| ms.checked_mul(1_000) != effect.from_retention_ms)
 }
 
-fn warning(field: &str, ms: i64) -> Option<String> {
+pub(crate) fn meant_in_seconds(field: &str, ms: i64) -> Option<String> {
     let meant_ms = ms.checked_mul(1_000)?;
     let is_odd = (ms % 86_400 == 0 && ms % MINUTE_MS != 0) || (ms % 3_600 == 0 && ms % 1_000 != 0);
     is_odd.then(|| {

@@ -97,7 +97,7 @@ pub async fn declared<C: ClusterClient>(
     if waiver.as_ref().is_some_and(|waiver| waiver.is_on(now.topic)) {
         Waiver::lift(&mut desired.readers);
     }
-    let (managed, earlier_name) = match earlier {
+    let (mut managed, earlier_name) = match earlier {
         EarlierManifest::Was(earlier) => (earlier.applied(), earlier.topic.topic_name()),
         EarlierManifest::Unknown | EarlierManifest::Absent => {
             let managed = ManagedTopic {
@@ -107,6 +107,10 @@ pub async fn declared<C: ClusterClient>(
             (managed, name)
         }
     };
+    if manifest.removes_others {
+        // A KafkaTopic has no such field, so no change of it is shown.
+        managed.deletion_policy = desired.deletion_policy;
+    }
     let known = KnownSpec {
         managed: &managed,
         has_policies: !matches!(earlier, EarlierManifest::Unknown),

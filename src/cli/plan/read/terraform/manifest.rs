@@ -98,6 +98,7 @@ impl<'a> ManifestChange<'a> {
                     effect: TopicReplacement::COMES_BACK_EMPTY.to_owned(),
                     cause: "the plan replaces its resource".to_owned(),
                     created: Some(Box::new(after.declared)),
+                    way_out: None,
                 };
                 subject.questions.push(Question::Replaced(deleted, replacement));
             }

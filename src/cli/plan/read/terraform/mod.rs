@@ -193,6 +193,7 @@ impl<'a> TerraformChanges<'a> {
             effect: TopicReplacement::COMES_BACK_EMPTY.to_owned(),
             cause: "the plan replaces its resource".to_owned(),
             created: None,
+            way_out: None,
         };
         let creator = self.created.get(topic).copied();
         if let Some(other) = creator.filter(|address| *address != change.address) {
