@@ -13,9 +13,9 @@ annotations:
   artifacthub.io/operatorCapabilities: Seamless Upgrades
   artifacthub.io/changes: |
     - kind: fixed
-      description: Positions of readers on a Kafka cluster are stored while a change is pending
-    - kind: added
-      description: Events report purges that a reader has passed, or that cut into minAge
+      description: No offset is used again after a node has failed
+    - kind: fixed
+      description: A full volume, a restore and a deleted namespace each have a way out
   artifacthub.io/images: |
     - name: tidemark
       image: tidemark:0.7.0
