@@ -3,7 +3,7 @@
 //! It writes, rolls, flushes and repairs. What a batch may contain, who wrote it and what retention deletes
 //! is decided elsewhere.
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
 use parking_lot::{Mutex, MutexGuard, RwLock};
@@ -48,6 +48,8 @@ pub(crate) struct LocalLog {
     pub state: Mutex<LogState>,
     /// Indexes that were rebuilt because a read found them wrong.
     rebuilt_indexes: AtomicUsize,
+    /// Set when a pass keeps the active segment because there is no space for the next one.
+    pub lacks_space_to_roll: AtomicBool,
 }
 
 impl LocalLog {
@@ -61,6 +63,7 @@ impl LocalLog {
             flushing: Mutex::default(),
             state: Mutex::new(state),
             rebuilt_indexes: AtomicUsize::new(0),
+            lacks_space_to_roll: AtomicBool::new(false),
         }
     }
 

@@ -5,8 +5,9 @@
 //! intact files, or the new start. A crash in between leaves old segments, which the next pass deletes, or
 //! `.deleted` files, which the next start unlinks.
 //!
-//! A pass works on a full disk: only the empty segment after the last one needs space, and if that fails the
-//! active segment is kept.
+//! A pass works on a full disk: only the empty files of the segment after the last one may need space, as on XFS. If
+//! they cannot be created, the active segment is kept.
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -119,11 +120,15 @@ impl RetentionPass<'_> {
         };
         let mut rolled = false;
         if plan.rolls_active {
+            log.state.lock().segments.active.is_expiring = true;
             match log.check_writable().and_then(|()| writer.roll(log, self.now_ms)) {
                 Ok(()) => rolled = true,
                 Err(error) => {
                     tracing::warn!(topic = directory.topic, partition = directory.partition, %error,
                         "cannot roll a new segment; the active one is kept for now");
+                    log.state.lock().segments.active.is_expiring = false;
+                    log.lacks_space_to_roll
+                        .store(error.is_full_disk(), Ordering::Relaxed);
                     deleted.pop();
                 }
             }

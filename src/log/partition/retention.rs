@@ -1,4 +1,5 @@
 //! Retention passes over one partition, and the unlinking of what they deleted.
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tidemark_core::retention::{PassView, Plan, Promises, Rules};
@@ -71,6 +72,11 @@ impl PartitionLog {
             self.waiters.wake();
         }
         Ok(outcome)
+    }
+
+    /// Whether a pass since the last call had to keep the active segment, because there was no space for the next one.
+    pub fn take_lack_of_space(&self) -> bool {
+        self.log.lacks_space_to_roll.swap(false, Ordering::Relaxed)
     }
 
     /// Unlinks the files whose `file.delete.delay.ms` has passed on the monotonic clock and returns how many

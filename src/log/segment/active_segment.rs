@@ -92,6 +92,8 @@ pub(crate) struct ActiveSegment {
     pub trim_needed: bool,
     /// A roll failed, and the next segment's file may be on disk. It would hide what is appended here.
     pub must_roll: bool,
+    /// Whether it is rolled only to be deleted. Its indexes then need not be complete.
+    pub is_expiring: bool,
 }
 
 impl ActiveSegment {
@@ -112,6 +114,7 @@ impl ActiveSegment {
             bytes_since_entry: 0,
             trim_needed: false,
             must_roll: false,
+            is_expiring: false,
         }
     }
 
@@ -232,7 +235,11 @@ impl ActiveSegment {
     /// Makes the files those of a closed segment: a closing entry in the time index, nothing preallocated.
     pub fn close(&mut self, directory: &PartitionDirectory) -> Result<(), LogError> {
         self.time_index.offer(self.largest, true);
-        self.store_indexes(directory)?;
+        match self.store_indexes(directory) {
+            // Its deletion may be all that can free the disk.
+            Err(error) if self.is_expiring && error.is_full_disk() => {}
+            stored => stored?,
+        }
         let mut lengths = vec![
             (SegmentFile::OffsetIndex, self.offset_index.stored_bytes()),
             (SegmentFile::TimeIndex, self.time_index.stored_bytes()),

@@ -306,6 +306,11 @@ impl Store {
         }
     }
 
+    /// Frees the reserve for something else that needs a little space to free the disk.
+    pub fn give_up_reserve(&self) {
+        writer::give_up_reserve(&self.shared.path);
+    }
+
     /// Creates the reserve again if it was given up and the disk has space for it.
     pub fn restore_reserve(&self) {
         writer::make_reserve(&self.shared.path);

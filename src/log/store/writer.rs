@@ -276,7 +276,7 @@ pub(super) fn make_reserve(path: &Path) {
     }
 }
 
-fn give_up_reserve(path: &Path) -> bool {
+pub(super) fn give_up_reserve(path: &Path) -> bool {
     fs::remove_file(with_suffix(path, ".reserve")).is_ok()
 }
 
