@@ -29,6 +29,42 @@ tests:
       - {eval_time: 30m, alertname: TidemarkReaderInDanger}
       - {eval_time: 30m, alertname: TidemarkRecordsLost}
 
+  - name: a volume that fills, fast or slowly, is reported while there is time, and until it has grown
+    interval: 1m
+    input_series:
+      # Full after 100 minutes, but enlarged after 80.
+      - {series: 'tidemark_volume_free_bytes{namespace="fast", job="e", instance="i"}', values: 10000-100x80 22000+0x320}
+      - {series: 'tidemark_volume_size_bytes{namespace="fast", job="e", instance="i"}', values: 10000+0x80 30000+0x320}
+      # Full after 30 hours.
+      - {series: 'tidemark_volume_free_bytes{namespace="slow", job="e", instance="i"}', values: 3600-2x400}
+      - {series: 'tidemark_volume_size_bytes{namespace="slow", job="e", instance="i"}', values: 10000+0x400}
+      - {series: 'tidemark_volume_free_bytes{namespace="steady", job="e", instance="i"}', values: 2000+0x380 500+0x20}
+      - {series: 'tidemark_volume_size_bytes{namespace="steady", job="e", instance="i"}', values: 10000+0x400}
+    alert_rule_test:
+      - {eval_time: 45m, alertname: TidemarkVolumeFilling}
+      - eval_time: 60m
+        alertname: TidemarkVolumeFilling
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: fast}
+            exp_annotations:
+              summary: "The engine's volume is filling up: 40% of it is free"
+              description: &filling It is nearly full, or will be within a day at this rate. Enlarge it, or free space while producers can still write.
+              runbook_url: docs/reasons/DiskFull.md
+      - {eval_time: 95m, alertname: TidemarkVolumeFilling}
+      - eval_time: 400m
+        alertname: TidemarkVolumeFilling
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: slow}
+            exp_annotations:
+              summary: "The engine's volume is filling up: 28% of it is free"
+              description: *filling
+              runbook_url: docs/reasons/DiskFull.md
+          - exp_labels: {severity: warning, namespace: steady}
+            exp_annotations:
+              summary: "The engine's volume is filling up: 5% of it is free"
+              description: *filling
+              runbook_url: docs/reasons/DiskFull.md
+
   - name: the first loss of a reader
     interval: 1m
     input_series:
@@ -108,7 +144,7 @@ tests:
           - exp_labels: {severity: warning, namespace: n, topic: t, reason: future_timestamp}
             exp_annotations:
               summary: "Records past their limit are not deleted: future_timestamp"
-              description: The volume may fill up. The status of the Topic names the partition and what to do.
+              description: The volume may fill up. The condition StorageHealthy of the Topic names the partition and what to do.
               runbook_url: docs/how-to/monitoring.md#tidemarkretentionblocked
       - eval_time: 70m
         alertname: TidemarkVolumeTooSmall

@@ -80,8 +80,21 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "Records past their limit are not deleted: {{ $labels.reason }}"
-            description: "The volume may fill up. The status of the Topic names the partition and what to do."
+            description: "The volume may fill up. The condition StorageHealthy of the Topic names the partition and what to do."
             runbook_url: docs/how-to/monitoring.md#tidemarkretentionblocked
+        # Retention frees whole segments, so free space falls and rises. A trend counts only once half of the volume is taken.
+        - alert: TidemarkVolumeFilling
+          expr: >-
+            min by (namespace) (tidemark_volume_free_bytes / tidemark_volume_size_bytes < 0.1
+            or (tidemark_volume_free_bytes / tidemark_volume_size_bytes < 0.5 and (
+            predict_linear(tidemark_volume_free_bytes[6h], 24 * 3600) < 0 or predict_linear(tidemark_volume_free_bytes[30m], 2 * 3600) < 0)))
+          for: 5m
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "The engine's volume is filling up: {{ $value | humanizePercentage }} of it is free"
+            description: "It is nearly full, or will be within a day at this rate. Enlarge it, or free space while producers can still write."
+            runbook_url: docs/reasons/DiskFull.md
         - alert: TidemarkVolumeTooSmall
           expr: sum by (namespace) (tidemark_operator_topics_over_capacity) > 0
           for: 15m
