@@ -104,12 +104,14 @@ impl PageLoader<'_> {
             PageKind::Disks => match storage.survey().await? {
                 Some(cluster) => {
                     let (problems, flags) = (cluster.survey.all_problems(), self.flags(Some(&cluster)));
-                    pages::disks::page(&cluster.directories, &problems, address, &flags, false)
+                    pages::disks::page(&cluster.directories, &problems, None, address, &flags, false)
                 }
                 None => {
                     let survey = self.survey_of_engine().await?;
                     let volume = [pages::disks::volume_of_engine(&survey)];
-                    pages::disks::page(&volume, &survey.all_problems(), address, &self.flags(None), true)
+                    let (mut problems, full) = (survey.all_problems(), survey.full_volume());
+                    problems.retain(|problem| Some(problem.as_str()) != full);
+                    pages::disks::page(&volume, &problems, full, address, &self.flags(None), true)
                 }
             },
             PageKind::Readers => {

@@ -4,6 +4,7 @@
 //! Everything but telemetry is pure. The engine, the operator and the command line read the same table of keys
 //! and the same parser, so that a value means one thing wherever it is written.
 pub mod access;
+pub mod capacity;
 pub mod contract;
 pub mod decision;
 pub mod deletion;

@@ -146,7 +146,7 @@ impl Engine {
     /// # Errors
     /// There is no such topic.
     pub fn observe(&self, topic: &str) -> Result<ObservedTopic, Refusal> {
-        self.observer.observe(topic)
+        Ok(self.observer.observe(topic)?.topic)
     }
 
     /// The events after the one with this number, as far as they are kept.

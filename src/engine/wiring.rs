@@ -444,7 +444,8 @@ impl<'a> Wiring<'a> {
             health: Arc::clone(&self.health),
             events: Arc::clone(&self.events),
             stop: StopSignal::default(),
-            damaged: Mutex::default(),
+            findings: Mutex::default(),
+            reported_demand: Mutex::default(),
             closed_and_flushed: 0.into(),
         }
     }

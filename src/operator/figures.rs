@@ -92,10 +92,10 @@ fn without_figures(status: &TopicStatus) -> TopicStatus {
         }
     }
     for condition in status.conditions.iter_mut().flatten() {
-        // The progress of recovery, and which of several readers is the slowest.
+        // The progress of recovery, which of several readers is the slowest, and the limits of other topics.
         if matches!(
             condition.known_reason(),
-            Reason::Recovering | Reason::KeptForReader
+            Reason::Recovering | Reason::KeptForReader | Reason::Fits | Reason::WorstCaseExceedsVolume
         ) {
             condition.message.clear();
         }

@@ -5,6 +5,7 @@
 //! transition times, the reason of a change that was applied earlier, and the last known facts while the
 //! engine does not answer.
 use jiff::Timestamp;
+use tidemark_core::capacity::VolumeDemand;
 use tidemark_core::contract::{
     DesiredTopic, InForce, NotApplied, ObservedTopic, Outcome, PendingChange, ProblemCode, ValueSource,
     Verdict,
@@ -27,8 +28,8 @@ use crate::resource::conditions::{
     STORAGE_HEALTHY,
 };
 use crate::resource::status::{
-    MOST_LISTED, StatusCapacity, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition,
-    StatusReaderAtRisk, StatusReaders, TopicStatus,
+    MOST_LISTED, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition, StatusReaderAtRisk,
+    StatusReaders, TopicStatus,
 };
 use crate::resource::topic::Topic;
 
@@ -100,6 +101,11 @@ pub(crate) const DRIFT_LEAD: &str = "Drift: ";
 const ALWAYS_SHOWN: &[&str] = &["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
 
 pub fn status(facts: &Facts<'_>) -> TopicStatus {
+    status_on_volume(facts, None)
+}
+
+/// The status, given what all topics can take of the engine's volume.
+pub(crate) fn status_on_volume(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> TopicStatus {
     let before = facts.topic.status.clone().unwrap_or_default();
     let unreachable = facts.is_unreachable();
     let mut status = TopicStatus {
@@ -124,7 +130,7 @@ pub fn status(facts: &Facts<'_>) -> TopicStatus {
     }
     status.conditions = Some(conditions::conditions(
         &before.conditions.unwrap_or_default(),
-        &findings(facts),
+        &findings(facts, demand),
         generation.max(0),
         &time(facts.now_ms),
     ));
@@ -175,7 +181,7 @@ fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) 
 }
 
 /// Whether `retention.ms` and `retention.bytes` have no effect on a partition.
-fn only_compacts(found: &ObservedTopic, partition: i32) -> bool {
+pub(crate) fn only_compacts(found: &ObservedTopic, partition: i32) -> bool {
     let policy = found.in_force.value_on(partition, "cleanup.policy");
     let policy = policy.and_then(|policy| policy.parse::<CleanupPolicy>().ok());
     policy.is_some_and(|policy| policy.compact && !policy.delete)
@@ -290,7 +296,7 @@ fn pending_change(pending: &PendingChange, found: &ObservedTopic, facts: &Facts<
 }
 
 /// The conditions, without their times.
-fn findings(facts: &Facts<'_>) -> Vec<Finding> {
+fn findings(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> Vec<Finding> {
     let (retention, storage) = (retention(facts), storage(facts));
     let ready = ready(facts, &retention, &storage);
     let mut all = Vec::new();
@@ -315,13 +321,7 @@ fn findings(facts: &Facts<'_>) -> Vec<Finding> {
         not_ready,
     ));
     all.extend([with_page(ready), retention, storage]);
-    if let Some(StatusCapacity {
-        worst_case_bytes: Some(worst),
-        volume_bytes,
-    }) = facts.own_topic().and_then(capacity)
-    {
-        all.push(fits(worst, volume_bytes));
-    }
+    all.extend(facts.own_topic().and_then(|found| fits(found, demand)));
     if facts.topic.is_paused() {
         all.push(Finding::new(
             PAUSED,

@@ -70,6 +70,8 @@ async fn a_clock_jump_holds_deletion_and_is_no_way_around_the_guard() {
             .as_deref(),
         Some("clock_jump")
     );
+    let warnings = scene.observe("t").await.warnings();
+    assert!(warnings.contains("tidemark confirm clock"), "{warnings}");
     // By the jumped clock everything is expired already, so that nothing would seem to be lost.
     let verdict = scene.apply("t", &base.clone().set("retention.ms", HOUR)).await;
     assert_eq!(verdict.reason, "SlowReader", "{}", verdict.message);

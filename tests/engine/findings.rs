@@ -2,6 +2,7 @@
 use std::path::{Path, PathBuf};
 
 use tidemark_engine::config::EngineConfig;
+use tidemark_protocol::client::ClientRecord;
 
 use crate::doors::delete_records;
 use crate::scene::{DAY, Desired, HOUR, Scene, T};
@@ -53,6 +54,40 @@ async fn a_torn_closed_segment_is_no_healthy_storage_until_it_is_gone() {
     assert_eq!(delete_records(&mut scene, "t", 50).await, (0, 50));
     scene.pass().await;
     assert_eq!(health(&scene).await.0, "Healthy");
+}
+
+/// The two cures of the page of `Corrupt`.
+#[tokio::test(flavor = "multi_thread")]
+async fn damage_ends_with_a_restored_file_or_a_log_start_past_it() {
+    let mut scene = Scene::new().await;
+    scene.apply("t", &base()).await;
+    for _ in 0..3 {
+        let records = [ClientRecord::new(T, vec![b'v'; 100])];
+        scene.kafka.produce("t", 0, &records).await.unwrap();
+    }
+    scene.segment("t", 0, 10, T).await;
+    scene.segment("t", 0, 10, T).await;
+    let file = log_file(&logs(&scene.config), 0);
+    let copy = std::fs::read(&file).unwrap();
+    let damage = async |scene: &mut Scene| {
+        std::fs::write(&file, [&[0xff; 100], &copy[100..]].concat()).unwrap();
+        scene.kafka.fetch("t", 0, 0, 0).await.unwrap_err();
+        assert_eq!(health(scene).await.0, "Corrupt");
+    };
+    damage(&mut scene).await;
+    scene
+        .restart(|config| {
+            std::fs::write(&file, &copy).unwrap();
+            std::fs::remove_file(logs(config).join("t-0/damaged-ranges")).unwrap();
+        })
+        .await;
+    assert_eq!(scene.kafka.fetch("t", 0, 0, 0).await.unwrap()[0].offset, 0);
+    assert_eq!(health(&scene).await.0, "Healthy");
+
+    damage(&mut scene).await;
+    scene.kafka.fetch("t", 0, 23, 0).await.unwrap();
+    assert_eq!(delete_records(&mut scene, "t", 2).await, (0, 2));
+    assert_eq!(health(&scene).await.0, "Healthy", "although its segment stays");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -92,7 +92,8 @@ async fn ignoring_the_future_waits_for_a_reader_and_then_frees_what_was_stuck() 
     let report = scene.pass().await;
     assert_eq!((report.segments_deleted, starts(&scene, "t").await), (0, (0, 0)));
     let partition = &scene.observe("t").await.partitions[0];
-    let blocked = partition.retention_blocked.clone().unwrap();
+    assert!(partition.retention_blocked.is_some());
+    let blocked = scene.observe("t").await.warnings();
     for part in ["partition 0", "segment 0", &FUTURE.to_string(), IGNORE_AHEAD] {
         assert!(blocked.contains(part), "{part} not in {blocked:?}");
     }

@@ -25,6 +25,7 @@ mod disk;
 mod doors;
 mod figures;
 mod findings;
+mod full_volume;
 mod future;
 mod fuzz;
 mod groups;

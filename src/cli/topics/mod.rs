@@ -153,7 +153,12 @@ impl TopicsCommand {
         })?;
         let (topics, findings) = (self.sort.sorted(&survey), survey.findings(&self.typed.words));
         show(&match self.output {
-            TopicsFormat::Table => table::text(&topics, &findings, survey.at_ms, self.sort, self.all),
+            TopicsFormat::Table => {
+                let full = survey
+                    .full_volume()
+                    .map(|problem| (problem, self.typed.words.as_str()));
+                table::text(&topics, &findings, full, survey.at_ms, self.sort, self.all)
+            }
             TopicsFormat::Json => {
                 let report = TopicsReport::new(source, &survey, &topics, &findings);
                 text::escaped_json(&serde_json::to_string_pretty(&report)?) + "\n"
@@ -167,7 +172,11 @@ impl TopicsCommand {
         let readers = survey.topics.iter().flat_map(|topic| &topic.readers);
         self.ignored
             .note_unmatched(readers.map(|reader| reader.name.as_str()));
-        survey.problems.iter().for_each(|problem| note(problem));
+        // A full volume is part of the output.
+        let problems = survey.problems.iter().map(String::as_str);
+        problems
+            .filter(|problem| Some(*problem) != survey.full_volume())
+            .for_each(note);
         if survey.incomplete.is_empty() {
             return Ok(ExitStatus::Done);
         }

@@ -43,10 +43,11 @@ const MAX_ROWS: usize = 20;
 const SAVING_ROWS: usize = 5;
 
 /// The table of `topics`, which are in the order of `sort`, and the lists below it. On a terminal both are cut to
-/// fit, unless `is_whole`.
+/// fit, unless `is_whole`. Where the volume is `full`, that has the sentence which says so, and the flags for commands.
 pub(super) fn text(
     topics: &[&TopicSurvey],
     findings: &[TopicFinding],
+    full: Option<(&str, &str)>,
     now_ms: i64,
     sort: TopicsSort,
     is_whole: bool,
@@ -75,7 +76,11 @@ pub(super) fn text(
             "{INHERITED} marks a value that is inherited from the brokers.\n"
         ));
     }
-    let on_disk = on_disk(topics, findings, now_ms);
+    // Their advice is for a volume that takes writes.
+    let (on_disk, trims) = match full {
+        Some(_) => (Vec::new(), Vec::new()),
+        None => (on_disk(topics, findings, now_ms), trims(topics, is_fitted)),
+    };
     if shown.iter().any(|topic| topic.looks_like_state().is_some()) {
         page.push_str(&paragraph(
             "state: ",
@@ -93,11 +98,12 @@ pub(super) fn text(
     // Each topic gets one proposal, unless all findings are asked for.
     let trimmed = topics
         .iter()
-        .filter(|topic| !is_whole && proposed_trim(topic).is_some());
+        .filter(|topic| !is_whole && full.is_none() && proposed_trim(topic).is_some());
     let trimmed: BTreeSet<&String> = trimmed.map(|topic| &topic.name).collect();
     let findings = findings
         .iter()
         .filter(|finding| finding.kind != FindingKind::ReadByAll || !trimmed.contains(&finding.topic))
+        .filter(|finding| full.is_none() || !finding.kind.is_stall())
         .map(|finding| {
             format!(
                 "{}: {}\n  next: {}",
@@ -107,11 +113,15 @@ pub(super) fn text(
             )
         });
     let lists = [
+        (
+            "Full volume",
+            full.map_or_else(Vec::new, |(problem, flags)| full_volume(topics, problem, flags)),
+        ),
         ("Pending deletions", deletions.collect()),
         ("Unknown", unknown.collect()),
         ("Findings", findings.collect()),
         ("On disk", on_disk),
-        ("Trim", trims(topics, is_fitted)),
+        ("Trim", trims),
     ];
     page.extend(lists.map(|(heading, entries)| match is_fitted {
         true => list(heading, entries, "--all lists all"),
@@ -302,6 +312,30 @@ fn row(topic: &TopicSurvey, readers: &ShortNames) -> [String; 10] {
 fn retention(topic: &TopicSurvey) -> String {
     let mark = if columns().is_some() { INHERITED } else { "" };
     topic.shown_limits(mark).unwrap_or_else(unknown)
+}
+
+/// The way out of a full volume, then the step of each large topic. Those that free most come first, unless they empty the topic.
+fn full_volume(topics: &[&TopicSurvey], problem: &str, flags: &str) -> Vec<String> {
+    let large = topics.iter();
+    let mut large = Vec::from_iter(large.filter(|topic| topic.size_bytes() >= Some(MIN_DIAGNOSED_BYTES)));
+    large.sort_by_cached_key(|topic| {
+        let step = topic.diagnosis.as_ref().and_then(|found| found.step.as_ref());
+        Reverse((
+            step.map(|step| (!step.deletes_all, step.frees_bytes)),
+            topic.size_bytes(),
+        ))
+    });
+    let steps = large.into_iter().filter_map(|topic| {
+        let (size, step) = (
+            about_bytes(topic.size_bytes()?),
+            topic.step_on_full_volume(flags)?,
+        );
+        Some(format!(
+            "{}: it holds {size}\n  next: {step}",
+            text::name(&topic.name)
+        ))
+    });
+    std::iter::once(problem.to_owned()).chain(steps).collect()
 }
 
 /// What keeps the oldest bytes of the largest topics. The commands that free them are only under `--by broker`.

@@ -23,6 +23,7 @@ pub fn volume_of_engine(survey: &Survey) -> DirectorySurvey {
 pub fn page(
     directories: &[DirectorySurvey],
     problems: &[String],
+    full_volume: Option<&str>,
     address: &PageAddress,
     flags: &str,
     is_engine: bool,
@@ -36,6 +37,7 @@ pub fn page(
     let about = if is_engine { "" } else { "≈ " };
     let content = html! {
         h1 { "Disks" }
+        @if let Some(problem) = full_volume { p.banner.bad { (figures::with_code(problem)) } }
         (figures::incomplete(problems))
         @if directories.is_empty() { p.card { "This server does not report the log directories of its brokers." } }
         @else if !is_engine { (brokers(directories)) }
@@ -123,7 +125,7 @@ fn step(shared: &SharedStep<'_>, flags: &str) -> Markup {
         p {
             strong { "At least " (about_bytes(shared.freed_bytes)) } " of " (figures::sentence(&names.join(", "))) ": "
             (figures::sentence(&shared.cautions())) "."
-            @if shared.topics[0].is_declared { " Set " code { (shared.step.settings.join(", then ")) } " in the Topic." }
+            @if shared.topics[0].is_declared { " To take it, " (figures::with_code(&shared.step.edit_of_topic())) "." }
         }
         @if !shared.topics[0].is_declared {
             @for command in shared.step.commands(flags, &names) {

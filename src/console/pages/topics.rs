@@ -1,6 +1,7 @@
 //! All topics of an engine, by default those whose readers have least headroom first.
 use axum::http::StatusCode;
 use maud::{Markup, html};
+use tidemark_core::capacity::FULL_VOLUME_STEPS;
 use tidemark_core::contract::{ObservedTopic, TopicOrder, TopicOverview, TopicOverviews};
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::survey::TopicFinding;
@@ -41,7 +42,7 @@ pub fn page(
     let sort = |label, word| figures::sorting(label, word, chosen, address);
     let content = html! {
         h1 { "Topics" }
-        (totals(list, now_ms))
+        (totals(list, address, now_ms))
         (manifests::invalid(folder))
         (findings::section(found, address))
         div.card {
@@ -75,7 +76,7 @@ pub fn page(
     Page::new(StatusCode::OK, "Topics", content).following("")
 }
 
-fn totals(list: &TopicOverviews, now_ms: i64) -> Markup {
+fn totals(list: &TopicOverviews, address: &PageAddress, now_ms: i64) -> Markup {
     let first = list.topics.first().map(|first| &first.topic);
     html! {
         p.note {
@@ -85,6 +86,12 @@ fn totals(list: &TopicOverviews, now_ms: i64) -> Markup {
                 " · volume " (used.saturating_mul(100) / topic.volume.total_bytes) " % full"
                 @let due_ms = topic.next_pass_ms.saturating_sub(now_ms);
                 @if due_ms < YEAR_MS { " · next retention pass in " (units::about_duration_ms(due_ms)) }
+            }
+        }
+        @if let Some(full) = first.filter(|topic| topic.health.message.contains(FULL_VOLUME_STEPS)) {
+            p.banner.bad {
+                (figures::with_code(&full.health.message)) ". "
+                a href=(address.page("/disks")) { "The steps for each topic" }
             }
         }
     }

@@ -13,6 +13,9 @@ use crate::survey::Urgency;
 
 /// How many warnings about partitions a status shows.
 const MOST_WARNINGS: usize = 3;
+/// What `clock_jump` means as the `retention_blocked` of a partition.
+const CLOCK_JUMPED: &str = "the wall clock jumped, so nothing is deleted for up to an hour; correct the clock, or if it \
+                            is right, run `tidemark confirm clock`";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
@@ -196,16 +199,23 @@ impl ObservedTopic {
         i32::try_from(self.partitions.len()).unwrap_or(i32::MAX)
     }
 
-    /// The warnings of a healthy engine and of all partitions, cut to a readable length.
+    /// The warnings of a healthy engine and of all partitions, cut to a readable length. What blocks retention comes first.
     pub fn warnings(&self) -> String {
-        let mut all: Vec<String> = self
-            .partitions
-            .iter()
-            .flat_map(|entry| {
-                let own = entry.warnings.iter();
-                own.map(|warning| format!("partition {}: {warning}", entry.partition))
+        let about =
+            |entry: &ObservedPartition, what: &String| format!("partition {}: {what}", entry.partition);
+        let blocked = self.partitions.iter().filter_map(|entry| {
+            Some(match entry.retention_blocked.as_ref()? {
+                why if why == "clock_jump" => CLOCK_JUMPED.to_owned(),
+                why => about(entry, why),
             })
-            .collect();
+        });
+        let others = self.partitions.iter().flat_map(|entry| {
+            let own = entry.warnings.iter();
+            let own = own.filter(|warning| entry.retention_blocked.as_ref() != Some(*warning));
+            own.map(|warning| about(entry, warning))
+        });
+        let mut all = Vec::from_iter(blocked.chain(others));
+        all.dedup();
         if self.health.is_healthy() && !self.health.message.is_empty() {
             all.insert(0, self.health.message.clone());
         }

@@ -9,6 +9,7 @@ use std::fmt::Debug;
 use futures::stream::BoxStream;
 use thiserror::Error;
 
+use crate::capacity::VolumeDemand;
 use crate::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, NotApplied, ObservedTopic, OwnedTopic, Owner, Problem,
     ProblemCode, Verdict,
@@ -138,6 +139,11 @@ pub trait Storage: Debug + Send + Sync + 'static {
 
     /// The verdict on a change that an apply answered with `Progressing`, once, when the change has ended.
     fn take_verdict(&self, _topic: &str) -> Option<Verdict> {
+        None
+    }
+
+    /// What all its topics can take of its volume, as of the last observation of a topic with a size limit.
+    fn volume_demand(&self) -> Option<VolumeDemand> {
         None
     }
 

@@ -1,5 +1,5 @@
 //! The findings about bytes that stay too long, records that go too early, and state that is set up to be lost.
-use super::diagnosis::{FUTURE_CURE, SECONDS_CURE};
+use super::diagnosis::{FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
 use super::{FindingKind, GoesEarly, KeptBy, TopicFinding, TopicSurvey};
 use crate::state_topics::StateOwner;
 use crate::telemetry::text;
@@ -55,6 +55,9 @@ impl TopicSurvey {
     pub(super) fn step_against_stall(&self) -> Option<String> {
         let diagnosis = self.diagnosis.as_ref()?;
         Some(match diagnosis.kept_by {
+            KeptBy::FutureTimestamp if self.disk.as_ref()?.is_exact => format!(
+                "a timestamp in the future keeps its segment and all later ones: {IGNORE_FUTURE}, and {FUTURE_CURE}"
+            ),
             KeptBy::FutureTimestamp => {
                 format!("a timestamp in the future keeps its segment and all later ones: {FUTURE_CURE}")
             }

@@ -208,8 +208,17 @@ impl TopicOnDisk {
             here.fold(0, i64::saturating_add)
         };
         let shares = |partition: &PartitionSurvey| diagnosis?.by_partition.get(&partition.partition).copied();
-        let due_bytes = sum(&|partition| Some(shares(partition)?.0));
-        let freed_bytes = sum(&|partition| Some(shares(partition)?.1));
+        let (due_bytes, freed_bytes) = match diagnosis {
+            // An engine has the whole topic on its volume, and its control API does not send the shares.
+            Some(whole) if topic.disk.as_ref().is_some_and(|disk| disk.is_exact) => (
+                whole.due_bytes,
+                whole.step.as_ref().map_or(0, |step| step.frees_bytes),
+            ),
+            _ => (
+                sum(&|partition| Some(shares(partition)?.0)),
+                sum(&|partition| Some(shares(partition)?.1)),
+            ),
+        };
         let read_bytes = sum(&|partition| partition.bytes_before(topic.trimmable_to(partition)?));
         let is_local = topic.disk.as_ref().is_some_and(|disk| disk.remote.is_none());
         let mut readers = Vec::from_iter(topic.counted());

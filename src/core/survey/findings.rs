@@ -86,7 +86,7 @@ impl Survey {
         if !self.incomplete.is_empty() {
             return Vec::new();
         }
-        let mut findings = Vec::new();
+        let (mut findings, is_full) = (Vec::new(), self.full_volume().is_some());
         for topic in self.topics.iter().filter(|topic| !topic.internal) {
             // Whatever else stands out in such a topic follows from its timestamps.
             if let Some(finding) = topic.timestamps_in_seconds(self.at_ms) {
@@ -95,8 +95,8 @@ impl Survey {
             }
             let groups = topic.counted().flat_map(|reader| {
                 let behind = topic
-                    .stopped_group(reader)
-                    .or_else(|| topic.reader_in_danger(reader));
+                    .stopped_group(reader, is_full)
+                    .or_else(|| topic.reader_in_danger(reader, is_full));
                 behind.into_iter().chain(topic.open_transaction(reader))
             });
             findings.extend(topic.read_by_all(flags).into_iter().chain(groups));
@@ -104,7 +104,12 @@ impl Survey {
             findings.extend(state.or_else(|| topic.no_readers(self.at_ms)));
             findings.extend(topic.no_writes(self.at_ms));
             let overdue = topic.past_retention(self.at_ms);
-            findings.extend(overdue.or_else(|| topic.kept_too_long(self.at_ms)));
+            if let Some(mut stall) = overdue.or_else(|| topic.kept_too_long(self.at_ms)) {
+                if is_full && let Some(step) = topic.step_on_full_volume(flags) {
+                    stall.next_step = step;
+                }
+                findings.push(stall);
+            }
             findings.extend(topic.below_min_age(self.at_ms));
         }
         findings.sort_by_cached_key(|finding| {
@@ -198,7 +203,7 @@ impl TopicSurvey {
         }
     }
 
-    fn stopped_group(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
+    fn stopped_group(&self, reader: &ReaderSurvey, is_full: bool) -> Option<TopicFinding> {
         let (behind_ms, lost) = (reader.behind_ms().unwrap_or(0), reader.lost());
         if reader.live != Some(false) || (behind_ms < STOPPED_AFTER_MS && lost == 0) {
             return None;
@@ -231,7 +236,7 @@ impl TopicSurvey {
             && reader.headroom_ms() >= Some(ABANDONED_AFTER_MS);
         let raise = match has_time {
             true => String::new(),
-            false => format!(" or raise {}", self.raise_advice_for(reader)),
+            false => self.or_raise(reader, is_full),
         };
         let is_gone = reader.positions.iter().any(|one| one.is_gone);
         let lacks_offsets = reader.required && reader.positions.iter().all(|one| one.position.is_none());
@@ -253,7 +258,7 @@ impl TopicSurvey {
         })
     }
 
-    fn reader_in_danger(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
+    fn reader_in_danger(&self, reader: &ReaderSurvey, is_full: bool) -> Option<TopicFinding> {
         let limit_ms = self
             .tightest_for(reader)
             .and_then(|one| self.limits_on(one)?.age_ms);
@@ -271,7 +276,10 @@ impl TopicSurvey {
             text::name(&reader.name),
             loss(reader)?
         );
-        let next_step = format!("let it catch up, or raise {}", self.raise_advice_for(reader));
+        let next_step = match self.or_raise(reader, is_full) {
+            raise if raise.is_empty() => "let it catch up".to_owned(),
+            raise => format!("let it catch up,{raise}"),
+        };
         Some(TopicFinding {
             group: Some(reader.name.clone()),
             ..self.finding(

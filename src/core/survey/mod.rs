@@ -7,6 +7,7 @@ mod diagnosis;
 mod disk_findings;
 mod disks;
 mod findings;
+mod full_volume;
 mod losses;
 mod of_engine;
 mod query;
@@ -76,7 +77,7 @@ pub struct Survey {
     pub topics: Vec<TopicSurvey>,
     /// Why a reader may be missing. Nothing is recommended then.
     pub incomplete: Vec<String>,
-    /// What else could not be read: the first error of each kind.
+    /// What else could not be read: the first error of each kind. An engine also reports here that its volume is full.
     pub problems: Vec<String>,
     /// Losses of counted readers that no earlier survey reported.
     pub losses: Vec<ReaderLoss>,

@@ -7,6 +7,7 @@ use super::{
 use crate::contract::{
     ObservedPartition, ObservedSegment, ObservedTopic, SegmentList, TrimPolicy, ValueSource,
 };
+use crate::reason::Reason;
 use crate::retention::Role;
 use crate::spec_rules::trim_conflict;
 
@@ -85,11 +86,12 @@ impl TopicSurvey {
                 }));
             }
         }
-        self.diagnosis = self.diagnose(DiagnosisTerms {
+        let terms = DiagnosisTerms {
             now_ms,
             trim_floor_ms: query.trim_older_than_ms,
             has_all_readers: true,
-        });
+        };
+        self.diagnosis = self.diagnose_on(terms, observed.health.reason == Reason::DiskFull);
         if setting(observed, "cleanup.policy").is_some_and(|policy| !policy.contains("delete")) {
             self.lowest_safe_ms = Err(NoSafeValue::OnlyCompacted);
             return;

@@ -3,10 +3,11 @@ use axum::Json;
 use axum::body::Bytes;
 use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
+use tidemark_core::capacity::TopicOnVolume;
 use tidemark_core::contract::{
-    DeleteTopic, DesiredTopic, ObservedTopic, Outcome, OwnedTopic, PassReport, PlanQuery, PositionQuery,
-    ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews,
-    TopicQuery, TrimOnce, TrimmedOnce, Verdict,
+    DeleteTopic, DesiredTopic, Outcome, OwnedTopic, PassReport, PlanQuery, PositionQuery, ReaderList,
+    ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, TrimOnce,
+    TrimmedOnce, Verdict,
 };
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 
@@ -56,7 +57,7 @@ pub(super) async fn survey(
     .await
 }
 
-pub(super) async fn show(State(control): State<Control>, topic: Name) -> JsonResult<ObservedTopic> {
+pub(super) async fn show(State(control): State<Control>, topic: Name) -> JsonResult<TopicOnVolume> {
     let Path(topic) = topic?;
     ask(&control, move |backend| backend.observer.observe(&topic)).await
 }

@@ -1,6 +1,7 @@
 //! Warnings about a partition that serves: lost records, limits without effect.
 //!
-//! The texts of [`warnings`] go into a Topic's status, so they name nothing that changes with every append.
+//! The texts of [`warnings`], and of what blocks retention, go into a Topic's status. So they name nothing that changes with
+//! every append, or with the time.
 use tidemark_core::min_age::MinAgeCut;
 use tidemark_core::retention::{Blocked, Rules};
 use tidemark_core::survey::RetentionLimits;
@@ -24,7 +25,9 @@ pub(crate) fn damage(log: &PartitionLog) -> Option<String> {
             to.saturating_sub(1)
         ));
     }
-    let ranges = log.damage();
+    // Its segment may stay for long, but nobody can ask for an offset below the log start.
+    let (mut ranges, log_start) = (log.damage(), log.log_start());
+    ranges.retain(|range| range.to_offset > log_start);
     let first = ranges.first()?;
     let more = match ranges.len() {
         1 => String::new(),
@@ -69,8 +72,8 @@ pub(crate) fn oversized_active(log: &PartitionLog, rules: &Rules) -> Option<Stri
     let active = log.with_profile(|profile, _| profile.active().map_or(0, |active| active.size_bytes));
     (active > limit).then(|| {
         format!(
-            "retention.bytes is {limit} and the active segment alone holds {active} bytes; it can be deleted only once it is closed, at segment.bytes \
-             ({}) or segment.ms ({})",
+            "retention.bytes is {limit} and the active segment alone holds more; set segment.bytes ({}) to less than that, \
+             and the next write closes the segment, or lower segment.ms ({}), which needs no write, or raise retention.bytes",
             rules.segment_bytes, rules.segment_ms
         )
     })

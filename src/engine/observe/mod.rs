@@ -10,3 +10,4 @@ pub(crate) mod scrape;
 pub mod segment_list;
 mod survey;
 pub(crate) mod trim;
+pub(crate) mod volume;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tidemark_broker::partition::OpenedLog;
+use tidemark_core::capacity::TopicOnVolume;
 use tidemark_core::contract::{
     Health, ObservedPartition, ObservedTopic, OwnedTopic, PendingChange, ReaderOverviews, ReaderQuery,
     SegmentList, SegmentQuery, TopicFigures, TopicList, TopicOverviews, TopicQuery,
@@ -17,7 +18,7 @@ use crate::config::EngineConfig;
 use crate::guard::pending::{Pending, PendingChanges, PendingTarget};
 use crate::observe::overviews::ListedTopic;
 use crate::observe::reader_summaries::ReaderReports;
-use crate::observe::{compaction, findings, segment_list};
+use crate::observe::{compaction, findings, segment_list, volume};
 use crate::readers::TopicReaders;
 use crate::refusal::Refusal;
 use crate::state::state_check::StateCheck;
@@ -122,9 +123,12 @@ impl Observer {
     ///
     /// # Errors
     /// No such topic.
-    pub fn observe(&self, name: &str) -> Result<ObservedTopic, Refusal> {
+    pub fn observe(&self, name: &str) -> Result<TopicOnVolume, Refusal> {
         let topic = self.catalog.known(name)?;
-        Ok(self.observe_topic(&topic))
+        Ok(TopicOnVolume {
+            topic: self.observe_topic(&topic),
+            volume_demand: volume::has_size_limit(&topic).then(|| volume::demand(&self.catalog.snapshot())),
+        })
     }
 
     pub(super) fn observe_topic(&self, topic: &TopicState) -> ObservedTopic {
@@ -133,7 +137,7 @@ impl Observer {
         let mut partitions: Vec<ObservedPartition> = (0..)
             .zip(&topic.partitions)
             .map(|(partition, state)| {
-                let mut observed = self.observe_partition(&record.name, partition, state, now_ms);
+                let mut observed = self.observe_partition(partition, state, now_ms);
                 let cut = state
                     .as_ref()
                     .ok()
@@ -202,13 +206,7 @@ impl Observer {
         }
     }
 
-    fn observe_partition(
-        &self,
-        topic: &str,
-        partition: i32,
-        log: &OpenedLog,
-        now_ms: i64,
-    ) -> ObservedPartition {
+    fn observe_partition(&self, partition: i32, log: &OpenedLog, now_ms: i64) -> ObservedPartition {
         let unhealthy = |reason, message: &str| Health {
             reason,
             message: format!("partition {partition}: {message}"),
@@ -233,8 +231,8 @@ impl Observer {
         let blocked = by_future
             .as_ref()
             .map(|(found, bytes)| {
-                let what = describe_blocked(topic, partition, found);
-                format!("{what}; {bytes} bytes past the retention limit cannot be deleted")
+                let what = describe_blocked(found);
+                format!("{bytes} bytes past the retention limit cannot be deleted: {what}")
             })
             .or_else(|| findings::oversized_active(log, &rules));
         let by_clock = self

@@ -2,6 +2,7 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{PositionQuery, ReaderKind, ReaderList, ReadersPolicy, SegmentQuery};
+use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CountedReader, Role, Rules, counted_readers};
 use tidemark_core::survey::{NoSafeValue, ReaderSurvey, Survey, SurveyPage, SurveyQuery, TopicSurvey};
 
@@ -26,6 +27,9 @@ impl Observer {
         let topics = self.catalog.snapshot();
         let mut page = SurveyPage::default();
         page.survey.at_ms = self.clock_guard.now_for_verdict();
+        if self.health.now().reason == Reason::DiskFull {
+            page.survey.report_full_volume();
+        }
         let mut entries = 0;
         for topic in topics.iter().filter(|topic| query.selects(&topic.record.name)) {
             if entries >= SurveyPage::MAX_ENTRIES {

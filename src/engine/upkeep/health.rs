@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use arc_swap::ArcSwap;
 use rustix::fs::StatVfsMountFlags;
+use tidemark_core::capacity::FULL_VOLUME_STEPS;
 use tidemark_core::contract::{Health, Volume};
 use tidemark_core::reason::Reason;
 
@@ -175,7 +176,8 @@ impl StorageHealth {
             return finding(
                 Reason::DiskFull,
                 format!(
-                    "{} bytes are free on the file system of {logs}, {needed} are needed to accept records",
+                    "the volume is full: {} bytes are free on the file system of {logs}, and {needed} are needed to \
+                     accept records; {FULL_VOLUME_STEPS}",
                     found.free_bytes
                 ),
             );

@@ -9,8 +9,10 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 use tidemark_broker::groups::Groups;
+use tidemark_core::capacity::VolumeDemand;
 use tidemark_core::contract::EventKind;
 use tidemark_core::reason::Reason;
+use tidemark_core::retention::Rules;
 use tidemark_core::telemetry::clock::millis;
 use tidemark_log::open_log::Durability;
 use tidemark_log::partition::PartitionLog;
@@ -20,8 +22,8 @@ use tidemark_log::producer::producer_count;
 use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::guard::pending_runner::PendingRunner;
-use crate::observe::findings;
 use crate::observe::reader_summaries::ReaderReports;
+use crate::observe::{findings, volume};
 use crate::topics::registry::TopicRegistry;
 use crate::upkeep::clock_guard::ClockGuard;
 use crate::upkeep::health::StorageHealth;
@@ -49,8 +51,10 @@ pub(crate) struct Housekeeping {
     pub health: Arc<StorageHealth>,
     pub events: Arc<Events>,
     pub stop: StopSignal,
-    /// Topic, partition and its damage, as of the last tick.
-    pub damaged: Mutex<HashSet<(String, i32, String)>>,
+    /// Topic, partition, and its damage or what blocks its retention, as of the last tick.
+    pub findings: Mutex<HashSet<(String, i32, String)>>,
+    /// What all topics could take of the volume when the operator was last woken for that.
+    pub reported_demand: Mutex<VolumeDemand>,
     /// The sum of the offsets up to which the closed segments of each log were flushed at the last tick.
     pub closed_and_flushed: AtomicI64,
 }
@@ -139,7 +143,8 @@ impl Housekeeping {
         }
         self.runner.wake_due();
         self.reports.refresh();
-        self.report_damage();
+        self.report_findings();
+        self.report_demand();
         self.limit_producers();
         self.events.store(&self.health.now(), self.health.volume());
         self.free_full_disk();
@@ -175,14 +180,28 @@ impl Housekeeping {
     }
 
     /// Has the operator observe topics whose partitions failed or recovered while the volume stayed as it
-    /// was.
-    fn report_damage(&self) {
-        let mut damaged = HashSet::new();
+    /// was, and those whose retention became blocked or continues.
+    fn report_findings(&self) {
+        let by_future = self.passes.state.blocked().into_iter();
+        let mut found: HashSet<_> = by_future
+            .map(|(topic, partition)| (topic, partition, "future_timestamp".to_owned()))
+            .collect();
+        let by_clock = self.passes.state.is_blocked_by_clock();
         self.each_log(|topic, partition, log| {
-            damaged.extend(findings::failure(log).map(|what| (topic.to_owned(), partition, what)));
+            let of_log = [
+                findings::failure(log),
+                findings::oversized_active(log, &Rules::from(&*log.settings())),
+                by_clock.then(|| "clock_jump".to_owned()),
+            ];
+            found.extend(
+                of_log
+                    .into_iter()
+                    .flatten()
+                    .map(|what| (topic.to_owned(), partition, what)),
+            );
         });
-        let mut before = self.damaged.lock();
-        let changed: HashSet<&str> = damaged
+        let mut before = self.findings.lock();
+        let changed: HashSet<&str> = found
             .symmetric_difference(&before)
             .map(|(topic, ..)| &**topic)
             .collect();
@@ -192,7 +211,20 @@ impl Housekeeping {
         {
             self.events.wake(&topic.record.name, topic.record.owner.as_ref());
         }
-        *before = damaged;
+        *before = found;
+    }
+
+    /// Has the operator observe the topics with a size limit when the limits of others have changed whether they fit.
+    fn report_demand(&self) {
+        let topics = self.topics.catalog.snapshot();
+        let (demand, mut reported) = (volume::demand(&topics), self.reported_demand.lock());
+        if demand != *reported && demand.outdates(*reported, self.health.volume().total_bytes) {
+            *reported = demand;
+            let owned = topics.iter().filter(|topic| topic.record.owner.is_some());
+            for topic in owned.filter(|topic| volume::has_size_limit(topic)) {
+                self.events.wake(&topic.record.name, topic.record.owner.as_ref());
+            }
+        }
     }
 
     /// While memory for producer ids is scarce, the partitions with most of them forget their oldest.
@@ -216,9 +248,14 @@ impl Housekeeping {
             return;
         }
         self.passes.run();
+        let (mut unlinked, mut lacks_space) = (0, false);
         self.each_log(|_, _, log| {
-            log.unlink_now();
+            unlinked += log.unlink_now();
+            lacks_space |= log.take_lack_of_space();
         });
+        if lacks_space && unlinked == 0 {
+            self.topics.store.give_up_reserve();
+        }
         self.topics.removals.hurry();
         self.topics.run_removals();
         self.probe_storage();

@@ -288,7 +288,10 @@ impl RetentionPasses {
                 if let Some(future) = &outcome.blocked.filter(is_beyond_clock_skew) {
                     found.blocked.insert((name.clone(), partition));
                     pass.left = Some("future_timestamp".to_owned());
-                    pass.message = Some(describe_blocked(name, partition, future));
+                    pass.message = Some(format!(
+                        "topic {name} partition {partition}: {}",
+                        describe_blocked(future)
+                    ));
                 } else if *promises != Promises::NONE && !log.plan_keeping(now_ms, &Promises::NONE).is_empty()
                 {
                     pass.left = Some("unread".to_owned());
@@ -356,7 +359,7 @@ impl RetentionPasses {
             };
             let message = format!(
                 "topic {topic} partition {partition}: a timestamp in the future keeps its segments from expiring; \
-                 GET /v1/topics/{topic} names segment and value"
+                 the condition StorageHealthy names the segment and the cure"
             );
             let owner = state.record.owner.as_ref();
             self.events
@@ -409,19 +412,20 @@ fn by_reason(outcome: &RetentionOutcome) -> [(DeletionReason, u64, u64, u64); 3]
 }
 
 /// What stops retention on a partition, in a sentence.
-pub(crate) fn describe_blocked(topic: &str, partition: i32, blocked: &Blocked) -> String {
+pub(crate) fn describe_blocked(blocked: &Blocked) -> String {
     let (what, value, advice) = match blocked.time {
         FutureTime::RecordTimestamp(value) => (
             "its largest timestamp",
             value,
-            "; set tidemark.ignore.timestamps.ahead.ms to ignore it",
+            "; correct the producer's clock, and if it is more than an hour ahead, set \
+             tidemark.ignore.timestamps.ahead.ms to 60s",
         ),
         FutureTime::ModifiedTime(value) => {
             ("its modification time (its records have no timestamp)", value, "")
         }
     };
     format!(
-        "topic {topic} partition {partition}: segment {} cannot expire, {what} is {value}, {} ms in the future{advice}",
-        blocked.base_offset, blocked.ahead_ms
+        "segment {} cannot expire, because {what}, {value}, is in the future{advice}",
+        blocked.base_offset
     )
 }

@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tidemark_core::capacity::{TopicOnVolume, VolumeDemand};
 use tidemark_core::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, OwnedTopic, Problem, ProblemCode, TopicList,
     Verdict,
@@ -55,6 +56,7 @@ pub struct ControlClient {
     observed_within: Duration,
     listened_within: Duration,
     hang: Arc<Hang>,
+    volume_demand: Arc<Mutex<Option<VolumeDemand>>>,
     http: HttpClient,
 }
 
@@ -125,6 +127,7 @@ impl ControlClient {
             observed_within: OBSERVED_WITHIN,
             listened_within: LISTENED_WITHIN,
             hang: Arc::default(),
+            volume_demand: Arc::default(),
             http,
         })
     }
@@ -365,10 +368,19 @@ impl Storage for ControlClient {
         });
         let Ok(answer) = answer else { return late() };
         match answer {
-            Ok(observed) => Ok(Some(observed)),
+            Ok(TopicOnVolume { topic, volume_demand }) => {
+                if volume_demand.is_some() {
+                    *self.volume_demand.lock() = volume_demand;
+                }
+                Ok(Some(topic))
+            }
             Err(error) if error.code() == Some(ProblemCode::TopicNotFound) => Ok(None),
             Err(error) => Err(error),
         }
+    }
+
+    fn volume_demand(&self) -> Option<VolumeDemand> {
+        *self.volume_demand.lock()
     }
 
     async fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {

@@ -13,7 +13,8 @@ pub fn with_health(mut verdict: Verdict, health: &Health) -> Verdict {
     let frees = verdict
         .partitions
         .iter()
-        .any(|partition| partition.bytes_freed > 0);
+        .any(|partition| partition.bytes_freed > 0)
+        || (verdict.trim.iter().flat_map(|trim| &trim.partitions)).any(|partition| partition.bytes > 0);
     if health.is_healthy() || (matches!(health.reason, Reason::DiskFull | Reason::Corrupt) && frees) {
         return verdict;
     }

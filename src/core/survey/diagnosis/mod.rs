@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 pub use step::{FreeingStep, MIN_DIAGNOSED_BYTES};
-pub(super) use words::{COMPACTION_CURE, FUTURE_CURE, SECONDS_CURE};
+pub(super) use words::{COMPACTION_CURE, FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
 
 use self::cause::LogCause;
 use super::{PartitionSurvey, TopicSurvey};
@@ -154,12 +154,19 @@ struct Examined<'a> {
     topic: &'a TopicSurvey,
     settings: &'a DiskSettings,
     terms: DiagnosisTerms,
+    /// Whether the engine's volume is full, so that no write will close a segment or push one over a limit.
+    is_full: bool,
     logs: Vec<(&'a PartitionSurvey, LogCause)>,
 }
 
 impl TopicSurvey {
     /// The diagnosis of this topic. There is none where it is empty, or where its sizes or settings are unknown.
     pub fn diagnose(&self, terms: DiagnosisTerms) -> Option<Diagnosis> {
+        self.diagnose_on(terms, false)
+    }
+
+    /// The same, on a volume that may be full.
+    pub(super) fn diagnose_on(&self, terms: DiagnosisTerms, is_full: bool) -> Option<Diagnosis> {
         let settings = self.disk.as_ref()?;
         let logs = self.partitions.iter().filter_map(|partition| {
             let cause = cause::of_log(self, settings, partition, terms.now_ms)?;
@@ -169,6 +176,7 @@ impl TopicSurvey {
             topic: self,
             settings,
             terms,
+            is_full,
             logs: logs.collect(),
         };
         let &(partition, cause) = examined.deciding()?;

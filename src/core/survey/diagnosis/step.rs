@@ -51,6 +51,10 @@ pub(super) enum NoStep {
     /// A reader needs what would free space.
     Unread,
     NoWholeSegment,
+    /// On a full volume: the trim that is declared will free as much as any.
+    TrimDeclared,
+    /// On a full volume: trim skips it.
+    NoLastingReader,
     AgesUnknown,
 }
 
@@ -94,10 +98,12 @@ impl Examined<'_> {
     pub(super) fn step(&self, kept_by: KeptBy) -> Found {
         use KeptBy::{ActiveSegment, FutureTimestamp, NoLimit, RetentionBytes, RetentionMs};
         let topic = self.topic;
-        if !matches!(
-            kept_by,
-            RetentionMs | RetentionBytes | NoLimit | ActiveSegment | FutureTimestamp
-        ) {
+        let has_step = match kept_by {
+            RetentionMs | RetentionBytes | NoLimit | ActiveSegment | FutureTimestamp => true,
+            KeptBy::OlderThan | KeptBy::Reader => self.is_full,
+            _ => false,
+        };
+        if !has_step {
             return Err(NoStep::Cause(kept_by));
         }
         let lacks_age = |log: &PartitionSurvey| !log.is_empty() && log.oldest_ms.is_none();
@@ -110,12 +116,22 @@ impl Examined<'_> {
             Some(why) => Err(NoStep::State(why)),
             _ if topic.is_kept_long() => Err(NoStep::KeptLong),
             _ if self.logs.iter().any(|(log, _)| lacks_age(log)) => Err(NoStep::AgesUnknown),
-            _ if kept_by == FutureTimestamp => self.size_limit(Some(kept_by)),
+            _ if kept_by == FutureTimestamp => {
+                self.size_limit(Some(kept_by)).map_err(|why| match self.is_full {
+                    true => NoStep::Cause(kept_by),
+                    false => why,
+                })
+            }
             // Trim deletes nothing without a reader.
-            _ if self.is_unread() => preferably(self.shorter_retention(), self.size_limit(None)),
+            _ if self.is_unread() => match preferably(self.shorter_retention(HOUR_MS), self.size_limit(None))
+            {
+                // Readers would lose the next records under so short a limit, but this topic has none.
+                Err(_) if self.is_full => self.shorter_retention(0),
+                found => found,
+            },
             // Unlike trim, expiry also frees the active segment of an idle log.
             _ if topic.has_known_reader() && !self.is_behind() => {
-                preferably(self.trim(), self.shorter_retention())
+                preferably(self.trim(), self.shorter_retention(HOUR_MS))
             }
             _ => self.trim(),
         }
@@ -138,7 +154,21 @@ impl Examined<'_> {
         freed.collect()
     }
 
-    fn found(&self, step: FreeingStep, freed: Freed) -> Found {
+    fn found(&self, mut step: FreeingStep, freed: Freed) -> Found {
+        let emptied = self.logs.iter().filter(|(log, cause)| {
+            freed.get(&log.partition).map(|bytes| bytes + cause.due_bytes) >= log.size_bytes
+        });
+        let emptied = emptied.count();
+        if self.settings.is_exact && emptied > 0 {
+            let empties = match emptied {
+                1 => "it empties 1 partition".to_owned(),
+                count => format!("it empties {count} partitions"),
+            };
+            step.condition = Some(match step.condition {
+                Some(condition) => format!("{empties}; {condition}"),
+                None => empties,
+            });
+        }
         let each = freed.iter().filter_map(|(number, bytes)| {
             Some(
                 self.topic
@@ -215,6 +245,8 @@ impl Examined<'_> {
             return Err(
                 if self.logs.iter().any(|(log, _)| topic.waits_for_transaction(log)) {
                     NoStep::Cause(KeptBy::OpenTransaction)
+                } else if self.is_full {
+                    self.obstacle_on_full_volume(read.is_empty())
                 } else if read.is_empty() && !closed.is_empty() && self.is_behind() {
                     NoStep::Unread
                 } else if closed.is_empty() {
@@ -224,11 +256,28 @@ impl Examined<'_> {
                 },
             );
         };
+        if self.is_full
+            && topic
+                .trim_older_than_ms
+                .is_some_and(|declared_ms| declared_ms <= floor_ms)
+        {
+            return Err(NoStep::TrimDeclared);
+        }
         let step = FreeingStep {
             trim_older_than_ms: Some(floor_ms),
             ..self.step_by_age("trim.olderThan", floor_ms)
         };
         self.found(step, freed)
+    }
+
+    /// Why no trim frees anything of a full volume.
+    fn obstacle_on_full_volume(&self, is_each_segment_unread: bool) -> NoStep {
+        match self.topic.min_age_ms {
+            _ if self.is_behind() && is_each_segment_unread => NoStep::Unread,
+            Some(ms) => NoStep::MinAge(ms),
+            None if !self.topic.has_known_reader() => NoStep::NoLastingReader,
+            None => NoStep::NoWholeSegment,
+        }
     }
 
     /// The bytes of a partition that a counted reader has not read, at most.
@@ -277,7 +326,7 @@ impl Examined<'_> {
         )
     }
 
-    fn shorter_retention(&self) -> Found {
+    fn shorter_retention(&self, least_ms: i64) -> Found {
         let floors = self.topic.floors_ms(self.terms.trim_floor_ms).into_iter();
         let gone = |log: &PartitionSurvey, floor_ms: i64| {
             log.expiring_before(
@@ -285,7 +334,7 @@ impl Examined<'_> {
                     .filter(|_| !log.is_empty() && log.limits.is_none())?,
             )
         };
-        let chosen = self.longest_floor(floors.filter(|ms| *ms >= HOUR_MS), gone);
+        let chosen = self.longest_floor(floors.filter(|ms| *ms >= least_ms), gone);
         let (floor_ms, freed) = chosen.ok_or(NoStep::NoWholeSegment)?;
         let step = FreeingStep {
             condition: Some(LIFT_LIMIT.to_owned()),

@@ -11,6 +11,8 @@ const WATCHED_FOR: &str = "10s";
 
 pub(in crate::survey) const FUTURE_CURE: &str =
     "correct the producer's clock, or set message.timestamp.type=LogAppendTime";
+/// The engine alone can ignore such a timestamp. Nothing else lets the records expire that are there already.
+pub(in crate::survey) const IGNORE_FUTURE: &str = "set tidemark.ignore.timestamps.ahead.ms=60s";
 pub(in crate::survey) const SECONDS_CURE: &str =
     "have the producer send milliseconds, or set message.timestamp.type=LogAppendTime";
 
@@ -83,6 +85,7 @@ impl Examined<'_> {
             (KeptBy::LocalRetention, _) => {
                 "a segment leaves the disk once it is closed, uploaded and past local.retention.ms".to_owned()
             }
+            (KeptBy::FutureTimestamp, _) => format!("{IGNORE_FUTURE}, so that its segment can be deleted"),
             _ => self.settings.segment_cure(),
         }
     }
@@ -109,6 +112,10 @@ impl NoStep {
             Self::Seconds => format!("its timestamps are in seconds; {SECONDS_CURE}"),
             Self::MinAge(ms) => format!("its records must stay for the {} of minAge", show_duration_ms(ms)),
             Self::Unread => match examined.topic.counted().max_by_key(|reader| reader.unread()) {
+                Some(reader) if examined.is_full => format!(
+                    "let {} catch up, which works on a full volume; what would free space is unread",
+                    named(reader)
+                ),
                 Some(reader) => format!(
                     "what would free space is unread; {} has most to read",
                     named(reader)
@@ -116,6 +123,14 @@ impl NoStep {
                 None => "no reader is known".to_owned(),
             },
             Self::NoWholeSegment => "no whole segment is known to be read and old enough".to_owned(),
+            Self::TrimDeclared => {
+                "wait for its trim, which first watches the readers for spec.readers.headroom".to_owned()
+            }
+            Self::NoLastingReader => {
+                "trim needs a lasting reader: list its group under spec.readers.required, or lower \
+                 retention.ms until there is space, which empties the partitions whose records are all older"
+                    .to_owned()
+            }
             Self::AgesUnknown => "nothing is advised: the age of its oldest record is unknown".to_owned(),
         }
     }
@@ -136,6 +151,18 @@ impl FreeingStep {
             (false, false) => format!("{lead} --set {setting}"),
         };
         self.settings.iter().map(command).collect()
+    }
+
+    /// How to take it where a Topic declares the settings, so that a command cannot change them.
+    pub fn edit_of_topic(&self) -> String {
+        let settings = self.settings.join(", then ");
+        match self.trim_older_than_ms {
+            Some(_) => format!(
+                "set `spec.{settings}` in the Topic; trim begins after `spec.readers.headroom`, and goes on until you undo \
+                 the edit"
+            ),
+            None => format!("set `{settings}` in `spec.config` of the Topic"),
+        }
     }
 
     /// What has to be known before it is taken, as clauses.
