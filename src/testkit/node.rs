@@ -111,6 +111,22 @@ impl Node {
         self.home.join("volume")
     }
 
+    /// Makes that folder a file system of this size, before a pod uses it. The mount ends with the node.
+    #[track_caller]
+    pub fn limit_volume(&self, megabytes: u32) {
+        self.inside("mount", &["--mount"])
+            .args([
+                "mount",
+                "-t",
+                "tmpfs",
+                "-o",
+                &format!("size={megabytes}m"),
+                "tmpfs",
+            ])
+            .arg(self.volume())
+            .run();
+    }
+
     /// A command in some of the node's namespaces, which `nsenter` has options for.
     fn inside(&self, name: &str, namespaces: &[&str]) -> Start {
         Start::new(name, "nsenter")

@@ -1,14 +1,22 @@
 //! What runs Tidemark ends without a word, and comes back.
+mod full_volume;
+
 use crate::client::Client;
 use crate::support::node::Node;
-use crate::{another_pod_is_ready, claim_uid, installed, metrics, pod_uid, produce_orders, topics_are_ready};
+use crate::{
+    another_pod_is_ready, claim_uid, images, install_as_the_manual_says, metrics, node_with, pod_uid,
+    produce_orders, topics_are_ready,
+};
 
 #[test]
 fn records_survive_the_end_of_whatever_runs_them() {
-    let node = &installed();
+    let node = &node_with(&[images::THIS]);
+    node.limit_volume(full_volume::MEGABYTES);
+    install_as_the_manual_says(node);
     let mut client = Client::start(node);
     let kept = produce_orders(&mut client);
     let claim = claim_uid(node);
+    full_volume::has_a_way_out(node, &mut client);
     kill_the_engine(node);
     assert_eq!(client.read("Orders.v1", 0, 3), kept);
     kill_the_pod(node);
