@@ -242,7 +242,8 @@ impl<S: Storage> Reconciler<S> {
             answer: answer.as_ref(),
             now_ms: self.clock.wall_ms(),
         };
-        let mut reconciliation = report(&facts, done, figures_after);
+        let status = status::status_on_volume(&facts, self.storage.volume_demand());
+        let mut reconciliation = report(&facts, status, done, figures_after);
         if let Err(error) = suspended {
             warn!(topic = name, %error, "cannot pause or raise a topic whose declaration is not valid");
             reconciliation.next = Next::Retry;
@@ -360,8 +361,12 @@ fn is_rejected(plan: &ReconcilePlan, answer: Option<&Result<Verdict, StorageErro
 }
 
 /// Adds status, events, result and the next time to what was `done`, whose events are about a deletion.
-fn report(facts: &Facts<'_>, done: Reconciliation, figures_after: Duration) -> Reconciliation {
-    let mut status = status::status(facts);
+fn report(
+    facts: &Facts<'_>,
+    mut status: TopicStatus,
+    done: Reconciliation,
+    figures_after: Duration,
+) -> Reconciliation {
     let before = facts.topic.status.as_ref();
     if let Some(blocked) = done.events.first() {
         report_blocked_deletion(&mut status, blocked, facts);
