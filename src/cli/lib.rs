@@ -119,7 +119,9 @@ impl Command {
     fn usual_log(&self) -> &'static str {
         match self {
             Self::Run(_) if std::io::stdout().is_terminal() => "warn,tidemark_engine::events::owned=off",
-            Self::Run(_) | Self::Engine(_) | Self::Operator(_) | Self::Exporter(_) => "info",
+            // The operator logs a failed watch itself; `kube` would add a `Debug` value at every retry.
+            Self::Operator(_) => "info,kube_runtime::watcher=error",
+            Self::Run(_) | Self::Engine(_) | Self::Exporter(_) => "info",
             _ => "error",
         }
     }

@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::metrics::OperatorMetrics;
 
+use crate::api_error;
 use crate::backend::kafka::Leadership;
 
 /// Durations of a lease.
@@ -108,7 +109,11 @@ impl Elector {
                     leadership.hold_until(None);
                     self.report(&role, LeaseRole::Standby);
                 }
-                Ok(Err(error)) => tracing::warn!(lease = self.name, %error, "cannot renew lease"),
+                Ok(Err(error)) => tracing::warn!(
+                    lease = self.name,
+                    error = api_error::describe(&error),
+                    "cannot renew lease"
+                ),
                 Err(_) => tracing::warn!(lease = self.name, "cannot renew lease: request timed out"),
             }
             let next = Instant::now() + self.times.every;
@@ -222,7 +227,11 @@ impl Elector {
         match self.api.replace(&self.name, &PostParams::default(), &lease).await {
             Ok(_) => tracing::info!(lease = self.name, "lease released"),
             Err(error) => {
-                tracing::warn!(lease = self.name, %error, "cannot release lease; it expires by itself")
+                tracing::warn!(
+                    lease = self.name,
+                    error = api_error::describe(&error),
+                    "cannot release lease; it expires by itself"
+                )
             }
         }
     }

@@ -4,6 +4,7 @@
 //! event that caused it. The same code serves Kubernetes and a directory of manifests ([`source`]); storage is
 //! reached through [`backend::storage::Storage`] only.
 pub mod admission;
+pub mod api_error;
 pub mod backend;
 pub mod backoff;
 pub mod events;

@@ -29,7 +29,8 @@ pub(super) async fn to_pod(client: &Client, pod: &Pod) -> anyhow::Result<SocketA
             let (pods, name) = (pods.clone(), name.clone());
             tokio::spawn(async move {
                 if let Err(error) = forward(&pods, &name, stream).await {
-                    super::super::output::note(&format!("forward to pod {name}: {error:#}"));
+                    let why = tidemark_operator::api_error::describe(&*error);
+                    super::super::output::note(&format!("forward to pod {name}: {why}"));
                 }
             });
         }

@@ -162,18 +162,10 @@ pub fn complain(error: &anyhow::Error) {
 /// An error for people: the chain of causes in a sentence, and the tip if it has one.
 fn complaint(error: &anyhow::Error, columns: Option<usize>) -> String {
     let tip = error.downcast_ref::<Tip>();
-    let mut sentence = String::new();
-    for cause in error.chain().skip(usize::from(tip.is_some())) {
-        let cause = cause.to_string();
-        // Some errors already quote their cause.
-        if sentence.contains(&cause) {
-            continue;
-        }
-        if !sentence.is_empty() {
-            sentence.push_str(": ");
-        }
-        sentence.push_str(&cause);
-    }
+    let first = error.chain().nth(usize::from(tip.is_some()));
+    let sentence = first
+        .map(tidemark_operator::api_error::describe)
+        .unwrap_or_default();
     let lines = |lead: &str, sentence: &str| match columns {
         // Lists have lines of their own.
         Some(columns) if !sentence.contains('\n') => wrapped(lead, sentence, columns) + "\n",

@@ -25,6 +25,7 @@ use tidemark_core::telemetry::text;
 use tokio::sync::Semaphore;
 
 use super::answer::Answer;
+use crate::api_error;
 use crate::metrics::OperatorMetrics;
 use crate::resource::bounded::Bounded;
 use crate::resource::hold::{self, Annotations};
@@ -351,7 +352,10 @@ impl KafkaTopicWebhook {
                 self.record_denial(&reviewed, &objects, is_dry_run);
                 return reviewed;
             }
-            Ok(Err(error)) => format!("cannot list the KafkaTopics of the namespace: {error}"),
+            Ok(Err(error)) => format!(
+                "cannot list the KafkaTopics of the namespace: {}",
+                api_error::describe(&error)
+            ),
             Err(_) => "the KafkaTopics of the namespace were not listed in time".to_owned(),
         };
         let verdict = check::unchecked(&NotApplied::new(Reason::ClusterUnreachable, why));

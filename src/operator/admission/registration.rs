@@ -20,6 +20,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::certificate::{CertificateError, Issued, ShownCertificate};
+use crate::api_error;
 use crate::metrics::OperatorMetrics;
 use crate::source::writes::MANAGER;
 
@@ -140,7 +141,11 @@ impl WebhookRegistration {
         self.metrics.request("webhook", written.is_ok());
         if let Err(error) = &written {
             let configuration = &self.name;
-            tracing::warn!(configuration, %error, "cannot register the admission webhook; changes of Topics go through unchecked");
+            tracing::warn!(
+                configuration,
+                error = api_error::describe(error),
+                "cannot register the admission webhook; changes of Topics go through unchecked"
+            );
         }
         match (written, authorities) {
             (Ok(written), Some(authorities))
@@ -164,7 +169,11 @@ impl WebhookRegistration {
         let written = api.patch(&self.name, &parameters, &Patch::Apply(&body)).await;
         self.metrics.request("webhook", written.is_ok());
         if let Err(error) = &written {
-            tracing::warn!(configuration = self.name, %error, "cannot register the admission webhook for KafkaTopics");
+            tracing::warn!(
+                configuration = self.name,
+                error = api_error::describe(error),
+                "cannot register the admission webhook for KafkaTopics"
+            );
         }
         written.is_ok()
     }

@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::certificate::{PemCertificate, ShownCertificate};
 use super::registration::{EVERY, WebhookRegistration};
+use crate::api_error;
 use crate::probes::ReadinessHold;
 
 /// The key of the Secret.
@@ -103,7 +104,7 @@ impl SharedCertificate {
         let secret = self.api.get_opt(&self.name).await;
         metrics.request("secret", secret.is_ok());
         let mut secret = secret
-            .map_err(|error| error.to_string())?
+            .map_err(|error| api_error::describe(&error))?
             .ok_or("it does not exist; create it empty, and allow the operator to get and update it")?;
         let text = secret.data.as_ref().and_then(|data| data.get(KEY));
         let before: Option<StoredCertificates> = text.and_then(|text| serde_json::from_slice(&text.0).ok());
@@ -120,7 +121,7 @@ impl SharedCertificate {
                 .replace(&self.name, &PostParams::default(), &secret)
                 .await;
             metrics.request("secret", written.is_ok());
-            written.map_err(|error| error.to_string())?;
+            written.map_err(|error| api_error::describe(&error))?;
             tracing::info!(secret = self.name, "certificate of the admission webhook stored");
         }
         self.shown

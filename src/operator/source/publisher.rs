@@ -8,6 +8,7 @@ use kube::{Client, Resource as _};
 use parking_lot::Mutex;
 use tidemark_core::contract::Owner;
 
+use crate::api_error;
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
 use crate::resource::topic::{Topic, TopicSpec};
@@ -74,7 +75,11 @@ impl EventPublisher {
         let published = recorder.publish(&body, resource).await;
         metrics.request("event", published.is_ok());
         if let Err(error) = published {
-            tracing::debug!(%error, reason = event.reason, "cannot publish event");
+            tracing::debug!(
+                error = api_error::describe(&error),
+                reason = event.reason,
+                "cannot publish event"
+            );
         }
     }
 

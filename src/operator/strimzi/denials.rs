@@ -8,6 +8,7 @@ use serde_json::json;
 use tidemark_core::reason::Reason;
 
 use super::api;
+use crate::api_error;
 use crate::source::writes::MANAGER;
 use crate::status::time;
 
@@ -63,7 +64,11 @@ pub(crate) fn record(client: &Client, objects: &[DynamicObject], without_reader:
             };
             let patch = Patch::Merge(json!({"metadata": metadata}));
             if let Err(error) = api.patch(&name, &parameters, &patch).await {
-                tracing::warn!(name, %error, "cannot record the denied deletion of a KafkaTopic");
+                tracing::warn!(
+                    name,
+                    error = api_error::describe(&error),
+                    "cannot record the denied deletion of a KafkaTopic"
+                );
             }
         }
     });

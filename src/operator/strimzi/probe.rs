@@ -9,6 +9,7 @@ use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
 
 use super::api;
+use crate::api_error;
 use crate::resource::hold::{Annotations, HELD};
 
 const QUESTION: &str = "Probe";
@@ -47,7 +48,10 @@ pub(crate) async fn run(client: &Client, object: &DynamicObject) -> Result<(), N
         }
         Ok(Err(error)) => (
             Reason::Progressing,
-            format!("a dry run on KafkaTopic {name} fails: {error}"),
+            format!(
+                "a dry run on KafkaTopic {name} fails: {}",
+                api_error::describe(&error)
+            ),
         ),
         Err(_) => (
             Reason::Progressing,

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::api::{self, StrimziApi};
+use crate::api_error;
 use crate::metrics::OperatorMetrics;
 
 /// After how long the API server ends a watch, seconds. It is then resumed.
@@ -103,7 +104,10 @@ async fn follow(api: StrimziApi, mut version: String, objects: Objects) {
         match tokio::time::timeout(WATCH_DEADLINE, watch(&api, &mut version, &objects)).await {
             Ok(Ok(())) => tokio::time::sleep(RESUME_INTERVAL).await,
             Ok(Err(error)) => {
-                return tracing::debug!(%error, "watch on KafkaTopics failed; they are listed again");
+                return tracing::debug!(
+                    error = api_error::describe(&error),
+                    "watch on KafkaTopics failed; they are listed again"
+                );
             }
             Err(_) => return tracing::debug!("watch on KafkaTopics is silent; they are listed again"),
         }

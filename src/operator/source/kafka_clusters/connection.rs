@@ -14,6 +14,7 @@ use tidemark_kafka::client::{
 };
 use tidemark_net::tls::store::{self, KeyAndChain, Passwords};
 
+use crate::api_error;
 use crate::metrics::OperatorMetrics;
 use crate::resource::kafka_cluster::{
     ClusterOauth, ClusterSasl, KafkaCluster, KafkaClusterSpec, SaslMechanism, SecretKeyRef,
@@ -198,7 +199,7 @@ impl Secrets<'_> {
                 Err(NotApplied::new(Reason::NotAuthorized, message))
             }
             Err(error) => {
-                let message = format!("cannot read Secret {name}: {error}");
+                let message = format!("cannot read Secret {name}: {}", api_error::describe(&error));
                 Err(NotApplied::new(Reason::ClusterUnreachable, message))
             }
         }

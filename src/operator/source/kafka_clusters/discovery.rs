@@ -7,6 +7,7 @@ use tidemark_core::telemetry::text;
 
 use super::connection::SecretData;
 use super::{Shared, lending};
+use crate::api_error;
 use crate::metrics::OperatorMetrics;
 use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterSpec};
 use crate::resource::strimzi_spec::StrimziSpec;
@@ -113,7 +114,7 @@ async fn kafka(
         }
         Err(error) => (
             Reason::ClusterUnreachable,
-            format!("cannot read Kafka {name}: {error}"),
+            format!("cannot read Kafka {name}: {}", api_error::describe(&error)),
         ),
     };
     Err(NotApplied::new(reason, message))

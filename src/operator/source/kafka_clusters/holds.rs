@@ -20,6 +20,7 @@ use tidemark_kafka::observe::observer::POLL_INTERVAL;
 use tokio::sync::watch;
 
 use super::Place;
+use crate::api_error;
 use crate::backend::kafka::LifetimeReport;
 use crate::events::{self, TopicEvent};
 use crate::metrics::OperatorMetrics;
@@ -113,7 +114,7 @@ impl HoldReleaser {
                     kube::Error::Api(answer) if answer.code == 403 => api::denied("list", &scope.namespace),
                     error => NotApplied::new(
                         Reason::Progressing,
-                        format!("cannot list the KafkaTopics: {error}"),
+                        format!("cannot list the KafkaTopics: {}", api_error::describe(&error)),
                     ),
                 })?;
             objects = found.all();
@@ -265,7 +266,10 @@ impl HoldReleaser {
             let objects = match api::kafka_topics_of(&self.client, scope).await {
                 Ok(objects) => objects,
                 Err(error) => {
-                    return tracing::warn!(%error, "cannot list the KafkaTopics that have lost their guard");
+                    return tracing::warn!(
+                        error = api_error::describe(&error),
+                        "cannot list the KafkaTopics that have lost their guard"
+                    );
                 }
             };
             // The last poll of the guard may still write, so there is always a second list.
@@ -443,7 +447,10 @@ impl HoldReleaser {
             Ok(written) => return Some(written.0),
             // The next poll has the newer version, and the status of the KafkaCluster names a missing right.
             Err(kube::Error::Api(answer)) if [403, 409].contains(&answer.code) => {}
-            Err(error) => tracing::warn!(%error, "cannot annotate a KafkaTopic"),
+            Err(error) => tracing::warn!(
+                error = api_error::describe(&error),
+                "cannot annotate a KafkaTopic"
+            ),
         }
         None
     }

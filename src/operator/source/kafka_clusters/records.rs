@@ -18,6 +18,7 @@ use tokio::sync::Semaphore;
 
 use super::pending_deletions;
 use super::status_writer::StatusWriter;
+use crate::api_error;
 use crate::metrics::OperatorMetrics;
 use crate::resource::bounded::{Bounded, Readable};
 use crate::resource::kafka_cluster::KafkaCluster;
@@ -134,10 +135,11 @@ impl StatusRecords {
                     Ok(false)
                 }
                 _ => Err(NotDurable(format!(
-                    "the status of {} {}/{}: {error}",
+                    "the status of {} {}/{}: {}",
                     K::kind(&()),
                     resource.namespace,
-                    resource.name
+                    resource.name,
+                    api_error::describe(&error)
                 ))),
             },
         }

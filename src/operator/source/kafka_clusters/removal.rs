@@ -11,6 +11,7 @@ use tidemark_core::contract::{NotApplied, Verdict};
 use tidemark_core::reason::Reason;
 
 use super::{Place, Shared};
+use crate::api_error;
 use crate::plan::has_finalizer;
 use crate::reconcile::Finalizer;
 use crate::resource::kafka_cluster::{GUARD_FINALIZER, KafkaCluster};
@@ -80,7 +81,10 @@ impl ClusterFinalizer {
                     answer.message
                 ));
             }
-            Err(error) => tracing::warn!(%error, "cannot change the finalizer of a KafkaCluster"),
+            Err(error) => tracing::warn!(
+                error = api_error::describe(&error),
+                "cannot change the finalizer of a KafkaCluster"
+            ),
         }
     }
 }
@@ -124,7 +128,10 @@ pub(super) async fn finish(
         return Some(stays);
     }
     let error = write(shared, cluster, Finalizer::Remove).await.err()?;
-    let message = format!("it is being deleted, and its finalizer cannot be removed: {error}");
+    let message = format!(
+        "it is being deleted, and its finalizer cannot be removed: {}",
+        api_error::describe(&error)
+    );
     Some(NotApplied::new(Reason::Progressing, message))
 }
 

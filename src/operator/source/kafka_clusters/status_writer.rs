@@ -9,6 +9,7 @@ use tidemark_kafka::apply::managed::NotDurable;
 use tokio::sync::{Mutex, watch};
 
 use super::{Shared, pending_deletions};
+use crate::api_error;
 use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
 use crate::source::writes;
 
@@ -87,7 +88,7 @@ impl StatusWriter {
                 }
             }
             Ok(None) => return Err(failed(&"it no longer exists")),
-            Err(error) => return Err(failed(&error)),
+            Err(error) => return Err(failed(&api_error::describe(&error))),
         }
         Ok(true)
     }

@@ -30,6 +30,7 @@ use super::served_cluster::{ServedCluster, owner};
 use super::status::{Guarding, status};
 use super::status_writer::StatusWriter;
 use super::{ConnectionState, Place, Shared, WorkerRole, guarding};
+use crate::api_error;
 use crate::backend::kafka::{ClusterStorage, Declarations, KafkaStorage};
 use crate::backend::storage::Storage as _;
 use crate::plan::blocked_by_error;
@@ -359,7 +360,13 @@ impl Worker {
                         answer.message
                     ));
                 }
-                Err(error) => return tracing::warn!(cluster = self.name(), %error, "cannot list KafkaTopics"),
+                Err(error) => {
+                    return tracing::warn!(
+                        cluster = self.name(),
+                        error = api_error::describe(&error),
+                        "cannot list KafkaTopics"
+                    );
+                }
             }
         }
         if self.kafka_topics_denied.is_some() {

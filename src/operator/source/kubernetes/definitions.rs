@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::ClusterSettings;
+use crate::api_error;
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
 use crate::resource::crd;
@@ -107,7 +108,7 @@ impl DefinitionCheck {
         loop {
             match self.try_missing_fields().await {
                 Ok(missing) => return missing,
-                Err(error) => tracing::warn!(%error, "cannot check the CRDs"),
+                Err(error) => tracing::warn!(error = api_error::describe(&error), "cannot check the CRDs"),
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
         }

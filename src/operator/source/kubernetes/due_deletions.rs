@@ -6,6 +6,7 @@ use tidemark_core::contract::{OwnedTopic, ReadersPolicy};
 
 use super::Context;
 use super::owners::Successor;
+use crate::api_error;
 use crate::backend::storage::Storage;
 use crate::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, report_fates, request_due};
 use crate::resource::bounded::Bounded;
@@ -81,8 +82,12 @@ async fn check_undeclared<S: Storage>(
     let api: Api<Bounded<Topic>> = Api::namespaced(context.client.clone(), &owner.namespace);
     let namesake = api.get_opt(&owner.name).await;
     context.metrics.request("owner", namesake.is_ok());
-    let namesake =
-        namesake.map_err(|error| Unknown(format!("cannot check whether its Topic is back: {error}")))?;
+    let namesake = namesake.map_err(|error| {
+        Unknown(format!(
+            "cannot check whether its Topic is back: {}",
+            api_error::describe(&error)
+        ))
+    })?;
     let stores = context.topics.get();
     let stores = stores.ok_or_else(|| Unknown("the Topics have not been listed".to_owned()))?;
     let mut others = context.index.declaring(&topic, stores);

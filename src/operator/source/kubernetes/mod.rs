@@ -49,6 +49,7 @@ use super::finalizers::{self, FinalizerState};
 use super::kafka_clusters::{Claim, KafkaClusters, Place, RecordWrites, ServedCluster, Shared, WorkerRole};
 use super::publisher::EventPublisher;
 use super::writes;
+use crate::api_error;
 use crate::backend::storage::{NoStorage, Storage};
 use crate::backoff::{Backoff, spread};
 use crate::events::TopicEvent;
@@ -407,7 +408,7 @@ async fn reconcile_now<S: Storage, T: Storage>(
             (result, Action::requeue(wait))
         }
         Err(error) => {
-            tracing::warn!(topic = %reference, %error, "reconciliation failed; retrying");
+            tracing::warn!(topic = %reference, error = api_error::describe(&error), "reconciliation failed; retrying");
             ("error", Action::requeue(context.backoff.failed(&reference)))
         }
     };

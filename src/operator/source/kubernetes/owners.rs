@@ -12,6 +12,7 @@ use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::reason::Reason;
 
 use super::Context;
+use crate::api_error;
 use crate::backend::storage::Storage;
 use crate::plan::{DELAY_LABEL, may_be_delayed};
 use crate::reconcile::{Existence, Owners, Removal};
@@ -31,7 +32,7 @@ impl<S: Storage> Owners for Context<S> {
         match found {
             Ok(Some(found)) if found.metadata.uid.as_ref() == Some(&owner.uid) => Existence::Exists,
             Ok(_) => Existence::Gone,
-            Err(error) => Existence::Unknown(error.to_string()),
+            Err(error) => Existence::Unknown(api_error::describe(&error)),
         }
     }
 
@@ -73,7 +74,7 @@ impl<S: Storage> Owners for Context<S> {
         self.metrics.request("finalizer", patched.is_ok());
         patched
             .map(drop)
-            .map_err(|error| NotApplied::new(Reason::DeletionUnconfirmed, error.to_string()))
+            .map_err(|error| NotApplied::new(Reason::DeletionUnconfirmed, api_error::describe(&error)))
     }
 
     fn how_to_keep(&self, Owner { namespace, name, .. }: &Owner) -> Option<String> {
@@ -101,7 +102,7 @@ pub(super) enum Successor {
 enum SuccessorError {
     #[error("the Topics have not been listed")]
     NotListed,
-    #[error(transparent)]
+    #[error("{}", api_error::describe(.0.as_ref()))]
     Api(Box<kube::Error>),
 }
 
@@ -235,7 +236,10 @@ impl<S: Storage> Context<S> {
             // Removing all of deploy/cluster also removes the permission to read the definition.
             Err(_) if self.kind_is_removed().await => return Removal::Uninstall(DEFINITION_REMOVED),
             Err(error) => {
-                let why = format!("cannot check whether the CRD {definition} is being removed: {error}");
+                let why = format!(
+                    "cannot check whether the CRD {definition} is being removed: {}",
+                    api_error::describe(&error)
+                );
                 return Removal::Unconfirmed(why);
             }
         }
@@ -248,8 +252,9 @@ impl<S: Storage> Context<S> {
             Ok(false) => Removal::Requested,
             Ok(true) => Removal::Uninstall("the namespace of the engine is being removed"),
             Err(error) => Removal::Unconfirmed(format!(
-                "cannot check whether the namespace {} is being removed: {error}",
-                owner.namespace
+                "cannot check whether the namespace {} is being removed: {}",
+                owner.namespace,
+                api_error::describe(&error)
             )),
         }
     }

@@ -10,6 +10,7 @@ use kube::{Client, Resource, ResourceExt as _};
 use parking_lot::Mutex;
 
 use super::{ClusterSettings, owner};
+use crate::api_error;
 use crate::backend::storage::Storage;
 use crate::reconcile::suspension;
 use crate::resource::bounded::{Bounded, Readable};
@@ -121,7 +122,7 @@ where
         match listed {
             Ok(listed) => all.extend(listed.into_iter().map(|resource| resource.0)),
             Err(error) => {
-                tracing::warn!(kind = %K::kind(&()), %error, "cannot list resources to raise their limits")
+                tracing::warn!(kind = %K::kind(&()), error = api_error::describe(&error), "cannot list resources to raise their limits")
             }
         }
     }

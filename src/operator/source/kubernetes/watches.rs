@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use super::ClusterSettings;
 use super::definitions::DefinitionCheck;
+use crate::api_error;
 use crate::resource::bounded::Bounded;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
@@ -89,7 +90,7 @@ fn log_failed_watch(error: &watcher::Error) {
                  `kubectl apply -k deploy/cluster` or `tidemark crd | kubectl apply --server-side -f -`"
             );
         }
-        _ => tracing::warn!(%error, "watch on Topics failed"),
+        _ => tracing::warn!(error = api_error::describe(error), "watch on Topics failed"),
     }
 }
 
@@ -148,7 +149,10 @@ fn completes_list(change: ClusterChange) -> bool {
             true
         }
         Err(error) => {
-            tracing::warn!(%error, "watch on KafkaClusters failed");
+            tracing::warn!(
+                error = api_error::describe(&error),
+                "watch on KafkaClusters failed"
+            );
             false
         }
     }
