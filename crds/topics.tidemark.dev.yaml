@@ -206,7 +206,8 @@ spec:
                 description: >-
                   Whether to take over a topic that was kept with its data when the Topic that
                   declared it was deleted. By default only a Topic of the same namespace and name
-                  takes it over. A topic that another Topic declares is never taken over.
+                  takes it over. Another Topic keeps its topic, except on an engine whose operator
+                  neither watches nor may read that Topic's namespace.
                 nullable: true
                 type: boolean
               clusterRef:

@@ -58,6 +58,12 @@ pub trait Owners: Send + Sync {
     /// behind.
     fn exists(&self, owner: &Owner) -> impl Future<Output = Existence> + Send;
 
+    /// Returns whether an owner of unknown existence is one that this source is not allowed to see, as is the owner in a
+    /// restored copy of another installation's data. One that it merely cannot reach is not hidden.
+    fn is_hidden(&self, _owner: &Owner) -> impl Future<Output = bool> + Send {
+        std::future::ready(false)
+    }
+
     /// Why this resource is being deleted. Called after its deletion mark was observed: what it is part of
     /// was marked before.
     fn removal(&self, owner: &Owner) -> impl Future<Output = Removal> + Send;
@@ -124,6 +130,9 @@ const CONFLICT_EVERY: Duration = Duration::from_secs(15);
 /// How long the status reports a missing topic before it is created again.
 const MISSING_AFTER: Duration = Duration::from_secs(1);
 
+const HIDDEN_OWNER: &str = "it may not read that namespace. To take the topic over with its records, as after a restore, \
+                            set spec.adopt to true";
+
 /// Reconciles Topics with one storage.
 #[derive(Debug)]
 pub struct Reconciler<S> {
@@ -167,7 +176,7 @@ impl<S: Storage> Reconciler<S> {
         let name = topic.topic_name();
         let before = self.observe(name).await;
         fail_point("reconcile::observed");
-        let ownership = self.ownership(&before, us, owners).await;
+        let ownership = self.ownership(&before, topic, us, owners).await;
         if ownership == Ownership::Ours {
             self.storage.set_paused(name, topic.is_paused());
         }
@@ -304,7 +313,13 @@ impl<S: Storage> Reconciler<S> {
         }
     }
 
-    async fn ownership(&self, observation: &Observation, us: &Owner, owners: &impl Owners) -> Ownership {
+    async fn ownership(
+        &self,
+        observation: &Observation,
+        resource: &Topic,
+        us: &Owner,
+        owners: &impl Owners,
+    ) -> Ownership {
         let Some(topic) = observation.topic() else {
             return Ownership::Unowned;
         };
@@ -324,6 +339,14 @@ impl<S: Storage> Reconciler<S> {
             Existence::Gone => Ownership::Orphaned(owner),
             Existence::Moved => Ownership::Moved(owner),
             Existence::Unknown(error) => {
+                // An engine has one operator. The brokers of a Kafka cluster also serve tenants that are hidden on purpose.
+                let is_engine = notes::storage_of(resource, Some(topic)) == StorageKind::Engine;
+                if is_engine && owners.is_hidden(&owner).await {
+                    return match resource.spec.adopt {
+                        Some(true) => Ownership::Orphaned(owner),
+                        _ => Ownership::Unverified(owner, HIDDEN_OWNER.to_owned()),
+                    };
+                }
                 let (name, namespace) = (&owner.name, &owner.namespace);
                 warn!(
                     topic = topic.name,

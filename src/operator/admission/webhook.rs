@@ -182,7 +182,7 @@ async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>) -> Answer {
     match tokio::time::timeout(PLANNED_WITHIN, Box::pin(preview::verdict(storage, change))).await {
         // GitOps tools apply the new Topic before they delete the old one.
         Ok(Ok(verdict)) if adopts && verdict.reason == Reason::Conflict => {
-            Answer::unchecked("the topic is adopted only if its owner is gone")
+            Answer::unchecked("the topic is adopted only if its owner is gone or hidden")
         }
         Ok(Ok(verdict))
             if waits && verdict.verdict == Outcome::Applied && verdict.readers_at_risk.is_empty() =>

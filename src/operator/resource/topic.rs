@@ -153,8 +153,8 @@ pub struct TopicSpec {
     pub access: Option<Vec<AccessRule>>,
 
     /// Whether to take over a topic that was kept with its data when the Topic that declared it was deleted.
-    /// By default only a Topic of the same namespace and name takes it over. A topic that another Topic
-    /// declares is never taken over.
+    /// By default only a Topic of the same namespace and name takes it over. Another Topic keeps its topic,
+    /// except on an engine whose operator neither watches nor may read that Topic's namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adopt: Option<bool>,
 

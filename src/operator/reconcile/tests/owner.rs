@@ -55,6 +55,52 @@ async fn the_owner_stays_the_owner_until_it_is_gone() {
     assert_eq!(first.metadata.uid.as_deref(), Some("u1"));
 }
 
+/// An owner that cannot be read, and whether the source is not allowed to.
+struct Unreadable {
+    is_hidden: bool,
+}
+
+impl Owners for Unreadable {
+    async fn exists(&self, _: &Owner) -> Existence {
+        Existence::Unknown("no response".to_owned())
+    }
+
+    async fn is_hidden(&self, _: &Owner) -> bool {
+        self.is_hidden
+    }
+
+    async fn removal(&self, _: &Owner) -> Removal {
+        Removal::Requested
+    }
+}
+
+#[tokio::test]
+async fn only_a_hidden_owner_on_the_engine_gives_way_to_adoption() {
+    for (spec, is_hidden, owner) in [
+        ("{adopt: true}", true, "u2"),
+        ("{adopt: true}", false, "u1"),
+        ("{}", true, "u1"),
+        ("{adopt: true, clusterRef: {name: shared}}", true, "u1"),
+    ] {
+        let mut scene = Scene::new("{}");
+        scene.settle().await;
+        scene.edit(spec);
+        scene.topic.status = None;
+        let us = Owner {
+            uid: "u2".to_owned(),
+            namespace: "restored".to_owned(),
+            name: "orders".to_owned(),
+        };
+        let owners = Unreadable { is_hidden };
+        scene
+            .reconciler
+            .reconcile(&scene.topic, &us, &owners, Duration::ZERO)
+            .await;
+        let found = scene.storage().topics.lock()["orders"].owner.clone();
+        assert_eq!(found.expect("owned").uid, owner, "{spec}, hidden: {is_hidden}");
+    }
+}
+
 #[tokio::test]
 async fn a_resource_made_again_under_its_old_name_takes_its_topic_back() {
     let mut scene = Scene::new("{}");
