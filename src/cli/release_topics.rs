@@ -10,12 +10,13 @@ use kube::api::{Api, ListParams, Patch, PatchParams};
 use kube::core::NamespaceResourceScope;
 use kube::{Client, Resource, ResourceExt as _};
 use serde_json::json;
+use tidemark_operator::api_error::{describe, is_forbidden};
 use tidemark_operator::resource::bounded::{Bounded, Readable};
 use tidemark_operator::resource::kafka_cluster::{GUARD_FINALIZER, KafkaCluster};
 use tidemark_operator::resource::topic::{FINALIZER, Topic};
 
 use super::ExitStatus;
-use super::output::show;
+use super::output::{note, show};
 use crate::flags::shared::runtime;
 
 /// Topics in one answer of the API server.
@@ -47,7 +48,7 @@ impl ReleaseTopics {
     /// Releases the Topics and names each. It can be repeated.
     ///
     /// # Errors
-    /// When the API server does not answer, or refuses.
+    /// When the API server does not answer, or refuses anything but the list of a named namespace.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
         runtime()?.block_on(async {
             let client = crate::kubernetes_client::infer()
@@ -84,6 +85,15 @@ impl ReleaseTopics {
                 Err(kube::Error::Api(status)) if status.code == 404 => return Ok(()),
                 // An operator that may not list KafkaClusters has set no finalizer on them.
                 Err(kube::Error::Api(status)) if status.code == 403 && finalizer == GUARD_FINALIZER => {
+                    return Ok(());
+                }
+                // A namespace that was deleted has taken the Role along, and must not fail an uninstall.
+                Err(error) if is_forbidden(&error) && namespace.is_some() => {
+                    let namespace = namespace.map(String::as_str).unwrap_or_default();
+                    note(&format!(
+                        "namespace {namespace} is missing or forbidden, so any Topics there keep their finalizers: {}",
+                        describe(&error)
+                    ));
                     return Ok(());
                 }
                 page => page.with_context(|| format!("list {}s", K::kind(&())))?,

@@ -1,7 +1,8 @@
 //! `/healthz`, `/readyz` and `/metrics` of the operator, and `/engine/metrics`: those of its engine, whose
 //! control API is not reachable from outside the pod.
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::Router;
 use axum::body::Body;
@@ -20,6 +21,8 @@ use crate::backend::engine::ControlClient;
 pub struct Readiness {
     ready: Arc<AtomicBool>,
     holds: Arc<AtomicUsize>,
+    /// By namespace, why its Topics cannot be listed. The process is ready without them.
+    unlisted: Arc<Mutex<BTreeMap<String, String>>>,
 }
 
 /// Keeps a process from being ready for as long as it exists.
@@ -46,6 +49,32 @@ impl Readiness {
 
     pub fn is_ready(&self) -> bool {
         self.ready.load(Ordering::Relaxed) && self.holds.load(Ordering::Relaxed) == 0
+    }
+
+    /// Sets or clears the line of `/readyz` that names a namespace.
+    pub(crate) fn set_unlisted(&self, namespace: &str, why: Option<String>) {
+        let mut unlisted = self.unlisted.lock().unwrap_or_else(PoisonError::into_inner);
+        match why {
+            Some(why) => unlisted.insert(namespace.to_owned(), why),
+            None => unlisted.remove(namespace),
+        };
+    }
+
+    fn response(&self) -> (StatusCode, String) {
+        let (status, first) = match (self.is_ready(), self.ready.load(Ordering::Relaxed)) {
+            (true, _) => (StatusCode::OK, "ok"),
+            (false, false) => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                "not ready: the lease is not read or the Topics are not listed yet; the log has the cause",
+            ),
+            (false, true) => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                "not ready: waiting for current CRDs, the KafkaClusters or the webhook's certificate; the log has the cause",
+            ),
+        };
+        let unlisted = self.unlisted.lock().unwrap_or_else(PoisonError::into_inner);
+        let lines = std::iter::once(first).chain(unlisted.values().map(String::as_str));
+        (status, lines.flat_map(|line| [line, "\n"]).collect())
     }
 }
 
@@ -90,13 +119,7 @@ pub async fn serve_without_engine(
 }
 
 fn routes(readiness: Readiness, metrics: OperatorMetrics) -> Router {
-    let ready = move || async move {
-        if readiness.is_ready() {
-            (StatusCode::OK, "ok\n")
-        } else {
-            (StatusCode::SERVICE_UNAVAILABLE, "not ready\n")
-        }
-    };
+    let ready = move || async move { readiness.response() };
     let scrape = move |headers: HeaderMap| async move {
         let format = Exposition::accepted(&headers);
         ([(CONTENT_TYPE, format.media_type())], metrics.encode(format))

@@ -124,6 +124,7 @@ fn a_topic_has_one_owner_and_its_deletion_a_visible_end() {
     a_min_age_is_compared_across_a_restart(&mut site);
     a_gone_group_outlasts_its_topics(&mut site);
     a_deleted_cluster_reports_its_pending_deletions(&site);
+    a_forbidden_tenant_keeps_its_topic(&mut site);
     old_crds_lift_no_block(&mut site);
 }
 
@@ -218,6 +219,61 @@ fn a_move_keeps_the_topic(site: &mut Site) {
     );
     ready(kube, "heir", "False/BelowMinAge");
     assert!(site.status("old")["pendingDeletions"]["ruled"].is_null());
+}
+
+/// The operator starts without the right to list the Topics of `away`, where a topic of the shared brokers has its owner.
+fn a_forbidden_tenant_keeps_its_topic(site: &mut Site) {
+    let kube = &site.kube;
+    let run = |line: &str| kube.kubectl(line.split(' ')).run();
+    run("create namespace away");
+    declare_cluster(
+        kube,
+        "shared",
+        &Site::spec(&site.kafka, "topicsFrom: [away, tidemark]"),
+    );
+    site.apply_in(
+        "away",
+        "theirs",
+        "{clusterRef: {name: shared, namespace: tidemark}}",
+    );
+    site.until_in("away", "theirs", "True/Applied");
+    until("the record of the owner", TIMEOUT, || {
+        site.status("shared")["topicOwners"]["theirs"] == "away/theirs"
+    });
+    site.operator.stop();
+    run("delete clusterrolebinding all");
+    let may_list = "auth can-i list topics -n away --as=system:serviceaccount:tidemark:tidemark";
+    until("the right to end", TIMEOUT, || {
+        kube.kubectl(may_list.split(' '))
+            .output()
+            .stdout
+            .starts_with(b"no")
+    });
+    // Through the owner's KafkaCluster, and through another one for the same brokers.
+    declare_cluster(kube, "beside", &Site::spec(&site.kafka, ""));
+    for name in ["shared", "beside"] {
+        apply(
+            kube,
+            name,
+            &format!("{{clusterRef: {{name: {name}}}, topicName: theirs, adopt: true}}"),
+        );
+    }
+    let rights = kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
+    let mut listing = Operator::start_with(kube, "off", rights, "listing", &["--namespace", "away"]);
+    let message = |name| site.until_in(NAMESPACE, name, "False/Conflict");
+    for name in ["shared", "beside"] {
+        assert!(message(name).contains("may not list the Topics of namespace away"));
+    }
+    run("create clusterrolebinding all --clusterrole=tidemark-operator --serviceaccount=tidemark:tidemark");
+    until("the owner to be listed", TIMEOUT, || {
+        !message("shared").contains("may not list")
+    });
+    assert_eq!(site.status("shared")["topicOwners"]["theirs"], "away/theirs");
+    run("-n tidemark delete topic/shared topic/beside");
+    run("-n away delete topic/theirs");
+    run("-n tidemark delete kafkacluster/shared kafkacluster/beside");
+    listing.stop();
+    site.operator.start_again();
 }
 
 fn a_tenant_gains_nothing_by_an_id(site: &Site) {

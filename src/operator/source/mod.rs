@@ -6,6 +6,7 @@ mod finalizers;
 pub(crate) mod kafka_clusters;
 pub mod kubernetes;
 pub(crate) mod publisher;
+mod unlisted;
 mod watch_backoff;
 pub(crate) mod writes;
 

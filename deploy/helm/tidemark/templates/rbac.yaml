@@ -70,6 +70,34 @@ subjects:
     name: {{ quote $name }}
     namespace: {{ quote $.Release.Namespace }}
 {{- end }}
+{{- with without .Values.operator.namespaces .Release.Namespace }}
+---
+# A Role goes with its namespace. By this one the operator tells a namespace that is deleted from one that is forbidden.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $.Release.Namespace }}-{{ $name }}-namespaces
+  labels: {{- include "tidemark.labels" $ | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [namespaces]
+    resourceNames: {{ toJson . }}
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $.Release.Namespace }}-{{ $name }}-namespaces
+  labels: {{- include "tidemark.labels" $ | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ $.Release.Namespace }}-{{ $name }}-namespaces
+subjects:
+  - kind: ServiceAccount
+    name: {{ quote $name }}
+    namespace: {{ quote $.Release.Namespace }}
+{{- end }}
 {{- if .Values.operator.allNamespaces }}
 ---
 # The ClusterRole is among what a cluster has once.

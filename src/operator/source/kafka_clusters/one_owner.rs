@@ -14,6 +14,7 @@ use super::served_cluster::{ServedCluster, owner, recorded};
 use crate::backend::storage::Storage as _;
 use crate::resource::topic::Topic;
 use crate::source::directory::scan::Key;
+use crate::source::unlisted::Unlisted;
 
 /// What another KafkaCluster of the same id knows of a topic that a Topic owns or has owned through it.
 struct Holder<'a> {
@@ -21,6 +22,8 @@ struct Holder<'a> {
     owner: Owner,
     /// The Topic, unless it is gone.
     topic: Option<Arc<Topic>>,
+    /// Whether it may exist although the watches lack it.
+    is_forbidden: bool,
     topic_id: Option<String>,
     is_deletion_pending: bool,
     min_age_ms: Option<i64>,
@@ -83,6 +86,13 @@ impl KafkaClusters {
         exists: impl Fn(&Owner) -> bool,
     ) -> Claim {
         let (us, name) = (owner(topic), topic.topic_name());
+        if let Some(owner) = cluster.awaited_owner(name, &us) {
+            let is_forbidden = self.shared.watched.is_forbidden(&owner);
+            return Claim::Refused(NotApplied::new(
+                Reason::Conflict,
+                owned(name.to_owned(), owner, is_forbidden),
+            ));
+        }
         let routes = self.routes();
         let ours = routes
             .iter()
@@ -184,6 +194,7 @@ impl KafkaClusters {
             let in_status = topic.as_deref().and_then(topic_id).map(str::to_owned);
             Some(Holder {
                 route,
+                is_forbidden: self.shared.watched.is_forbidden(&owner),
                 owner,
                 topic,
                 topic_id: in_status.or(known.remembered.declared_topic_id),
@@ -205,6 +216,7 @@ fn conflict(
     let holder = holders.iter().find(|holder| {
         let has_right = match &holder.topic {
             Some(theirs) => Precedence::new(theirs, holder.route) < Precedence::new(topic, ours),
+            None if holder.is_forbidden => true,
             None => {
                 our_id.is_some()
                     && !holder.owner.is_namesake_of(&us)
@@ -220,22 +232,34 @@ fn conflict(
     let owner = holder.owner.clone();
     // Who only claims an id learns no names by it.
     let may_know = ours.is_trusted || ours.key.0 == holder.route.key.0;
-    let message = match (&holder.topic, may_know) {
-        (Some(_), true) => format!(
+    let message = match (holder.topic.is_some() || holder.is_forbidden, may_know) {
+        (true, true) => format!(
             "KafkaCluster {} leads to the same brokers, and {}",
             holder.route.resource.qualified_name(),
-            SpecRejection::Owned { name, owner }
+            owned(name, owner, holder.is_forbidden)
         ),
-        (None, true) => SpecRejection::Retained { name, owner }.to_string(),
-        (Some(_), false) => {
+        (false, true) => SpecRejection::Retained { name, owner }.to_string(),
+        (true, false) => {
             format!("topic {name} belongs to a Topic of another KafkaCluster with the same cluster id")
         }
-        (None, false) => format!(
+        (false, false) => format!(
             "topic {name} was kept by another KafkaCluster with the same cluster id; to take it over with its records, \
              set spec.adopt to true"
         ),
     };
     Some(NotApplied::new(Reason::Conflict, message))
+}
+
+/// Names the owner of a topic, with the cure if its namespace `is_forbidden`.
+fn owned(name: String, owner: Owner, is_forbidden: bool) -> String {
+    if !is_forbidden {
+        return SpecRejection::Owned { name, owner }.to_string();
+    }
+    let why = Unlisted::Forbidden.describe(&owner.namespace);
+    format!(
+        "topic {name} belongs to Topic {}/{}, and {why}",
+        owner.namespace, owner.name
+    )
 }
 
 impl Holder<'_> {

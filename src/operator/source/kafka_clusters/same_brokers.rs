@@ -8,6 +8,7 @@ use std::time::Duration;
 use kube::ResourceExt as _;
 use kube::runtime::reflector::{ObjectRef, Store};
 use parking_lot::Mutex;
+use tidemark_core::contract::Owner;
 
 use super::KafkaClusters;
 use super::served_cluster::ServedCluster;
@@ -15,6 +16,7 @@ use crate::backend::storage::Storage as _;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
 use crate::source::directory::scan::Key;
+use crate::source::unlisted::{Unlisted, UnlistedNamespaces};
 
 /// How long the brokers of one KafkaCluster may delay a Topic of another.
 pub(super) const ANSWERS_WITHIN: Duration = Duration::from_secs(5);
@@ -24,6 +26,7 @@ pub(super) const ANSWERS_WITHIN: Duration = Duration::from_secs(5);
 pub struct WatchedResources {
     clusters: Arc<Mutex<Vec<Arc<KafkaCluster>>>>,
     topics: Arc<Mutex<Vec<Store<Topic>>>>,
+    pub(crate) unlisted: UnlistedNamespaces,
 }
 
 impl WatchedResources {
@@ -35,6 +38,11 @@ impl WatchedResources {
     pub(super) fn topic(&self, namespace: &str, name: &str) -> Option<Arc<Topic>> {
         let reference = ObjectRef::new(name).within(namespace);
         self.topics.lock().iter().find_map(|store| store.get(&reference))
+    }
+
+    /// Returns whether the namespace of `owner` may have Topics that the watches lack.
+    pub(super) fn is_forbidden(&self, owner: &Owner) -> bool {
+        self.unlisted.get(&owner.namespace) == Some(Unlisted::Forbidden)
     }
 
     /// The other KafkaClusters with this id whose rules hold for the topics of `cluster`, by name.

@@ -251,6 +251,9 @@ impl ServedCluster {
     pub fn claim(&self, topic: &Topic, us: &Owner, exists: impl Fn(&Owner) -> bool) {
         let (name, topics) = (topic.topic_name(), self.reconciler.storage().topics());
         let mut first_owners = self.first_owners.lock();
+        if self.awaited_owner(name, us).is_some() {
+            return;
+        }
         match topics.get(name).owner {
             Some(owner) if owner.uid == us.uid => return,
             // One of the same name and another uid is its successor.
@@ -281,6 +284,35 @@ impl ServedCluster {
             managed.retained_for = managed.owner.take();
         }
         topics.recall(name, managed);
+    }
+
+    /// Returns the former owner of a topic if that Topic may still claim it: its namespace cannot be listed, or has only
+    /// just been listed. `spec.adopt` takes nothing from it.
+    pub(super) fn awaited_owner(&self, name: &str, us: &Owner) -> Option<Owner> {
+        let known = self.reconciler.storage().topics().get(name);
+        let former = known
+            .retained_for
+            .filter(|former| known.owner.is_none() && !former.is_namesake_of(us))?;
+        let is_about_to_claim = |topic: Arc<Topic>| {
+            let cluster = self.resource();
+            topic.topic_name() == name
+                && topic.metadata.deletion_timestamp.is_none()
+                && topic.cluster()
+                    == cluster
+                        .metadata
+                        .namespace
+                        .clone()
+                        .zip(cluster.metadata.name.clone())
+                && cluster.check_allowed(&topic).is_ok()
+        };
+        // An owner from `status.topicOwners` has no uid until it has claimed its topic.
+        let is_awaited = self.watched.is_forbidden(&former)
+            || (former.uid.is_empty()
+                && self
+                    .watched
+                    .topic(&former.namespace, &former.name)
+                    .is_some_and(is_about_to_claim));
+        is_awaited.then_some(former)
     }
 
     /// Forgets that `former` has had a topic which belongs to a Topic of another KafkaCluster. A change that is in force

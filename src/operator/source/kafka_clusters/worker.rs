@@ -39,6 +39,7 @@ use crate::resource::schema::{self, POLL_MS};
 use crate::resource::strimzi_spec::StrimziEffect;
 use crate::resource::topic::Topic;
 use crate::source::directory::scan::Key;
+use crate::source::unlisted::Unlisted;
 use crate::strimzi::guards::{self, Guards};
 use crate::strimzi::listed::ListedKafkaTopics;
 use crate::strimzi::watch::KafkaTopicWatches;
@@ -320,6 +321,8 @@ impl Worker {
             return Vec::new();
         }
         let mut namespaces = self.shared.namespaces.clone();
+        let unlisted = |namespace: &String| self.shared.watched.unlisted.get(namespace);
+        namespaces.retain(|namespace| namespace.as_ref().and_then(unlisted) != Some(Unlisted::Removed));
         let guarded = self
             .guards
             .borrow()

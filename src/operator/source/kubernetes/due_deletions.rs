@@ -1,6 +1,6 @@
 //! Deletes the topics of the engine and of each Kafka cluster whose `deletionDelay` is over.
 use futures::{FutureExt as _, future};
-use kube::{Api, Resource as _};
+use kube::Resource as _;
 use parking_lot::Mutex;
 use tidemark_core::contract::{OwnedTopic, ReadersPolicy};
 
@@ -9,12 +9,11 @@ use super::owners::Successor;
 use crate::api_error;
 use crate::backend::storage::Storage;
 use crate::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, report_fates, request_due};
-use crate::resource::bounded::Bounded;
 use crate::resource::overdue_deletion::OverdueDeletion;
-use crate::resource::topic::Topic;
 use crate::source::directory::scan::Key;
 use crate::source::kafka_clusters::ServedCluster;
 use crate::source::publisher::deleted_topic;
+use crate::source::unlisted::Unlisted;
 
 /// A KafkaCluster that is served; `None` is the engine.
 type Cluster<'a> = Option<(&'a Key, &'a ServedCluster)>;
@@ -72,16 +71,17 @@ async fn check_undeclared<S: Storage>(
     OwnedTopic { topic, owner }: OwnedTopic,
 ) -> Result<ReadersPolicy, DeletionObjection> {
     use DeletionObjection::{Declared, Unknown};
-    let watched = context.settings.watched_namespaces();
-    if !watched.contains(&None) && !watched.contains(&Some(owner.namespace.clone())) {
+    if !context.settings.watches(&owner.namespace) {
         return Err(Unknown(format!(
             "this operator does not watch namespace {}",
             owner.namespace
         )));
     }
-    let api: Api<Bounded<Topic>> = Api::namespaced(context.client.clone(), &owner.namespace);
-    let namesake = api.get_opt(&owner.name).await;
-    context.metrics.request("owner", namesake.is_ok());
+    // A Topic there may declare the topic.
+    if let Some(namespace) = context.unlisted.first_forbidden() {
+        return Err(Unknown(Unlisted::Forbidden.describe(&namespace)));
+    }
+    let namesake = context.namesake(&owner).await;
     let namesake = namesake.map_err(|error| {
         Unknown(format!(
             "cannot check whether its Topic is back: {}",
@@ -91,7 +91,7 @@ async fn check_undeclared<S: Storage>(
     let stores = context.topics.get();
     let stores = stores.ok_or_else(|| Unknown("the Topics have not been listed".to_owned()))?;
     let mut others = context.index.declaring(&topic, stores);
-    others.extend(namesake.map(|namesake| namesake.0.into()));
+    others.extend(namesake.map(Into::into));
     others.retain(|other| other.topic_name() == topic);
     match context
         .successor(&others, cluster.map(|(key, _)| key), &owner)

@@ -9,6 +9,7 @@ mod due_deletions;
 mod election;
 mod last_writes;
 mod listen;
+mod namespace_watch;
 mod orphans;
 mod owners;
 mod raises;
@@ -48,6 +49,7 @@ use self::topic_index::TopicIndex;
 use super::finalizers::{self, FinalizerState};
 use super::kafka_clusters::{Claim, KafkaClusters, Place, RecordWrites, ServedCluster, Shared, WorkerRole};
 use super::publisher::EventPublisher;
+use super::unlisted::UnlistedNamespaces;
 use super::writes;
 use crate::api_error;
 use crate::backend::storage::{NoStorage, Storage};
@@ -56,7 +58,6 @@ use crate::events::TopicEvent;
 use crate::figures::FigureWrites;
 use crate::metrics::{OperatorMetrics, RunningReconciliation};
 use crate::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler, Reconciliation};
-use crate::resource::bounded::Bounded;
 use crate::resource::topic::{DeletionPolicy, FINALIZER, Topic};
 
 /// What every reconciliation shares.
@@ -69,6 +70,7 @@ struct Context<S> {
     clusters: Arc<KafkaClusters>,
     /// The Topics that are watched.
     topics: OnceLock<Vec<Store<Topic>>>,
+    unlisted: UnlistedNamespaces,
     index: TopicIndex,
     stop: CancellationToken,
     settings: ClusterSettings,
@@ -104,6 +106,7 @@ impl<S: Storage> Context<S> {
             clock,
             permits: Semaphore::new(settings.concurrency.into()),
             record_writes: Arc::clone(&shared.record_writes),
+            unlisted: shared.watched.unlisted.clone(),
             clusters: settings.clusters.begin(shared),
             topics: OnceLock::new(),
             index: TopicIndex::default(),
@@ -180,13 +183,14 @@ async fn lead<S: Storage>(
     let mut stores = Vec::new();
     let mut controllers = Vec::new();
     let mut routes = BTreeMap::new();
-    for (namespace, api) in settings
-        .watched_namespaces()
-        .into_iter()
-        .zip(settings.apis(&client))
-    {
+    for namespace in settings.watched_namespaces() {
         let (route, routed) = unbounded();
-        let (store, running) = controller((api, &check), Arc::clone(&context), routed, stop.clone());
+        let (store, running) = controller(
+            (namespace.clone(), &check),
+            Arc::clone(&context),
+            routed,
+            stop.clone(),
+        );
         stores.push(store);
         controllers.push(running);
         routes.insert(namespace, route);
@@ -231,7 +235,7 @@ async fn dispatch(
 
 /// A controller for one namespace, or all.
 fn controller<S: Storage>(
-    (api, check): (Api<Bounded<Topic>>, &DefinitionCheck),
+    (namespace, check): (Option<String>, &DefinitionCheck),
     context: Arc<Context<S>>,
     woken: UnboundedReceiver<ObjectRef<Topic>>,
     stop: CancellationToken,
@@ -239,34 +243,37 @@ fn controller<S: Storage>(
     let (store, writer) = reflector::store();
     let shared = Arc::clone(&context);
     let (known, listed) = (store.clone(), store.clone());
-    let changes = watches::topics(api, &context.settings, check, writer)
-        .inspect_ok(move |event| match event {
-            watcher::Event::Init => {
-                shared.metrics.relists.inc();
-                shared.metrics.request("list", true);
-            }
-            watcher::Event::Delete(_) => wake_blocked(&shared, &known),
-            watcher::Event::Apply(topic) => {
-                shared.last_writes.watched(topic);
-                shared.index.update(event, &known);
-            }
-            _ => shared.index.update(event, &known),
-        })
-        .inspect_ok(orphans::on_deletions(Arc::clone(&context)))
-        .map_ok(move |event| {
-            stream::iter(stored_by(event, &listed)).map(|topic| Ok(Arc::unwrap_or_clone(topic)))
-        })
-        .try_flatten()
-        // The status that a reconciliation writes changes none of these.
-        .predicate_filter(
-            kube::runtime::utils::Predicate::combine(
-                kube::runtime::utils::Predicate::combine(predicates::generation, predicates::annotations),
-                kube::runtime::utils::Predicate::combine(predicates::finalizers, vanished_groups),
-            ),
-            kube::runtime::utils::PredicateConfig::default(),
-        )
-        // Errors are logged above. The controller would stop handling requests for reconciliation at one.
-        .filter_map(|change| future::ready(change.ok().map(Ok)));
+    let changes = watches::topics(
+        (&context.client, namespace),
+        (&context.settings, &context.unlisted),
+        check,
+        writer,
+    )
+    .inspect_ok(move |event| match event {
+        watcher::Event::Init => {
+            shared.metrics.relists.inc();
+            shared.metrics.request("list", true);
+        }
+        watcher::Event::Delete(_) => wake_blocked(&shared, &known),
+        watcher::Event::Apply(topic) => {
+            shared.last_writes.watched(topic);
+            shared.index.update(event, &known);
+        }
+        _ => shared.index.update(event, &known),
+    })
+    .inspect_ok(orphans::on_deletions(Arc::clone(&context)))
+    .map_ok(move |event| stream::iter(stored_by(event, &listed)).map(|topic| Ok(Arc::unwrap_or_clone(topic))))
+    .try_flatten()
+    // The status that a reconciliation writes changes none of these.
+    .predicate_filter(
+        kube::runtime::utils::Predicate::combine(
+            kube::runtime::utils::Predicate::combine(predicates::generation, predicates::annotations),
+            kube::runtime::utils::Predicate::combine(predicates::finalizers, vanished_groups),
+        ),
+        kube::runtime::utils::PredicateConfig::default(),
+    )
+    // Errors are logged above. The controller would stop handling requests for reconciliation at one.
+    .filter_map(|change| future::ready(change.ok().map(Ok)));
     let running = Controller::for_stream(changes, store.clone())
         // Unbounded here: each storage has permits of its own.
         .with_config(ControllerConfig::default().concurrency(0))

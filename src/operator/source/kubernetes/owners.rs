@@ -22,18 +22,25 @@ use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::{API_VERSION, Topic};
 use crate::source::directory::scan::Key;
 use crate::source::kafka_clusters::Declaration;
+use crate::source::unlisted::Unlisted;
 use crate::source::writes::MANAGER;
 
 impl<S: Storage> Owners for Context<S> {
     async fn exists(&self, owner: &Owner) -> Existence {
-        let api: Api<Bounded<Topic>> = Api::namespaced(self.client.clone(), &owner.namespace);
-        let found = api.get_opt(&owner.name).await;
-        self.metrics.request("owner", found.is_ok());
-        match found {
+        match self.namesake(owner).await {
             Ok(Some(found)) if found.metadata.uid.as_ref() == Some(&owner.uid) => Existence::Exists,
             Ok(_) => Existence::Gone,
             Err(error) => Existence::Unknown(api_error::describe(&error)),
         }
+    }
+
+    async fn is_hidden(&self, owner: &Owner) -> bool {
+        // In a watched namespace a missing right is an outage, which a Topic outlasts.
+        !self.settings.watches(&owner.namespace)
+            && self
+                .namesake(owner)
+                .await
+                .is_err_and(|error| api_error::is_forbidden(&error))
     }
 
     async fn removal(&self, owner: &Owner) -> Removal {
@@ -102,11 +109,28 @@ pub(super) enum Successor {
 enum SuccessorError {
     #[error("the Topics have not been listed")]
     NotListed,
+    #[error("{}", Unlisted::Forbidden.describe(.0))]
+    Forbidden(String),
     #[error("{}", api_error::describe(.0.as_ref()))]
     Api(Box<kube::Error>),
 }
 
 impl<S: Storage> Context<S> {
+    /// Reads the Topic with the namespace and name of `owner` from the API server.
+    pub(super) async fn namesake(&self, owner: &Owner) -> Result<Option<Topic>, kube::Error> {
+        let api: Api<Bounded<Topic>> = Api::namespaced(self.client.clone(), &owner.namespace);
+        let found = api.get_opt(&owner.name).await;
+        self.metrics.request("owner", found.is_ok());
+        match found {
+            Ok(found) => Ok(found.map(|found| found.0)),
+            Err(error) if !api_error::is_forbidden(&error) => Err(error),
+            Err(error) => match Unlisted::find_cause(&self.client, &self.metrics, &owner.namespace).await {
+                Unlisted::Removed => Ok(None),
+                Unlisted::Forbidden => Err(error),
+            },
+        }
+    }
+
     /// Which of `others`, whose topics have the same name, takes the place of `deleted` on a cluster or on the engine.
     pub(super) async fn successor(
         &self,
@@ -201,6 +225,12 @@ impl<S: Storage> Context<S> {
                 .list(&params)
                 .await;
             self.metrics.request("removal", listed.is_ok());
+            if listed.as_ref().is_err_and(api_error::is_forbidden) {
+                match Unlisted::find_cause(&self.client, &self.metrics, namespace).await {
+                    Unlisted::Removed => continue,
+                    Unlisted::Forbidden => return Err(SuccessorError::Forbidden(namespace.clone())),
+                }
+            }
             others.extend(
                 listed
                     .map_err(|error| SuccessorError::Api(Box::new(error)))?

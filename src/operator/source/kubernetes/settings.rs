@@ -95,6 +95,10 @@ impl ClusterSettings {
         }
     }
 
+    pub(super) fn watches(&self, namespace: &str) -> bool {
+        self.namespaces.is_empty() || self.namespaces.iter().any(|watched| watched == namespace)
+    }
+
     /// An API for each of them.
     pub(super) fn apis<K>(&self, client: &Client) -> Vec<Api<K>>
     where

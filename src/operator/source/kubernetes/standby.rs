@@ -50,14 +50,15 @@ async fn stand_by(
     settings: &ClusterSettings,
     check: DefinitionCheck,
 ) {
-    let clusters = settings
-        .clusters
-        .begin(settings.shared(client, clock, WorkerRole::Standby));
+    let shared = settings.shared(client, clock, WorkerRole::Standby);
+    let unlisted = shared.watched.unlisted.clone();
+    let clusters = settings.clusters.begin(shared);
     let (mut stores, mut watching) = (Vec::new(), Vec::new());
-    for api in settings.apis(client) {
+    for namespace in settings.watched_namespaces() {
         let (store, writer) = reflector::store();
         stores.push(store);
-        watching.push(watches::topics(api, settings, &check, writer).for_each(|_| future::ready(())));
+        let changes = watches::topics((client, namespace), (settings, &unlisted), &check, writer);
+        watching.push(changes.for_each(|_| future::ready(())));
     }
     let following = async {
         future::join_all(stores.iter().map(Store::wait_until_ready)).await;

@@ -8,26 +8,37 @@ use kube::runtime::{WatchStreamExt as _, watcher};
 use kube::{Api, Client, Resource, ResourceExt as _};
 use serde::Serialize;
 
-use super::ClusterSettings;
 use super::definitions::DefinitionCheck;
+use super::{ClusterSettings, namespace_watch};
 use crate::api_error;
 use crate::resource::bounded::Bounded;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
 use crate::source::kafka_clusters::KafkaClusters;
+use crate::source::unlisted::UnlistedNamespaces;
 use crate::source::watch_backoff::WatchBackoff;
 
-/// Changes of the Topics of `api`, each after the store of `writer` has it. Errors are logged.
+/// Changes of the Topics of a namespace, or of all, each after the store of `writer` has it. Errors are logged.
 pub(super) fn topics(
-    api: Api<Bounded<Topic>>,
-    settings: &ClusterSettings,
+    (client, namespace): (&Client, Option<String>),
+    (settings, unlisted): (&ClusterSettings, &UnlistedNamespaces),
     check: &DefinitionCheck,
     writer: Writer<Topic>,
 ) -> impl Stream<Item = Result<watcher::Event<Topic>, watcher::Error>> + Send + use<> {
-    let changes = watcher(api, settings.watched())
+    let is_namespaced = namespace.is_some();
+    let changes = match namespace {
+        Some(namespace) => namespace_watch::changes(client, settings, namespace, unlisted).boxed(),
+        None => watcher(Api::<Bounded<Topic>>::all(client.clone()), settings.watched()).boxed(),
+    };
+    let changes = changes
         .map_ok(unwrapped)
         .backoff(WatchBackoff::default())
-        .inspect_err(log_failed_watch)
+        .inspect_err(move |error| {
+            // The watch of a namespace logs that once, with the cure.
+            if !(is_namespaced && namespace_watch::is_watch_forbidden(error)) {
+                log_failed_watch(error);
+            }
+        })
         .modify(|topic| {
             topic
                 .annotations_mut()
@@ -148,6 +159,8 @@ fn completes_list(change: ClusterChange) -> bool {
             tracing::debug!(error = answer.message, "KafkaClusters cannot be listed");
             true
         }
+        // The watch on the Topics of that namespace reports it.
+        Err(error) if namespace_watch::is_watch_forbidden(&error) => false,
         Err(error) => {
             tracing::warn!(
                 error = api_error::describe(&error),
