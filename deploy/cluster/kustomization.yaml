@@ -1,4 +1,4 @@
-# What a cluster has once, however many installations there are: the definition of Topics and the roles that belong to it.
+# What a cluster has once, however many installations there are: the definition of Topics, and its roles and policies.
 # `kubectl apply -k deploy/cluster` comes before the first installation. Removing it removes every Topic of the cluster, so it
 # goes after the last installation, and GitOps tools do not prune it.
 apiVersion: kustomize.config.k8s.io/v1beta1
@@ -9,6 +9,7 @@ labels:
 resources:
   - ../../crds
   - roles.yaml
+  - namespace-deletion.yaml
 patches:
   - target: {kind: CustomResourceDefinition}
     patch: |-

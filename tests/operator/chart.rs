@@ -168,9 +168,13 @@ fn compare(overlay: &str, args: &[&str]) {
         variables.remove(place.expect("the switch"));
     }
     for (name, object) in &mut charted {
-        let once = ["ClusterRole", "CustomResourceDefinition"]
-            .iter()
-            .any(|kind| name.contains(kind) && !name.contains("tidemark-tidemark"));
+        let once = [
+            "ClusterRole",
+            "CustomResourceDefinition",
+            "ValidatingAdmissionPolicy",
+        ]
+        .iter()
+        .any(|kind| name.contains(kind) && !name.contains("tidemark-tidemark"));
         let metadata = object["metadata"].as_object_mut().expect("an object");
         let annotations = metadata.get_mut("annotations").and_then(Value::as_object_mut);
         let kept = annotations.and_then(|annotations| annotations.remove(KEEP));

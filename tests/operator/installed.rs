@@ -2,7 +2,8 @@
 use crate::running::{install, kubectl, patch};
 use crate::support::kube::KubeApi;
 use crate::{
-    access, cases, clock, deletion_delay, field_managers, http_proxy, misspelt, unreadable, with_engine,
+    access, cases, clock, deletion_delay, field_managers, http_proxy, misspelt, namespaces, unreadable,
+    with_engine,
 };
 
 #[test]
@@ -24,6 +25,14 @@ fn a_real_engine_follows_its_topics() {
 }
 
 #[test]
+fn a_forbidden_or_deleted_namespace_loses_nothing() {
+    in_turn(&[
+        namespaces::only_a_hidden_owner_gives_way,
+        namespaces::the_operators_roles_outlast_its_finalizers,
+    ]);
+}
+
+#[test]
 fn proxies_clocks_other_writers_and_typos_do_no_harm() {
     in_turn(&[
         http_proxy::the_plugin_follows_https_proxy_no_proxy_and_the_kubeconfig,
@@ -41,6 +50,14 @@ fn misspelt_settings_are_refused_by_the_oldest_api_server() {
     let kube = KubeApi::start_oldest();
     install(&kube);
     misspelt::misspelt_settings_are_refused(&kube);
+}
+
+#[test]
+#[ignore = "long: a further version of Kubernetes"]
+fn the_oldest_api_server_keeps_the_operators_roles() {
+    let kube = KubeApi::start_oldest();
+    install(&kube);
+    namespaces::the_operators_roles_outlast_its_finalizers(&kube);
 }
 
 fn in_turn(checks: &[fn(&KubeApi)]) {

@@ -35,6 +35,7 @@ mod kafka_logins;
 mod kills;
 mod misspelt;
 mod monitoring;
+mod namespaces;
 mod oldest;
 mod one_owner;
 mod outages;

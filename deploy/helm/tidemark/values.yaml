@@ -153,7 +153,7 @@ monitoring:
   # More labels of these objects, by which your Prometheus finds them.
   labels: {}
 
-# What a cluster has once, for all releases: the definition of Topics and the roles that belong to it.
+# What a cluster has once, for all releases: the definition of Topics, and its roles and policies.
 crds:
   # False where another release or `kubectl apply -k deploy/cluster` has installed them.
   enabled: true

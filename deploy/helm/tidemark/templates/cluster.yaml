@@ -16,12 +16,12 @@ their 64-bit bounds stay what they are.
 spec:
 {{ $text._1 }}
 {{- end }}
-{{- range splitList "\n---\n" (.Files.Get "files/roles.yaml") }}
-{{- $role := fromYaml . }}
-{{- $labels := merge ($role.metadata.labels | default dict) $common }}
-{{- $_ := set $role.metadata "labels" $labels }}
-{{- if $keep }}{{ $_ := set $role.metadata "annotations" $keep }}{{ end }}
+{{- range splitList "\n---\n" (printf "%s---\n%s" (.Files.Get "files/roles.yaml") (.Files.Get "files/namespace-deletion.yaml")) }}
+{{- $object := fromYaml . }}
+{{- $labels := merge ($object.metadata.labels | default dict) $common }}
+{{- $_ := set $object.metadata "labels" $labels }}
+{{- if $keep }}{{ $_ := set $object.metadata "annotations" $keep }}{{ end }}
 ---
-{{ toYaml $role }}
+{{ toYaml $object }}
 {{- end }}
 {{- end }}
