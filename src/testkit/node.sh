@@ -12,6 +12,10 @@ for folder in /run /var/lib/cni /var/lib/kubelet /var/log/pods /var/log/containe
     mount -t tmpfs none "$folder"
 done
 mkdir /run/lock
+# A disk of another test that stayed mounted here could not be mounted afresh there, as after a loss of power.
+while read -r disk; do
+    [[ $disk != "${home%/*}"/* || $disk == "$home"* ]] || umount --lazy "$disk" || true
+done < <(findmnt --list --noheadings --output TARGET --types ext4,xfs)
 
 ip link set lo up
 # The API server's address: not loopback, and not the pods' bridge, whose own address Service traffic cannot come back from.
