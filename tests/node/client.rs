@@ -6,9 +6,6 @@ use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout};
 
-/// The name advertised to clients; the cluster of the test has no DNS, so the pod knows it by an alias.
-const HOST: &str = "tidemark.tidemark.svc";
-
 pub struct Client {
     exec: Start,
     kubectl: Child,
@@ -19,10 +16,17 @@ pub struct Client {
 impl Client {
     #[track_caller]
     pub fn start(node: &Node) -> Self {
+        Self::of_engine_in(node, "tidemark")
+    }
+
+    #[track_caller]
+    pub fn of_engine_in(node: &Node, namespace: &str) -> Self {
+        // The name advertised to clients; the cluster of the test has no DNS, so the pod knows it by an alias.
+        let host = format!("tidemark.{namespace}.svc");
         let address = node
             .kubectl([
                 "-n",
-                "tidemark",
+                namespace,
                 "get",
                 "service",
                 "tidemark",
@@ -31,13 +35,13 @@ impl Client {
             ])
             .run();
         let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "client"}, "spec": {
-            "hostAliases": [{"ip": address, "hostnames": [HOST]}],
+            "hostAliases": [{"ip": address, "hostnames": [host]}],
             "containers": [{"name": "client", "image": "client:1", "imagePullPolicy": "Never"}],
         }});
         node.apply(&pod.to_string());
         node.kubectl(["wait", "--for=condition=Ready", "pod/client", "--timeout=180s"])
             .run();
-        Self::attach(node.kubectl(["exec", "-i", "client", "--", "/franz", &format!("{HOST}:9092")]))
+        Self::attach(node.kubectl(["exec", "-i", "client", "--", "/franz", &format!("{host}:9092")]))
     }
 
     fn attach(exec: Start) -> Self {

@@ -42,7 +42,7 @@ fn the_namespace_last(node: &Node) {
     let kept = data_of(node, "Orders.v1");
     assert!(kept > 0);
     topics_and_the_rest(node);
-    node.shell(&command("delete namespace"));
+    node.shell(&script("delete namespace tidemark"));
     let left = node
         .kubectl(["get", "namespace", "tidemark", "--ignore-not-found", "-o", "name"])
         .run();

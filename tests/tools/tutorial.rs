@@ -3,22 +3,28 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use crate::support::documentation::{overlay, script, steps};
 use crate::support::shell::{Shell, ends_with};
+use crate::support::volume::Volume;
 
 #[test]
 fn the_first_blocked_change_and_its_backup() {
     let shell = Shell::new("tutorial");
     let [start, status, lag, plan, lower, catch_up, events] = steps("tutorials/first-blocked-change.md");
-    let [back_up, restore, start_restored] = steps("how-to/back-up.md");
+    // The tier node runs the last two.
+    let [back_up, restore, start_restored, _, _] = steps("how-to/back-up.md");
+    std::fs::remove_dir(shell.join("")).unwrap();
+    let disk = Volume::on_disk(&shell.join(""), "ext4", &shell.join("").with_file_name("disk"));
     let mut engine = shell.serve_engine(&start);
     shell.until(&status, "Applied");
     assert!(shell.run(&lag).contains("billing"));
     ends_with(&shell.start(&plan), 2, "6 unread records (4-9) would be deleted").unwrap();
     assert!(shell.until(&lower, "SlowReader").contains(" 7d "));
 
-    // Records, the position and the pending change all come back.
+    // Records, the position and the pending change all come back, although the power fails after each copy.
     assert!(engine.stop().success());
-    shell.run(&back_up);
-    shell.run(&restore);
+    for copy in [back_up, restore] {
+        shell.run(&copy);
+        disk.lose_power(|| {});
+    }
     let _engine = shell.serve_engine(&start_restored);
 
     assert_eq!(shell.run(&catch_up), "5\n6\n7\n8\n9\n10\n");
