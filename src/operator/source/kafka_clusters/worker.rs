@@ -30,6 +30,7 @@ use super::served_cluster::{ServedCluster, owner};
 use super::status::{Guarding, status};
 use super::status_writer::StatusWriter;
 use super::{ConnectionState, Place, Shared, WorkerRole, guarding};
+use crate::api_error;
 use crate::backend::kafka::{ClusterStorage, Declarations, KafkaStorage};
 use crate::backend::storage::Storage as _;
 use crate::plan::blocked_by_error;
@@ -38,6 +39,7 @@ use crate::resource::schema::{self, POLL_MS};
 use crate::resource::strimzi_spec::StrimziEffect;
 use crate::resource::topic::Topic;
 use crate::source::directory::scan::Key;
+use crate::source::unlisted::Unlisted;
 use crate::strimzi::guards::{self, Guards};
 use crate::strimzi::listed::ListedKafkaTopics;
 use crate::strimzi::watch::KafkaTopicWatches;
@@ -319,6 +321,8 @@ impl Worker {
             return Vec::new();
         }
         let mut namespaces = self.shared.namespaces.clone();
+        let unlisted = |namespace: &String| self.shared.watched.unlisted.get(namespace);
+        namespaces.retain(|namespace| namespace.as_ref().and_then(unlisted) != Some(Unlisted::Removed));
         let guarded = self
             .guards
             .borrow()
@@ -359,7 +363,13 @@ impl Worker {
                         answer.message
                     ));
                 }
-                Err(error) => return tracing::warn!(cluster = self.name(), %error, "cannot list KafkaTopics"),
+                Err(error) => {
+                    return tracing::warn!(
+                        cluster = self.name(),
+                        error = api_error::describe(&error),
+                        "cannot list KafkaTopics"
+                    );
+                }
             }
         }
         if self.kafka_topics_denied.is_some() {

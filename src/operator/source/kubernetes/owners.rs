@@ -12,6 +12,7 @@ use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::reason::Reason;
 
 use super::Context;
+use crate::api_error;
 use crate::backend::storage::Storage;
 use crate::plan::{DELAY_LABEL, may_be_delayed};
 use crate::reconcile::{Existence, Owners, Removal};
@@ -21,18 +22,25 @@ use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::{API_VERSION, Topic};
 use crate::source::directory::scan::Key;
 use crate::source::kafka_clusters::Declaration;
+use crate::source::unlisted::Unlisted;
 use crate::source::writes::MANAGER;
 
 impl<S: Storage> Owners for Context<S> {
     async fn exists(&self, owner: &Owner) -> Existence {
-        let api: Api<Bounded<Topic>> = Api::namespaced(self.client.clone(), &owner.namespace);
-        let found = api.get_opt(&owner.name).await;
-        self.metrics.request("owner", found.is_ok());
-        match found {
+        match self.namesake(owner).await {
             Ok(Some(found)) if found.metadata.uid.as_ref() == Some(&owner.uid) => Existence::Exists,
             Ok(_) => Existence::Gone,
-            Err(error) => Existence::Unknown(error.to_string()),
+            Err(error) => Existence::Unknown(api_error::describe(&error)),
         }
+    }
+
+    async fn is_hidden(&self, owner: &Owner) -> bool {
+        // In a watched namespace a missing right is an outage, which a Topic outlasts.
+        !self.settings.watches(&owner.namespace)
+            && self
+                .namesake(owner)
+                .await
+                .is_err_and(|error| api_error::is_forbidden(&error))
     }
 
     async fn removal(&self, owner: &Owner) -> Removal {
@@ -73,7 +81,7 @@ impl<S: Storage> Owners for Context<S> {
         self.metrics.request("finalizer", patched.is_ok());
         patched
             .map(drop)
-            .map_err(|error| NotApplied::new(Reason::DeletionUnconfirmed, error.to_string()))
+            .map_err(|error| NotApplied::new(Reason::DeletionUnconfirmed, api_error::describe(&error)))
     }
 
     fn how_to_keep(&self, Owner { namespace, name, .. }: &Owner) -> Option<String> {
@@ -101,11 +109,28 @@ pub(super) enum Successor {
 enum SuccessorError {
     #[error("the Topics have not been listed")]
     NotListed,
-    #[error(transparent)]
+    #[error("{}", Unlisted::Forbidden.describe(.0))]
+    Forbidden(String),
+    #[error("{}", api_error::describe(.0.as_ref()))]
     Api(Box<kube::Error>),
 }
 
 impl<S: Storage> Context<S> {
+    /// Reads the Topic with the namespace and name of `owner` from the API server.
+    pub(super) async fn namesake(&self, owner: &Owner) -> Result<Option<Topic>, kube::Error> {
+        let api: Api<Bounded<Topic>> = Api::namespaced(self.client.clone(), &owner.namespace);
+        let found = api.get_opt(&owner.name).await;
+        self.metrics.request("owner", found.is_ok());
+        match found {
+            Ok(found) => Ok(found.map(|found| found.0)),
+            Err(error) if !api_error::is_forbidden(&error) => Err(error),
+            Err(error) => match Unlisted::find_cause(&self.client, &self.metrics, &owner.namespace).await {
+                Unlisted::Removed => Ok(None),
+                Unlisted::Forbidden => Err(error),
+            },
+        }
+    }
+
     /// Which of `others`, whose topics have the same name, takes the place of `deleted` on a cluster or on the engine.
     pub(super) async fn successor(
         &self,
@@ -200,6 +225,12 @@ impl<S: Storage> Context<S> {
                 .list(&params)
                 .await;
             self.metrics.request("removal", listed.is_ok());
+            if listed.as_ref().is_err_and(api_error::is_forbidden) {
+                match Unlisted::find_cause(&self.client, &self.metrics, namespace).await {
+                    Unlisted::Removed => continue,
+                    Unlisted::Forbidden => return Err(SuccessorError::Forbidden(namespace.clone())),
+                }
+            }
             others.extend(
                 listed
                     .map_err(|error| SuccessorError::Api(Box::new(error)))?
@@ -235,7 +266,10 @@ impl<S: Storage> Context<S> {
             // Removing all of deploy/cluster also removes the permission to read the definition.
             Err(_) if self.kind_is_removed().await => return Removal::Uninstall(DEFINITION_REMOVED),
             Err(error) => {
-                let why = format!("cannot check whether the CRD {definition} is being removed: {error}");
+                let why = format!(
+                    "cannot check whether the CRD {definition} is being removed: {}",
+                    api_error::describe(&error)
+                );
                 return Removal::Unconfirmed(why);
             }
         }
@@ -248,8 +282,9 @@ impl<S: Storage> Context<S> {
             Ok(false) => Removal::Requested,
             Ok(true) => Removal::Uninstall("the namespace of the engine is being removed"),
             Err(error) => Removal::Unconfirmed(format!(
-                "cannot check whether the namespace {} is being removed: {error}",
-                owner.namespace
+                "cannot check whether the namespace {} is being removed: {}",
+                owner.namespace,
+                api_error::describe(&error)
             )),
         }
     }
