@@ -366,7 +366,7 @@ fn a_directory_in_use_and_one_of_another_identity_are_refused_in_words() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_position_beyond_the_end_of_a_reopened_log_stays_unknown() {
+async fn a_position_beyond_the_end_of_a_reopened_log_covers_no_new_record() {
     let (files, read_only, platform) = breakable();
     let mut data = std::path::PathBuf::new();
     let mut scene = Scene::on(Some(platform), |config| {
@@ -395,13 +395,14 @@ async fn a_position_beyond_the_end_of_a_reopened_log_stays_unknown() {
     files.heal();
     let first =
         crate::scene::eventually("the log to be reopened", async || produce(&mut scene, "t").await).await;
-    assert_eq!(first, 0);
+    assert!(first >= 5, "{first}");
     for _ in 0..4 {
         produce(&mut scene, "t").await.unwrap();
     }
     scene.clock.advance_ms(MINUTE);
     let verdict = scene.apply("t", &Desired::new().set("retention.ms", 1)).await;
-    assert_eq!(verdict.reason, "ReaderUnknown", "{}", verdict.message);
+    assert_eq!(verdict.reason, "SlowReader", "{}", verdict.message);
+    assert_eq!(verdict.readers_at_risk[0].records_at_risk, 5);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -49,7 +49,7 @@ async fn too_few_partitions_hide_nothing_that_a_plan_says_of_a_lowering() {
     scene.ten_days("t", 0).await;
     scene.kafka.commit("g", "t", 0, 25).await.unwrap();
     for (days, summary) in [
-        (8, "applies in part"),
+        (12, "applies in part"),
         (2, "applies in part, and deletes unread records"),
     ] {
         let mut lowered = base().set("retention.ms", days * DAY);

@@ -123,7 +123,10 @@ fn a_plan_at_rest_knows_that_a_position_in_a_gap_has_read_everything() {
     let running = plan(["--control", engine.control()]);
     engine.stop();
     for output in [running, plan(["--data", "data"])] {
-        assert!(output.contains("5 of 5 records"), "{output}");
+        assert!(
+            output.contains("deletes 5 records") && output.contains("100 % of the topic"),
+            "{output}"
+        );
     }
 }
 

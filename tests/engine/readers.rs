@@ -334,7 +334,7 @@ fn copy(from: &Path, to: &Path) {
 /// After the logs were put back from an older copy, a position beyond their end is no position: what the log
 /// holds there later are other records, which the group has not read.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_position_beyond_a_log_that_lost_its_end_is_unknown_until_the_next_commit() {
+async fn a_position_beyond_the_end_of_a_log_covers_no_later_record() {
     let mut scene = Scene::new().await;
     scene.apply("t", &Desired::new()).await;
     for age in (6..=10).rev() {
@@ -359,23 +359,22 @@ async fn a_position_beyond_a_log_that_lost_its_end_is_unknown_until_the_next_com
         scene.segment("t", 0, 10, T - DAY).await;
     }
     let lower = Desired::new().set("retention.ms", HOUR);
-    let verdict = scene
-        .apply_expecting("t", &lower, Outcome::Refused, "ReaderUnknown")
-        .await;
-    let risk = &verdict.readers_at_risk[0];
-    assert_eq!((risk.position, risk.records_at_risk), (None, 110));
-    scene.restart(|_| {}).await;
-    scene
-        .apply_expecting("t", &lower, Outcome::Refused, "ReaderUnknown")
-        .await;
+    for _ in 0..2 {
+        let verdict = scene
+            .apply_expecting("t", &lower, Outcome::Refused, "SlowReader")
+            .await;
+        assert_eq!(verdict.readers_at_risk[0].records_at_risk, 60);
+        scene.restart(|_| {}).await;
+    }
     scene.pass().await;
     assert_eq!(scene.log_start("t", 0).await, 0);
-    // The same for a position that was never one.
-    scene.kafka.commit("g", "t", 0, 115).await.unwrap();
+    // A position that was never one is unknown until the next commit.
+    let end = scene.observe("t").await.partitions[0].log_end;
+    scene.kafka.commit("g", "t", 0, end + 5).await.unwrap();
     scene.segment("t", 0, 10, T - DAY).await;
     scene
         .apply_expecting("t", &lower, Outcome::Refused, "ReaderUnknown")
         .await;
-    scene.kafka.commit("g", "t", 0, 120).await.unwrap();
+    scene.kafka.commit("g", "t", 0, end + 10).await.unwrap();
     scene.resumed("t").await;
 }
