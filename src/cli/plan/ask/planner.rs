@@ -102,8 +102,16 @@ async fn answer<'a>(
 /// The verdict on a Topic, whose topic may still belong to the one that hands it over.
 async fn declaration(planner: &impl Planner, declared: &Declared) -> anyhow::Result<Verdict> {
     let context = || format!("plan {} ({})", declared.topic.topic_name(), declared.file);
-    let verdict = planner.declared(declared).await.with_context(context)?;
-    if verdict.reason != Reason::Conflict || declared.former_owner.is_none() {
+    let mut verdict = planner.declared(declared).await.with_context(context)?;
+    if verdict.reason != Reason::Conflict {
+        return Ok(verdict);
+    }
+    if declared.former_owner.is_none() {
+        if declared.topic.spec.adopt == Some(true) {
+            verdict.add_not_checked(
+                "whether the owner is gone or hidden from the operator, which lets spec.adopt take over",
+            );
+        }
         return Ok(verdict);
     }
     let mut in_its_place = declared.clone();
