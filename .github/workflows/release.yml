@@ -1,5 +1,5 @@
 # Builds, signs and publishes a release when a tag vVERSION is pushed. Every address comes from the repository that runs it.
-# It needs the secrets COSIGN_KEY and COSIGN_PASSWORD; see docs/how-to/release.md.
+# It needs the secrets COSIGN_KEY and COSIGN_PASSWORD; see .github/CONTRIBUTING.md.
 #
 # The build scripts of dependencies and the binary itself could leave anything behind on their runner. So the jobs that run them
 # get no secret and may write nothing, and the job that signs runs nothing that was built.
