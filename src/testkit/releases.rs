@@ -7,11 +7,12 @@ use std::ffi::OsString;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
+use kafka_protocol::messages::{DeleteGroupsRequest, GroupId};
 use regex::Regex;
 use serde_json::Value;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::client::{ConnectOptions, KafkaClient};
-use tidemark_protocol::client::ClientRecord;
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use super::many_topics::{commit_all, create_topics, produce};
 use super::peers::{checkout, source};
@@ -225,6 +226,25 @@ pub fn has_lifetimes(home: &Path) -> bool {
 /// Whether a recorded directory of `run --kafka` has positions that are stored as bounds, as those from 0.5.0 on do.
 pub fn has_bounds(home: &Path) -> bool {
     home.join("topics/wide.yaml").exists()
+}
+
+/// Whether a recorded directory has readers that are gone, as those from 0.6.0 on do.
+pub fn has_gone_readers(home: &Path) -> bool {
+    home.join("topics/expired.yaml").exists()
+}
+
+/// Lets the group `monthly` commit the offset 1 of a topic on Kafka with one partition.
+pub async fn commit_as_monthly(bootstrap: &str, topic: &str) {
+    let client = KafkaClient::new(ConnectOptions::new([bootstrap]));
+    commit_all(&client, "monthly", &[topic.to_owned()], 1, 1).await;
+}
+
+/// Deletes that group. While no Tidemark runs, this looks like the expiry of its offsets.
+pub async fn delete_monthly(bootstrap: &str) {
+    let request = DeleteGroupsRequest::default().with_groups_names(vec![GroupId("monthly".into())]);
+    let mut client = Client::connect(bootstrap, "admin").await.expect("a broker");
+    let response = client.call(1, &request).await.expect("a response");
+    assert_eq!(response.results[0].error_code, 0);
 }
 
 /// Creates a topic on Kafka with [`WIDE_PARTITIONS`], each with ten records that are two days old. The first

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
@@ -20,8 +21,9 @@ use crate::support::many_topics::commit_all;
 use crate::support::ports::free_port;
 use crate::support::process::ProcessGuard;
 use crate::support::releases::{
-    Build, Facts, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, create_wide, has_bounds, has_lifetimes, hold,
-    metrics, pack, recording, records, shape, unpack, values, write_facts,
+    Build, Facts, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, commit_as_monthly, create_wide, delete_monthly,
+    has_bounds, has_gone_readers, has_lifetimes, hold, metrics, pack, recording, records, shape, unpack,
+    values, write_facts,
 };
 use crate::support::temp::TempDir;
 use crate::support::tidemark::request;
@@ -265,6 +267,11 @@ fn run_goes_on_with_the_directory_of_a_release() {
                 .unwrap()
                 .to_owned()
         });
+        if has_gone_readers(scene.home.path()) {
+            scene.create("expired", &(7 * DAY_MS).to_string());
+            scene.commit("expired", RECORDS);
+            scene.store_id("expired");
+        }
         let mut run = scene.run(&Build::current());
 
         let mut heir = spec("7d", "Refuse");
@@ -290,6 +297,9 @@ fn run_goes_on_with_the_directory_of_a_release() {
 
         if let Some(since) = wide_since {
             bounds_keep_a_vanished_group(&scene, &since);
+        }
+        if has_gone_readers(scene.home.path()) {
+            the_gone_group_blocks_until_it_is_ignored(&scene);
         }
         if due_ms.is_some() {
             min_age_still_blocks(&scene);
@@ -317,6 +327,44 @@ fn bounds_keep_a_vanished_group(scene: &Scene, since: &str) {
     assert_eq!(scene.retention_ms("wide"), Some(DAY_MS));
 }
 
+/// `billing` has caught up. `monthly` has no commits on these brokers.
+fn the_gone_group_blocks_until_it_is_ignored(scene: &Scene) {
+    scene.set_retention("expired", "12h");
+    eventually("the gone group to block a new change", TIMEOUT, || {
+        let status = scene.status("expired").unwrap().to_string();
+        let is_blocked = status.contains("12h") && status.contains("group monthly is gone");
+        is_blocked.then_some(()).ok_or(status)
+    });
+    assert_eq!(scene.retention_ms("expired"), Some(7 * DAY_MS));
+    let mut ignoring = spec("1d", "Refuse");
+    ignoring["readers"]["ignored"] = json!([{"group": "monthly", "reason": "retired"}]);
+    scene.declare("expired", false, ignoring);
+    scene.until_reason("expired", "Ready", "Applied");
+    assert_eq!(scene.retention_ms("expired"), Some(DAY_MS));
+}
+
+/// Leaves a lowering of `expired` that `monthly` blocks, and that group without its offsets.
+fn record_gone_group(scene: &Scene, build: &Build) {
+    let bootstrap = scene.kafka.bootstrap();
+    scene.create("expired", &(7 * DAY_MS).to_string());
+    scene.commit("expired", RECORDS);
+    scene.runtime.block_on(commit_as_monthly(bootstrap, "expired"));
+    scene.declare("expired", false, spec("1d", "Refuse"));
+    let mut run = scene.run(build);
+    scene.until_reason("expired", "Ready", "SlowReader");
+    // The store cannot be read while it is in use, and a poll writes the position.
+    until("the position of monthly to be stored", TIMEOUT, || {
+        std::thread::sleep(Duration::from_secs(12));
+        assert!(run.stop().success());
+        let is_stored = scene.store().get("expired").remembered.has_positions();
+        if !is_stored {
+            run = scene.run(build);
+        }
+        is_stored
+    });
+    scene.runtime.block_on(delete_monthly(bootstrap));
+}
+
 /// The reader of these topics has caught up, and they allow losses.
 fn min_age_still_blocks(scene: &Scene) {
     for topic in WITH_MIN_AGE {
@@ -335,6 +383,7 @@ fn min_age_still_blocks(scene: &Scene) {
 
 fn record(build: &Build, folder: &Path) {
     let scene = Scene::start();
+    record_gone_group(&scene, build);
     for topic in TOPICS {
         scene.create(topic, &(6 * DAY_MS).to_string());
         scene.declare(topic, false, spec("7d", "Refuse"));
@@ -389,6 +438,14 @@ fn record(build: &Build, folder: &Path) {
         until("the Topic to go", TIMEOUT, || scene.status(topic).is_none());
     }
     assert!(run.stop().success());
+    assert!(
+        scene
+            .store()
+            .get("expired")
+            .remembered
+            .vanished_groups()
+            .contains("monthly")
+    );
     pack(scene.home.path(), &folder.join("run-kafka.tar.zst"));
     let status = build
         .tidemark(["status", "-o", "json"])

@@ -15,7 +15,9 @@ use crate::support::kafka::Kafka;
 use crate::support::kube::KubeApi;
 use crate::support::ports::free_port;
 use crate::support::process::ProcessGuard;
-use crate::support::releases::{Build, WIDE_GROUPS, create_wide, recording, records, values};
+use crate::support::releases::{
+    Build, WIDE_GROUPS, commit_as_monthly, create_wide, delete_monthly, recording, records, values,
+};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request};
 use crate::support::wait::{eventually, until};
@@ -39,7 +41,7 @@ fn stored_resources_are_kept_whole_and_reconciled() {
         let text = std::fs::read_to_string(&file)
             .unwrap()
             .replace("-stored", &format!("-{release}"));
-        let text = with_topics_to_delete(text.replace("BOOTSTRAP", kafka.bootstrap()), &kafka);
+        let text = with_new_topic_ids(text.replace("BOOTSTRAP", kafka.bootstrap()), &kafka);
         stored.extend(serde_json::from_str::<Vec<Value>>(&text).unwrap());
     }
     for resource in &stored {
@@ -83,7 +85,26 @@ fn stored_resources_are_kept_whole_and_reconciled() {
             let cluster = cluster["metadata"]["name"].as_str().unwrap();
             is_pending_until_reverted(&kube, &probes, cluster, name, deletion);
         }
+        for (name, _) in gone_readers(cluster) {
+            the_gone_group_blocks_the_next_topic(&kube, &cluster["metadata"]["name"], name);
+        }
     }
+}
+
+/// The positions that a KafkaCluster has kept of a deleted Topic.
+fn gone_readers(resource: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    let topics = resource["status"]["topicReaders"]
+        .as_object()
+        .into_iter()
+        .flatten();
+    topics.filter(|(name, _)| name.starts_with("expired-"))
+}
+
+fn the_gone_group_blocks_the_next_topic(kube: &KubeApi, cluster: &Value, name: &str) {
+    let spec = json!({"clusterRef": {"name": cluster}, "config": {"retention.ms": "1d"}});
+    apply(kube, name, &spec.to_string());
+    let blocked = ready(kube, name, "False/SlowReader").to_string();
+    assert!(blocked.contains("group monthly is gone"), "{blocked}");
 }
 
 fn pending_deletions(resource: &Value) -> impl Iterator<Item = (&String, &Value)> {
@@ -93,12 +114,16 @@ fn pending_deletions(resource: &Value) -> impl Iterator<Item = (&String, &Value)
         .flatten()
 }
 
-/// Creates the topics of the pending deletions in a record. A deletion ends if its topic has another id, and
-/// only brokers choose ids, so the record is returned with the new ones.
-fn with_topics_to_delete(mut record: String, kafka: &Kafka) -> String {
+/// Creates the topics of the pending deletions and gone readers in a record. Both end if their topic has another
+/// id, and only brokers choose ids, so the record is returned with the new ones.
+fn with_new_topic_ids(mut record: String, kafka: &Kafka) -> String {
     let resources: Vec<Value> = serde_json::from_str(&record).unwrap();
     for (name, deletion) in resources.iter().flat_map(pending_deletions) {
         let recorded_id = deletion["remembered"]["declaredTopicId"].as_str().unwrap();
+        record = record.replace(recorded_id, &create(kafka.bootstrap(), name));
+    }
+    for (name, readers) in resources.iter().flat_map(gone_readers) {
+        let recorded_id = readers["topicId"].as_str().unwrap();
         record = record.replace(recorded_id, &create(kafka.bootstrap(), name));
     }
     record
@@ -249,6 +274,28 @@ fn record(build: &Build, kube: &KubeApi, kafka: &Kafka, file: &Path) {
         fill(kafka.bootstrap(), "delayed-stored");
         delete(kube, "delayed-stored");
         gone(kube, "delayed-stored");
+
+        let runtime = tokio::runtime::Runtime::new().unwrap();
+        create(kafka.bootstrap(), "expired-stored");
+        runtime.block_on(commit_as_monthly(kafka.bootstrap(), "expired-stored"));
+        let spec = json!({"clusterRef": {"name": "prod-stored"}, "config": {"retention.ms": "1d"}});
+        apply(kube, "expired-stored", &spec.to_string());
+        until("the position to be stored", TIMEOUT, || {
+            topic(kube, "expired-stored")["status"]["remembered"]
+                .to_string()
+                .contains("monthly")
+        });
+        operator.stop();
+        runtime.block_on(delete_monthly(kafka.bootstrap()));
+        operator = start_operator(build, kube, &engine, &format!("127.0.0.1:{}", free_port()));
+        until("the gone group to be copied", TIMEOUT, || {
+            let readers = "jsonpath={.status.topicReaders}";
+            kubectl(kube, ["get", "kafkacluster", "prod-stored", "-o", readers])
+                .run()
+                .contains("Vanished")
+        });
+        delete(kube, "expired-stored");
+        gone(kube, "expired-stored");
     }
     operator.stop();
 

@@ -22,8 +22,11 @@ mod fba6dad {
     mod rust_paths;
 }
 mod format_two;
+mod gone_readers;
 mod lifetimes;
 mod per_partition;
+#[path = "452e4513/rust_paths.rs"]
+mod rust_paths_452e4513;
 #[path = "790469cc/rust_paths.rs"]
 mod rust_paths_790469cc;
 mod site;

@@ -32,15 +32,14 @@ impl Site {
         Self::start_in(build, TempDir::new("release"), &[])
     }
 
-    /// The same with this text as the file of `--readers`.
-    pub fn with_rules(build: &Build, rules: &str) -> Self {
-        let home = TempDir::new("release");
+    /// The same in `home`, with this text as the file of `--readers`.
+    pub fn with_rules(build: &Build, home: TempDir, rules: &str) -> Self {
         std::fs::write(home.join(RULES_FILE), rules).unwrap();
         Self::start_in(build, home, &["--readers", RULES_FILE])
     }
 
     fn start_in(build: &Build, home: TempDir, flags: &[&str]) -> Self {
-        std::fs::create_dir(home.join("topics")).unwrap();
+        std::fs::create_dir_all(home.join("topics")).unwrap();
         let run = Tidemark::engine_by(build.tidemark(["run", "--topics", "topics"]), home.path(), flags);
         let site = Self { run, home };
         site.populate();

@@ -28,13 +28,13 @@ use crate::clients::{Connection, DAY_MS, text};
 use crate::site::{Site, declare, manifest, status_file, until_reason};
 use crate::support::manual_clock::ManualClock;
 use crate::support::releases::{
-    Build, Facts, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, assert_holds, has_bounds, has_lifetimes, leaves,
-    pack, recording, records, unpack, values, write_facts,
+    Build, Facts, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, assert_holds, has_bounds, has_gone_readers,
+    has_lifetimes, leaves, pack, recording, records, unpack, values, write_facts,
 };
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request, tidemark};
 use crate::support::wait::{TIMEOUT, until};
-use crate::{format_two, lifetimes, per_partition};
+use crate::{format_two, gone_readers, lifetimes, per_partition};
 
 const OUT_OF_ORDER_SEQUENCE_NUMBER: i16 = 45;
 pub const POLICY_VIOLATION: i16 = 44;
@@ -188,6 +188,9 @@ fn open_whole(name: &str, end: fn(&mut Tidemark)) {
         if per_partition::is_recorded(&opened) {
             per_partition::changes_stay_pending_until_their_reader_has_caught_up(&mut Opened::new(&archive));
         }
+        if has_gone_readers(opened.home.path()) {
+            gone_readers::changes_stay_blocked_until_their_readers_are_ignored(&Opened::new(&archive));
+        }
 
         let home = TempDir::new("at-rest");
         unpack(&archive, home.path());
@@ -201,7 +204,9 @@ fn open_whole(name: &str, end: fn(&mut Tidemark)) {
 /// upgrade. Only the topics of [`per_partition`] are measured before the stop, because 0.5.0 stores their pending
 /// changes and cannot read them.
 fn record(build: &Build, archive: &Path, end: fn(&mut Tidemark)) {
-    let mut site = Site::with_rules(build, lifetimes::RULES);
+    let home = TempDir::new("release");
+    gone_readers::populate(build, home.path());
+    let mut site = Site::with_rules(build, home, lifetimes::RULES);
     format_two::populate(&site);
     lifetimes::populate(&site);
     per_partition::populate(&site);
@@ -417,6 +422,11 @@ fn directories_of_run_with_kafka_are_read_whole() {
             assert_eq!(bounds.least, [3; WIDE_PARTITIONS as usize]);
             assert_eq!(bounds.spreads, [2; WIDE_PARTITIONS as usize]);
             assert!(wide.remembered.positions.is_empty() && wide.pending.is_some());
+        }
+        if has_gone_readers(home.path()) {
+            let expired = managed.get("expired");
+            assert_eq!(Vec::from_iter(expired.remembered.vanished_groups()), ["monthly"]);
+            assert_eq!(expired.pending.unwrap().verdict.reason, Reason::SlowReader);
         }
     }
 }
