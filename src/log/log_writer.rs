@@ -72,7 +72,7 @@ impl LogWriter {
         if full {
             self.roll(log, now_ms)?;
         }
-        if let SequenceCheck::Duplicate(earlier) = self.producers.check(&batch.header)? {
+        if let SequenceCheck::Duplicate(earlier) = self.check_sequence(log, &batch.header)? {
             return Ok(Appended {
                 base_offset: earlier.first_offset(),
                 last_offset: earlier.last_offset,
@@ -84,6 +84,30 @@ impl LogWriter {
         self.reservation.cover(log, last_offset, now_ms)?;
         log.write(std::slice::from_ref(&batch))?;
         Ok(self.add(log, &batch.header, now_ms))
+    }
+
+    /// A producer may skip sequences if a gap follows its last batch, because a loss of power may have taken those
+    /// that it was acknowledged. librdkafka would end at the error. Transactions are flushed, and lose nothing.
+    fn check_sequence(&self, log: &LocalLog, header: &BatchHeader) -> Result<SequenceCheck, AppendError> {
+        let precedes_gap = || {
+            let entry = self.producers.producers().get(&header.producer_id);
+            let last = entry
+                .filter(|entry| entry.open_txn_from.is_none())
+                .and_then(|entry| entry.batches().last());
+            let last_gap = log.state.lock().segments.profile.gaps.ranges().last().cloned();
+            last.zip(last_gap)
+                .is_some_and(|(last, gap)| last.last_offset < gap.start)
+        };
+        match self.producers.check(header) {
+            Err(AppendError::OutOfOrderSequence {
+                sequence,
+                last_sequence,
+                ..
+            }) if sequence > last_sequence && !header.is_transactional() && precedes_gap() => {
+                Ok(SequenceCheck::Fresh)
+            }
+            checked => checked,
+        }
     }
 
     /// Makes a batch that was written at the end of the active segment a part of the log.

@@ -195,6 +195,22 @@ mod needs_root {
         assert_eq!(lost.len(), usize::from(kept < 100), "{lost:?}");
         let named = format!("partition 0 has lost at least the records at offsets {kept}-99,");
         assert!(lost.iter().all(|message| message.contains(&named)), "{lost:?}");
+        let skipped = events(&engine, "StorageChanged").concat();
+        let named = format!("t partition 0 from offset {kept}");
+        assert_eq!(skipped.contains(&named), durability != "ack", "{skipped}");
+
+        let stored = engine.data().join("events.jsonl");
+        until("the events to be stored", TIMEOUT, || {
+            std::fs::read_to_string(&stored)
+                .is_ok_and(|text| lost.iter().all(|message| text.contains(message)))
+        });
+        engine.process().signal(Signal::STOP);
+        volume.lose_power(|| engine.kill());
+        engine.start_again();
+        assert!(
+            events(&engine, "RecordsLost").starts_with(&lost),
+            "the report outlasts a second cut"
+        );
         engine.stop();
     }
 

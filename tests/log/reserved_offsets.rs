@@ -121,6 +121,24 @@ fn what_closed_segments_have_lost_is_a_gap_and_no_damage() {
 }
 
 #[test]
+fn an_idempotent_producer_goes_on_after_the_batches_that_it_has_lost() {
+    let batch = |sequence| Maker::default().producer(7, 0, sequence).stamps(&[NOW]).build();
+    let mut bench = Bench::new(&[]);
+    bench.append(&batch(0)).unwrap();
+    assert!(bench.append(&batch(3)).is_err(), "nothing is lost yet");
+    let segment = bench.file("00000000000000000000.log");
+    let flushed = std::fs::read(&segment).unwrap();
+    for sequence in 1..3 {
+        bench.append(&batch(sequence)).unwrap();
+    }
+    std::fs::write(segment, flushed).unwrap();
+    lose_power(&mut bench);
+    assert_eq!(bench.append(&batch(3)).unwrap().base_offset, 1_001);
+    assert!(bench.append(&batch(3)).unwrap().duplicate);
+    assert!(bench.append(&batch(5)).is_err(), "nothing is lost since");
+}
+
+#[test]
 fn records_that_another_broker_has_written_into_a_gap_count() {
     let mut bench = without_its_end();
     bench.log().close().unwrap();

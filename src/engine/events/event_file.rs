@@ -97,13 +97,14 @@ impl EventFile {
             lines.push(b'\n');
         }
         if let Some(appended) = self.appended.take() {
-            open(&self.path, OFlags::WRONLY | OFlags::APPEND)?.write_all(&lines)?;
+            write_durably(open(&self.path, OFlags::WRONLY | OFlags::APPEND)?, &lines)?;
             self.appended = Some(appended + lines.len()).filter(|bytes| *bytes < REWRITE_AFTER_BYTES);
         } else {
             let new = self.replacement();
             let _absent = fs::remove_file(&new);
-            File::create_new(&new)?.write_all(&lines)?;
+            write_durably(File::create_new(&new)?, &lines)?;
             fs::rename(&new, &self.path)?;
+            File::open(self.path.with_file_name("."))?.sync_all()?;
             self.appended = Some(0);
         }
         self.last = newest.sequence;
@@ -119,6 +120,12 @@ impl EventFile {
     fn replacement(&self) -> PathBuf {
         self.path.with_extension("jsonl.new")
     }
+}
+
+/// A loss is reported only once, so its event has to outlast the next loss of power.
+fn write_durably(mut file: File, lines: &[u8]) -> io::Result<()> {
+    file.write_all(lines)?;
+    file.sync_data()
 }
 
 /// Follows no link and waits for no pipe.

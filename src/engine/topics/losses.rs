@@ -11,8 +11,8 @@ use crate::topics::catalog::TopicState;
 use crate::topics::record::TopicRecord;
 use crate::topics::registry::TopicRegistry;
 
-/// How many ranges of lost offsets an event names.
-const MAX_RANGES_NAMED: usize = 5;
+/// How many partitions, or ranges of lost offsets, an event names.
+const MAX_NAMED: usize = 5;
 
 impl TopicRegistry {
     /// Completes the recovery of these topics; called before any client can append to them. Blocks.
@@ -29,11 +29,23 @@ impl TopicRegistry {
         let skipped = threads::map(&logs, threads::FOR_FSYNCS, |(record, log, known_end)| {
             self.skip_lost(record, log, *known_end)
         });
-        let count = skipped.into_iter().filter(|has_skipped| *has_skipped).count();
-        if count > 0 {
+        let skipping = logs.iter().zip(skipped).filter(|(_, has_skipped)| *has_skipped);
+        let mut named = Vec::from_iter(skipping.map(|((record, log, _), _)| {
+            format!(
+                "{} partition {} from offset {}",
+                record.name,
+                log.partition(),
+                log.log_end()
+            )
+        }));
+        if !named.is_empty() {
+            let more = named.len().saturating_sub(MAX_NAMED);
+            named.truncate(MAX_NAMED);
+            named.extend((more > 0).then(|| format!("and {more} more")));
             let message = format!(
-                "{count} of the partitions may have lost records that were not flushed, as when a machine fails; they \
-                 skip the offsets that such records may have had"
+                "these partitions may have lost records that were not flushed, as when a machine fails, and skip their \
+                 offsets: {}",
+                named.join(", ")
             );
             self.events.emit(EventKind::StorageChanged, "", None, message);
         }
@@ -71,7 +83,7 @@ fn known_end(commits: &BTreeMap<i32, i64>, log: &PartitionLog) -> i64 {
 }
 
 fn lost_message(topic: &str, partition: i32, lost: &[Range<i64>], next_offset: i64) -> String {
-    let named = lost.iter().take(MAX_RANGES_NAMED);
+    let named = lost.iter().take(MAX_NAMED);
     let named = Vec::from_iter(named.map(|range| format!("{}-{}", range.start, range.end - 1)));
     format!(
         "topic {topic} partition {partition} has lost at least the records at offsets {}, which were not on disk when \

@@ -158,8 +158,8 @@ impl FreeingStep {
         let settings = self.settings.join(", then ");
         match self.trim_older_than_ms {
             Some(_) => format!(
-                "set `spec.{settings}` in the Topic; trim begins after `spec.readers.headroom`, and goes on until you undo \
-                 the edit"
+                "set `spec.{settings}` in the Topic; trim begins after `spec.readers.headroom` (5m by default; 10s is \
+                 enough here), and goes on until you undo the edit"
             ),
             None => format!("set `{settings}` in `spec.config` of the Topic"),
         }
