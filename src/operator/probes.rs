@@ -21,8 +21,9 @@ use crate::backend::engine::ControlClient;
 pub struct Readiness {
     ready: Arc<AtomicBool>,
     holds: Arc<AtomicUsize>,
-    /// By namespace, why its Topics cannot be listed. The process is ready without them.
+    /// By namespace, why its Topics cannot be listed. The process is ready without them, unless that is all.
     unlisted: Arc<Mutex<BTreeMap<String, String>>>,
+    lists_nothing: Arc<AtomicBool>,
 }
 
 /// Keeps a process from being ready for as long as it exists.
@@ -48,20 +49,26 @@ impl Readiness {
     }
 
     pub fn is_ready(&self) -> bool {
-        self.ready.load(Ordering::Relaxed) && self.holds.load(Ordering::Relaxed) == 0
+        self.has_listed() && self.holds.load(Ordering::Relaxed) == 0
     }
 
-    /// Sets or clears the line of `/readyz` that names a namespace.
-    pub(crate) fn set_unlisted(&self, namespace: &str, why: Option<String>) {
+    fn has_listed(&self) -> bool {
+        self.ready.load(Ordering::Relaxed) && !self.lists_nothing.load(Ordering::Relaxed)
+    }
+
+    /// Sets or clears the line of `/readyz` that names one of the `watched` namespaces.
+    pub(crate) fn set_unlisted(&self, namespace: &str, why: Option<String>, watched: usize) {
         let mut unlisted = self.unlisted.lock().unwrap_or_else(PoisonError::into_inner);
         match why {
             Some(why) => unlisted.insert(namespace.to_owned(), why),
             None => unlisted.remove(namespace),
         };
+        self.lists_nothing
+            .store(unlisted.len() >= watched, Ordering::Relaxed);
     }
 
     fn response(&self) -> (StatusCode, String) {
-        let (status, first) = match (self.is_ready(), self.ready.load(Ordering::Relaxed)) {
+        let (status, first) = match (self.is_ready(), self.has_listed()) {
             (true, _) => (StatusCode::OK, "ok"),
             (false, false) => (
                 StatusCode::SERVICE_UNAVAILABLE,

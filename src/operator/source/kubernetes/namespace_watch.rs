@@ -99,7 +99,8 @@ impl NamespaceWatch {
             None if is_change => tracing::info!(namespace, "the Topics of a namespace are listed again"),
             _ => {}
         }
-        self.settings.readiness.set_unlisted(namespace, message);
+        let watched = self.settings.watched_namespaces().len();
+        self.settings.readiness.set_unlisted(namespace, message, watched);
         is_change
     }
 }
