@@ -78,7 +78,7 @@ mod needs_root {
         fn declare(&self, name: &str, spec: &str) {
             std::fs::rename(
                 self.draft(name, spec),
-                self.home.join(&format!("topics/{name}.yaml")),
+                self.home.join(format!("topics/{name}.yaml")),
             )
             .unwrap();
         }
