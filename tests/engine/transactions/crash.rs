@@ -15,7 +15,12 @@ use crate::support::wait::TIMEOUT;
 const PARTITIONS: i32 = 3;
 
 async fn start(home: &TempDir) -> Tidemark {
-    let engine = Tidemark::engine(home.path(), &["--check-interval=1h", "--default=retention.ms=-1"]);
+    start_with(home, &[]).await
+}
+
+async fn start_with(home: &TempDir, flags: &[&str]) -> Tidemark {
+    let flags = [&["--check-interval=1h", "--default=retention.ms=-1"], flags].concat();
+    let engine = Tidemark::engine(home.path(), &flags);
     let mut client = connect(&engine).await;
     create_topic(&mut client, "in", 1).await;
     create_topic(&mut client, "out", PARTITIONS).await;
@@ -122,7 +127,8 @@ async fn a_kill_at_each_step_of_a_completion() {
 #[tokio::test]
 async fn a_marker_that_a_power_loss_takes_back_is_written_again() {
     let home = TempDir::new("transaction-power");
-    let mut engine = start(&home).await;
+    // The records are years older than their markers, which would begin a new segment.
+    let mut engine = start_with(&home, &["--default=segment.ms=36500d"]).await;
     let mut producer = TestProducer::connect(engine.bootstrap(), "a").await;
     producer.init().await.unwrap();
     for (number, commit) in [(0, false), (1, true)] {
