@@ -208,8 +208,11 @@ fn a_clamp_is_safe_and_one_less_of_either_limit_is_not() {
         let clamped = clamp(&view, reader, period, &mut |_, range| Some(range.end - 1))
             .expect("settings")
             .rules;
+        // A pass takes what awaits its flush a moment later.
+        let mut flushed = log.naive.clone();
+        flushed.high_watermark = flushed.end;
         let loses = |rules: &Rules| {
-            let sooner = oracle::taken_sooner(&log.naive, None, &in_force, rules, T, headroom_ms);
+            let sooner = oracle::taken_sooner(&flushed, None, &in_force, rules, T, headroom_ms);
             sooner.iter().any(|range| range.end > reader.max(range.start))
         };
         let context =

@@ -53,7 +53,7 @@ pub fn changes_stay_blocked_until_their_readers_are_ignored(opened: &Opened) {
     until_reason(home, "z", "Ready", "Applied");
     for (topic, reader) in TOPICS {
         let ready = until_reason(home, topic, "Ready", "SlowReader");
-        assert!(ready["message"].as_str().unwrap().contains("is gone"), "{ready}");
+        assert!(ready["message"].as_str().unwrap().contains("gone"), "{ready}");
         assert_eq!(opened.retained(topic), (30, 0), "{topic}");
         declare(home, &ignoring(topic, reader));
         until("the change to be applied", TIMEOUT, || {

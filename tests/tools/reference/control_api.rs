@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde_json::{Value, json};
-use tidemark_core::capacity::TopicOnVolume;
 use tidemark_core::contract as api;
+use tidemark_core::contract::ObservedTopic;
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 
 use super::{code, head, is_current, page_is_current, row};
@@ -58,7 +58,7 @@ fn operations() -> Vec<Operation> {
         returns::<api::TopicList>("GET /v1/topics", "List topics"),
         returns::<api::TopicOverviews>("GET /v1/overview", "List a page of topics, in short").query::<api::TopicQuery>(),
         returns::<SurveyPage>("POST /v1/survey", "Survey sizes, readers and safe values; changes nothing").body::<SurveyQuery>(),
-        returns::<TopicOnVolume>("GET /v1/topics/{topic}", "Get settings in force, pending change and partitions"),
+        returns::<ObservedTopic>("GET /v1/topics/{topic}", "Get settings in force, pending change and partitions; with a size limit, an engine adds volumeDemand"),
         returns::<api::ReaderList>("GET /v1/topics/{topic}/readers", "List the readers of a topic").query::<api::PositionQuery>(),
         returns::<api::SegmentList>("GET /v1/topics/{topic}/partitions/{partition}/segments", "List segments").query::<api::SegmentQuery>(),
         returns::<api::Verdict>("DELETE /v1/topics/{topic}", "Release a topic, or delete it through the guard").query::<api::DeleteTopic>().body::<api::ReadersPolicy>(),
