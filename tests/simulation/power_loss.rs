@@ -1,6 +1,7 @@
 //! The guard, trim and readers on the real engine around a loss of power, and while a flush is outstanding.
+use tidemark_core::contract::OnLoss;
 use tidemark_simulation::engine::{Durability, Manifest, Step, Stop, scene};
-use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
+use tidemark_simulation::log::{DAY_MS, RETENTION_BYTES, RETENTION_MS};
 
 use crate::engine::{declare, produce, set};
 
@@ -79,4 +80,24 @@ fn a_lowering_is_blocked_while_the_active_segment_awaits_its_flush() {
         set(&mut topic, &[(0, RETENTION_MS, DAY_MS)]),
     ]);
     assert_eq!((outcome.totals.blocked, outcome.totals.lowered), (1, 0));
+}
+
+#[test]
+fn an_old_record_that_awaits_its_flush_is_not_younger_than_min_age() {
+    let mut topic = Manifest::new(1);
+    topic.readers.min_age_ms = Some(DAY_MS);
+    topic.readers.on_loss = OnLoss::Allow;
+    let outcome = scene(&[
+        Step::RunWith(Durability::Ack, Stop::Clean),
+        declare(&topic),
+        produce(0, &[9]),
+        Step::CommitAll("billing", 100),
+        Step::Wait(2 * DAY_MS),
+        Step::ProduceSlowly {
+            partition: 0,
+            age_ms: 9 * DAY_MS,
+        },
+        set(&mut topic, &[(0, RETENTION_BYTES, 0)]),
+    ]);
+    assert_eq!((outcome.totals.blocked, outcome.totals.lowered), (0, 1));
 }

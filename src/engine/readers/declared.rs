@@ -33,7 +33,7 @@ fn first_unread(log: &PartitionLog, since_ms: i64) -> i64 {
     })
 }
 
-/// The first offset that may be stamped at or after `since_ms`; the high watermark where all records are older.
+/// The first offset that may be stamped at or after `since_ms`; the log end where all records are older.
 pub(crate) fn first_since(log: &PartitionLog, since_ms: i64) -> i64 {
     let (segment, bounds) = log.with_profile(|profile, bounds| {
         let segment = profile
@@ -42,7 +42,7 @@ pub(crate) fn first_since(log: &PartitionLog, since_ms: i64) -> i64 {
         (segment.map(|segment| segment.base_offset), *bounds)
     });
     let Some(base_offset) = segment else {
-        return bounds.high_watermark;
+        return bounds.log_end;
     };
     // Only that segment is searched. Where its young records are deleted, have no timestamp or cannot be read,
     // all of it counts as unread.
@@ -51,5 +51,5 @@ pub(crate) fn first_since(log: &PartitionLog, since_ms: i64) -> i64 {
         .ok()
         .flatten();
     let offset = found.map_or(base_offset, |found| found.offset);
-    offset.max(bounds.log_start).min(bounds.high_watermark)
+    offset.max(bounds.log_start).min(bounds.log_end)
 }
