@@ -94,6 +94,12 @@ impl Volume {
         shutdown.arg(&self.path).run();
         kill();
         Start::new("umount", "umount").arg(&self.path).run();
+        // A mount namespace that another test has made meanwhile keeps the dead file system alive, and a mount of the
+        // same file would return to it.
+        let copy = image.with_extension("copy");
+        let sparse = Start::new("cp", "cp").arg("--sparse=always");
+        sparse.arg(image).arg(&copy).run();
+        std::fs::rename(copy, image).expect("a file of our own");
         mount(&self.path, &["-o", "loop", &image.display().to_string()]);
         assert_ne!(
             std::fs::read_to_string(&control).ok().as_deref(),
