@@ -211,6 +211,20 @@ fn an_expired_group_blocks_until_it_has_read_is_ignored_or_is_overtaken() {
 }
 
 #[test]
+fn a_pass_deletes_up_to_the_very_position_of_an_expired_group() {
+    let mut topic = Manifest::new(1);
+    let outcome = scene(&[
+        set(&mut topic, &[(0, RETENTION_MS, 30 * DAY_MS)]),
+        produce(0, &[9, 0]),
+        Step::CommitAll("billing", 50),
+        Step::Wait(8 * DAY_MS),
+        set(&mut topic, &[(0, RETENTION_MS, 14 * DAY_MS)]),
+        Step::Wait(0),
+    ]);
+    assert_eq!((outcome.totals.lowered, outcome.totals.losses_reported), (1, 0));
+}
+
+#[test]
 fn a_job_without_a_group_blocks_between_its_runs_for_as_long_as_offsets_last() {
     let fetch = |percent| {
         Step::Fetch(Place {

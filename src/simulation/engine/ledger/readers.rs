@@ -291,7 +291,7 @@ impl Readers {
             Position::EarlierTopic(_) => (log.start, false),
             _ if is_required || group?.has_not_begun(partition) => (log.start, false),
             _ if is_throw_away => return None,
-            Position::Expired(Some(offset)) if offset == log.observed.start => (log.start, true),
+            Position::Expired(Some(offset)) if log.place(offset) == Some(log.start) => (log.start, true),
             Position::Expired(Some(offset)) if !is_overtaken(log, offset + lag) => {
                 (within(log, offset + lag), true)
             }
