@@ -101,3 +101,22 @@ fn an_old_record_that_awaits_its_flush_is_not_younger_than_min_age() {
     ]);
     assert_eq!((outcome.totals.blocked, outcome.totals.lowered), (0, 1));
 }
+
+#[test]
+fn a_record_that_awaits_its_flush_is_no_open_transaction() {
+    let mut topic = Manifest::new(1);
+    topic.older_than_ms = Some(DAY_MS);
+    let outcome = scene(&[
+        Step::RunWith(Durability::Ack, Stop::Clean),
+        declare(&topic),
+        Step::CommitAll("billing", 100),
+        Step::Wait(DAY_MS),
+        Step::ProduceSlowly {
+            partition: 0,
+            age_ms: 2 * DAY_MS,
+        },
+        declare(&topic),
+    ]);
+    let trace = outcome.trace.join("\n");
+    assert!(!trace.contains("TrimBlocked"), "{trace}");
+}

@@ -112,11 +112,14 @@ impl TrimSurvey<'_> {
             let bounds = log.bounds();
             let least = least_position(self.readers, partition, &bounds).offset;
             let (finding, stall) = log.with_pass_view(self.now_ms, |view| {
-                let stall = least.and_then(|least| rule.stall(view, bounds.last_stable_offset, least));
-                (
-                    rule.finding(view, partition, bounds.last_stable_offset, self.readers),
-                    stall,
-                )
+                // The last stable offset also stays behind a write that awaits its flush.
+                let has_open_transaction = bounds.last_stable_offset < bounds.high_watermark;
+                let stable_to = match has_open_transaction {
+                    true => bounds.last_stable_offset,
+                    false => view.log_end,
+                };
+                let stall = least.and_then(|least| rule.stall(view, stable_to, least));
+                (rule.finding(view, partition, stable_to, self.readers), stall)
             });
             findings.push(finding);
             stalled = stalled.or(stall.map(|stall| (partition, stall)));
