@@ -1,6 +1,6 @@
 //! The guard, trim and readers on the real engine around a loss of power, and while a flush is outstanding.
 use tidemark_core::contract::OnLoss;
-use tidemark_simulation::engine::{Durability, Manifest, Step, Stop, scene};
+use tidemark_simulation::engine::{Durability, Manifest, Place, Step, Stop, scene};
 use tidemark_simulation::log::{DAY_MS, RETENTION_BYTES, RETENTION_MS};
 
 use crate::engine::{declare, produce, set};
@@ -61,6 +61,23 @@ fn readers_pass_what_closed_segments_have_lost_also_after_further_stops() {
             power_loss,
             Step::RestartEngine(Stop::Clean),
             produce(0, &[0]),
+        ]
+    });
+}
+
+#[test]
+fn readers_go_on_after_the_loss_of_a_batch_that_was_deleted_in_part() {
+    with_losses(|power_loss| {
+        vec![
+            declare(&Manifest::new(1)),
+            produce(0, &[5, 2]),
+            Step::CommitAll("billing", 100),
+            Step::Purge(Place {
+                partition: 0,
+                percent: 99,
+            }),
+            power_loss,
+            produce(0, &[0, 0]),
         ]
     });
 }

@@ -177,7 +177,9 @@ impl Ledger {
     ) -> Checked {
         let log: &Log = &self.topic().logs[partition];
         let next = log.place(offset).filter(|index| *index < log.end());
-        let expected = next.map(|index| log.record(index - index % BATCH_RECORDS));
+        let batch = next.map(|index| log.record(index).batch);
+        let mut records = (0..log.end()).map(|index| log.record(index));
+        let expected = records.find(|record| Some(record.batch) == batch);
         let expected = Ok(expected.map(|record| (record.batch, record.offset)));
         ensure(
             found == expected,
