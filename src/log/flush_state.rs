@@ -25,6 +25,8 @@ pub(crate) enum FlushScope {
     /// The closed segments, as Kafka flushes them in the background after a roll.
     Closed,
     All,
+    /// Also the indexes of the active segment, which is about to be closed.
+    Closing,
 }
 
 /// The work of one flush.
@@ -50,8 +52,8 @@ impl FlushState {
         })
     }
 
-    /// What has to be fsynced for `scope`. Of the active segment only the log: after a crash its indexes are
-    /// rebuilt, because the segment that holds the recovery point is always read again.
+    /// What has to be fsynced for `scope`. Of a segment that stays active only the log: after a crash its indexes
+    /// are rebuilt, because the segment that holds the recovery point is always read again.
     pub fn plan(&self, segments: &LogSegments, scope: FlushScope) -> FlushPlan {
         let active = segments.active.base_offset;
         let first = segments
@@ -61,7 +63,7 @@ impl FlushState {
         let mut files = Vec::new();
         for segment in segments.profile.iter().skip(first) {
             let base_offset = segment.base_offset;
-            if base_offset == active {
+            if base_offset == active && scope != FlushScope::Closing {
                 files.extend((scope == FlushScope::All).then_some((base_offset, SegmentFile::Log)));
             } else if segment.size_bytes > 0 {
                 // An empty one has nothing to lose, and a directory may hold thousands.
@@ -76,7 +78,7 @@ impl FlushState {
             active,
             directory: self.directory_dirty,
             through: match scope {
-                FlushScope::All => segments.log_end,
+                FlushScope::All | FlushScope::Closing => segments.log_end,
                 FlushScope::Closed => active,
             },
         }

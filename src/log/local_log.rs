@@ -218,7 +218,8 @@ impl LocalLog {
         let plan = {
             let mut state = self.state.lock();
             let flushed = &state.flushed;
-            if flushed.synced >= wanted.min(state.segments.log_end) && !flushed.directory_dirty {
+            let is_durable = flushed.synced >= wanted.min(state.segments.log_end) && !flushed.directory_dirty;
+            if is_durable && scope != FlushScope::Closing {
                 return Ok(());
             }
             state.phase.check_writable(&self.directory.path)?;

@@ -160,9 +160,17 @@ impl LogWriter {
     /// Closes the active segment and begins a new one at the log end.
     pub fn roll(&self, log: &LocalLog, now_ms: i64) -> Result<(), LogError> {
         let directory = &log.directory;
-        if log.state.lock().durability == Durability::Ack {
-            // Then no loss of power shortens a closed segment, and a short one is known to be damaged.
-            log.flush(FlushScope::All, i64::MAX, || now_ms)?;
+        // Under `ack` no loss of power shortens a closed segment, so a short one is known to be damaged. And a
+        // checkpoint may already have the end of a flushed log. Once a segment begins there, a recovery trusts the
+        // indexes of this one, and retention goes by its time index.
+        let is_flushed_first = {
+            let state = log.state.lock();
+            state.segments.active.size > 0
+                && (state.durability == Durability::Ack || state.flushed.synced >= state.segments.log_end)
+        };
+        if is_flushed_first {
+            log.state.lock().segments.active.close(directory)?;
+            log.flush(FlushScope::Closing, i64::MAX, || now_ms)?;
         }
         log.roll(now_ms, |base_offset| {
             // Without its snapshot a restart only has to read more of the log.

@@ -360,17 +360,19 @@ fn the_disk_of_these_tests_forgets_what_was_not_synced_and_nothing_else() {
 
 #[test]
 fn a_segment_that_is_flushed_and_then_closed_keeps_its_largest_timestamp() {
-    for seed in 0..16 {
+    for seed in 0..48 {
         let mut bench = Bench::unopened(Arc::new(VolatileFiles::default()), &[]);
         let disk = VolatileFiles::with_directories(&[bench.path()]);
         bench.files = Arc::new(disk.clone());
         bench.open(true, 0).unwrap();
         bench.batches(2, NOW).log().flush().unwrap();
+        let before_roll = bench.log().recovery_point();
         bench.roll();
         if seed % 2 == 0 {
             bench.batches(1, NOW).log().flush().unwrap();
         }
-        let recovery_point = bench.log().recovery_point();
+        // The checkpoint is written some time after the roll.
+        let recovery_point = [before_roll, bench.log().recovery_point()][usize::from(seed < 16)];
         disk.lose_power(&mut Random::seeded(seed));
         bench.open(false, recovery_point).unwrap();
         assert_eq!(bench.log().segments()[0].largest_timestamp, NOW, "seed {seed}");
