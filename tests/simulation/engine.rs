@@ -267,3 +267,18 @@ fn a_commit_within_a_segment_ends_the_clamp_of_a_size_limit() {
     ]);
     assert_eq!((outcome.totals.blocked, outcome.totals.lowered), (1, 1));
 }
+
+#[test]
+fn a_restart_puts_off_the_idle_roll_that_a_verdict_expects() {
+    let mut topic = Manifest::new(1);
+    let outcome = scene(&[
+        set(&mut topic, &[(0, RETENTION_MS, DAY_MS / 2)]),
+        produce(0, &[0]),
+        Step::CommitAll("billing", 0),
+        Step::Wait(DAY_MS / 2 - 120_000),
+        produce(0, &[9]),
+        set(&mut topic, &[(0, SEGMENT_MS, DAY_MS / 24)]),
+    ]);
+    let totals = outcome.totals;
+    assert_eq!((totals.blocked, totals.intended_differences), (1, 1));
+}

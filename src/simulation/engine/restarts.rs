@@ -120,6 +120,8 @@ pub(super) struct Volatile {
     pub has_append_rate: bool,
     /// The partitions and offsets at which a pass has closed an idle segment, also in earlier steps.
     pub idle_rolls: BTreeSet<(usize, i64)>,
+    /// Whether a pending `segment.ms` would close an idle segment that expires within the safety margin.
+    pub has_pending_idle_roll: bool,
     /// The partitions and records after which a loss of power has left a gap, also in earlier steps.
     pub gaps: BTreeSet<(usize, i64)>,
 }
@@ -134,7 +136,10 @@ impl Volatile {
                     || self.has_overlooked_position != other.has_overlooked_position,
                 IntendedDifference::TrimMargin,
             ),
-            (self.idle_rolls != other.idle_rolls, IntendedDifference::IdleRoll),
+            (
+                self.idle_rolls != other.idle_rolls || self.has_pending_idle_roll,
+                IntendedDifference::IdleRoll,
+            ),
             (self.gaps != other.gaps, IntendedDifference::NoGap),
         ];
         causes

@@ -187,9 +187,14 @@ impl Log {
         }
     }
 
-    /// Closes an active segment that is older than `segment.ms`, and returns whether there was one.
+    /// Whether the active segment has records and is older than `segment.ms`.
+    pub fn is_idle(&self, limits: Limits, now_ms: i64) -> bool {
+        !self.active().is_empty() && now_ms - self.active_since_ms > limits.segment_ms
+    }
+
+    /// Closes an idle segment, and returns whether there was one.
     pub fn roll_idle(&mut self, limits: Limits, now_ms: i64) -> bool {
-        let is_due = !self.active().is_empty() && now_ms - self.active_since_ms > limits.segment_ms;
+        let is_due = self.is_idle(limits, now_ms);
         self.bases.extend(is_due.then_some(self.end()));
         is_due
     }

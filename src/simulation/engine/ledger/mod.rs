@@ -22,7 +22,7 @@ use self::log::Log;
 use self::objections::{Certainty, Change, Objections, Trial};
 use self::readers::{Counted, Readers};
 use self::reports::Reports;
-use self::topic::{Topic, pending_config};
+use self::topic::{Topic, margin_ms, pending_config};
 use super::limits::UNLIMITED;
 use super::operator::Resource;
 use super::restarts::Volatile;
@@ -212,6 +212,13 @@ impl Ledger {
                 .retention_bytes
                 .min(topic.former[partition].retention_bytes);
             limit != UNLIMITED && log.is_growing(now_ms)
+        });
+        let until_ms = now_ms + margin_ms(&topic.observed.readers_policy);
+        self.volatile.has_pending_idle_roll |= topic.logs.iter().enumerate().any(|(partition, log)| {
+            let limits = wanted[partition];
+            limits.segment_ms < topic.former[partition].segment_ms
+                && log.is_idle(limits, until_ms)
+                && log.kept_by_pass(limits, until_ms) == log.end()
         });
     }
 
