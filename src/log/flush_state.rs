@@ -13,6 +13,8 @@ pub(crate) struct FlushState {
     /// Base offset of the oldest segment whose indexes may not be durable. A roll completes them, possibly
     /// after the last record of the segment was flushed.
     pub unflushed_indexes: i64,
+    /// Where the last roll has set out to begin a segment without syncing the indexes of the one before.
+    pub rolls_at: Option<i64>,
     /// A file was created since the directory was last fsynced.
     pub directory_dirty: bool,
     /// Wall time of the last flush, ms.
@@ -46,10 +48,10 @@ impl FlushState {
     /// durable. Its time index could lack the largest timestamp, which retention goes by.
     pub fn recover_from(&self, segments: &LogSegments) -> i64 {
         let oldest = segments.profile.position_of(self.unflushed_indexes).unwrap_or(0);
-        let next = segments.profile.get(oldest + 1);
-        next.map_or(self.recovery_point, |next| {
-            self.recovery_point.min(next.base_offset - 1)
-        })
+        let next = segments.profile.get(oldest + 1).map(|next| next.base_offset);
+        // A flush can end while a roll is under way.
+        let next = next.or(self.rolls_at.filter(|base| *base > segments.active.base_offset));
+        next.map_or(self.recovery_point, |next| self.recovery_point.min(next - 1))
     }
 
     /// What has to be fsynced for `scope`. Of a segment that stays active only the log: after a crash its indexes

@@ -164,9 +164,11 @@ impl LogWriter {
         // checkpoint may already have the end of a flushed log. Once a segment begins there, a recovery trusts the
         // indexes of this one, and retention goes by its time index.
         let is_flushed_first = {
-            let state = log.state.lock();
-            state.segments.active.size > 0
-                && (state.durability == Durability::Ack || state.flushed.synced >= state.segments.log_end)
+            let mut state = log.state.lock();
+            let log_end = state.segments.log_end;
+            let is_flushed = state.durability == Durability::Ack || state.flushed.synced >= log_end;
+            state.flushed.rolls_at = (!is_flushed).then_some(log_end);
+            is_flushed && state.segments.active.size > 0
         };
         if is_flushed_first {
             log.state.lock().segments.active.close(directory)?;

@@ -157,6 +157,7 @@ impl<'a> LogLoader<'a> {
                 recovery_point: durable.max(log_start),
                 synced: durable,
                 unflushed_indexes,
+                rolls_at: None,
                 directory_dirty: !open.clean,
                 last_flush_ms: open.clock.wall_ms(),
             },
