@@ -335,7 +335,7 @@ async fn what_waits_and_what_is_in_force_survive_a_restart() {
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// A4: a timestamp in microseconds keeps its segment for ever, and that is reported.
+/// A timestamp in microseconds keeps its segment for ever, and that is reported.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_timestamp_in_the_future_is_reported_with_partition_segment_and_value() {
     let mut scene = Scene::new().await;
@@ -359,7 +359,7 @@ async fn a_timestamp_in_the_future_is_reported_with_partition_segment_and_value(
     assert_eq!(scene.log_start("t", 0).await, 0);
 }
 
-/// A1: a quiet topic keeps its promise.
+/// A quiet topic keeps its promise.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_segment_is_rolled_and_expires_without_another_record() {
     let mut scene = Scene::new().await;
@@ -375,7 +375,7 @@ async fn an_idle_segment_is_rolled_and_expires_without_another_record() {
     assert_eq!(scene.log_start("t", 0).await, 10);
 }
 
-/// B14: purge by lowering, then the key removed: the default is in force again.
+/// A lowering purges the topic. Once the key is removed, the default is in force again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removed_override_brings_the_default_back() {
     let mut scene = Scene::new().await;

@@ -48,7 +48,7 @@ async fn ten_minutes(scene: &Scene) {
     }
 }
 
-/// B9: the wall clock jumps by 400 days; nothing goes until a user confirms it.
+/// The wall clock jumps by 400 days; nothing goes until a user confirms it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clock_jump_holds_deletion_and_is_no_way_around_the_guard() {
     let mut scene = Scene::new().await;
@@ -83,7 +83,7 @@ async fn a_clock_jump_holds_deletion_and_is_no_way_around_the_guard() {
     assert!(!metrics.contains(HELD), "{metrics}");
 }
 
-/// B9 at start: a node that boots with a wrong clock deletes nothing and forgets no reader.
+/// A node that boots with a wrong clock deletes nothing and forgets no reader.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_engine_that_starts_far_in_the_future_deletes_nothing_until_an_operator_confirms() {
     let mut scene = Scene::with(|config| config.check_interval = Duration::from_secs(300)).await;

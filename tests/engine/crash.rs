@@ -130,7 +130,7 @@ fn a_topic_whose_creation_is_cut_short_is_whole_or_not_there() {
     }
 }
 
-/// E11, at every step of a deletion.
+/// The engine is killed at every step of a deletion.
 #[test]
 fn a_topic_whose_deletion_is_cut_short_is_whole_or_gone() {
     let (_home, mut engine) = start("crash-delete");

@@ -95,7 +95,7 @@ async fn a_volume_without_space_refuses_records_and_takes_them_again() {
     assert_eq!(offset, 100);
 }
 
-/// F8: the mount turns read-only under a running engine and comes back.
+/// The mount turns read-only under a running engine and comes back.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_read_only_volume_is_seen_and_recovers_without_a_lost_record() {
     let (files, read_only, platform) = breakable();
@@ -183,7 +183,7 @@ async fn the_leader_epoch_of_a_log_that_was_opened_anew_never_goes_back() {
     assert_eq!(announced(&mut scene.kafka).await, 1);
 }
 
-/// E9: a file was removed externally. It counts as deleted, and nothing else is touched.
+/// A file was removed externally. It counts as deleted, and nothing else is touched.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_missing_segment_counts_as_deleted() {
     let mut scene = Scene::new().await;
@@ -227,7 +227,7 @@ async fn a_log_directory_that_is_gone_is_seen_and_so_is_its_return() {
     assert_eq!(produce(&mut scene, "t").await.unwrap(), 10);
 }
 
-/// F1: a fresh volume as it is mounted: `lost+found` is accessible only to root.
+/// A fresh volume as it is mounted: `lost+found` is accessible only to root.
 #[test]
 fn a_fresh_volume_with_lost_and_found_is_taken() {
     start_beside_lost_and_found(tidemark(["engine"]));
@@ -282,7 +282,7 @@ fn start_beside_lost_and_found(program: Start) {
     }
 }
 
-/// F1: foreign things are left alone and not counted.
+/// Foreign things are left alone and not counted.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_not_ours_is_left_alone() {
     let mut scene = Scene::with(|config| {
@@ -314,7 +314,7 @@ async fn what_is_not_ours_is_left_alone() {
     }
 }
 
-/// A second engine on a directory reports who has it and goes; F15: a volume of another identity is
+/// A second engine on a directory reports who has it and goes. A volume of another identity is
 /// explained, not touched, and can be taken over.
 #[test]
 fn a_directory_in_use_and_one_of_another_identity_are_refused_in_words() {
@@ -511,7 +511,7 @@ mod needs_root {
         shows("Applied");
     }
 
-    /// F3: full to the last byte, killed, and no mark of a clean stop.
+    /// The volume is full to the last byte, and the killed engine has left no mark of a clean stop.
     #[test]
     #[ignore = "needs root, to mount a small volume"]
     fn an_engine_starts_on_a_full_disk_and_frees_it() {

@@ -301,7 +301,7 @@ async fn described_settings_carry_source_and_synonyms() {
     );
 }
 
-/// D12, D15: a fetch below the log start fails at once, with the log start; storage stays healthy.
+/// A fetch below the log start fails at once, with the log start; storage stays healthy.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_fetch_below_the_log_start_is_out_of_range_and_no_fault() {
     let mut scene = Scene::new().await;

@@ -204,7 +204,7 @@ async fn a_producer_whose_clock_is_a_little_ahead_is_not_reported() {
     assert!(!scene.metrics().await.contains("reason=\"future_timestamp\""));
 }
 
-/// C8: what a power loss leaves of the file with the topic id.
+/// A power loss has damaged the file with the topic id.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_empty_partition_metadata_is_written_anew() {
     for content in [&b""[..], &[0; 43]] {

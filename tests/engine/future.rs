@@ -1,4 +1,4 @@
-//! A6: timestamps of the future keep segments from expiring, and a setting lets retention pass over them.
+//! Timestamps of the future keep segments from expiring, and a setting lets retention pass over them.
 //! Turning it on takes records, so the guard checks every path through which it can come.
 use tidemark_core::contract::{OnLoss, Outcome, Verdict};
 use tidemark_protocol::client::ClientRecord;

@@ -4,8 +4,8 @@ use tidemark_protocol::client::ClientRecord;
 
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T, eventually};
 
-/// D1: refused with the numbers, nothing deleted, in by itself once the reader has caught up, deleted to
-/// exactly there.
+/// A lowering is blocked with its figures, and nothing is deleted. It goes in by itself once the reader has
+/// caught up, and deletes exactly up to the announced log start.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_reader_holds_a_lowering_back_until_it_has_caught_up() {
     let base = Desired::new().set("retention.ms", 30 * DAY);
@@ -75,7 +75,7 @@ async fn a_slow_reader_holds_a_lowering_back_until_it_has_caught_up() {
     assert_eq!(scene.pass().await.segments_deleted, 0);
 }
 
-/// D17: only the slow one is named. With more than ten, the message stays short and says how many more.
+/// Only the slow reader is named. With more than ten, the message stays short and says how many more.
 #[tokio::test(flavor = "multi_thread")]
 async fn readers_that_lose_nothing_are_not_named() {
     let mut scene = Scene::new().await;
@@ -112,7 +112,7 @@ async fn readers_that_lose_nothing_are_not_named() {
     assert_eq!(at_risk.count(), 15, "{listed:?}");
 }
 
-/// C5: one limit up, the other down, in one edit. Neither goes in; then both.
+/// One edit raises a limit and lowers the other. At first neither goes in; later both do.
 #[tokio::test(flavor = "multi_thread")]
 async fn two_limits_in_one_edit_go_in_together_or_not_at_all() {
     let mut scene = Scene::new().await;
@@ -143,7 +143,7 @@ async fn two_limits_in_one_edit_go_in_together_or_not_at_all() {
     assert_eq!(scene.log_start("t", 0).await, 70);
 }
 
-/// B10 and a removed key: from no limit to one is a lowering, the other way never is.
+/// A change from no limit to a limit is a lowering, also by a removed key. The reverse never is.
 #[tokio::test(flavor = "multi_thread")]
 async fn from_no_limit_to_a_number_is_a_lowering_and_raising_goes_in_at_once() {
     let mut scene = Scene::read_to("g", 5, &Desired::new()).await;
@@ -428,7 +428,7 @@ async fn allow_applies_and_reports_and_counts_what_is_given_up() {
     assert!(metrics.contains(more), "{metrics}");
 }
 
-/// B12: seconds typed into a field of milliseconds, with and without a reader.
+/// Seconds are typed into a field of milliseconds, with and without a reader.
 #[tokio::test(flavor = "multi_thread")]
 async fn without_any_reader_a_lowering_goes_in_and_says_so() {
     let mut scene = Scene::new().await;

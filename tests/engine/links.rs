@@ -1,4 +1,4 @@
-//! A10: a user who can make a link in a data directory has nothing written or deleted elsewhere.
+//! A user who can make a link in a data directory has nothing written or deleted elsewhere.
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,4 @@
-//! A whole log directory: its lock, its marker of a clean stop, one bad partition among good ones. The
-//! numbers are those of the scenarios in the log's tests.
+//! A whole log directory: its lock, its marker of a clean stop, one bad partition among good ones.
 use rustix::fs::{FlockOperation, fcntl_lock};
 use tidemark_protocol::client::{Client, ClientRecord};
 
@@ -27,7 +26,7 @@ fn create(engine: &Tidemark, topic: &str, partitions: i32) {
 }
 
 #[test]
-fn s065_a_directory_has_one_engine_at_a_time() {
+fn a_directory_has_one_engine_at_a_time() {
     let home = TempDir::new("one-at-a-time");
     let mut engine = Tidemark::engine(home.path(), &[]);
     assert!(refused(home.path()).contains("in use"));
@@ -39,7 +38,7 @@ fn s065_a_directory_has_one_engine_at_a_time() {
 
 /// Kafka's own lock is honoured, and taken: whichever came first, the other one does not start.
 #[test]
-fn s065_kafkas_lock_on_the_log_directory_is_honoured() {
+fn kafkas_lock_on_the_log_directory_is_honoured() {
     let home = TempDir::new("kafkas-lock");
     let mut engine = Tidemark::engine(home.path(), &[]);
     let path = engine.data().join("logs/.lock");
@@ -59,7 +58,7 @@ fn s065_kafkas_lock_on_the_log_directory_is_honoured() {
 }
 
 #[test]
-fn s066_a_partition_that_was_taken_away_leaves_no_mark_of_a_clean_stop() {
+fn a_partition_that_was_taken_away_leaves_no_mark_of_a_clean_stop() {
     let home = TempDir::new("taken-away");
     let mut engine = Tidemark::engine(home.path(), &[]);
     for topic in ["gone", "kept"] {
@@ -77,7 +76,7 @@ fn s066_a_partition_that_was_taken_away_leaves_no_mark_of_a_clean_stop() {
 }
 
 #[test]
-fn s068_the_mark_of_a_clean_stop_counts_once() {
+fn the_mark_of_a_clean_stop_counts_once() {
     let home = TempDir::new("counts-once");
     let mut engine = Tidemark::engine(home.path(), &[]);
     create(&engine, "t", 1);
@@ -97,7 +96,7 @@ fn s068_the_mark_of_a_clean_stop_counts_once() {
 
 /// Better than Kafka, which takes the whole directory offline: only the partition that cannot be read is.
 #[test]
-fn s123_a_partition_that_cannot_be_read_takes_no_other_with_it() {
+fn a_partition_that_cannot_be_read_takes_no_other_with_it() {
     let home = TempDir::new("unreadable");
     let mut engine = Tidemark::engine(home.path(), &[]);
     create(&engine, "t", 2);

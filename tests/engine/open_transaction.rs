@@ -51,7 +51,7 @@ pub fn leave_in_the_middle(data: &Path) {
     put(200, batch(200, 1_463, T - HOUR, Some(7)));
 }
 
-/// D4: lag is not the test. A reader that an open transaction holds back is not in the way of what it has
+/// Lag is not the test. A reader that an open transaction holds back is not in the way of what it has
 /// read, and where it is in the way, the message names what blocks it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reader_held_by_an_open_transaction_is_checked_by_its_position_and_distinguished() {

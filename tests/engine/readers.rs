@@ -39,7 +39,7 @@ async fn a_consumer_without_a_group_holds_a_lowering_back() {
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// D5: a commit on an earlier topic of the same name says nothing about this one.
+/// A commit on an earlier topic of the same name says nothing about this one.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_commit_on_an_earlier_topic_is_an_unknown_position() {
     let mut scene = Scene::new().await;
@@ -114,7 +114,7 @@ async fn a_required_group_without_a_commit_is_unknown_and_an_ignored_one_is_left
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// D9: a group that moved on blocks until a user leaves it out by name, never by its age.
+/// A group that moved on blocks until a user leaves it out by name, never by its age.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_commit_counts_until_it_is_ignored_by_name() {
     let mut scene = Scene::with(|config| {
@@ -142,7 +142,7 @@ async fn an_old_commit_counts_until_it_is_ignored_by_name() {
     assert_eq!(scene.log_start("t", 0).await, 60);
 }
 
-/// D20: positions are the committed ones. A consumer that still reads below what its own group has committed
+/// Positions are the committed ones. A consumer that still reads below what its own group has committed
 /// blocks nothing, and is observed in a metric when that goes wrong.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reader_below_its_own_commit_holds_nothing_back_and_shows() {

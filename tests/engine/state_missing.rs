@@ -77,7 +77,7 @@ async fn nothing_is_lowered(scene: &mut Scene, lower: &Desired) {
     );
 }
 
-/// A6: a lowering waits for a reader when the state store is lost, and with it the reader.
+/// A lowering waits for a reader when the state store is lost, and with it the reader.
 #[tokio::test(flavor = "multi_thread")]
 async fn without_its_state_store_an_engine_lowers_nothing_until_somebody_confirms() {
     for generations in [true, false] {

@@ -1,4 +1,4 @@
-//! Scenarios 96 to 107: appending and producers' state.
+//! Appending and producers' state.
 use tidemark_log::error::AppendError;
 use tidemark_log::record::batch;
 use tidemark_log::record::compression::Codec;
@@ -21,7 +21,7 @@ fn invalid_timestamp<T: std::fmt::Debug>(result: Result<T, AppendError>) {
 }
 
 #[test]
-fn s096_a_client_s_batch_begins_at_offset_zero() {
+fn a_client_s_batch_begins_at_offset_zero() {
     let bench = Bench::new(&[]);
     invalid_record(
         bench.append(
@@ -36,7 +36,7 @@ fn s096_a_client_s_batch_begins_at_offset_zero() {
 }
 
 #[test]
-fn s097_a_compacted_topic_takes_no_record_without_a_key() {
+fn a_compacted_topic_takes_no_record_without_a_key() {
     let bench = Bench::new(&[("cleanup.policy", "compact")]);
     for codec in [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let batch = Maker {
@@ -55,7 +55,7 @@ fn s097_a_compacted_topic_takes_no_record_without_a_key() {
 }
 
 #[test]
-fn s098_a_timestamp_may_lie_an_hour_ahead_and_no_more() {
+fn a_timestamp_may_lie_an_hour_ahead_and_no_more() {
     for codec in [Codec::None, Codec::Zstd] {
         let bench = Bench::new(&[]);
         let batch = |timestamp| {
@@ -71,7 +71,7 @@ fn s098_a_timestamp_may_lie_an_hour_ahead_and_no_more() {
 }
 
 #[test]
-fn s098_with_a_bound_on_the_past_old_records_are_refused() {
+fn with_a_bound_on_the_past_old_records_are_refused() {
     let bench = Bench::new(&[("message.timestamp.before.max.ms", "1000")]);
     for codec in [Codec::None, Codec::Lz4] {
         let batch = |timestamp| {
@@ -87,7 +87,7 @@ fn s098_with_a_bound_on_the_past_old_records_are_refused() {
 }
 
 #[test]
-fn s099_no_timestamp_is_accepted() {
+fn no_timestamp_is_accepted() {
     let bench = Bench::new(&[("message.timestamp.before.max.ms", "1000")]);
     bench.batches(1, -1);
     assert_eq!(bench.log().segments()[0].largest_timestamp, -1);
@@ -108,7 +108,7 @@ fn out_of_order<T: std::fmt::Debug>(result: Result<T, AppendError>) {
 }
 
 #[test]
-fn s103_a_repeated_batch_is_answered_and_not_written() {
+fn a_repeated_batch_is_answered_and_not_written() {
     let mut bench = Bench::new(&[]);
     bench.append(&from(1, 0, 0)).unwrap();
     let again = bench.append(&from(1, 0, 0)).unwrap();
@@ -128,7 +128,7 @@ fn s103_a_repeated_batch_is_answered_and_not_written() {
 }
 
 #[test]
-fn s104_only_the_last_five_batches_are_known() {
+fn only_the_last_five_batches_are_known() {
     let bench = Bench::new(&[]);
     for sequence in 0..6 {
         bench.append(&from(1, 0, sequence)).unwrap();
@@ -138,7 +138,7 @@ fn s104_only_the_last_five_batches_are_known() {
 }
 
 #[test]
-fn s105_a_producer_is_forgotten_exactly_when_its_time_is_over() {
+fn a_producer_is_forgotten_exactly_when_its_time_is_over() {
     let bench = Bench::new(&[]);
     bench.append(&from(1, 0, 0)).unwrap();
     assert_eq!(bench.log().expire_producers(NOW - 1), 0);
@@ -161,7 +161,7 @@ fn an_older_epoch_is_refused_and_a_newer_one_begins_at_zero() {
 }
 
 #[test]
-fn s106_a_damaged_snapshot_is_removed_and_the_state_replayed() {
+fn a_damaged_snapshot_is_removed_and_the_state_replayed() {
     for damage in [&b""[..], b"\0\x01\0\0\0\0\0\0\0\0", b"\0\x01"] {
         let mut bench = Bench::new(&[]);
         for sequence in 0..3 {
@@ -177,7 +177,7 @@ fn s106_a_damaged_snapshot_is_removed_and_the_state_replayed() {
 }
 
 #[test]
-fn s107_snapshots_that_belong_to_no_segment_are_removed() {
+fn snapshots_that_belong_to_no_segment_are_removed() {
     let mut bench = Bench::new(&[]);
     bench
         .batches(1, NOW)

@@ -1,5 +1,4 @@
-//! Real cases of kinds A, B, C, D, E and F that one partition can show; what needs a whole engine is tested
-//! there.
+//! Problems that users of Kafka have met and that one partition can show. The tier `engine` has the others.
 use std::sync::Arc;
 
 use crate::faulty_files::{Effect, Fault, FaultyFiles, Operation};
@@ -22,7 +21,7 @@ fn roomy(settings: &[(&str, &str)]) -> Bench {
 }
 
 #[test]
-fn a1_an_idle_topic_keeps_its_promise() {
+fn an_idle_topic_keeps_its_promise() {
     let bench = roomy(&[("retention.ms", "3600000"), ("segment.ms", "604800000")]);
     bench.batches(10, NOW - 3 * HOUR);
     let planned = bench.log().plan(NOW, &Rules::from(bench.resolved().as_ref()));
@@ -33,7 +32,7 @@ fn a1_an_idle_topic_keeps_its_promise() {
 }
 
 #[test]
-fn a2_a_segment_goes_with_its_newest_record() {
+fn a_segment_goes_with_its_newest_record() {
     let bench = roomy(&[("retention.ms", "3600000")]);
     let first = NOW - 110 * MINUTE;
     bench
@@ -47,7 +46,7 @@ fn a2_a_segment_goes_with_its_newest_record() {
 }
 
 #[test]
-fn a4_microseconds_block_and_are_named_and_a_bound_refuses_them() {
+fn microseconds_block_and_are_named_and_a_bound_refuses_them() {
     let bench = roomy(&[
         ("retention.ms", "172800000"),
         ("message.timestamp.after.max.ms", "9223372036854775807"),
@@ -89,7 +88,7 @@ fn future_proof() -> Bench {
 }
 
 #[test]
-fn a6_timestamps_of_the_future_can_be_ignored() {
+fn timestamps_of_the_future_can_be_ignored() {
     let future = NOW + FIVE_YEARS;
     for way in 0..3 {
         let mut mixed = future_proof();
@@ -120,7 +119,7 @@ fn a6_timestamps_of_the_future_can_be_ignored() {
 /// The time index does not show what came behind a timestamp of the future; what came there must not go with
 /// what came before.
 #[test]
-fn a6_what_was_written_behind_a_timestamp_of_the_future_is_kept() {
+fn what_was_written_behind_a_timestamp_of_the_future_is_kept() {
     for way in 0..3 {
         let mut bench = future_proof();
         bench.set(IGNORE_AHEAD, "60000");
@@ -141,7 +140,7 @@ fn a6_what_was_written_behind_a_timestamp_of_the_future_is_kept() {
 
 /// A clock that is half an hour ahead is no reason to ignore what it stamps, however narrow the bound.
 #[test]
-fn a6_clocks_that_differ_by_minutes_count() {
+fn clocks_that_differ_by_minutes_count() {
     let mut bench = future_proof();
     bench.set(IGNORE_AHEAD, "0");
     let ahead = NOW + HOUR / 2;
@@ -158,14 +157,14 @@ fn a6_clocks_that_differ_by_minutes_count() {
 }
 
 #[test]
-fn a9_a_very_short_limit_is_honoured() {
+fn a_very_short_limit_is_honoured() {
     let bench = roomy(&[("retention.ms", "1000")]);
     bench.batches(50, NOW - HOUR);
     assert_eq!(bench.after_run(), (50, vec![50], 1));
 }
 
 #[test]
-fn b1_seconds_are_taken_for_1970_and_the_reason_is_reported() {
+fn seconds_are_taken_for_1970_and_the_reason_is_reported() {
     let bench = roomy(&[]);
     bench.batches(100, 1_700_000_000).roll();
     let outcome = bench.run();
@@ -178,7 +177,7 @@ fn b1_seconds_are_taken_for_1970_and_the_reason_is_reported() {
 }
 
 #[test]
-fn b3_event_time_older_than_the_limit() {
+fn event_time_older_than_the_limit() {
     let bench = roomy(&[]);
     bench.batches(10, NOW - 10 * DAY).roll();
     let rules = |retention_ms| Rules {
@@ -191,7 +190,7 @@ fn b3_event_time_older_than_the_limit() {
 }
 
 #[test]
-fn b5_nothing_newer_goes_before_something_older_that_stays() {
+fn nothing_newer_goes_before_something_older_that_stays() {
     let bench = roomy(&[]);
     bench
         .batches(100, NOW - DAY)
@@ -204,14 +203,14 @@ fn b5_nothing_newer_goes_before_something_older_that_stays() {
 }
 
 #[test]
-fn b10_minus_one_is_no_limit() {
+fn minus_one_is_no_limit() {
     let bench = roomy(&[("retention.ms", "-1"), ("retention.bytes", "-1")]);
     bench.batches(100, NOW - 3650 * DAY).roll();
     assert_eq!(bench.after_run(), (0, vec![0, 100], 0));
 }
 
 #[test]
-fn b12_seconds_in_a_field_of_milliseconds() {
+fn seconds_in_a_field_of_milliseconds() {
     let bench = roomy(&[]);
     for day in (1..=10).rev() {
         bench.batches(100, NOW - day * DAY).roll();
@@ -225,7 +224,7 @@ fn b12_seconds_in_a_field_of_milliseconds() {
 }
 
 #[test]
-fn b14_a_purge_and_back() {
+fn a_purge_and_back() {
     let mut bench = roomy(&[]);
     bench.batches(300, NOW - HOUR).roll().batches(200, NOW - HOUR);
     bench.set("retention.ms", "1000");
@@ -236,7 +235,7 @@ fn b14_a_purge_and_back() {
 }
 
 #[test]
-fn c1_the_size_limit_is_one_partition_s() {
+fn the_size_limit_is_one_partition_s() {
     let settings = [("internal.segment.bytes", "4000"), ("retention.bytes", "12000")];
     let (grown, full) = (Bench::new(&settings), Bench::new(&settings));
     for bench in [&grown, &full] {
@@ -250,7 +249,7 @@ fn c1_the_size_limit_is_one_partition_s() {
 }
 
 #[test]
-fn c8_an_idle_segment_is_rolled_by_the_timer() {
+fn an_idle_segment_is_rolled_by_the_timer() {
     let bench = roomy(&[("segment.ms", "3600000"), ("retention.ms", "86400000")]);
     bench.clock.step_wall_ms(-2 * HOUR);
     bench.batches(9, NOW - 2 * HOUR);
@@ -264,7 +263,7 @@ fn c8_an_idle_segment_is_rolled_by_the_timer() {
 }
 
 #[test]
-fn d12_a_read_below_the_start_is_an_error_that_names_the_start() {
+fn a_read_below_the_start_is_an_error_that_names_the_start() {
     let bench = roomy(&[]);
     bench.batches(1000, NOW);
     bench.log().delete_records(600).unwrap();
@@ -276,7 +275,7 @@ fn d12_a_read_below_the_start_is_an_error_that_names_the_start() {
 }
 
 #[test]
-fn d15_a_read_straight_after_the_deletion_is_out_of_range_and_no_file_error() {
+fn a_read_straight_after_the_deletion_is_out_of_range_and_no_file_error() {
     let bench = roomy(&[("file.delete.delay.ms", "0")]);
     bench.batches(100, NOW - 8 * DAY).roll().batches(10, NOW);
     assert_eq!(bench.log().log_start(), 0);
@@ -291,7 +290,7 @@ fn d15_a_read_straight_after_the_deletion_is_out_of_range_and_no_file_error() {
 }
 
 #[test]
-fn e1_deleted_files_found_at_start_are_gone_after_it() {
+fn deleted_files_found_at_start_are_gone_after_it() {
     let mut bench = roomy(&[]);
     bench.batches(100, NOW).roll().batches(100, NOW);
     bench.log().close().unwrap();
@@ -311,7 +310,7 @@ fn e1_deleted_files_found_at_start_are_gone_after_it() {
 }
 
 #[test]
-fn e3_an_index_of_zeros_is_made_anew() {
+fn an_index_of_zeros_is_made_anew() {
     for clean in [false, true] {
         let mut bench = Bench::unopened(DiskFiles::shared(), &[("internal.segment.bytes", "1000000")]);
         let batches: Vec<Vec<u8>> = (2076..2176)
@@ -336,7 +335,7 @@ fn e3_an_index_of_zeros_is_made_anew() {
 }
 
 #[test]
-fn e3_an_index_of_zeros_of_a_closed_segment_is_found_out_by_the_first_read() {
+fn an_index_of_zeros_of_a_closed_segment_is_found_out_by_the_first_read() {
     let mut bench = Bench::new(&[("internal.segment.bytes", "20000")]);
     bench.batches(300, NOW);
     bench.log().close().unwrap();
@@ -370,7 +369,7 @@ fn one_fsync_serves_everyone_who_appended_before_it() {
 }
 
 #[test]
-fn e5_zeros_behind_the_last_batch_are_cut_and_a_checksum_of_zero_is_one() {
+fn zeros_behind_the_last_batch_are_cut_and_a_checksum_of_zero_is_one() {
     let mut bench = roomy(&[]);
     bench.batches(3, NOW);
     let path = bench.file("00000000000000000000.log");
@@ -437,7 +436,7 @@ fn checksum_zero(base_offset: i64) -> Vec<u8> {
 }
 
 #[test]
-fn e8_trimmed_records_do_not_come_back() {
+fn trimmed_records_do_not_come_back() {
     let mut bench = roomy(&[]);
     bench.batches(500, NOW);
     assert_eq!(bench.log().delete_records(250).unwrap(), 250);
@@ -447,7 +446,7 @@ fn e8_trimmed_records_do_not_come_back() {
 }
 
 #[test]
-fn e9_a_file_that_is_gone_counts_as_deleted() {
+fn a_file_that_is_gone_counts_as_deleted() {
     let bench = roomy(&[]);
     bench
         .batches(100, NOW - 8 * DAY)
@@ -463,7 +462,7 @@ fn e9_a_file_that_is_gone_counts_as_deleted() {
 }
 
 #[test]
-fn f1_what_is_not_ours_is_neither_read_nor_removed() {
+fn what_is_not_ours_is_neither_read_nor_removed() {
     let mut bench = roomy(&[]);
     bench.batches(3, NOW);
     bench.log().close().unwrap();
@@ -493,7 +492,7 @@ fn a_log_that_is_a_link_is_refused() {
 }
 
 #[test]
-fn f3_a_full_disk_at_an_unclean_start_can_be_freed() {
+fn a_full_disk_at_an_unclean_start_can_be_freed() {
     let files = FaultyFiles::new(DiskFiles::shared());
     let shared = Arc::new(files.clone());
     let mut bench = Bench::with(
@@ -525,7 +524,7 @@ fn f3_a_full_disk_at_an_unclean_start_can_be_freed() {
 }
 
 #[test]
-fn f3_where_everything_has_to_go_a_full_disk_keeps_the_active_segment_only() {
+fn where_everything_has_to_go_a_full_disk_keeps_the_active_segment_only() {
     let files = FaultyFiles::new(DiskFiles::shared());
     let bench = Bench::with(Arc::new(files.clone()), &[("retention.ms", "1000")]);
     bench.batches(15, NOW - HOUR);
@@ -536,7 +535,7 @@ fn f3_where_everything_has_to_go_a_full_disk_keeps_the_active_segment_only() {
 }
 
 #[test]
-fn f8_a_read_only_volume_refuses_appends_and_serves_reads() {
+fn a_read_only_volume_refuses_appends_and_serves_reads() {
     let files = FaultyFiles::new(DiskFiles::shared());
     let mut bench = Bench::with(Arc::new(files.clone()), &[]);
     bench.batches(7, NOW);
@@ -583,7 +582,7 @@ fn a_failed_fsync_poisons_the_partition_and_is_not_tried_again() {
 }
 
 #[test]
-fn s082_a_failed_fsync_of_a_snapshot_leaves_the_recovery_point() {
+fn a_failed_fsync_of_a_snapshot_leaves_the_recovery_point() {
     let files = FaultyFiles::new(DiskFiles::shared());
     let bench = Bench::with(Arc::new(files.clone()), &[]);
     bench.batches(11, NOW);

@@ -1,4 +1,4 @@
-//! Scenarios 57 to 69: files.
+//! Files.
 use crate::bench::*;
 
 fn expired(delay_ms: &str) -> Bench {
@@ -17,7 +17,7 @@ fn deleted(bench: &Bench) -> usize {
 }
 
 #[test]
-fn s057_files_are_renamed_now_and_unlinked_after_the_delay() {
+fn files_are_renamed_now_and_unlinked_after_the_delay() {
     let bench = expired("1000");
     assert!(
         (0..100)
@@ -40,7 +40,7 @@ fn s057_files_are_renamed_now_and_unlinked_after_the_delay() {
 }
 
 #[test]
-fn s058_a_stop_before_the_delay_is_finished_by_the_next_start() {
+fn a_stop_before_the_delay_is_finished_by_the_next_start() {
     let mut bench = expired("1000");
     bench.crash();
     assert_eq!(deleted(&bench), 0);
@@ -49,7 +49,7 @@ fn s058_a_stop_before_the_delay_is_finished_by_the_next_start() {
 }
 
 #[test]
-fn s059_without_a_delay_files_go_at_once() {
+fn without_a_delay_files_go_at_once() {
     let bench = expired("0");
     assert_eq!(deleted(&bench), 0);
     assert_eq!(bench.shape(), (100, vec![100]));
@@ -57,7 +57,7 @@ fn s059_without_a_delay_files_go_at_once() {
 }
 
 #[test]
-fn s060_s079_an_empty_segment_without_room_in_its_index_is_begun_anew_in_place() {
+fn an_empty_segment_without_room_in_its_index_is_begun_anew_in_place() {
     // Twelve bytes hold one entry of the time index, and that is the closing one: every append finds it full.
     let bench = Bench::new(&[("segment.index.bytes", "12")]);
     bench.batches(1, NOW);
@@ -68,7 +68,7 @@ fn s060_s079_an_empty_segment_without_room_in_its_index_is_begun_anew_in_place()
 }
 
 #[test]
-fn s062_indexes_without_their_log_are_removed() {
+fn indexes_without_their_log_are_removed() {
     let mut bench = Bench::new(&[]);
     bench.batches(3, NOW);
     for name in [
@@ -89,7 +89,7 @@ fn s062_indexes_without_their_log_are_removed() {
 }
 
 #[test]
-fn s069_four_files_a_segment_and_one_each_for_the_epochs_and_the_reserved_offsets() {
+fn four_files_a_segment_and_one_each_for_the_epochs_and_the_reserved_offsets() {
     let bench = Bench::new(&[("retention.bytes", "2000"), ("file.delete.delay.ms", "0")]);
     bench.batches(200, NOW);
     bench.run();

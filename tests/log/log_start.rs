@@ -1,4 +1,4 @@
-//! Scenarios 37 to 56: log start, DeleteRecords, checkpoints.
+//! Log start, DeleteRecords, checkpoints.
 use tidemark_log::delete::DeleteRecordsError;
 
 use crate::bench::*;
@@ -10,21 +10,21 @@ fn fifteen(settings: &[(&str, &str)]) -> Bench {
 }
 
 #[test]
-fn s037_a_start_inside_the_first_segment_deletes_nothing() {
+fn a_start_inside_the_first_segment_deletes_nothing() {
     let bench = fifteen(&[]);
     assert_eq!(bench.log().delete_records(1).unwrap(), 1);
     assert_eq!(bench.after_run(), (1, vec![0, 5, 10], 0));
 }
 
 #[test]
-fn s038_segments_wholly_below_the_start_go() {
+fn segments_wholly_below_the_start_go() {
     let bench = fifteen(&[]);
     bench.log().delete_records(6).unwrap();
     assert_eq!(bench.after_run(), (6, vec![5, 10], 1));
 }
 
 #[test]
-fn s039_the_active_segment_is_never_taken_by_the_start() {
+fn the_active_segment_is_never_taken_by_the_start() {
     let bench = fifteen(&[]);
     bench.log().delete_records(15).unwrap();
     assert_eq!(bench.after_run(), (15, vec![10], 2));
@@ -41,7 +41,7 @@ fn watermark_twelve() -> Bench {
 }
 
 #[test]
-fn s040_not_past_the_high_watermark() {
+fn no_deletion_goes_past_the_high_watermark() {
     let bench = watermark_twelve();
     let refused = bench.log().delete_records(13);
     assert!(
@@ -56,7 +56,7 @@ fn s040_not_past_the_high_watermark() {
 }
 
 #[test]
-fn s041_an_offset_below_the_start_succeeds_and_moves_nothing() {
+fn an_offset_below_the_start_succeeds_and_moves_nothing() {
     let bench = fifteen(&[]);
     bench.log().delete_records(6).unwrap();
     assert_eq!(bench.log().delete_records(3).unwrap(), 6);
@@ -64,14 +64,14 @@ fn s041_an_offset_below_the_start_succeeds_and_moves_nothing() {
 }
 
 #[test]
-fn s042_minus_one_is_the_high_watermark() {
+fn minus_one_is_the_high_watermark() {
     let bench = watermark_twelve();
     assert_eq!(bench.log().delete_records(-1).unwrap(), 12);
     assert_eq!(bench.log().log_start(), 12);
 }
 
 #[test]
-fn s043_a_compacted_topic_takes_no_deletion() {
+fn a_compacted_topic_takes_no_deletion() {
     let bench = Bench::new(&[("cleanup.policy", "compact")]);
     assert!(matches!(
         bench.log().delete_records(0),
@@ -90,7 +90,7 @@ fn keyed(bench: &Bench, count: i64, timestamp: i64) {
 }
 
 #[test]
-fn s044_compaction_alone_still_frees_what_lies_below_the_start() {
+fn compaction_alone_still_frees_what_lies_below_the_start() {
     let mut bench = Bench::new(&[("cleanup.policy", "compact,delete")]);
     keyed(&bench, 15, NOW);
     bench.log().delete_records(5).unwrap();
@@ -99,14 +99,14 @@ fn s044_compaction_alone_still_frees_what_lies_below_the_start() {
 }
 
 #[test]
-fn s045_compaction_alone_deletes_nothing_by_age() {
+fn compaction_alone_deletes_nothing_by_age() {
     let bench = Bench::new(&[("cleanup.policy", "compact"), ("retention.ms", "10000")]);
     keyed(&bench, 15, NOW - 20_000);
     assert_eq!(bench.after_run(), (0, vec![0, 5, 10], 0));
 }
 
 #[test]
-fn s046_both_policies_delete_by_size_and_by_age() {
+fn both_policies_delete_by_size_and_by_age() {
     let bench = Bench::new(&[
         ("cleanup.policy", "compact,delete"),
         ("retention.ms", "10000"),
@@ -117,7 +117,7 @@ fn s046_both_policies_delete_by_size_and_by_age() {
 }
 
 #[test]
-fn s047_no_policy_runs_the_start_offset_pass_only() {
+fn no_policy_runs_the_start_offset_pass_only() {
     let bench = Bench::new(&[("cleanup.policy", ""), ("retention.ms", "10000")]);
     bench.batches(15, NOW - 20_000);
     bench.log().delete_records(6).unwrap();
@@ -125,7 +125,7 @@ fn s047_no_policy_runs_the_start_offset_pass_only() {
 }
 
 #[test]
-fn s048_a_start_inside_a_batch_serves_the_whole_batch() {
+fn a_start_inside_a_batch_serves_the_whole_batch() {
     let bench = Bench::new(&[]);
     bench
         .append(&Maker::default().stamps(&[NOW; 10]).build())
@@ -137,7 +137,7 @@ fn s048_a_start_inside_a_batch_serves_the_whole_batch() {
 }
 
 #[test]
-fn s049_s050_a_start_is_checkpointed_only_while_no_file_name_implies_it() {
+fn a_start_is_checkpointed_only_while_no_file_name_implies_it() {
     let bench = Bench::new(&[("internal.segment.bytes", "1000")]);
     bench.batches(11, NOW).roll();
     for _ in 0..3 {
@@ -163,7 +163,7 @@ fn a_start_that_is_durable_already_is_never_checkpointed_lower() {
 }
 
 #[test]
-fn s051_an_acknowledged_deletion_survives_a_crash_better_than_in_kafka() {
+fn an_acknowledged_deletion_survives_a_crash_better_than_in_kafka() {
     // Kafka goes back to 0 here: its checkpoint of log starts is written once a minute.
     let mut bench = fifteen(&[]);
     bench.log().delete_records(6).unwrap();
@@ -173,7 +173,7 @@ fn s051_an_acknowledged_deletion_survives_a_crash_better_than_in_kafka() {
 }
 
 #[test]
-fn s052_a_checkpointed_start_survives_a_restart() {
+fn a_checkpointed_start_survives_a_restart() {
     let mut bench = fifteen(&[]);
     bench.log().delete_records(6).unwrap();
     bench.restart();
@@ -181,7 +181,7 @@ fn s052_a_checkpointed_start_survives_a_restart() {
 }
 
 #[test]
-fn s053_a_log_that_ends_below_its_start_begins_anew_there() {
+fn a_log_that_ends_below_its_start_begins_anew_there() {
     let mut bench = Bench::unopened(tidemark_log::fs::files::DiskFiles::shared(), &[]);
     bench.put_log(0, &[one(NOW)]);
     bench.starts.0.lock().insert(("t".to_owned(), 0), 4);
@@ -192,7 +192,7 @@ fn s053_a_log_that_ends_below_its_start_begins_anew_there() {
 }
 
 #[test]
-fn s054_without_a_checkpoint_the_first_file_name_is_the_start() {
+fn without_a_checkpoint_the_first_file_name_is_the_start() {
     let mut bench = Bench::unopened(tidemark_log::fs::files::DiskFiles::shared(), &[]);
     for base in 5..10 {
         let batch = Maker {
@@ -208,7 +208,7 @@ fn s054_without_a_checkpoint_the_first_file_name_is_the_start() {
 
 /// Kafka forgets them at a restart, and with them a transaction that is open.
 #[test]
-fn s055_producers_outlive_their_records_and_a_restart() {
+fn producers_outlive_their_records_and_a_restart() {
     let mut bench = Bench::new(&[]);
     let from = |id: i64| Maker::default().producer(id, 0, 0).stamps(&[NOW]).build();
     bench.append(&from(1)).unwrap();
@@ -222,7 +222,7 @@ fn s055_producers_outlive_their_records_and_a_restart() {
 }
 
 #[test]
-fn s056_a_policy_that_changes_to_delete_is_followed_by_the_next_run() {
+fn a_policy_that_changes_to_delete_is_followed_by_the_next_run() {
     let mut bench = Bench::new(&[("cleanup.policy", "compact"), ("retention.ms", "10000")]);
     keyed(&bench, 15, NOW - 20_000);
     assert_eq!(bench.after_run(), (0, vec![0, 5, 10], 0));

@@ -1,7 +1,4 @@
-//! The partition log checked against Kafka's rules: numbered scenarios, worked examples, a model, faults.
-//!
-//! The numbers are those of the scenario tables that the README of this folder lists, together with the ones
-//! that lie outside.
+//! The partition log checked against Kafka's rules: scenarios, worked examples, a model, faults.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

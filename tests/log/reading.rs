@@ -1,4 +1,4 @@
-//! Scenarios 83 to 95: reading, lookups by time.
+//! Reading, lookups by time.
 use tidemark_log::fs::files::DiskFiles;
 use tidemark_log::read::request::{ByteLimit, Isolation};
 use tidemark_log::read::timestamp_lookup::FoundOffset;
@@ -26,7 +26,7 @@ fn at(base_offset: i64, timestamps: &[i64]) -> Vec<u8> {
 }
 
 #[test]
-fn s083_the_end_is_empty_and_what_lies_outside_is_refused() {
+fn the_end_is_empty_and_what_lies_outside_is_refused() {
     let bench = opened(1024, &[at(1024, &[NOW])]);
     assert_eq!(bench.fetch(1025).unwrap(), Vec::<i64>::new());
     assert!(out_of_range(bench.fetch(0)));
@@ -35,7 +35,7 @@ fn s083_the_end_is_empty_and_what_lies_outside_is_refused() {
 }
 
 #[test]
-fn s084_an_offset_in_a_gap_finds_the_next_batch() {
+fn an_offset_in_a_gap_finds_the_next_batch() {
     let batches: Vec<Vec<u8>> = (0..20).map(|n| at(50 + 7 * n, &[NOW])).collect();
     let bench = opened(50, &batches);
     assert_eq!(bench.fetch(51).unwrap()[0], 57);
@@ -44,7 +44,7 @@ fn s084_an_offset_in_a_gap_finds_the_next_batch() {
 }
 
 #[test]
-fn s085_a_gap_at_the_end_of_a_segment_leads_to_the_next_one() {
+fn a_gap_at_the_end_of_a_segment_leads_to_the_next_one() {
     let mut bench = Bench::unopened(DiskFiles::shared(), &[]);
     bench.put_log(0, &[at(0, &[NOW])]);
     bench.put_log(10, &[at(12, &[NOW])]);
@@ -55,7 +55,7 @@ fn s085_a_gap_at_the_end_of_a_segment_leads_to_the_next_one() {
 }
 
 #[test]
-fn s086_a_compressed_batch_is_returned_whole() {
+fn a_compressed_batch_is_returned_whole() {
     let bench = Bench::new(&[]);
     for _ in 0..2 {
         let batch = Maker {
@@ -69,13 +69,13 @@ fn s086_a_compressed_batch_is_returned_whole() {
 }
 
 #[test]
-fn s087_a_read_says_the_base_offset_of_its_first_batch() {
+fn a_read_says_the_base_offset_of_its_first_batch() {
     let bench = opened(50, &[at(50, &[NOW; 4])]);
     assert_eq!(bench.log().read(52, whole(1000), ALL).unwrap().base_offset, 50);
 }
 
 #[test]
-fn s088_at_least_one_batch_or_nothing() {
+fn at_least_one_batch_or_nothing() {
     let bench = Bench::new(&[]);
     bench.batches(3, NOW);
     let read = |max_bytes, at_least_one| {
@@ -95,7 +95,7 @@ fn s088_at_least_one_batch_or_nothing() {
 }
 
 #[test]
-fn s089_above_the_high_watermark_a_read_is_empty() {
+fn above_the_high_watermark_a_read_is_empty() {
     let bench = Bench::lagging(&[("internal.segment.bytes", "100000")]);
     bench.hidden(4, NOW);
     bench.log().commit(4).unwrap();
@@ -119,7 +119,7 @@ fn max_timestamp(bench: &Bench) -> Option<(i64, i64)> {
 }
 
 #[test]
-fn s090_s091_the_largest_timestamp_is_found_and_nothing_in_an_empty_log() {
+fn the_largest_timestamp_is_found_and_nothing_in_an_empty_log() {
     for settings in [&[][..], &[("internal.segment.bytes", "200")][..]] {
         let bench = Bench::new(settings);
         assert_eq!(max_timestamp(&bench), None);
@@ -131,7 +131,7 @@ fn s090_s091_the_largest_timestamp_is_found_and_nothing_in_an_empty_log() {
 }
 
 #[test]
-fn s090_the_record_inside_a_batch_is_named_and_the_first_one_on_ties() {
+fn the_record_inside_a_batch_is_named_and_the_first_one_on_ties() {
     let bench = Bench::new(&[]);
     for codec in [Codec::None, Codec::Zstd] {
         let batch = Maker {
@@ -158,7 +158,7 @@ fn invalid_timestamps_alone_have_no_largest() {
 }
 
 #[test]
-fn s092_earliest_and_latest() {
+fn earliest_and_latest() {
     let bench = Bench::new(&[]);
     bench.batches(20, NOW);
     bench.log().delete_records(3).unwrap();
@@ -172,7 +172,7 @@ fn lookup(bench: &Bench, timestamp: i64) -> Option<(i64, i64)> {
 }
 
 #[test]
-fn s093_by_timestamp() {
+fn offsets_are_found_by_timestamp() {
     let timestamps: Vec<i64> = (40..50).map(|offset| 10 * offset).collect();
     for batches in [
         vec![at(40, &timestamps)],
@@ -220,7 +220,7 @@ fn by_timestamp_not_below_the_log_start() {
 }
 
 #[test]
-fn s094_what_lies_above_the_high_watermark_is_not_found() {
+fn what_lies_above_the_high_watermark_is_not_found() {
     let bench = Bench::lagging(&[]);
     bench.hidden(15, NOW);
     bench.log().commit(15).unwrap();

@@ -1,4 +1,4 @@
-//! Scenarios 108 to 122: starting after a clean and after an unclean stop.
+//! Starting after a clean and after an unclean stop.
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
@@ -57,7 +57,7 @@ fn readable(bench: &Bench) -> (Vec<i64>, Vec<(i64, i64)>) {
 }
 
 #[test]
-fn s108_a_clean_start_reads_no_segment_from_end_to_end() {
+fn a_clean_start_reads_no_segment_from_end_to_end() {
     let mut bench = hundred();
     bench.log().close().unwrap();
     let files = FaultyFiles::new(DiskFiles::shared());
@@ -92,7 +92,7 @@ fn s108_a_clean_start_reads_no_segment_from_end_to_end() {
 }
 
 #[test]
-fn s109_recovery_never_moves_the_recovery_point_and_a_flush_does() {
+fn recovery_never_moves_the_recovery_point_and_a_flush_does() {
     let mut bench = hundred();
     let before = bench.all_offsets();
     bench.open(false, 10).unwrap();
@@ -142,7 +142,7 @@ fn the_highest_leader_epoch_outlives_its_records() {
 }
 
 #[test]
-fn s110_garbage_behind_the_last_batch_is_cut() {
+fn garbage_behind_the_last_batch_is_cut() {
     for garbage in [
         &[0xa5; 7][..],
         &[0xa5; 500],
@@ -167,7 +167,7 @@ fn s110_garbage_behind_the_last_batch_is_cut() {
 }
 
 #[test]
-fn s111_damage_in_a_closed_segment_costs_nothing_but_itself() {
+fn damage_in_a_closed_segment_costs_nothing_but_itself() {
     // Kafka cuts segment 5 at the damage and drops segment 10, intact as it is.
     let mut bench = Bench::new(&[]);
     bench.batches(15, NOW);
@@ -190,7 +190,7 @@ fn s111_damage_in_a_closed_segment_costs_nothing_but_itself() {
 }
 
 #[test]
-fn s111_damage_at_the_end_of_a_closed_segment_reaches_to_the_next_one() {
+fn damage_at_the_end_of_a_closed_segment_reaches_to_the_next_one() {
     let mut bench = Bench::lagging(&[]);
     bench.batches(15, NOW);
     flip(&bench, 5, 4);
@@ -225,7 +225,7 @@ fn damage_is_known_again_after_a_clean_restart_and_forgotten_with_its_segment() 
 }
 
 #[test]
-fn s112_below_the_recovery_point_nothing_is_read_again() {
+fn below_the_recovery_point_nothing_is_read_again() {
     let mut bench = Bench::new(&[]);
     bench.batches(15, NOW);
     flip(&bench, 5, 2);
@@ -238,7 +238,7 @@ fn s112_below_the_recovery_point_nothing_is_read_again() {
 }
 
 #[test]
-fn s113_after_a_clean_stop_neither() {
+fn after_a_clean_stop_nothing_is_read_again() {
     let mut bench = Bench::new(&[]);
     bench.batches(15, NOW);
     bench.log().close().unwrap();
@@ -296,7 +296,7 @@ fn damage_below_the_recovery_point_of_the_active_segment_is_kept_and_above_it_cu
 }
 
 #[test]
-fn s114_missing_indexes_are_made_anew_for_every_segment() {
+fn missing_indexes_are_made_anew_for_every_segment() {
     for clean in [true, false] {
         let mut bench = Bench::new(&[("index.interval.bytes", "0")]);
         for n in 0..40 {
@@ -322,7 +322,7 @@ fn s114_missing_indexes_are_made_anew_for_every_segment() {
 }
 
 #[test]
-fn s115_indexes_full_of_blanks_are_made_anew() {
+fn indexes_full_of_blanks_are_made_anew() {
     let mut bench = Bench::new(&[("index.interval.bytes", "0")]);
     bench.batches(40, NOW);
     bench.log().close().unwrap();
@@ -356,7 +356,7 @@ fn wrong_indexes_are_found_out_by_reading_and_mended() {
 }
 
 #[test]
-fn s116_a_damaged_early_segment_takes_nothing_of_the_later_ones_with_it() {
+fn a_damaged_early_segment_takes_nothing_of_the_later_ones_with_it() {
     // Kafka deletes everything here and starts empty at 4.
     let mut bench = Bench::new(&[("internal.segment.bytes", "100")]);
     bench.batches(10, NOW);
@@ -372,7 +372,7 @@ fn s116_a_damaged_early_segment_takes_nothing_of_the_later_ones_with_it() {
 }
 
 #[test]
-fn s117_unfinished_replacements_are_removed() {
+fn unfinished_replacements_are_removed() {
     let mut bench = Bench::new(&[]);
     bench.batches(15, NOW);
     bench.log().close().unwrap();
@@ -389,7 +389,7 @@ fn s117_unfinished_replacements_are_removed() {
 }
 
 #[test]
-fn s118_a_replacement_behind_an_unfinished_one_is_void() {
+fn a_replacement_behind_an_unfinished_one_is_void() {
     let mut bench = Bench::new(&[]);
     bench.batches(15, NOW);
     bench.log().close().unwrap();
@@ -406,7 +406,7 @@ fn s118_a_replacement_behind_an_unfinished_one_is_void() {
 }
 
 #[test]
-fn s119_a_complete_replacement_is_put_in_place() {
+fn a_complete_replacement_is_put_in_place() {
     let mut bench = Bench::new(&[]);
     bench.batches(15, NOW);
     bench.log().close().unwrap();
@@ -422,7 +422,7 @@ fn s119_a_complete_replacement_is_put_in_place() {
 }
 
 #[test]
-fn s120_an_index_whose_log_is_in_place_already_follows_it() {
+fn an_index_whose_log_is_in_place_already_follows_it() {
     let mut bench = Bench::new(&[("index.interval.bytes", "0")]);
     bench.batches(15, NOW);
     bench.log().close().unwrap();
@@ -435,7 +435,7 @@ fn s120_an_index_whose_log_is_in_place_already_follows_it() {
 }
 
 #[test]
-fn s121_leader_epochs_are_put_together_again_from_the_batches() {
+fn leader_epochs_are_put_together_again_from_the_batches() {
     for checkpoint in ["0\n1\n1 0\n", "", "nonsense"] {
         let mut bench = Bench::unopened(DiskFiles::shared(), &[]);
         let stored = |base_offset, leader_epoch| {
@@ -456,7 +456,7 @@ fn s121_leader_epochs_are_put_together_again_from_the_batches() {
 }
 
 #[test]
-fn s122_a_preallocated_segment_is_trimmed_by_a_close_and_cut_after_a_crash() {
+fn a_preallocated_segment_is_trimmed_by_a_close_and_cut_after_a_crash() {
     let settings = [("preallocate", "true"), ("internal.segment.bytes", "10000")];
     let mut bench = Bench::new(&settings);
     bench.batches(3, NOW);

@@ -1,4 +1,4 @@
-//! Scenarios 70 to 82: rolling.
+//! Rolling.
 use tidemark_log::error::AppendError;
 
 use crate::bench::*;
@@ -7,7 +7,7 @@ use crate::bench::*;
 const LARGE: (&str, &str) = ("internal.segment.bytes", "1000000");
 
 #[test]
-fn s070_an_exact_fill_is_allowed() {
+fn an_exact_fill_is_allowed() {
     let bench = Bench::new(&[]);
     bench.batches(5, NOW);
     assert_eq!((bench.bases(), bench.log().size_bytes()), (vec![0], 500));
@@ -16,7 +16,7 @@ fn s070_an_exact_fill_is_allowed() {
 }
 
 #[test]
-fn s071_a_batch_larger_than_a_segment_is_refused_and_an_equal_one_taken() {
+fn a_batch_larger_than_a_segment_is_refused_and_an_equal_one_taken() {
     let bench = Bench::new(&[]);
     let refused = bench.append(&sized(NOW, 501));
     assert!(
@@ -32,7 +32,7 @@ fn s071_a_batch_larger_than_a_segment_is_refused_and_an_equal_one_taken() {
 }
 
 #[test]
-fn s072_without_timestamps_the_age_of_the_open_segment_counts() {
+fn without_timestamps_the_age_of_the_open_segment_counts() {
     let bench = Bench::new(&[LARGE, ("segment.ms", "3600000")]);
     bench.clock.advance_ms(HOUR + 1);
     bench.batches(1, -1);
@@ -42,7 +42,7 @@ fn s072_without_timestamps_the_age_of_the_open_segment_counts() {
 }
 
 #[test]
-fn s073_with_timestamps_the_clock_plays_no_part() {
+fn with_timestamps_the_clock_plays_no_part() {
     let bench = Bench::new(&[LARGE, ("segment.ms", "3600000")]);
     bench.batches(1, NOW);
     bench.clock.advance_ms(5 * HOUR);
@@ -51,7 +51,7 @@ fn s073_with_timestamps_the_clock_plays_no_part() {
 }
 
 #[test]
-fn s074_the_incoming_timestamp_is_compared_with_the_first_strictly() {
+fn the_incoming_timestamp_is_compared_with_the_first_strictly() {
     let bench = Bench::new(&[LARGE, ("segment.ms", "3600000")]);
     bench.clock.advance_ms(5 * HOUR);
     bench.batches(1, NOW).batches(1, NOW + HOUR);
@@ -61,7 +61,7 @@ fn s074_the_incoming_timestamp_is_compared_with_the_first_strictly() {
 }
 
 #[test]
-fn s074_the_first_timestamp_is_read_again_after_a_restart() {
+fn the_first_timestamp_is_read_again_after_a_restart() {
     let mut bench = Bench::new(&[LARGE, ("segment.ms", "3600000")]);
     bench.batches(1, NOW).batches(1, NOW - 10 * HOUR);
     bench.restart();
@@ -73,7 +73,7 @@ fn s074_the_first_timestamp_is_read_again_after_a_restart() {
 }
 
 #[test]
-fn s075_a_first_batch_without_timestamp_leaves_it_to_the_clock() {
+fn a_first_batch_without_timestamp_leaves_it_to_the_clock() {
     let bench = Bench::new(&[
         LARGE,
         ("segment.ms", "3600000"),
@@ -84,7 +84,7 @@ fn s075_a_first_batch_without_timestamp_leaves_it_to_the_clock() {
 }
 
 #[test]
-fn s076_an_empty_record_set_is_refused_and_rolls_nothing() {
+fn an_empty_record_set_is_refused_and_rolls_nothing() {
     let bench = Bench::new(&[LARGE, ("segment.ms", "1")]);
     bench.batches(1, -1);
     bench.clock.advance_ms(DAY);
@@ -96,7 +96,7 @@ fn s076_an_empty_record_set_is_refused_and_rolls_nothing() {
 }
 
 #[test]
-fn s077_jitter_is_taken_off_the_age() {
+fn jitter_is_taken_off_the_age() {
     let rolls_after_minutes = || {
         let bench = Bench::new(&[LARGE, ("segment.ms", "3600000"), ("segment.jitter.ms", "1200000")]);
         bench.clock.advance_ms(HOUR + 1);
@@ -110,7 +110,7 @@ fn s077_jitter_is_taken_off_the_age() {
 }
 
 #[test]
-fn s078_an_offset_too_far_from_the_base_begins_a_new_segment() {
+fn an_offset_too_far_from_the_base_begins_a_new_segment() {
     let mut bench = Bench::unopened(tidemark_log::fs::files::DiskFiles::shared(), &[]);
     let last_possible = i64::from(i32::MAX);
     let far = Maker {
@@ -125,7 +125,7 @@ fn s078_an_offset_too_far_from_the_base_begins_a_new_segment() {
 }
 
 #[test]
-fn s081_a_closed_log_takes_no_append() {
+fn a_closed_log_takes_no_append() {
     let bench = Bench::new(&[]);
     bench.batches(1, NOW);
     bench.log().close().unwrap();
@@ -197,9 +197,9 @@ fn a_duplicate_can_leave_an_empty_segment_behind_as_in_kafka() {
     assert_eq!((bench.bases(), bench.log().log_end()), (vec![0, 2], 2));
 }
 
-/// C9: a second is a second, not the minute that others make of it.
+/// A second is a second, not the minute that others make of it.
 #[test]
-fn c9_a_very_short_segment_ms_is_honoured_and_not_clamped() {
+fn a_very_short_segment_ms_is_honoured_and_not_clamped() {
     let bench = Bench::new(&[LARGE, ("segment.ms", "1000")]);
     assert_eq!(bench.log().settings().segment_ms, 1_000);
     bench.batches(1, NOW).batches(1, NOW + 1_000);

@@ -1,4 +1,4 @@
-//! Scenarios 19 to 36: the high-watermark guard and size retention.
+//! The high-watermark guard and size retention.
 use tidemark_core::retention::{PassView, Rules};
 use tidemark_log::delete::DeleteRecordsError;
 
@@ -33,32 +33,32 @@ fn planned(high_watermark: i64) -> (i64, usize) {
 }
 
 #[test]
-fn s019_nothing_goes_before_the_high_watermark_is_known() {
+fn nothing_goes_before_the_high_watermark_is_known() {
     assert_eq!(planned(0), (0, 0));
 }
 
 #[test]
-fn s020_segments_below_the_high_watermark_go() {
+fn segments_below_the_high_watermark_go() {
     assert_eq!(planned(25), (25, 5));
 }
 
 #[test]
-fn s021_a_segment_that_the_high_watermark_cuts_through_stays() {
+fn a_segment_that_the_high_watermark_cuts_through_stays() {
     assert_eq!(planned(27), (25, 5));
 }
 
 #[test]
-fn s022_the_active_segment_stays_while_one_record_is_above() {
+fn the_active_segment_stays_while_one_record_is_above() {
     assert_eq!(guarded(99).after_run(), (95, vec![95], 19));
 }
 
 #[test]
-fn s023_everything_below_the_high_watermark_goes_the_active_segment_too() {
+fn everything_below_the_high_watermark_goes_the_active_segment_too() {
     assert_eq!(guarded(100).after_run(), (100, vec![100], 20));
 }
 
 #[test]
-fn s024_the_start_cannot_be_raised_past_the_high_watermark() {
+fn the_start_cannot_be_raised_past_the_high_watermark() {
     let bench = guarded(96);
     let refused = bench.log().delete_records(97);
     assert!(
@@ -75,41 +75,41 @@ fn sized_log(limit: &str, batches: i64) -> Bench {
 }
 
 #[test]
-fn s025_what_remains_may_equal_the_limit() {
+fn what_remains_may_equal_the_limit() {
     let bench = sized_log("1000", 15);
     assert_eq!(bench.after_run(), (5, vec![5, 10], 1));
     assert_eq!(bench.log().size_bytes(), 1000);
 }
 
 #[test]
-fn s026_a_total_equal_to_the_limit_stays() {
+fn a_total_equal_to_the_limit_stays() {
     assert_eq!(sized_log("1500", 15).after_run(), (0, vec![0, 5, 10], 0));
 }
 
 #[test]
-fn s027_a_total_below_the_limit_stays() {
+fn a_total_below_the_limit_stays() {
     assert_eq!(sized_log("1501", 15).after_run(), (0, vec![0, 5, 10], 0));
 }
 
 #[test]
-fn s028_one_byte_less_than_a_segment_keeps_that_segment() {
+fn one_byte_less_than_a_segment_keeps_that_segment() {
     let bench = sized_log("999", 15);
     assert_eq!(bench.after_run(), (5, vec![5, 10], 1));
     assert_eq!(bench.log().size_bytes(), 1000);
 }
 
 #[test]
-fn s029_a_limit_of_one_byte_keeps_the_active_segment() {
+fn a_limit_of_one_byte_keeps_the_active_segment() {
     assert_eq!(sized_log("1", 15).after_run(), (10, vec![10], 2));
 }
 
 #[test]
-fn s030_a_limit_of_zero_takes_the_active_segment_too() {
+fn a_limit_of_zero_takes_the_active_segment_too() {
     assert_eq!(sized_log("0", 15).after_run(), (15, vec![15], 3));
 }
 
 #[test]
-fn s031_after_the_delay_only_the_snapshot_of_the_empty_segment_remains() {
+fn after_the_delay_only_the_snapshot_of_the_empty_segment_remains() {
     let bench = Bench::new(&[("retention.bytes", "0"), ("file.delete.delay.ms", "1000")]);
     bench
         .batches(1, NOW)
@@ -131,14 +131,14 @@ fn s031_after_the_delay_only_the_snapshot_of_the_empty_segment_remains() {
 }
 
 #[test]
-fn s032_a_half_full_active_segment_counts_with_its_bytes() {
+fn a_half_full_active_segment_counts_with_its_bytes() {
     let bench = sized_log("700", 12);
     assert_eq!(bench.after_run(), (5, vec![5, 10], 1));
     assert_eq!(bench.log().size_bytes(), 700);
 }
 
 #[test]
-fn s033_two_hundred_batches_shrink_to_six_segments() {
+fn two_hundred_batches_shrink_to_six_segments() {
     let bench = Bench::new(&[("internal.segment.bytes", "1000"), ("retention.bytes", "5010")]);
     bench.batches(200, NOW);
     bench.run();
@@ -146,21 +146,21 @@ fn s033_two_hundred_batches_shrink_to_six_segments() {
 }
 
 #[test]
-fn s034_a_limit_below_the_segment_size_keeps_a_single_segment() {
+fn a_limit_below_the_segment_size_keeps_a_single_segment() {
     let bench = sized_log("300", 5);
     assert_eq!(bench.after_run(), (0, vec![0], 0));
     assert_eq!(bench.log().size_bytes(), 500);
 }
 
 #[test]
-fn s035_the_size_pass_and_then_the_time_pass() {
+fn the_size_pass_and_then_the_time_pass() {
     let bench = Bench::new(&[("retention.bytes", "1000"), ("retention.ms", "10000")]);
     bench.batches(5, NOW).batches(5, NOW - 20_000).batches(5, NOW);
     assert_eq!(bench.after_run(), (10, vec![10], 2));
 }
 
 #[test]
-fn s036_three_full_segments_and_a_half_over_a_cap_of_two() {
+fn three_full_segments_and_a_half_over_a_cap_of_two() {
     // One to a mebibyte, instead of one to a gibibyte: the arithmetic is the same and the planner's own test
     // has the large one.
     let bench = Bench::new(&[

@@ -1,4 +1,4 @@
-//! C8: files in a partition's directory that were not written in order.
+//! Files in a partition's directory that were not written in order.
 use std::sync::Arc;
 
 use crate::faulty_files::{FaultyFiles, Operation};

@@ -1,4 +1,4 @@
-//! Scenarios 1 to 18: time retention.
+//! Time retention.
 use tidemark_core::retention::{DeletionReason, FutureTime};
 use tidemark_log::record::batch::BatchHeader;
 
@@ -7,7 +7,7 @@ use crate::bench::*;
 const R: (&str, &str) = ("retention.ms", "10000");
 
 #[test]
-fn s001_everything_expired_rolls_and_deletes_the_active_segment_too() {
+fn everything_expired_rolls_and_deletes_the_active_segment_too() {
     let bench = Bench::new(&[R]);
     bench.batches(15, NOW - 20_000);
     assert_eq!(bench.bases(), [0, 5, 10]);
@@ -17,7 +17,7 @@ fn s001_everything_expired_rolls_and_deletes_the_active_segment_too() {
 }
 
 #[test]
-fn s002_an_age_equal_to_the_limit_stays_one_millisecond_more_goes() {
+fn an_age_equal_to_the_limit_stays_one_millisecond_more_goes() {
     let bench = Bench::new(&[R]);
     bench.batches(1, NOW - 10_000);
     assert_eq!(bench.after_run(), (0, vec![0], 0));
@@ -26,14 +26,14 @@ fn s002_an_age_equal_to_the_limit_stays_one_millisecond_more_goes() {
 }
 
 #[test]
-fn s003_one_young_record_keeps_its_whole_segment() {
+fn one_young_record_keeps_its_whole_segment() {
     let bench = Bench::new(&[R]);
     bench.batches(14, NOW - 20_000).batches(1, NOW);
     assert_eq!(bench.after_run(), (10, vec![10], 2));
 }
 
 #[test]
-fn s004_a_young_first_segment_keeps_the_old_one_behind_it() {
+fn a_young_first_segment_keeps_the_old_one_behind_it() {
     let bench = Bench::new(&[R]);
     bench.batches(5, NOW).batches(5, NOW - 20_000).batches(5, NOW);
     assert_eq!(bench.after_run(), (0, vec![0, 5, 10], 0));
@@ -41,7 +41,7 @@ fn s004_a_young_first_segment_keeps_the_old_one_behind_it() {
 }
 
 #[test]
-fn s005_a_future_timestamp_blocks_and_is_reported() {
+fn a_future_timestamp_blocks_and_is_reported() {
     let bench = Bench::new(&[R]);
     bench.batches(5, NOW + HOUR).batches(10, NOW - 20_000);
     let outcome = bench.run();
@@ -52,7 +52,7 @@ fn s005_a_future_timestamp_blocks_and_is_reported() {
 }
 
 #[test]
-fn s006_without_timestamps_the_modification_time_counts() {
+fn without_timestamps_the_modification_time_counts() {
     let bench = Bench::new(&[R]);
     for age in [20_000, 5_000, 0] {
         bench.clock.step_wall_ms(-age);
@@ -63,7 +63,7 @@ fn s006_without_timestamps_the_modification_time_counts() {
 }
 
 #[test]
-fn s006_the_modification_time_is_the_file_s_after_a_restart() {
+fn the_modification_time_is_the_file_s_after_a_restart() {
     let mut bench = Bench::new(&[R]);
     bench.batches(15, -1);
     bench.log().close().unwrap();
@@ -75,14 +75,14 @@ fn s006_the_modification_time_is_the_file_s_after_a_restart() {
 }
 
 #[test]
-fn s007_zero_is_a_real_timestamp() {
+fn zero_is_a_real_timestamp() {
     let bench = Bench::new(&[("retention.ms", "604800000")]);
     bench.batches(15, 0);
     assert_eq!(bench.after_run(), (15, vec![15], 3));
 }
 
 #[test]
-fn s008_a_limit_of_zero_deletes_everything_and_a_second_run_nothing() {
+fn a_limit_of_zero_deletes_everything_and_a_second_run_nothing() {
     let bench = Bench::new(&[("retention.ms", "0")]);
     bench.batches(25, NOW - 10);
     assert_eq!(bench.after_run(), (25, vec![25], 5));
@@ -91,14 +91,14 @@ fn s008_a_limit_of_zero_deletes_everything_and_a_second_run_nothing() {
 }
 
 #[test]
-fn s009_minus_one_is_no_limit() {
+fn minus_one_is_no_limit() {
     let bench = Bench::new(&[("retention.ms", "-1"), ("retention.bytes", "-1")]);
     bench.batches(25, NOW - 10);
     assert_eq!(bench.after_run(), (0, vec![0, 5, 10, 15, 20], 0));
 }
 
 #[test]
-fn s010_an_empty_active_segment_is_never_taken() {
+fn an_empty_active_segment_is_never_taken() {
     let bench = Bench::new(&[("retention.ms", "0")]);
     for _ in 0..3 {
         bench.clock.advance_ms(DAY);
@@ -108,7 +108,7 @@ fn s010_an_empty_active_segment_is_never_taken() {
 }
 
 #[test]
-fn s011_one_expired_batch_leaves_a_deleted_file_and_the_next_snapshot() {
+fn one_expired_batch_leaves_a_deleted_file_and_the_next_snapshot() {
     let bench = Bench::new(&[R]);
     bench.batches(1, NOW - 20_000);
     assert_eq!(bench.after_run(), (1, vec![1], 1));
@@ -119,7 +119,7 @@ fn s011_one_expired_batch_leaves_a_deleted_file_and_the_next_snapshot() {
 }
 
 #[test]
-fn s012_an_empty_active_segment_is_not_rolled_again() {
+fn an_empty_active_segment_is_not_rolled_again() {
     let bench = Bench::new(&[R]);
     bench.batches(15, NOW - 20_000).roll();
     assert_eq!(bench.bases(), [0, 5, 10, 15]);
@@ -129,7 +129,7 @@ fn s012_an_empty_active_segment_is_not_rolled_again() {
 }
 
 #[test]
-fn s013_the_start_offset_pass_comes_first_and_makes_a_second_run_empty() {
+fn the_start_offset_pass_comes_first_and_makes_a_second_run_empty() {
     let start = NOW - 901;
     let bench = Bench::new(&[("retention.ms", "900")]);
     bench
@@ -146,7 +146,7 @@ fn s013_the_start_offset_pass_comes_first_and_makes_a_second_run_empty() {
 }
 
 #[test]
-fn s014_the_timestamp_of_a_transaction_marker_counts() {
+fn the_timestamp_of_a_transaction_marker_counts() {
     let mut bench = Bench::unopened(tidemark_log::fs::files::DiskFiles::shared(), &[R]);
     let old = Maker {
         transactional: true,
@@ -169,7 +169,7 @@ fn s014_the_timestamp_of_a_transaction_marker_counts() {
 }
 
 #[test]
-fn s015_log_append_time_overrules_what_the_producer_says() {
+fn log_append_time_overrules_what_the_producer_says() {
     let bench = Bench::new(&[("message.timestamp.type", "LogAppendTime")]);
     let appended = bench.append(&one(NOW - 30 * DAY)).unwrap();
     assert_eq!(appended.log_append_time_ms, NOW);
@@ -181,14 +181,14 @@ fn s015_log_append_time_overrules_what_the_producer_says() {
 }
 
 #[test]
-fn s016_back_dated_records_are_accepted_and_deleted_at_the_very_next_run() {
+fn back_dated_records_are_accepted_and_deleted_at_the_very_next_run() {
     let bench = Bench::new(&[]);
     bench.batches(3, NOW - 30 * DAY);
     assert_eq!(bench.after_run(), (3, vec![3], 1));
 }
 
 #[test]
-fn s017_without_its_time_index_a_segment_ages_by_its_modification_time() {
+fn without_its_time_index_a_segment_ages_by_its_modification_time() {
     let mut bench = Bench::new(&[R]);
     bench.batches(5, NOW - 20_000).batches(1, NOW + 10_000);
     bench.log().close().unwrap();
@@ -201,7 +201,7 @@ fn s017_without_its_time_index_a_segment_ages_by_its_modification_time() {
 }
 
 #[test]
-fn s018_a_lowered_limit_takes_effect_at_the_next_run_and_not_before() {
+fn a_lowered_limit_takes_effect_at_the_next_run_and_not_before() {
     let mut bench = Bench::new(&[]);
     bench.batches(15, NOW - 2_000);
     assert_eq!(bench.after_run(), (0, vec![0, 5, 10], 0));

@@ -15,7 +15,7 @@ use crate::bench::*;
 const MINUTE: i64 = 60_000;
 
 #[test]
-fn a_three_segments_and_a_limit_of_three_days() {
+fn three_segments_and_a_limit_of_three_days() {
     let bench = Bench::new(&[("retention.ms", "259200000")]);
     bench.batches(5, NOW - 3 * DAY - HOUR);
     // The second segment begins with records older than the limit; its newest one keeps them all.
@@ -60,7 +60,7 @@ fn sparse_segment(bench: &Bench, base_offset: i64, size: i64) {
 }
 
 #[test]
-fn b_a_cap_of_two_gib_leaves_two_and_a_half() {
+fn a_cap_of_two_gib_leaves_two_and_a_half() {
     const GIB: i64 = 1 << 30;
     let mut bench = Bench::unopened(DiskFiles::shared(), &[("retention.bytes", "2147483648")]);
     for (base_offset, size) in [(0, GIB), (1000, GIB), (2000, GIB), (3000, GIB / 2)] {
@@ -102,7 +102,7 @@ fn state(bench: &Bench, base_offset: i64) -> (bool, bool) {
 }
 
 #[test]
-fn c_everything_expires_the_active_segment_too() {
+fn everything_expires_the_active_segment_too() {
     let bench = twelve_hundred(("retention.ms", "20000"));
     bench.clock.advance_ms(20_000);
     assert_eq!(bench.run().deleted.len(), 0);
@@ -146,7 +146,7 @@ fn c_everything_expires_the_active_segment_too() {
 }
 
 #[test]
-fn c_by_size_the_active_segment_stays() {
+fn by_size_the_active_segment_stays() {
     let bench = twelve_hundred(("retention.bytes", "1"));
     assert_eq!(bench.after_run(), (1024, vec![1024], 2));
     assert_eq!(bench.log().log_end(), 1200);
@@ -155,7 +155,7 @@ fn c_by_size_the_active_segment_stays() {
 }
 
 #[test]
-fn c_the_same_bytes_come_back_whole_before_the_pass() {
+fn the_same_bytes_come_back_whole_before_the_pass() {
     let bench = twelve_hundred(("retention.ms", "20000"));
     let slice = bench
         .log()
@@ -169,7 +169,7 @@ fn c_the_same_bytes_come_back_whole_before_the_pass() {
 }
 
 #[test]
-fn d_size_and_time_together_each_takes_its_share() {
+fn size_and_time_together_each_takes_its_share() {
     // Size takes the first segment; time takes the second, which size would have kept; the third is young.
     let bench = Bench::new(&[("retention.bytes", "1500"), ("retention.ms", "10000")]);
     bench.batches(5, NOW).batches(5, NOW - 10_001).batches(10, NOW);
@@ -184,7 +184,7 @@ fn d_size_and_time_together_each_takes_its_share() {
 }
 
 #[test]
-fn d_an_unexpired_segment_keeps_the_expired_one_behind_it() {
+fn an_unexpired_segment_keeps_the_expired_one_behind_it() {
     let bench = Bench::new(&[("retention.ms", "10000")]);
     bench
         .batches(5, NOW - 20_000)
@@ -203,7 +203,7 @@ fn d_an_unexpired_segment_keeps_the_expired_one_behind_it() {
 }
 
 #[test]
-fn d_a_remainder_equal_to_the_limit_is_reached_and_not_passed() {
+fn a_remainder_equal_to_the_limit_is_reached_and_not_passed() {
     let bench = Bench::new(&[("retention.bytes", "1000"), ("retention.ms", "10000")]);
     bench.batches(15, NOW - 10_000);
     assert_eq!(bench.after_run(), (5, vec![5, 10], 1));

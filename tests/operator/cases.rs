@@ -146,7 +146,7 @@ pub fn real_cases_on_a_real_engine(kube: &KubeApi) {
     scene.operator.stop();
 }
 
-/// H7: the engine holds two topics with data, and there is no resource; then only one of them has one.
+/// The engine holds two topics with data, and there is no resource; then only one of them has one.
 /// Failing lists are in `faults.rs`.
 fn no_resource_is_no_reason_to_delete(scene: &mut Scene) {
     for name in ["a", "b"] {
@@ -154,8 +154,8 @@ fn no_resource_is_no_reason_to_delete(scene: &mut Scene) {
     }
     let both = |scene: &Scene| {
         for name in ["a", "b"] {
-            assert!(scene.on_disk(name, 0), "H7: {name}");
-            assert_eq!(scene.log_end(name), 50, "H7: {name}");
+            assert!(scene.on_disk(name, 0), "{name}");
+            assert_eq!(scene.log_end(name), 50, "{name}");
         }
     };
     until("the empty list", TIMEOUT, || {
@@ -171,28 +171,25 @@ fn no_resource_is_no_reason_to_delete(scene: &mut Scene) {
     both(scene);
 }
 
-/// G1: the field `topicName` counts where there is one, and the resource's name where not.
+/// The field `topicName` counts where there is one, and the resource's name where not.
 fn a_name_that_kubernetes_does_not_allow(scene: &Scene) {
     apply(scene.kube, "my-topic", "{topicName: My_Topic.v1}");
     let named = ready(scene.kube, "my-topic", "True/Applied");
-    assert_eq!(named["status"]["topicName"], "My_Topic.v1", "G1");
-    assert!(
-        scene.on_disk("My_Topic.v1", 0) && !scene.on_disk("my-topic", 0),
-        "G1"
-    );
+    assert_eq!(named["status"]["topicName"], "My_Topic.v1");
+    assert!(scene.on_disk("My_Topic.v1", 0) && !scene.on_disk("my-topic", 0));
     apply(scene.kube, "its-own", "{}");
     let own = ready(scene.kube, "its-own", "True/Applied");
-    assert_eq!(own["status"]["topicName"], "its-own", "G1");
-    assert!(scene.on_disk("its-own", 0), "G1");
+    assert_eq!(own["status"]["topicName"], "its-own");
+    assert!(scene.on_disk("its-own", 0));
     let listed = kcat(scene.engine.bootstrap(), ["-L"]).run();
     let seen = |name: &str| listed.contains(&format!("topic \"{name}\""));
     assert!(
         seen("My_Topic.v1") && seen("its-own") && !seen("my-topic"),
-        "G1: {listed}"
+        "{listed}"
     );
 }
 
-/// G2: two names that a metric could not distinguish. The second is blocked with a reason, and goes in when
+/// Two names that a metric could not distinguish. The second is blocked with a reason, and goes in when
 /// the first has gone.
 fn dot_and_underscore(scene: &Scene) {
     apply(scene.kube, "x1", "{topicName: a.b_c, deletionPolicy: Delete}");
@@ -201,22 +198,18 @@ fn dot_and_underscore(scene: &Scene) {
     let second = ready(scene.kube, "x2", "False/NameCollision");
     assert!(
         second["status"]["conditions"].to_string().contains("a.b_c"),
-        "G2: {second}"
+        "{second}"
     );
-    assert!(!scene.on_disk("a_b.c", 0), "G2");
-    assert_eq!(
-        topic(scene.kube, "x1")["status"],
-        first["status"],
-        "G2: unaffected"
-    );
+    assert!(!scene.on_disk("a_b.c", 0));
+    assert_eq!(topic(scene.kube, "x1")["status"], first["status"], "unaffected");
     delete(scene.kube, "x1");
     gone(scene.kube, "x1");
     let second = ready(scene.kube, "x2", "True/Applied");
-    assert_eq!(second["metadata"]["generation"], 1, "G2: without an edit");
-    assert!(scene.on_disk("a_b.c", 0), "G2");
+    assert_eq!(second["metadata"]["generation"], 1, "without an edit");
+    assert!(scene.on_disk("a_b.c", 0));
 }
 
-/// G5: what the engine keeps for itself has no resource, no label and no write.
+/// What the engine keeps for itself has no resource, no label and no write.
 fn names_of_the_engine(scene: &Scene) {
     scene
         .engine
@@ -227,30 +220,30 @@ fn names_of_the_engine(scene: &Scene) {
     scene.operator.settles(scene.kube);
     let kinds = "topics,leases.coordination.k8s.io,events.events.k8s.io";
     let all = kubectl(scene.kube, ["get", kinds, "-o", "json"]).run();
-    assert!(!all.contains("__state"), "G5: {all}");
+    assert!(!all.contains("__state"), "{all}");
     let all: Value = serde_json::from_str(&all).expect("JSON");
     for object in all["items"].as_array().expect("a list") {
-        assert_eq!(object["metadata"]["labels"], Value::Null, "G5: {object}");
+        assert_eq!(object["metadata"]["labels"], Value::Null, "{object}");
     }
-    assert!(scene.on_disk("__state", 0), "G5");
+    assert!(scene.on_disk("__state", 0));
 }
 
-/// G7: a topic is not renamed; the edit is refused where it is made, and nothing of the topic changes.
+/// A topic is not renamed; the edit is refused where it is made, and nothing of the topic changes.
 fn renamed_later(scene: &Scene) {
     apply(scene.kube, "renamed", "{topicName: before}");
     ready(scene.kube, "renamed", "True/Applied");
     scene.fill("before", 0, 100);
     let reported = scene.refused("renamed", "{topicName: after}");
-    assert!(reported.contains("spec.topicName is immutable"), "G7: {reported}");
+    assert!(reported.contains("spec.topicName is immutable"), "{reported}");
     scene.resyncs(1);
-    assert_eq!(scene.log_end("before"), 100, "G7");
-    assert!(!scene.known("after"), "G7");
+    assert_eq!(scene.log_end("before"), 100);
+    assert!(!scene.known("after"));
     apply(scene.kube, "renamed", "{topicName: before}");
     let healed = ready(scene.kube, "renamed", "True/Applied");
-    assert_eq!(healed["status"]["topicName"], "before", "G7");
+    assert_eq!(healed["status"]["topicName"], "before");
 }
 
-/// H1: the refusal stays for as long as its reason does, with the time at which it began.
+/// The refusal stays for as long as its reason does, with the time at which it began.
 fn fewer_partitions(scene: &Scene) {
     apply(scene.kube, "three", "{partitions: 3}");
     ready(scene.kube, "three", "True/Applied");
@@ -265,21 +258,21 @@ fn fewer_partitions(scene: &Scene) {
     for _ in 0..3 {
         scene.resyncs(1);
         let now = topic(scene.kube, "three");
-        assert_eq!(now["status"], refused["status"], "H1");
+        assert_eq!(now["status"], refused["status"]);
         assert_eq!(
             now["metadata"]["resourceVersion"], refused["metadata"]["resourceVersion"],
-            "H1: reported once"
+            "reported once"
         );
     }
     for partition in 0..3 {
-        assert_eq!(scene.partition("three", partition)["logEnd"], 10, "H1");
+        assert_eq!(scene.partition("three", partition)["logEnd"], 10);
     }
-    assert!(scene.on_disk("three", 2), "H1");
+    assert!(scene.on_disk("three", 2));
     apply(scene.kube, "three", "{partitions: 3}");
     ready(scene.kube, "three", "True/Applied");
 }
 
-/// H4: the owner goes, and the one that waited takes over, with the data, once it says so; its lower limit
+/// The owner goes, and the one that waited takes over, with the data, once it says so; its lower limit
 /// passes the guard like any edit.
 fn handed_over(scene: &Scene) {
     let spec =
@@ -290,7 +283,7 @@ fn handed_over(scene: &Scene) {
     scene.commit("billing", "orders", 100);
     apply(scene.kube, "t2", &spec(LOW));
     let waits = ready(scene.kube, "t2", "False/Conflict");
-    assert!(waits["status"]["topicId"].is_null(), "H4: {waits}");
+    assert!(waits["status"]["topicId"].is_null(), "{waits}");
     delete(scene.kube, "t1");
     gone(scene.kube, "t1");
     scene.resyncs(1);
@@ -299,27 +292,24 @@ fn handed_over(scene: &Scene) {
         .get("retainedFor")
         .filter(|former| !former.is_null())
         .unwrap_or(&kept["owner"]);
-    assert_eq!(holder["name"], "t1", "H4: waiting is no claim");
+    assert_eq!(holder["name"], "t1", "waiting is no claim");
     patch(scene.kube, "t2", r#"{"spec":{"adopt":true}}"#);
     let second = ready(scene.kube, "t2", "False/SlowReader");
-    assert_eq!(second["status"]["topicId"], first["status"]["topicId"], "H4");
-    assert_eq!(
-        second["status"]["plan"]["readersAtRisk"][0]["position"], 100,
-        "H4"
-    );
+    assert_eq!(second["status"]["topicId"], first["status"]["topicId"]);
+    assert_eq!(second["status"]["plan"]["readersAtRisk"][0]["position"], 100);
     scene.engine.pass();
     let found = scene.engine.get("/v1/topics/orders");
-    assert_eq!(found["owner"]["name"], "t2", "H4");
-    assert_eq!(found["partitions"][0]["logStart"], 0, "H4");
-    assert_eq!(found["partitions"][0]["logEnd"], 500, "H4");
+    assert_eq!(found["owner"]["name"], "t2");
+    assert_eq!(found["partitions"][0]["logStart"], 0);
+    assert_eq!(found["partitions"][0]["logEnd"], 500);
     scene.commit("billing", "orders", 500);
     ready(scene.kube, "t2", "True/Applied");
     scene.engine.pass();
     let start = scene.partition("orders", 0)["logStart"].as_i64();
-    assert!(start > Some(400), "H4: {start:?}");
+    assert!(start > Some(400), "{start:?}");
 }
 
-/// H8: reported, made again under a new id, and an old commit is no position in the new topic.
+/// A missing topic is reported and created under a new id, and an old commit is no position in it.
 fn removed_behind_our_back(scene: &Scene) {
     let spec = |config: &str| format!("{{config: {{{config}}}, readers: {{headroom: 0}}}}");
     apply(scene.kube, "removed", &spec(KEEPS));
@@ -329,45 +319,41 @@ fn removed_behind_our_back(scene: &Scene) {
     scene.remove_behind_its_back("removed");
     let reported = event(scene.kube, "removed", "TopicMissing");
     let id = before["status"]["topicId"].as_str().expect("an id");
-    assert!(reported.contains(id), "H8: {reported}");
+    assert!(reported.contains(id), "{reported}");
     until("the new topic", TIMEOUT, || {
         let now = topic(scene.kube, "removed");
         condition(&now, "Ready") == "True/Applied" && now["status"]["topicId"] != before["status"]["topicId"]
     });
-    assert_eq!(scene.log_end("removed"), 0, "H8");
+    assert_eq!(scene.log_end("removed"), 0);
     scene.fill("removed", 0, 100);
     apply(scene.kube, "removed", &spec(LOW));
     let held = ready(scene.kube, "removed", "False/ReaderUnknown");
     let risk = &held["status"]["plan"]["readersAtRisk"][0];
     assert_eq!(
         (&risk["name"], &risk["position"]),
-        (&json!("billing"), &Value::Null),
-        "H8"
+        (&json!("billing"), &Value::Null)
     );
     scene.engine.pass();
-    assert_eq!(scene.partition("removed", 0)["logStart"], 0, "H8");
+    assert_eq!(scene.partition("removed", 0)["logStart"], 0);
 }
 
-/// I5: a resource without a policy leaves its data, and the next one of its name says that it found them.
+/// A resource without a policy leaves its data, and the next one of its name says that it found them.
 /// With `Delete` a reader behind is named, with its count.
 fn deleted_by_accident(scene: &Scene) {
     apply(scene.kube, "kept", "{}");
     let before = ready(scene.kube, "kept", "True/Applied");
-    assert!(
-        before["metadata"]["finalizers"].is_null(),
-        "I5: nothing to wait for"
-    );
+    assert!(before["metadata"]["finalizers"].is_null(), "nothing to wait for");
     scene.fill("kept", 0, 500);
     delete(scene.kube, "kept");
     gone(scene.kube, "kept");
-    assert!(scene.on_disk("kept", 0), "I5");
-    assert_eq!(scene.log_end("kept"), 500, "I5");
+    assert!(scene.on_disk("kept", 0));
+    assert_eq!(scene.log_end("kept"), 500);
     apply(scene.kube, "kept", "{}");
     let again = ready(scene.kube, "kept", "True/Applied");
-    assert_eq!(again["status"]["topicId"], before["status"]["topicId"], "I5");
-    assert_eq!(scene.log_end("kept"), 500, "I5");
+    assert_eq!(again["status"]["topicId"], before["status"]["topicId"]);
+    assert_eq!(scene.log_end("kept"), 500);
     let reported = event(scene.kube, "kept", "ExistingData");
-    assert!(reported.contains("500 records"), "I5: {reported}");
+    assert!(reported.contains("500 records"), "{reported}");
 
     apply(scene.kube, "doomed", "{deletionPolicy: Delete}");
     ready(scene.kube, "doomed", "True/Applied");
@@ -378,15 +364,15 @@ fn deleted_by_accident(scene: &Scene) {
     let reported = event(scene.kube, "doomed", "DeletionHeld");
     assert!(
         reported.contains("billing") && reported.contains("380 unread records"),
-        "I5: {reported}"
+        "{reported}"
     );
-    assert_eq!(scene.log_end("doomed"), 500, "I5");
+    assert_eq!(scene.log_end("doomed"), 500);
     scene.commit("billing", "doomed", 500);
     gone(scene.kube, "doomed");
-    assert!(!scene.known("doomed"), "I5");
+    assert!(!scene.known("doomed"));
 }
 
-/// I6: nothing waits for the end of a topic that is not there.
+/// Nothing waits for the end of a topic that is not there.
 fn deletion_of_what_nobody_has(scene: &mut Scene) {
     apply(scene.kube, "nowhere", "{deletionPolicy: Delete}");
     ready(scene.kube, "nowhere", "True/Applied");
@@ -395,10 +381,10 @@ fn deletion_of_what_nobody_has(scene: &mut Scene) {
     delete(scene.kube, "nowhere");
     scene.operator.start_again();
     gone(scene.kube, "nowhere");
-    assert!(!scene.known("nowhere"), "I6: not made again on the way out");
+    assert!(!scene.known("nowhere"), "not made again on the way out");
 }
 
-/// J5: what the user wrote is what there is, also after drift was repaired; ours are the status and one
+/// What the user wrote is what there is, also after drift was repaired; ours are the status and one
 /// finalizer with its label.
 fn the_spec_is_the_users(scene: &Scene) {
     apply(scene.kube, "minimal", "{partitions: 1}");
@@ -423,11 +409,11 @@ fn the_spec_is_the_users(scene: &Scene) {
         ready(scene.kube, name, "True/Applied");
         let args = ["get", "topic", name, "-o", "json", "--show-managed-fields"];
         let topic: Value = serde_json::from_str(&kubectl(scene.kube, args).run()).expect("JSON");
-        assert_eq!(topic["spec"], spec, "J5");
-        assert_eq!(topic["metadata"]["generation"], 1, "J5");
+        assert_eq!(topic["spec"], spec);
+        assert_eq!(topic["metadata"]["generation"], 1);
         let managed = topic["metadata"]["managedFields"].as_array().expect("a list");
         let users = |entry: &&Value| entry["manager"] == "kubectl-client-side-apply";
-        assert_eq!(managed.iter().filter(users).count(), 1, "J5: {managed:?}");
+        assert_eq!(managed.iter().filter(users).count(), 1, "{managed:?}");
         for entry in managed.iter().filter(|entry| !users(entry)) {
             let fields = &entry["fieldsV1"];
             let ours = fields
@@ -444,12 +430,12 @@ fn the_spec_is_the_users(scene: &Scene) {
                     }
                     _ => false,
                 });
-            assert!(ours, "J5: {entry}");
+            assert!(ours, "{entry}");
         }
     }
 }
 
-/// J7: a broker's key is refused with the topic's, and what is in force stays.
+/// A broker's key is refused with the topic's, and what is in force stays.
 fn a_key_of_the_broker(scene: &Scene) {
     apply(scene.kube, "keyed", "{config: {retention.ms: 7d}}");
     ready(scene.kube, "keyed", "True/Applied");
@@ -464,17 +450,17 @@ fn a_key_of_the_broker(scene: &Scene) {
             "spec.config.{key}: Forbidden: is not a topic setting: that is the broker's name, on a topic write retention.ms"
         );
         let reported = String::from_utf8_lossy(&output.stderr);
-        assert!(reported.contains(&words), "J7: {reported}");
+        assert!(reported.contains(&words), "{reported}");
     }
     scene.resyncs(1);
-    assert_eq!(in_force(scene, "keyed"), "604800000", "J7");
+    assert_eq!(in_force(scene, "keyed"), "604800000");
 }
 
 fn in_force(scene: &Scene, topic: &str) -> Value {
     scene.engine.get(&format!("/v1/topics/{topic}"))["inForce"]["config"]["retention.ms"]["value"].clone()
 }
 
-/// J10: 7 days and 70 differ at a glance, and to the millisecond where one looks closer. Both forms
+/// 7 days and 70 differ at a glance, and to the millisecond where one looks closer. Both forms
 /// at once are one key twice, of which kubectl sends the last; a manifest in a directory is refused for it.
 fn one_digit_apart(scene: &Scene) {
     let values = [("week", "604800000", "7d"), ("weeks", "6048000000", "70d")];
@@ -484,21 +470,17 @@ fn one_digit_apart(scene: &Scene) {
         let row = kubectl(scene.kube, ["get", "topics", name]).run();
         let mut lines = row.lines();
         let header: Vec<&str> = lines.next().expect("a header").split_whitespace().collect();
-        assert_eq!(
-            header[..4],
-            ["NAME", "PARTITIONS", "RETENTION", "SIZE"],
-            "J10: {row}"
-        );
+        assert_eq!(header[..4], ["NAME", "PARTITIONS", "RETENTION", "SIZE"], "{row}");
         let cells: Vec<&str> = lines.next().expect("a row").split_whitespace().collect();
-        assert_eq!(cells[..4], [name, "1", shown, "unlimited"], "J10: {row}");
+        assert_eq!(cells[..4], [name, "1", shown, "unlimited"], "{row}");
         let described = kubectl(scene.kube, ["describe", "topic", name]).run();
         let exact = described
             .lines()
             .filter(|line| line.trim_start().ends_with(ms))
             .count();
-        assert!(exact >= 2, "J10: as asked and as in force: {described}");
+        assert!(exact >= 2, "as asked and as in force: {described}");
     }
     apply(scene.kube, "in-days", "{config: {retention.ms: 7d}}");
     ready(scene.kube, "in-days", "True/Applied");
-    assert_eq!(in_force(scene, "in-days"), in_force(scene, "week"), "J10");
+    assert_eq!(in_force(scene, "in-days"), in_force(scene, "week"));
 }

@@ -85,7 +85,7 @@ fn runtime() -> tokio::runtime::Runtime {
         .expect("a runtime")
 }
 
-/// F11: ten minutes without an engine are reported once. What was known keeps its time, the edit is not
+/// Ten minutes without an engine are reported once. What was known keeps its time, the edit is not
 /// observed, and nothing is decided.
 pub fn ten_minutes_without_an_engine_are_reported_once(kube: &KubeApi) {
     const MINUTE_MS: i64 = 60_000;

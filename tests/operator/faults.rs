@@ -114,7 +114,7 @@ fn the_api_server_fails_in_every_way() {
     );
 }
 
-/// H14: 409 on the first two status writes and a label changed in between: the status is never anything but
+/// 409 on the first two status writes and a label changed in between: the status is never anything but
 /// right.
 fn conflicts_are_no_blip(scene: &Scene) {
     let Scene {
@@ -170,7 +170,7 @@ fn statuses_fail(scene: &Scene) {
     proxy.heal();
 }
 
-/// H16: whatever ends a watch, and wherever, an edit after it is observed; where versions have grown too old,
+/// Whatever ends a watch, and wherever, an edit after it is observed; where versions have grown too old,
 /// it is listed again and counted.
 fn watches_end(scene: &Scene) {
     let Scene {
@@ -213,11 +213,11 @@ fn watches_end(scene: &Scene) {
         }
     }
     assert_eq!(proxy.faults_left(), 0, "every list that was to fail has failed");
-    assert_eq!(operator.pid(), pid, "H16: the same process");
+    assert_eq!(operator.pid(), pid, "the same process");
     proxy.heal();
 }
 
-/// H7: an operator that cannot list, from its start or later, or lists nothing, deletes nothing. The same
+/// An operator that cannot list, from its start or later, or lists nothing, deletes nothing. The same
 /// with data: `cases.rs`.
 fn lists_fail_and_nothing_is_deleted(scene: &mut Scene) {
     let Scene {
@@ -262,7 +262,7 @@ fn lists_fail_and_nothing_is_deleted(scene: &mut Scene) {
     proxy.heal();
 }
 
-/// H19: the list of finalizers changes between our read and our patch. Finalizers of others stay, ours is
+/// The list of finalizers changes between our read and our patch. Finalizers of others stay, ours is
 /// there exactly once, and goes alone.
 fn finalizers_of_others(scene: &Scene) {
     let Scene { kube, proxy, .. } = scene;
@@ -282,7 +282,7 @@ fn finalizers_of_others(scene: &Scene) {
         patch(kube, name, &listed.to_string());
         proxy.heal();
         let topic = ready(kube, name, "True/Applied");
-        assert_eq!(topic["metadata"]["finalizers"], serde_json::json!(after), "H19");
+        assert_eq!(topic["metadata"]["finalizers"], serde_json::json!(after));
         delete(kube, name);
         until("ours to go", TIMEOUT, || {
             let topic = topic_or_null(kube, name);
@@ -376,7 +376,7 @@ fn a_cache_behind_our_own_writes(scene: &Scene) {
     assert_eq!(proxy.patches("anew"), 1, "{:?}", since(written));
 }
 
-/// J14: a manifest that says `finalizers: []` is not fought with: at most one finalizer for each generation.
+/// A manifest that says `finalizers: []` is not fought with: at most one finalizer for each generation.
 fn finalizers_applied_away(scene: &Scene) {
     let Scene { kube, proxy, .. } = scene;
     let text = |days: u32| {

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use crate::fleet::Fleet;
 
-/// H12: fifty settled Topics.
+/// The operator serves fifty settled Topics.
 #[test]
 fn a_settled_operator_does_not_wake_itself() {
     let mut fleet = Fleet::start();

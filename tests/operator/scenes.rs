@@ -147,7 +147,7 @@ fn paused(kube: &KubeApi, stub: &Stub) {
     assert_eq!(stub.value("paused", "retention.ms"), "86400000");
 }
 
-/// J2 and J5: what the user wrote stays as it is written, and the operator owns nothing of the spec.
+/// What the user wrote stays as it is written, and the operator owns nothing of the spec.
 fn forms_are_kept(kube: &KubeApi, stub: &Stub) {
     for (name, form) in [("integer", "86400000"), ("string", "'86400000'"), ("unit", "1d")] {
         apply(kube, name, &format!("{{config: {{retention.ms: {form}}}}}"));
@@ -182,7 +182,7 @@ fn forms_are_kept(kube: &KubeApi, stub: &Stub) {
     }
 }
 
-/// H11: an edit that changes nothing in the engine is observed, without a call for a change and without a
+/// An edit that changes nothing in the engine is observed, without a call for a change and without a
 /// transition.
 fn edits_without_effect(kube: &KubeApi, stub: &Stub) {
     let orders = [
@@ -201,14 +201,14 @@ fn edits_without_effect(kube: &KubeApi, stub: &Stub) {
     for (generation, spec) in (2..).zip(&orders[1..]) {
         apply(kube, "same", spec);
         let after = ready(kube, "same", "True/Applied");
-        assert_eq!(after["metadata"]["generation"], generation, "H11");
-        assert_eq!(after["status"]["observedGeneration"], generation, "H11");
-        assert_eq!(moved(&before), moved(&after), "H11");
-        assert_eq!(stub.engine().changes.len(), changes, "H11");
+        assert_eq!(after["metadata"]["generation"], generation);
+        assert_eq!(after["status"]["observedGeneration"], generation);
+        assert_eq!(moved(&before), moved(&after));
+        assert_eq!(stub.engine().changes.len(), changes);
     }
 }
 
-/// H4 on a stub; with data in `cases.rs`.
+/// This scene runs on a stub; `cases.rs` has it with data.
 fn conflict_and_hand_over(kube: &KubeApi, stub: &Stub) {
     apply(kube, "first", "{topicName: shared, config: {retention.ms: 7d}}");
     let first = ready(kube, "first", "True/Applied");
@@ -340,7 +340,7 @@ fn drift_and_missing(kube: &KubeApi, stub: &Stub) {
     event(kube, "drifts", "TopicMissing");
 }
 
-/// H21: an engine that says yes and keeps the old limit is never believed.
+/// An engine that says yes and keeps the old limit is never believed.
 fn lies(kube: &KubeApi, stub: &Stub) {
     apply(kube, "lied-to", "{config: {retention.ms: 604800000}}");
     ready(kube, "lied-to", "True/Applied");
@@ -361,7 +361,7 @@ fn lies(kube: &KubeApi, stub: &Stub) {
     let before = asked(stub);
     until("three more attempts", TIMEOUT, || asked(stub) >= before + 3);
     let now = crate::running::topic(kube, "lied-to");
-    assert_eq!(now["status"]["conditions"], topic["status"]["conditions"], "H21");
+    assert_eq!(now["status"]["conditions"], topic["status"]["conditions"]);
     stub.engine().lies = false;
     ready(kube, "lied-to", "True/Applied");
 }

@@ -322,7 +322,7 @@ fn accepted(kube: &KubeApi) {
         .run_with(with_trim.collect::<Vec<_>>().join("---\n").as_bytes());
 }
 
-/// J1: what a template makes of a large number is taken as exactly that integer or refused with the text as
+/// What a template makes of a large number is taken as exactly that integer or refused with the text as
 /// written. An unquoted number is what `kubectl` makes of it before anybody else sees it.
 fn numbers_with_an_exponent(kube: &KubeApi) {
     for (written, exact) in [
@@ -342,15 +342,12 @@ fn numbers_with_an_exponent(kube: &KubeApi) {
         if output.status.success() {
             let taken: Value = serde_json::from_slice(&output.stdout).expect("JSON");
             let value = &taken["spec"]["config"]["retention.ms"];
-            assert!(
-                exact.is_some() && value.as_i64() == exact,
-                "J1: {written}: {value}"
-            );
+            assert!(exact.is_some() && value.as_i64() == exact, "{written}: {value}");
         } else {
             // For a number with a fraction, the API server reports the field and the type only.
             let reported = String::from_utf8_lossy(&output.stderr);
             let as_written = exact.map_or("config.retention.ms", |_| written.trim_matches('\''));
-            assert!(reported.contains(as_written), "J1: {written}: {reported}");
+            assert!(reported.contains(as_written), "{written}: {reported}");
         }
     }
 }
@@ -495,7 +492,7 @@ fn upgrade(kube: &KubeApi, file: &str) {
     assert_eq!(stored, "[\"v1alpha1\"]");
 }
 
-/// J11: the way from one stored version to the next: the old one cannot be dropped before it.
+/// The way from one stored version to the next: the old one cannot be dropped before it.
 fn a_version_is_followed_by_the_next(kube: &KubeApi) {
     let mut both: Value = serde_json::to_value(crd::definition()).expect("JSON");
     let versions = both["spec"]["versions"].as_array_mut().expect("a list");
@@ -555,6 +552,6 @@ fn a_version_is_followed_by_the_next(kube: &KubeApi) {
     assert_eq!(
         topics("v1beta1"),
         before,
-        "J11: neither generation nor spec nor status has moved"
+        "neither generation nor spec nor status has moved"
     );
 }

@@ -121,7 +121,7 @@ fn faults_of_the_volume_are_reported_by_the_topics_on_it_and_heal() {
     scene.operator.stop();
 }
 
-/// F3: full to the last byte, while it runs and when it starts; the change that frees it goes in.
+/// The volume is full while the engine runs and when it starts; the change that frees it goes in.
 fn the_disk_is_full(scene: &mut Scene) {
     let filler = scene.volume.fill();
     let full = ready(&scene.kube, "orders", "False/DiskFull");
@@ -153,7 +153,7 @@ fn the_disk_is_full(scene: &mut Scene) {
     std::fs::remove_file(filler).expect("it is there");
 }
 
-/// C3 and F12: what a topic may come to hold is measured by what the file system reports, and again when that
+/// What a topic may come to hold is measured by what the file system reports, and again when that
 /// changes.
 fn the_volume_grows(scene: &Scene) {
     scene.apply("retention.ms: 60h, retention.bytes: 32Mi");
@@ -188,7 +188,7 @@ fn the_volume_grows(scene: &Scene) {
     assert_eq!(topic["metadata"]["generation"], generation, "without an edit");
 }
 
-/// F8: read-only under a running engine, and under one that starts.
+/// The volume is read-only under a running engine, and under one that starts.
 fn the_volume_is_read_only(scene: &mut Scene) {
     let end = scene.partition()["logEnd"].as_i64().expect("an offset");
     scene.volume.read_only();
@@ -233,7 +233,7 @@ fn the_volume_is_read_only(scene: &mut Scene) {
     assert_eq!(scene.produce(0), Ok(end));
 }
 
-/// F15: an old volume under a new installation.
+/// A new installation finds an old volume.
 fn the_volume_is_somebody_elses(scene: &mut Scene) {
     let before = (scene.partition(), topic(&scene.kube, "orders"));
     scene.engine.stop();
@@ -256,7 +256,7 @@ fn the_volume_is_somebody_elses(scene: &mut Scene) {
     assert_eq!(
         files_of(&scene.engine.data().join("logs")),
         files,
-        "F15: no data touched"
+        "no data touched"
     );
     scene.engine.kill();
     let adopts = [
@@ -275,7 +275,7 @@ fn the_volume_is_somebody_elses(scene: &mut Scene) {
     }
 }
 
-/// F6: a file system on which nothing can be locked.
+/// The file system supports no locks.
 fn the_file_system_cannot_lock(scene: &mut Scene) {
     let before = scene.partition();
     let wrapper = scene.home.join("no_locks");
@@ -307,7 +307,7 @@ fn the_file_system_cannot_lock(scene: &mut Scene) {
         assert_eq!(
             files_of(&scene.engine.data().join("logs")),
             files,
-            "F6: no data touched"
+            "no data touched"
         );
     }
     // The lock file of the process that was killed is no obstacle.
@@ -335,7 +335,7 @@ fn files_of(folder: &std::path::Path) -> Vec<(std::path::PathBuf, u64, std::time
     files
 }
 
-/// F11: the engine is unreachable, and that is reported without an edit. What was known keeps its time, an
+/// The engine is unreachable, and that is reported without an edit. What was known keeps its time, an
 /// edit is not observed, and nothing is decided.
 fn the_engine_is_gone(scene: &mut Scene) {
     let before = topic(&scene.kube, "orders");

@@ -21,7 +21,7 @@ fn four_and_a_half_days() -> Rules {
 }
 
 #[test]
-fn a1_an_idle_topic_whose_only_segment_is_active_expires() {
+fn an_idle_topic_whose_only_segment_is_active_expires() {
     let mut log = Log::from_segments(10, &[(0, 1_000, T - 3 * HOUR)]);
     let planned = log.plan(T, &keep_ms(HOUR));
     log.pass(T, &keep_ms(HOUR));
@@ -38,7 +38,7 @@ fn a1_an_idle_topic_whose_only_segment_is_active_expires() {
 }
 
 #[test]
-fn a2_a_segment_lives_as_long_as_its_youngest_record() {
+fn a_segment_lives_as_long_as_its_youngest_record() {
     let t0 = T;
     let mut log = Log::from_segments(3, &[(0, 200, t0 + 50 * MINUTE), (2, 100, t0 + 105 * MINUTE)]);
     log.pass(t0 + 110 * MINUTE, &keep_ms(HOUR));
@@ -48,7 +48,7 @@ fn a2_a_segment_lives_as_long_as_its_youngest_record() {
 }
 
 #[test]
-fn a4_microseconds_block_and_are_named() {
+fn microseconds_block_and_are_named() {
     let mut log =
         Log::from_segments(200, &[(0, 1_000, T * 1_000), (100, 1_000, T)]).modified(&[T - 5 * DAY, T]);
     let blocked = log.plan(T, &keep_ms(2 * DAY)).blocked.unwrap();
@@ -61,14 +61,14 @@ fn a4_microseconds_block_and_are_named() {
 }
 
 #[test]
-fn a9_one_second_acts_on_the_first_pass() {
+fn one_second_acts_on_the_first_pass() {
     let mut log = Log::from_segments(50, &[(0, 5_000, T - HOUR)]);
     log.pass(T, &keep_ms(1_000));
     assert_eq!(log.start(), 50);
 }
 
 #[test]
-fn b1_seconds_are_january_1970_and_the_deletion_says_so() {
+fn seconds_are_january_1970_and_the_deletion_says_so() {
     let log = Log::from_segments(100, &[(0, 1_000, 1_700_000_000), (100, 0, -1)]);
     let plan = log.plan(T, &keep_ms(WEEK));
     let deletion = plan.deletions(&log.profile()).next().unwrap();
@@ -85,7 +85,7 @@ fn b1_seconds_are_january_1970_and_the_deletion_says_so() {
 }
 
 #[test]
-fn b3_late_events_are_counted_before_they_go() {
+fn late_events_are_counted_before_they_go() {
     let log = Log::from_segments(10, &[(0, 1_000, T - 10 * DAY), (10, 0, -1)]);
     let checked = log.check_readers(keep_ms(30 * DAY), keep_ms(WEEK), &[at("sink", 0)]);
     assert_eq!(checked.partitions[0].would_be_start, 10);
@@ -97,7 +97,7 @@ fn b3_late_events_are_counted_before_they_go() {
 }
 
 #[test]
-fn b5_a_newer_segment_never_goes_before_an_older_one() {
+fn a_newer_segment_never_goes_before_an_older_one() {
     let mut log = Log::from_segments(
         300,
         &[(0, 1_000, T - DAY), (100, 1_000, T - 30 * DAY), (200, 1_000, T)],
@@ -107,7 +107,7 @@ fn b5_a_newer_segment_never_goes_before_an_older_one() {
 }
 
 #[test]
-fn b10_minus_one_is_for_ever_and_a_number_after_it_is_a_lowering() {
+fn minus_one_is_for_ever_and_a_number_after_it_is_a_lowering() {
     let mut log = Log::from_segments(100, &[(0, 1_000, T - 3_650 * DAY), (100, 0, -1)]);
     log.pass(T, &Rules::unlimited());
     assert_eq!(log.start(), 0);
@@ -122,7 +122,7 @@ fn b10_minus_one_is_for_ever_and_a_number_after_it_is_a_lowering() {
 }
 
 #[test]
-fn b12_seconds_typed_into_milliseconds_are_refused_and_pointed_out() {
+fn seconds_typed_into_milliseconds_are_refused_and_pointed_out() {
     let mut segments: Vec<_> = (0..10).map(|k| (k * 100, 100, T - (10 - k) * DAY)).collect();
     segments.push((1000, 100, T - 20 * MINUTE));
     let log = Log::from_segments(1010, &segments);
@@ -141,7 +141,7 @@ fn b12_seconds_typed_into_milliseconds_are_refused_and_pointed_out() {
 }
 
 #[test]
-fn b14_a_purge_with_readers_at_the_end_is_no_loss() {
+fn a_purge_with_readers_at_the_end_is_no_loss() {
     let mut log = Log::from_segments(
         500,
         &[(0, 100, T - HOUR), (250, 100, T - HOUR), (400, 100, T - MINUTE)],
@@ -162,7 +162,7 @@ fn b14_a_purge_with_readers_at_the_end_is_no_loss() {
 }
 
 #[test]
-fn c1_the_size_limit_is_for_each_partition() {
+fn the_size_limit_is_for_each_partition() {
     let mib = 1_i64 << 20;
     let full = [(0, 4 * mib, T), (10, 4 * mib, T), (20, 4 * mib, T)];
     let mut same = Log::from_segments(30, &full);
@@ -174,7 +174,7 @@ fn c1_the_size_limit_is_for_each_partition() {
 }
 
 #[test]
-fn c5_one_limit_up_and_one_down_is_checked_by_where_the_log_starts() {
+fn one_limit_up_and_one_down_is_checked_by_where_the_log_starts() {
     let segments: Vec<_> = (0..10).map(|k| (k * 10, 100, T)).collect();
     let log = Log::from_segments(100, &segments);
     let in_force = keep_ms(DAY);
@@ -192,7 +192,7 @@ fn c5_one_limit_up_and_one_down_is_checked_by_where_the_log_starts() {
 }
 
 #[test]
-fn c8_an_early_close_of_the_active_segment_is_a_lowering_where_it_takes_what_growth_would_keep() {
+fn an_early_close_of_the_active_segment_is_a_lowering_where_it_takes_what_growth_would_keep() {
     let log = Log::from_segments(100, &[(0, 1_000, T - 30 * MINUTE)]);
     let profile = log.profile();
     let in_force = keep_ms(HOUR);
@@ -231,7 +231,7 @@ fn c8_an_early_close_of_the_active_segment_is_a_lowering_where_it_takes_what_gro
 }
 
 #[test]
-fn d1_the_plain_case() {
+fn a_lowering_past_a_slow_reader_is_refused() {
     let mut log = ten_days();
     let (in_force, proposed) = (keep_ms(30 * DAY), four_and_a_half_days());
     let checked = log.check_readers(in_force, proposed, &[at("g", 250)]);
@@ -268,7 +268,7 @@ fn d1_the_plain_case() {
 }
 
 #[test]
-fn d4_lag_is_not_the_test_and_an_open_transaction_is_named() {
+fn lag_is_not_the_test_and_an_open_transaction_is_named() {
     let log = Log::from_segments(1663, &[(0, 200_000, T - 10 * DAY), (200, 1_000_000, T - HOUR)]);
     let profile = log.profile();
     let checked = |proposed| {
@@ -309,7 +309,7 @@ fn d4_lag_is_not_the_test_and_an_open_transaction_is_named() {
 }
 
 #[test]
-fn d5_a_commit_from_before_the_topic_was_made_anew_is_unknown() {
+fn a_commit_from_before_the_topic_was_made_anew_is_unknown() {
     let log = Log::from_segments(5, &[(0, 500, T - DAY)]);
     for known in [
         PositionState::EarlierTopic(10),
@@ -334,7 +334,7 @@ fn d5_a_commit_from_before_the_topic_was_made_anew_is_unknown() {
 }
 
 #[test]
-fn d7_a_required_reader_whose_position_expired_refuses_and_an_undeclared_one_cannot_be_known() {
+fn a_required_reader_whose_position_expired_refuses_and_an_undeclared_one_cannot_be_known() {
     let policy = ReadersPolicy {
         required: vec!["batch".into()],
         ..ReadersPolicy::default()
@@ -364,7 +364,7 @@ fn d7_a_required_reader_whose_position_expired_refuses_and_an_undeclared_one_can
 }
 
 #[test]
-fn d9_a_group_that_moved_on_refuses_until_it_is_ignored_by_name() {
+fn a_group_that_moved_on_refuses_until_it_is_ignored_by_name() {
     let mut old = at("old", 10);
     old.positions[0] = Position {
         state: PositionState::At(10),
@@ -396,7 +396,7 @@ fn d9_a_group_that_moved_on_refuses_until_it_is_ignored_by_name() {
 }
 
 #[test]
-fn d10_no_reader_known_is_said_or_refused() {
+fn no_reader_known_is_said_or_refused() {
     let proposed = Proposed::Rules(four_and_a_half_days());
     let checked = |policy| ten_days().check_with_policy(keep_ms(30 * DAY), proposed, &[], &policy, 0);
     let allowed = checked(ReadersPolicy::default());
@@ -421,7 +421,7 @@ fn d10_no_reader_known_is_said_or_refused() {
 }
 
 #[test]
-fn d17_of_several_groups_only_the_slow_one_is_named_and_many_are_counted() {
+fn of_several_groups_only_the_slow_one_is_named_and_many_are_counted() {
     let readers = [at("A", 900), at("B", 250), at("C", 600)];
     let checked = ten_days().check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &readers);
     assert_eq!(at_risk(&checked), [("B", 350)]);
@@ -438,7 +438,7 @@ fn d17_of_several_groups_only_the_slow_one_is_named_and_many_are_counted() {
 }
 
 #[test]
-fn d20_a_group_counts_by_its_commits_not_by_its_fetches() {
+fn a_group_counts_by_its_commits_not_by_its_fetches() {
     let checked = ten_days().check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &[at("druid", 600)]);
     assert_eq!(checked.decision, Decision::Apply);
 }

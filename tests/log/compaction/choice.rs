@@ -20,7 +20,7 @@ fn cleanable(log: &CompactedLog, checkpoint: Option<i64>) -> Cleanable {
 }
 
 #[test]
-fn s125_s126_the_first_dirty_offset_is_the_checkpoint_if_that_lies_in_the_log() {
+fn the_first_dirty_offset_is_the_checkpoint_if_that_lies_in_the_log() {
     let (log, size) = five_segments(&[("cleanup.policy", "compact,delete")]);
     log.log().delete_records(2).unwrap();
     for (checkpoint, first_dirty, clean, dirty) in [
@@ -68,7 +68,7 @@ fn the_largest_lag_makes_a_log_due_whatever_its_ratio() {
 }
 
 #[test]
-fn s127_s128_the_active_segment_and_young_ones_are_not_cleanable() {
+fn the_active_segment_and_young_ones_are_not_cleanable() {
     let (mut log, _) = five_segments(&[]);
     for (lag_ms, end) in [(0, 8), (2 * HOUR, 6), (2 * HOUR + 1, 4), (DAY, 0)] {
         log.set("min.compaction.lag.ms", &lag_ms.to_string());
@@ -99,7 +99,7 @@ fn cleaning_stops_before_the_segment_of_a_reader() {
 }
 
 #[test]
-fn s129_nothing_is_cleaned_from_the_segment_of_an_open_transaction_on() {
+fn nothing_is_cleaned_from_the_segment_of_an_open_transaction_on() {
     let mut log = CompactedLog::new(&[]);
     log.segment(&["a=1"]);
     log.append(&keyed("a=2", NOW).build()).unwrap();
@@ -110,7 +110,7 @@ fn s129_nothing_is_cleaned_from_the_segment_of_an_open_transaction_on() {
 }
 
 #[test]
-fn s130_a_log_without_the_policy_is_not_cleaned() {
+fn a_log_without_the_policy_is_not_cleaned() {
     let (log, _) = five_segments(&[("cleanup.policy", "delete")]);
     assert_eq!(log.log().cleanable(log.now(), None, i64::MAX), None);
     assert!(log.try_clean(&CleaningLimits::NONE).result.is_err());

@@ -60,7 +60,7 @@ fn a_reader_that_has_moved_back_discards_the_result() {
 }
 
 #[test]
-fn s056_settings_that_keep_more_discard_the_result() {
+fn settings_that_keep_more_discard_the_result() {
     for (key, value, allowed) in [
         ("cleanup.policy", "delete", false),
         ("min.compaction.lag.ms", "1", false),
@@ -81,7 +81,7 @@ fn s056_settings_that_keep_more_discard_the_result() {
 }
 
 #[test]
-fn s131_a_group_that_a_pass_has_deleted_from_is_cleaned_again_without_those_segments() {
+fn a_group_that_a_pass_has_deleted_from_is_cleaned_again_without_those_segments() {
     let mut log = about_to_expire(&[("cleanup.policy", "compact,delete")]);
     log.segment(&["c=1", "c=2"]);
     let outcome = clean_while(&log, |_| {

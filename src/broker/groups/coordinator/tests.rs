@@ -275,7 +275,7 @@ fn lists_are_filtered_without_regard_to_case() {
     assert_eq!(names(&["NoSuchState"], &[]), []);
 }
 
-// Expiry, kafka-log.md 8.2.
+// Expiry.
 
 #[test]
 fn standalone_commits_expire_by_their_own_age_even_if_the_consumer_lives() {

@@ -101,7 +101,7 @@ fn partition_directories() {
     }
 }
 
-/// Scenario 63 (KAFKA-4893).
+/// Kafka failed to delete a topic with a long name (KAFKA-4893).
 #[test]
 fn long_topics_are_cut_in_marked_names_only() {
     let topic = "t".repeat(253);

@@ -55,9 +55,8 @@ fn refused(what: &str) -> Result<SequenceCheck, String> {
     Err(what.to_owned())
 }
 
-/// Scenario 103.
 #[test]
-fn s103_a_repeated_batch_is_answered_with_the_first_offsets() {
+fn a_repeated_batch_is_answered_with_the_first_offsets() {
     let mut states = ProducerStates::default();
     states.apply(&data(1, 0, 0, 40, 1), None);
     match check(&states, data(1, 0, 0, 0, 1)).unwrap() {
@@ -71,9 +70,8 @@ fn s103_a_repeated_batch_is_answered_with_the_first_offsets() {
     assert_eq!(check(&states, data(1, 0, 1, 0, 1)), fresh());
 }
 
-/// Scenario 104.
 #[test]
-fn s104_only_the_last_five_batches_are_remembered() {
+fn only_the_last_five_batches_are_remembered() {
     let mut states = ProducerStates::default();
     for sequence in 0..6 {
         states.apply(&data(1, 0, sequence, i64::from(sequence), 1), None);
@@ -148,9 +146,8 @@ fn epochs() {
     assert_eq!(check(&states, data(7, -1, 9, 0, 1)), fresh());
 }
 
-/// Scenario 105.
 #[test]
-fn s105_idle_producers_expire_at_the_exact_time_unless_in_a_transaction() {
+fn idle_producers_expire_at_the_exact_time_unless_in_a_transaction() {
     let mut states = ProducerStates::default();
     states.apply(&data(1, 0, 0, 0, 1), None);
     states.apply(&in_txn(data(2, 0, 0, 0, 1)), None);

@@ -52,9 +52,8 @@ fn damage_is_reported() {
     assert!(decode(&bytes).unwrap_err().contains("do not fit"));
 }
 
-/// Scenario 107.
 #[test]
-fn s107_snapshots_without_a_segment_go() {
+fn snapshots_without_a_segment_go() {
     assert_eq!(strays(&[1, 2, 3, 4], &[0, 1, 2]), [3]);
     assert_eq!(strays(&[1, 2], &[0, 1, 2]), Vec::<i64>::new());
     assert_eq!(strays(&[1, 3, 5], &[0, 5]), [1, 3]);

@@ -108,7 +108,7 @@ fn the_golden_abort_marker() {
     assert_eq!(end_txn_marker(&slice(&bytes)).unwrap(), Some(marker));
 }
 
-/// Scenario 93, inside one batch: the first record at or after a time, and never one below the start.
+/// Inside one batch, a lookup finds the first record at or after a time, and never one below the start.
 #[test]
 fn lookups_by_time() {
     let bytes = timed(&[5_000, 5_010, 5_005, 5_020, 5_020]);

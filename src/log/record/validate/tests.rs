@@ -101,17 +101,15 @@ fn a_good_batch_is_only_stamped() {
     }
 }
 
-/// Scenario 96.
 #[test]
-fn s096_a_client_batch_starts_at_offset_zero() {
+fn a_client_batch_starts_at_offset_zero() {
     let mut bytes = timed(&[NOW]);
     set_base_offset(&mut bytes, 1);
     assert_eq!(refusal(&bytes, &rules()), "INVALID_RECORD");
 }
 
-/// Scenario 97.
 #[test]
-fn s097_a_compacted_topic_needs_keys() {
+fn a_compacted_topic_needs_keys() {
     let mut rules = rules();
     rules.compacted = true;
     for codec in Codec::ALL {
@@ -125,9 +123,8 @@ fn s097_a_compacted_topic_needs_keys() {
     }
 }
 
-/// Scenarios 98 and 99.
 #[test]
-fn s098_s099_timestamps_of_create_time() {
+fn timestamps_of_create_time() {
     let mut rules = rules();
     for codec in Codec::ALL {
         let at = |timestamp| batch_of(&[(None, timestamp)], codec);

@@ -170,7 +170,6 @@ async fn a_new_topic_is_made_and_then_left_alone() {
     assert_eq!(scene.events, ["Applied"]);
 }
 
-/// H11.
 #[tokio::test]
 async fn an_edit_that_changes_nothing_is_seen_without_a_call_or_a_transition() {
     let mut scene = Scene::new("{config: {retention.ms: 604800000}}");
@@ -290,7 +289,7 @@ async fn the_engine_away_is_unknown_and_the_generation_is_not_seen() {
     assert_eq!(scene.in_force("retention.ms"), "86400000");
 }
 
-/// F11 over its ten minutes: each reconciliation is a minute after the last.
+/// Each reconciliation is a minute after the last.
 #[tokio::test]
 async fn ten_minutes_without_the_engine_are_reported_once() {
     let mut scene = Scene::new("{config: {retention.ms: 7d}}");
@@ -328,7 +327,6 @@ async fn a_lost_reply_does_no_harm() {
     assert_eq!(scene.condition("Ready"), "True/Applied");
 }
 
-/// H21.
 #[tokio::test]
 async fn an_engine_that_lies_is_never_believed() {
     let mut scene = Scene::new("{config: {retention.ms: 604800000}}");
@@ -369,7 +367,6 @@ async fn drift_is_found_and_repaired() {
     assert!(scene.events.contains(&"DriftRepaired"), "{:?}", scene.events);
 }
 
-/// H1.
 #[tokio::test]
 async fn fewer_partitions_stay_refused_on_every_reconcile_and_the_rest_goes_on() {
     let mut scene = Scene::new("{partitions: 3}");
@@ -409,7 +406,6 @@ async fn invalid_settings_leave_the_old_ones_in_force() {
     );
 }
 
-/// H8.
 #[tokio::test]
 async fn a_topic_that_is_gone_is_reported_and_made_again() {
     let mut scene = Scene::new("{}");
@@ -444,7 +440,7 @@ fn other() -> tidemark_core::contract::ObservedTopic {
     .expect("a topic")
 }
 
-/// G7, where the resource's rules are not at work.
+/// The reconciler refuses it even where no API server enforces the rules of the CRD.
 #[tokio::test]
 async fn a_rename_is_refused_and_heals_by_revert() {
     let mut scene = Scene::new("{topicName: orders}");
@@ -471,7 +467,6 @@ async fn a_rename_is_refused_and_heals_by_revert() {
     );
 }
 
-/// G2.
 #[tokio::test]
 async fn a_name_collision_heals_without_an_edit() {
     let mut scene = Scene::new("{}");
@@ -531,7 +526,7 @@ async fn the_worst_case_is_measured_against_the_volume() {
     );
 }
 
-/// F12: measured by the file system, whatever a claim asks for.
+/// The capacity is measured by the file system, whatever a claim asks for.
 #[tokio::test]
 async fn a_volume_that_has_not_grown_yet_is_warned_of_until_it_has() {
     let mut scene = Scene::new("{partitions: 1, config: {retention.bytes: 150Gi}}");

@@ -1,7 +1,6 @@
 //! Whose a topic is, and who gets one that was kept.
 use super::*;
 
-/// H4.
 #[tokio::test]
 async fn the_owner_stays_the_owner_until_it_is_gone() {
     let mut scene = Scene::new("{config: {retention.ms: 7d}}");

@@ -88,7 +88,7 @@ fn every_fault_is_named_with_field_value_and_bound() {
             "spec.partitionConfig[2].partition: 1: is listed twice",
         ]
     );
-    // J1, where a template's number comes in quotes or not.
+    // A template's number may come with or without quotes.
     for written in ["6.048e+08", "2.16e+07", "1.000000012e+09"] {
         let quoted = errors(&format!("{{config: {{retention.ms: '{written}'}}}}"));
         assert!(quoted[0].contains(written), "{quoted:?}");

@@ -95,7 +95,7 @@ fn errors_of_form_name_line_field_and_what_is_allowed() {
                 "line 7: spec.deletionPolicy: \"Deletes\": must be one of Retain, Delete; did you mean Delete?",
             ],
         ),
-        // J10: both forms at once.
+        // A setting is given in both forms at once.
         (
             "  config: {retention.ms: 7d, retention.ms: 604800000}\n",
             vec![
