@@ -79,11 +79,8 @@ fn a_lease_blocks_a_lowering_and_holds_trim() {
 }
 
 #[test]
+#[ignore = "long: needs Spark"]
 fn sparks_listener_commits_each_finished_batch() {
-    if std::env::var_os("TIDEMARK_LONG").is_none() {
-        println!("skipped: it needs TIDEMARK_LONG=1 and `tests/peers/install spark`");
-        return;
-    }
     let shell = Shell::new("spark");
     let _running = ten_days_of_events(&shell);
     let blocks = documentation::blocks().into_iter();

@@ -1,5 +1,5 @@
 //! The part of `docs/explanation/guarantee.md` about Kafka clusters, sentence by sentence, on real brokers.
-//! `TIDEMARK_LONG=1` tries ten times as many random topics, and reads the settings of the older releases too.
+//! `TIDEMARK_LONG=1` tries ten times as many random topics.
 mod compaction;
 mod lab;
 mod limits;
@@ -55,8 +55,9 @@ async fn it_holds_on_random_topics() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: further releases of Kafka"]
 async fn the_settings_of_older_releases_are_classified() {
-    for release in [Release::V2_8, Release::V3_6].into_iter().filter(|_| is_long()) {
+    for release in [Release::V2_8, Release::V3_6] {
         let kafka = crate::support::kafka::Kafka::start_release(release, &[]);
         kafka.topics(["--create", "--topic", "expires"]);
         let described = kafka.configs(["--describe", "--all", "--topic", "expires"]);
