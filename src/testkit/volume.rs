@@ -10,8 +10,8 @@ use super::temp::TempDir;
 /// A mounted file system; unmounted when dropped.
 pub struct Volume {
     path: PathBuf,
-    /// The file that has an ext4 or xfs.
-    image: Option<PathBuf>,
+    /// The file that has an ext4 or xfs, and which of the two.
+    image: Option<(PathBuf, String)>,
     /// Goes after the mount.
     _home: Option<TempDir>,
 }
@@ -74,7 +74,7 @@ impl Volume {
         mount(path, &["-o", "loop", &image.display().to_string()]);
         Self {
             path: path.to_path_buf(),
-            image: Some(image.to_path_buf()),
+            image: Some((image.to_path_buf(), file_system.to_owned())),
             _home: None,
         }
     }
@@ -82,7 +82,7 @@ impl Volume {
     /// Shuts a volume on a disk down without a flush, and mounts it again once `kill` has ended its users.
     #[track_caller]
     pub fn lose_power(&self, kill: impl FnOnce()) {
-        let image = self.image.as_ref().expect("a volume on a disk");
+        let (image, file_system) = self.image.as_ref().expect("a volume on a disk");
         // The shutdown acts on whichever file system has the path.
         Start::new("mountpoint", "mountpoint")
             .arg("-q")
@@ -100,7 +100,13 @@ impl Volume {
         let sparse = Start::new("cp", "cp").arg("--sparse=always");
         sparse.arg(image).arg(&copy).run();
         std::fs::rename(copy, image).expect("a file of our own");
-        mount(&self.path, &["-o", "loop", &image.display().to_string()]);
+        // That file system also keeps its UUID, which xfs would not mount twice.
+        let options = if file_system == "xfs" {
+            "loop,nouuid"
+        } else {
+            "loop"
+        };
+        mount(&self.path, &["-o", options, &image.display().to_string()]);
         assert_ne!(
             std::fs::read_to_string(&control).ok().as_deref(),
             Some("lost"),

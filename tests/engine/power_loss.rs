@@ -156,6 +156,10 @@ mod needs_root {
     fn cut(file_system: &str, durability: &str) {
         let home = TempDir::new("power-loss");
         let volume = Volume::on_disk(&home.join("data"), file_system, &home.join("image"));
+        // Any process that makes a mount namespace holds on to the file system beyond its cut.
+        let _holder = Start::new("unshare", "unshare")
+            .args(["--mount", "sleep", "3600"])
+            .spawn(home.path());
         let mut engine = Tidemark::engine(home.path(), &["--durability", durability]);
         let body = r#"{"partitions": 1, "config": {"retention.ms": "-1"}}"#;
         engine.http("PUT", "/v1/topics/t", Some(body)).json(200);
