@@ -104,9 +104,12 @@ pub struct GroupTimes {
     /// When a poll last showed the offsets of a group that has stopped or is gone, in ms since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_seen_ms: Option<i64>,
-    /// A time before its newest commit, in ms since 1970. Offsets that go soon after it were deleted.
+    /// A time before its newest commit, in ms since 1970. Only release 0.6.0 writes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committed_after_ms: Option<i64>,
+    /// The same of a commit that has renewed its offsets. Offsets that go soon after it were deleted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renewed_after_ms: Option<i64>,
 }
 
 /// Between which offsets some groups were. A partition that the lists lack has no bounds.

@@ -2,7 +2,7 @@
 //!
 //! | | |
 //! |---|---|
-//! | [`cluster`], [`log`], `answers` | brokers with views of their own, and what they answer |
+//! | [`cluster`], [`log`], `expiry`, `answers` | brokers with views of their own, and what they answer |
 //! | `client`, `faults`, `writes` | the way there, and what goes wrong on it |
 //! | [`hidden`] | a mirror and a share group |
 //! | `manager`, `command`, `process` | the processes of Tidemark, which can be killed or frozen at any await |
@@ -24,6 +24,7 @@ mod client;
 pub mod cluster;
 mod command;
 pub mod engine;
+mod expiry;
 mod faults;
 pub mod hidden;
 pub mod history;
@@ -49,6 +50,7 @@ use tokio::time::sleep;
 pub use self::client::SimulatedClient;
 use self::cluster::{ORDERS, Partition, TOPICS};
 pub use self::command::Command;
+pub use self::expiry::Membership;
 pub use self::faults::{Fault, Moment};
 pub use self::ledger::{Breach, Totals, Violation};
 use self::log::DAY_MS;

@@ -160,7 +160,7 @@ impl crate::World {
         let reporter = Reporter {
             process,
             outdated_group: self.outdated_group,
-            groups_subscribe: self.groups_subscribe,
+            groups_subscribe: self.groups_subscribe(),
             young_from_ms,
         };
         self.ledgers[topic].event(kind, facts, reporter, now_ms)

@@ -1,4 +1,5 @@
 //! All that is outside Tidemark. Whatever changes the cluster goes through here, so that the ledger sees it.
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,10 @@ use tidemark_kafka::apply::managed::ManagedTopic;
 use tidemark_operator::resource::topic::Topic;
 use uuid::Uuid;
 
-use crate::cluster::{BEGIN_MS, Cluster, Commit, Groups, Partition, TOPICS, coordinator_of, partitions};
+use crate::cluster::{
+    BEGIN_MS, Cluster, Commit, Groups, OFFSETS_RETENTION_MS, Partition, TOPICS, coordinator_of, partitions,
+};
+use crate::expiry::Membership;
 use crate::faults::Network;
 use crate::hidden::HiddenReaders;
 use crate::ledger::{Checked, Ledger, Totals, Violation};
@@ -47,8 +51,10 @@ pub struct World {
     pub outdated_group: Option<&'static str>,
     /// The group that commits the last record that it has read, and not the next.
     pub last_read_group: Option<&'static str>,
-    /// Whether the groups have had members, so that each also reads the partitions on which it has no commit.
-    pub groups_subscribe: bool,
+    /// A group that has had members also reads the partitions on which it has no commit.
+    pub membership: Membership,
+    /// By group, when its last member left. A consumer joins for each commit, and leaves at once.
+    left_ms: BTreeMap<Arc<str>, i64>,
     /// Whether managers hold a lease, as operators do.
     pub has_election: bool,
     /// Every process that ever ran, and which of them is the last manager.
@@ -82,7 +88,8 @@ impl World {
             observes_only: false,
             outdated_group: None,
             last_read_group: None,
-            groups_subscribe: false,
+            membership: Membership::None,
+            left_ms: BTreeMap::new(),
             has_election: false,
             processes: Vec::new(),
             leader: 0,
@@ -152,6 +159,7 @@ impl World {
                 .filter(|_| has_epoch),
             at_ms: self.now_ms(),
         };
+        let has_member = has_epoch || self.cluster.commits_of(&groups[0]).is_none();
         let is_taken = self.cluster.write_groups(coordinator_of(&groups[0]), |all| {
             for group in groups {
                 all.entry(Arc::clone(group))
@@ -161,10 +169,27 @@ impl World {
         });
         for group in groups.iter().filter(|_| is_taken) {
             self.has_read(group, partition, offset);
-            if self.groups_subscribe {
+            if self.groups_subscribe() {
                 self.assign_uncommitted(group, partition.topic);
             }
+            if has_member {
+                self.left_ms.insert(Arc::clone(group), commit.at_ms);
+            }
         }
+    }
+
+    pub(crate) fn groups_subscribe(&self) -> bool {
+        self.membership != Membership::None
+    }
+
+    /// How long the offsets of a group last from now on.
+    pub fn time_to_expiry(&self, group: &str) -> Duration {
+        let commits = self.cluster.commits_of(group).into_iter().flatten();
+        let left_ms = commits.map(|(_, commit)| {
+            self.membership.renewed_at(self.left_ms[group], commit.at_ms) + OFFSETS_RETENTION_MS
+                - self.now_ms()
+        });
+        Duration::from_millis(left_ms.fold(0, i64::max) as u64)
     }
 
     /// Returns the group, partition and offset of each `served` commit that has since been replaced or removed.

@@ -131,7 +131,7 @@ fn a_purge_is_reported_if_its_group_starts_over_on_another_partition() {
     play(UNTRIMMED, async |simulation| {
         {
             let mut world = simulation.world();
-            world.groups_subscribe = true;
+            world.membership = tidemark_simulation::Membership::Classic;
             world.purge(1, 8);
             world.remove_groups(&["billing".into()], false);
             world.commit(&["billing".into()], 0, 10, true);
@@ -146,7 +146,7 @@ fn a_purge_is_reported_if_its_group_starts_over_on_another_partition() {
 #[test]
 fn a_first_commit_that_no_poll_has_seen_shows_no_purge() {
     play(UNTRIMMED, async |simulation| {
-        simulation.world().groups_subscribe = true;
+        simulation.world().membership = tidemark_simulation::Membership::Classic;
         simulation.world().commit(&["audit".into()], 0, 10, true);
         simulation.wait(20).await;
         simulation.world().commit(&["audit".into()], 1, 1, true);

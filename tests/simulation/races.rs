@@ -448,7 +448,7 @@ fn a_broker_that_dies_while_the_others_start_makes_no_topic_look_deleted() {
 #[test]
 fn a_group_that_has_come_back_counts_at_the_log_start_where_it_has_not_begun_again() {
     play(TRIMMED, async |simulation| {
-        simulation.world().groups_subscribe = true;
+        simulation.world().membership = tidemark_simulation::Membership::Classic;
         commit(simulation, "audit", 4);
         commit(simulation, "billing", 8);
         simulation.wait(60).await;

@@ -81,6 +81,8 @@ pub struct LastPositions {
     polled_ms: Option<i64>,
     /// The groups that were ignored at that poll or since, so that their commits may be older than it.
     unwatched: BTreeSet<Arc<str>>,
+    /// The classic groups of the cluster that were empty at that poll.
+    empty_classic: Arc<BTreeSet<Arc<str>>>,
     /// Since when every poll may have hidden groups, ms.
     incomplete_since_ms: Option<i64>,
 }
@@ -123,6 +125,7 @@ impl LastPositions {
         }
         if poll.has_all_since_ms.is_some() {
             self.polled_ms = poll.has_all_since_ms;
+            self.empty_classic = Arc::clone(&poll.groups.empty_classic);
             self.unwatched.clear();
         }
         let ignored = shown.into_keys().filter(|name| !counts(name, poll.policy));
@@ -269,6 +272,7 @@ impl LastPositions {
             logs,
             former_partitions: self.partitions,
             former_poll_ms: self.polled_ms.filter(|_| !self.unwatched.contains(name)),
+            has_stayed_empty: self.empty_classic.contains(name) && poll.groups.empty_classic.contains(name),
             topic: poll,
         }
     }

@@ -92,6 +92,8 @@ pub struct ClusterGroups {
     moving: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
     /// The groups that never had members.
     only_commit: BTreeSet<Arc<str>>,
+    /// The classic groups whose members have left. Their offsets expire by that time, and no commit renews them.
+    pub(crate) empty_classic: Arc<BTreeSet<Arc<str>>>,
     /// The lags that the brokers report of share groups.
     share_lags: BTreeMap<Arc<str>, BTreeMap<TopicPartition, i64>>,
     /// The topics that the members of each group are assigned; none while it rebalances.
@@ -219,7 +221,12 @@ impl ClusterGroups {
         let only_commit = listings
             .values()
             .filter(|group| !group.subscribes && !has_members(group));
+        // A type that Kafka 4.4 does not have may follow the same rule.
+        let empty_classic = listings.values().filter(|group| {
+            matches!(group.kind, Some(GroupType::Classic) | None) && group.subscribes && !has_members(group)
+        });
         let mut observed = Self {
+            empty_classic: Arc::new(empty_classic.map(|group| Arc::clone(&group.id)).collect()),
             by_topic: by_topic(groups, &listings),
             live: live.collect(),
             only_commit: only_commit.map(|group| Arc::clone(&group.id)).collect(),

@@ -21,6 +21,7 @@ use crate::answers;
 use crate::cluster::{
     COORDINATORS, ORDERS, Partition, TOPICS, Term, coordinator_of, partitions, topic_named,
 };
+use crate::expiry::Membership;
 use crate::hidden::{SHARE_GROUP, SYNCS_TOPIC};
 use crate::log::{Log, RECORD_BYTES};
 use crate::world::{Shared, World};
@@ -228,9 +229,12 @@ impl ClusterClient for SimulatedClient {
                 self.listed_by.lock()[number] = Some(broker);
                 listed.extend(groups.keys().map(|id| GroupListing {
                     id: Arc::clone(id),
-                    kind: Some(GroupType::Classic),
+                    kind: Some(match world.membership {
+                        Membership::Consumer => GroupType::Consumer,
+                        Membership::Classic | Membership::None => GroupType::Classic,
+                    }),
                     state: "Empty".to_owned(),
-                    subscribes: world.groups_subscribe,
+                    subscribes: world.groups_subscribe(),
                 }));
                 if world.share_progress().is_some() && number == coordinator_of(SHARE_GROUP) {
                     listed.push(GroupListing {

@@ -15,7 +15,7 @@ use tokio_util::task::AbortOnDropHandle;
 use self::absences::WayOut;
 pub use self::steps::Step;
 use crate::cluster::{Partition, partitions};
-use crate::{Moment, Outcome, Setup, Simulation, Spec};
+use crate::{Membership, Moment, Outcome, Setup, Simulation, Spec};
 
 /// They have different coordinators.
 const GROUPS: [&str; 2] = ["billing", "audit"];
@@ -126,7 +126,11 @@ pub fn play(setup: Setup) -> Outcome {
 pub fn play_with(setup: Setup, topics: usize, troubles: &[Step]) -> Outcome {
     Simulation::play(setup, async |simulation| {
         simulation.world().has_election = troubles.contains(&Step::TakeOver);
-        simulation.world().groups_subscribe = troubles.contains(&Step::StartOver);
+        simulation.world().membership = match troubles.contains(&Step::StartOver) {
+            true if setup.seed.is_multiple_of(4) => Membership::Consumer,
+            true => Membership::Classic,
+            false => Membership::None,
+        };
         if troubles.contains(&Step::ReadAndPurge) {
             simulation.world().cluster.limit_size();
         }

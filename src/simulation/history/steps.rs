@@ -7,9 +7,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::manifests::{COMPACTION_DAYS, MARGINS_S, RETENTION_DAYS, SIZES};
 use super::{GROUPS, THROW_AWAY_GROUP, Team, crowd, seconds};
-use crate::cluster::{
-    BROKERS, COORDINATORS, Health, OFFSETS_RETENTION_MS, PARTITIONS, Partition, TAIL, partitions,
-};
+use crate::cluster::{BROKERS, COORDINATORS, Health, PARTITIONS, Partition, TAIL, partitions};
 use crate::log::{DAY_MS, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES};
 use crate::{Fault, Moment, Spec};
 
@@ -281,13 +279,8 @@ impl Team<'_> {
 
     /// Waits until the offsets of a group expire.
     pub(super) async fn expire(&mut self, group: &str) {
-        let left_ms = {
-            let world = self.simulation.world();
-            let commits = world.cluster.commits_of(group).into_iter().flatten();
-            let last_ms = commits.map(|(_, commit)| commit.at_ms).max();
-            last_ms.map_or(0, |last_ms| last_ms + OFFSETS_RETENTION_MS - world.now_ms())
-        };
-        tokio::time::sleep(Duration::from_millis(left_ms.max(0) as u64)).await;
+        let left = self.simulation.world().time_to_expiry(group);
+        tokio::time::sleep(left).await;
         self.simulation.world().remove_groups(&[group.into()], true);
     }
 

@@ -158,19 +158,11 @@ impl Positions {
         let Some(position) = self.0.get_mut(group) else {
             return;
         };
-        let has_unread = |next| {
-            log.between(0, i64::MAX)
-                .last()
-                .is_some_and(|last| next <= last.serial)
-        };
         let is_lost = |next| log.start > 0 && next <= log.record(log.start - 1).serial;
         let progress = match position.now() {
             Progress::Expired(_) if has_expired => return,
             Progress::Reads(next)
-                if has_expired
-                    && has_unread(next)
-                    && !is_lost(next)
-                    && (position.is_in_memory || position.is_stored()) =>
+                if has_expired && !is_lost(next) && (position.is_in_memory || position.is_stored()) =>
             {
                 Progress::Expired(next)
             }
@@ -274,7 +266,7 @@ impl Positions {
             let seen = log.between(0, log.end_at(poll.began_ms - 1)).last();
             if poll.can_store
                 && position.stirred_ms < poll.began_ms
-                && seen.is_some_and(|last| next <= last.serial)
+                && (progress == Progress::Expired(next) || seen.is_some_and(|last| next <= last.serial))
             {
                 position.idle_polls.push((poll.began_ms, poll.ended_ms));
             }

@@ -1,7 +1,8 @@
 //! One group on one topic from poll to poll.
 //!
-//! Offsets that have expired and offsets that were deleted look alike. So a group counts as deleted only if it
-//! committed too recently for them to have expired.
+//! Offsets that have expired and offsets that were deleted look alike. So a group counts as deleted only if they
+//! were renewed too recently to have expired. A commit renews them, except in a classic group that stays empty
+//! (Kafka's `ClassicGroup.offsetExpirationCondition`).
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -42,8 +43,8 @@ pub(super) struct GroupMemory {
     pub activity: Activity,
     /// When a poll last showed a commit of it, ms.
     pub last_seen_ms: Option<i64>,
-    /// A time before its newest commit, ms.
-    pub committed_after_ms: Option<i64>,
+    /// A time before the newest commit that has renewed its offsets, ms.
+    pub renewed_after_ms: Option<i64>,
     pub expiries: NextExpiries,
 }
 
@@ -58,6 +59,8 @@ pub(super) struct GroupPoll<'a> {
     pub former_partitions: Option<i32>,
     /// When the last poll began that would have shown any commit of the group, ms.
     pub former_poll_ms: Option<i64>,
+    /// Whether it is a classic group that had no members at that poll, and has none now.
+    pub has_stayed_empty: bool,
     pub topic: PolledPositions<'a>,
 }
 
@@ -100,24 +103,24 @@ impl GroupMemory {
         let missing = match is_deleted || !is_lasting {
             true => Sighting::Ended,
             false => Sighting::Missing {
-                last_seen_ms: self.last_seen_ms.or(self.committed_after_ms),
+                last_seen_ms: self.last_seen_ms.or(self.renewed_after_ms),
             },
         };
         let has_moved = self.has_moved(poll);
         let vanished = self.step_all(poll, missing, news);
         if has_commit && !vanished.is_empty() {
             // The newest commit may be among those that went.
-            self.committed_after_ms = None;
+            self.renewed_after_ms = None;
         }
-        if has_moved {
-            self.committed_after_ms = poll.former_poll_ms.or(self.committed_after_ms);
+        if has_moved && !poll.has_stayed_empty {
+            self.renewed_after_ms = poll.former_poll_ms.or(self.renewed_after_ms);
         }
         if has_commit {
             self.note_commit(poll, has_moved);
         } else if !self.positions.values().any(KnownPosition::is_present) {
-            self.committed_after_ms = None;
+            self.renewed_after_ms = None;
         }
-        self.settle_gone(poll);
+        self.extend_to_new_partitions(poll);
         if vanished.iter().any(|last| last.unread > 0) {
             let cause = if is_deleted {
                 VanishCause::Deleted
@@ -205,7 +208,7 @@ impl GroupMemory {
 
     /// Half of `offsets.retention.minutes` leaves room for clocks that differ.
     fn cannot_have_expired(&self, poll: PolledPositions<'_>) -> bool {
-        let times = self.committed_after_ms.zip(poll.offsets_retention_ms);
+        let times = self.renewed_after_ms.zip(poll.offsets_retention_ms);
         times.is_some_and(|(after_ms, kept_ms)| {
             (0..kept_ms / 2).contains(&poll.now_ms.saturating_sub(after_ms))
         })
@@ -222,12 +225,12 @@ impl GroupMemory {
         })
     }
 
-    /// Whether a log has records that it has not read, at a position that `is_meant`. A log that is unknown may have.
-    fn has_unread(&self, poll: &GroupPoll<'_>, is_meant: impl Fn(&KnownPosition) -> bool) -> bool {
+    /// Whether a log has records that it has not read, at a position that the cluster has. A log that is unknown may have.
+    fn has_unread(&self, poll: &GroupPoll<'_>) -> bool {
         self.positions.iter().any(|(partition, position)| {
             let next = *position.next(poll.reading).start();
             let log = poll.logs.get(partition);
-            log.is_none_or(|log| is_meant(position) && next.max(log.start) < log.end)
+            log.is_none_or(|log| position.is_present() && next.max(log.start) < log.end)
         })
     }
 
@@ -240,7 +243,7 @@ impl GroupMemory {
             now_ms,
             ..
         } = poll.topic;
-        let has_unread = self.has_unread(poll, KnownPosition::is_present);
+        let has_unread = self.has_unread(poll);
         let is_left = !groups.is_subscribed(poll.name, topic) && !groups.only_commits(poll.name);
         let wait_ms = stopped_after_ms(poll.topic.offsets_retention_ms);
         match self.activity {
@@ -253,16 +256,11 @@ impl GroupMemory {
         }
     }
 
-    /// A group that is gone with nothing left to read has finished. Otherwise it will want the records that come later
-    /// too, also on partitions that are added.
-    fn settle_gone(&mut self, poll: &GroupPoll<'_>) {
+    /// A group that is gone will want the records that come later too, also on partitions that are added.
+    fn extend_to_new_partitions(&mut self, poll: &GroupPoll<'_>) {
         let Some(gone) = self.positions.values().find_map(KnownPosition::as_gone) else {
             return;
         };
-        let is_gone = |position: &KnownPosition| position.as_gone().is_some();
-        if !self.has_unread(poll, is_gone) {
-            return self.positions.retain(|_, position| !is_gone(position));
-        }
         for (partition, log) in poll.logs.range(poll.former_partitions.unwrap_or(i32::MAX)..) {
             self.positions.entry(*partition).or_insert(KnownPosition::Gone {
                 next: log.start..=log.start,

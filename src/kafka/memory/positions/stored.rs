@@ -95,8 +95,10 @@ impl LastPositions {
             positions: BTreeMap::new(),
             source: Source::Store,
             activity: Activity::Stopped,
-            last_seen_ms: times.get(name).and_then(|times| times.last_seen_ms),
-            committed_after_ms: times.get(name).and_then(|times| times.committed_after_ms),
+            last_seen_ms: times
+                .get(name)
+                .and_then(|times| times.last_seen_ms.or(times.committed_after_ms)),
+            renewed_after_ms: times.get(name).and_then(|times| times.renewed_after_ms),
         };
         let (mut groups, mut last_partition) = (BTreeMap::new(), None);
         for row in stored_rows(stored).take(MOST_RECALLED) {
@@ -221,10 +223,11 @@ impl GroupMemory {
             Some(ms) => (ms >= 0).then_some(ms),
             None => self.last_seen_ms.filter(|_| self.activity == Activity::Stopped),
         };
-        last_seen_ms.or(self.committed_after_ms).map(|_| GroupTimes {
+        last_seen_ms.or(self.renewed_after_ms).map(|_| GroupTimes {
             name: name.to_owned(),
             last_seen_ms,
-            committed_after_ms: self.committed_after_ms,
+            committed_after_ms: None,
+            renewed_after_ms: self.renewed_after_ms,
         })
     }
 }
