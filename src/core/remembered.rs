@@ -73,6 +73,29 @@ impl Remembered {
         !self.positions.is_empty() || !self.position_bounds.is_empty()
     }
 
+    /// Takes the positions of groups from `other`. They belong to a topic, and not to the resource that declares it.
+    #[must_use]
+    pub fn with_positions_of(self, other: Self) -> Self {
+        Self {
+            topic_id: other.topic_id,
+            positions: other.positions,
+            position_bounds: other.position_bounds,
+            partitions: other.partitions,
+            leader_epochs: other.leader_epochs,
+            group_times: other.group_times,
+            ..self
+        }
+    }
+
+    /// A resource that has stored nothing about its readers takes the positions from the `former` one.
+    #[must_use]
+    pub fn or_positions_of(self, former: Self) -> Self {
+        match self.topic_id {
+            Some(_) => self,
+            None => self.with_positions_of(former),
+        }
+    }
+
     /// Keeps the positions whose commit is in a state that `is_kept`.
     pub fn retain_positions(&mut self, is_kept: impl Fn(CommitState) -> bool) {
         self.positions.retain(|position| is_kept(position.standing));

@@ -52,8 +52,15 @@ impl WatchedTopics {
             return false;
         };
         managed.readers = readers.clone();
-        managed.remembered = self.remembered.get(topic).cloned().unwrap_or_default();
+        managed.remembered = self
+            .stored(topic)
+            .or_positions_of(std::mem::take(&mut managed.remembered));
         true
+    }
+
+    /// What the resource of a topic has stored.
+    pub(super) fn stored(&self, topic: &str) -> Remembered {
+        self.remembered.get(topic).cloned().unwrap_or_default()
     }
 
     /// None of them is trimmed, for this reason.
@@ -127,6 +134,23 @@ impl DeclaredTopics {
         managed
     }
 
+    /// Replaces the watched topics. The groups of one that has lost its resource are followed for the next.
+    pub fn watch(&self, topics: WatchedTopics) {
+        let mut watched = self.watched.lock();
+        for (topic, policy) in &watched.readers {
+            if !topics.readers.contains_key(topic) {
+                let copied = self.managed.record(topic).remembered;
+                self.managed
+                    .keep_positions(topic, policy, watched.stored(topic).or_positions_of(copied));
+            }
+        }
+        *watched = topics;
+    }
+
+    pub fn is_watched(&self, topic: &str) -> bool {
+        self.watched.lock().readers.contains_key(topic)
+    }
+
     /// A topic without annotations has neither `trim` nor `maxAge`.
     pub fn annotated(&self, topic: &str) -> AnnotatedTopic {
         let watched = self.watched.lock();
@@ -159,16 +183,12 @@ impl DeclaredTopics {
 
     /// Whether what happens to a topic is reported.
     pub fn is_guarded(&self, topic: &str, managed: &TopicRecord) -> bool {
-        managed.lifecycle.guarded_for().is_some()
-            || self.is_wide()
-            || self.watched.lock().readers.contains_key(topic)
+        managed.lifecycle.guarded_for().is_some() || self.is_wide() || self.is_watched(topic)
     }
 
     /// Whether the console and the API have a topic.
     pub fn is_shown(&self, topic: &str) -> bool {
-        self.shows_all()
-            || self.managed.find(topic).is_some()
-            || self.watched.lock().readers.contains_key(topic)
+        self.shows_all() || self.managed.find(topic).is_some() || self.is_watched(topic)
     }
 
     pub fn shows_all(&self) -> bool {

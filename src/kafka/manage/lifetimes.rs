@@ -211,7 +211,7 @@ impl TrimController<'_> {
         if managed.lifecycle.guarded_for().is_some() {
             return self.to_remember(topic, managed);
         }
-        managed.lifecycle.former_owner()?;
+        self.cluster.topics().find(topic)?;
         let (states, now_ms) = (self.cluster.states(), self.cluster.now_ms());
         let known = states.part(topic, |state| state.readers.as_deref_mut());
         let mut known = known.filter(|known| known.is_retained())?;
@@ -223,7 +223,9 @@ impl TrimController<'_> {
     pub async fn store(&self, topics: &PolledTopics) {
         let mut stores = Vec::new();
         for (topic, managed) in topics {
-            if self.to_record(topic, managed).is_some() {
+            if managed.lifecycle.guarded_for().is_none() && self.cluster.declared().is_watched(topic) {
+                self.copy_gone_groups(topic, managed);
+            } else if self.to_record(topic, managed).is_some() {
                 stores.push(async move {
                     if let Some(_lock) = self.cluster.try_lock(topic) {
                         Box::pin(self.store_topic(topic)).await;

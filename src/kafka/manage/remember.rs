@@ -3,6 +3,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ObservedTrim, Outcome, Verdict};
+use tidemark_core::remembered::Remembered;
 use tidemark_core::survey::ReaderLoss;
 
 use super::declarations::PolledTopics;
@@ -80,11 +81,7 @@ impl TrimController<'_> {
         let (states, mut kept) = (cluster.states(), BTreeSet::new());
         for (topic, managed) in topics {
             let is_guarded = declared.is_guarded(topic, managed);
-            if !is_guarded && managed.lifecycle.former_owner().is_none() {
-                continue;
-            }
-            let has_resource = managed.lifecycle.guarded_for().is_some()
-                || declared.watched.lock().readers.contains_key(topic);
+            let has_resource = managed.lifecycle.guarded_for().is_some() || declared.is_watched(topic);
             let stored = has_resource.then_some(&managed.remembered);
             let doubt = stored.and_then(|stored| stored.clock_doubted_until_ms);
             let is_recalled = || {
@@ -135,6 +132,21 @@ impl TrimController<'_> {
                 state.noted.take_if(|_| state.record.is_none());
             }
         });
+    }
+
+    /// Copies the positions on a watched topic into its record while a group is gone, because its resource may be
+    /// deleted while no Tidemark runs.
+    pub fn copy_gone_groups(&self, topic: &str, managed: &TopicRecord) {
+        let due = self.to_remember(topic, managed);
+        let (due, topics) = (due.as_ref().unwrap_or(&managed.remembered), self.cluster.topics());
+        if !due.vanished_groups().is_empty() {
+            topics.keep_positions(topic, &managed.readers, due.clone());
+        } else if topics
+            .find(topic)
+            .is_some_and(|record| record.remembered.has_positions())
+        {
+            topics.keep_positions(topic, &managed.readers, Remembered::default());
+        }
     }
 
     /// Remembers the readers for which trim keeps old records, at their positions in `state`.

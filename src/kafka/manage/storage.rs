@@ -148,7 +148,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         if let Some(live) = &declarations.live_owners {
             self.manager.lifetimes.confirm_only(live);
         }
-        *self.cluster().declared().watched.lock() = declarations.watched;
+        self.cluster().declared().watch(declarations.watched);
         self.set_kafka_topics(declarations.kafka_topics);
         self.cluster()
             .mode
@@ -205,8 +205,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// Adds to a poll what the resource of a topic has `stored`, which no poll of this process may have read yet.
     pub fn recall(&self, state: &mut ClusterState, topic: &str, policy: &ReadersPolicy, stored: &Remembered) {
+        let stored = stored
+            .clone()
+            .or_positions_of(self.topics().record(topic).remembered);
         let noted = self.topics().states.read(topic, |known| {
-            known.with_readers(stored, policy, |readers| readers.noted(policy))
+            known.with_readers(&stored, policy, |readers| readers.noted(policy))
         });
         state.recall_topic(&Arc::from(topic), &noted, self.cluster().now_ms());
     }
@@ -240,7 +243,12 @@ impl<C: ClusterClient> ClusterStorage<C> {
         if managed.owner().is_some() {
             return None;
         }
-        self.manager.trim_controller().to_remember(topic, &managed)
+        let due = self
+            .manager
+            .trim_controller()
+            .to_remember(topic, &managed)
+            .unwrap_or(managed.remembered);
+        (due != self.cluster().declared().watched.lock().stored(topic)).then_some(due)
     }
 
     /// Trusts the wall clock although it jumped. Trim goes on with the next poll.

@@ -239,7 +239,7 @@ impl TopicMemory {
         news
     }
 
-    /// Takes in a poll of a topic that waits for its next Topic. Nothing guards it, so no deletion is reported.
+    /// Takes in a poll of a topic that waits for its next resource. Nothing guards it, so no deletion is reported.
     pub fn observe_retained(&mut self, poll: PolledTopic<'_>, stored: &Remembered) -> TopicNews {
         if self.recalled == Recalled::Nothing {
             self.recall(stored, poll.policy);

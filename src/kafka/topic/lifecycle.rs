@@ -3,7 +3,7 @@ use tidemark_core::contract::{Owner, PendingChange};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) enum Lifecycle {
-    /// No Topic has declared it. A KafkaTopic or a single command may.
+    /// No Topic has declared it. A KafkaTopic or a single command may, or may have.
     #[default]
     Unowned,
     Owned(Owner),

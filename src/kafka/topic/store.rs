@@ -8,6 +8,7 @@ use std::sync::OnceLock;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use tidemark_core::contract::{Owner, ReadersPolicy, Verdict};
+use tidemark_core::remembered::Remembered;
 use tidemark_log::store::{Batch, Store, StoreError, Table, format};
 
 use super::record::TopicRecord;
@@ -160,6 +161,23 @@ impl ManagedTopics {
     pub fn inherit_min_age(&self, topic: &str, former_ms: Option<i64>) {
         self.edit(topic, |record| {
             record.remembered.min_age_ms = record.remembered.min_age_ms.max(former_ms)
+        });
+    }
+
+    /// Keeps the positions of groups in memory for the next resource of a topic that no Topic guards, with the part of
+    /// `policy` by which they are read.
+    pub(crate) fn keep_positions(&self, topic: &str, policy: &ReadersPolicy, positions: Remembered) {
+        self.replace(topic, |record| {
+            let mut record = record.unwrap_or_default();
+            if record.lifecycle.guarded_for().is_none() {
+                record.readers = ReadersPolicy {
+                    min_age_ms: record.readers.min_age_ms,
+                    declared: Vec::new(),
+                    ..policy.clone()
+                };
+                record.remembered = record.remembered.with_positions_of(positions);
+            }
+            Some(record)
         });
     }
 

@@ -319,7 +319,7 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
     pub topic_min_ages: BTreeMap<String, i64>,
-    /// By topic, the positions of stopped and expired groups, which its next Topic takes over.
+    /// By topic, the positions of stopped and expired groups, which its next Topic or KafkaTopic takes over.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Remembered>", extend("x-kubernetes-map-type" = "atomic"))]
     pub topic_readers: BTreeMap<String, Value>,

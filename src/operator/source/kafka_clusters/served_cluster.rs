@@ -346,10 +346,12 @@ impl ServedCluster {
     }
 }
 
-/// The topics of `status.topicOwners`, each as kept for its recorded owner, and those whose deletion is pending.
+/// The topics of `status.topicOwners`, each as kept for its recorded owner, those whose deletion is pending, and
+/// those of KafkaTopics whose readers are remembered.
 fn retained(status: &KafkaClusterStatus) -> BTreeMap<String, ManagedTopic> {
     let topics = status.topic_owners.keys().chain(status.pending_deletions.keys());
     topics
+        .chain(status.topic_readers.keys())
         .map(|topic| (topic.clone(), recorded(status, topic)))
         .collect()
 }
@@ -384,17 +386,8 @@ pub(super) fn recorded(status: &KafkaClusterStatus, topic: &str) -> ManagedTopic
     })
 }
 
-/// Keeps the positions of groups, which belong to a topic and not to its Topic.
 fn positions(all: Remembered) -> Remembered {
-    Remembered {
-        topic_id: all.topic_id,
-        positions: all.positions,
-        position_bounds: all.position_bounds,
-        partitions: all.partitions,
-        leader_epochs: all.leader_epochs,
-        group_times: all.group_times,
-        ..Remembered::default()
-    }
+    Remembered::default().with_positions_of(all)
 }
 
 /// As [`recalled`]. A Topic that has stored nothing yet takes the positions and the `minAge` from the `former` record.
