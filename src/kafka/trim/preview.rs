@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemark_core::contract::{DesiredTopic, EffectiveValue, ObservedTrim, Outcome, ValueSource, Verdict};
-use tidemark_core::decision::decide;
+use tidemark_core::decision::{WITHOUT_COMMITS, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::trim::{TrimObstacle, trim_state};
 use tidemark_protocol::admin::ConfigEdit;
@@ -104,7 +104,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             // The plan's own trim says what is in doubt.
             facts.doubts.clear();
             decide(facts).add_warnings_to(verdict);
-            for unchecked in self.state.groups.unchecked() {
+            for unchecked in self.state.groups.unchecked().chain([WITHOUT_COMMITS]) {
                 verdict.add_not_checked(unchecked);
             }
         }

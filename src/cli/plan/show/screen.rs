@@ -65,7 +65,7 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
 fn caveat_line(output: &PlanOutput, caveats: &[String], layout: Layout) -> Option<String> {
     let standing = standing_caveats();
     let mut caveats = caveats.to_vec();
-    if !layout.is_verbose && standing.iter().all(|caveat| caveats.contains(caveat)) {
+    if !layout.is_verbose && standing.iter().any(|caveat| caveats.contains(caveat)) {
         caveats.retain(|caveat| !standing.contains(caveat));
         if output
             .planned

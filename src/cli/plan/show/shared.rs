@@ -31,7 +31,7 @@ impl SharedSentences {
         let caveats = caveats
             .filter(|(caveat, names)| names.len() > 1 || listed.len() == 1 || standing.contains(caveat));
         let mut caveats: Vec<String> = caveats.map(|(caveat, _)| caveat).collect();
-        if caveats.iter().any(|caveat| caveat == NOT_ATOMIC) {
+        if caveats.iter().any(|caveat| standing.contains(caveat)) {
             caveats.push(EXPIRED_GROUPS.to_owned());
         }
         let mut of_trims = grouped(listed, of_trim);
@@ -60,7 +60,7 @@ impl SharedSentences {
     }
 }
 
-/// The caveats that every lowering on a Kafka cluster has.
+/// The caveats that every lowering on a Kafka cluster has. A trim has all but the second.
 pub fn standing_caveats() -> [String; 3] {
     [
         format!("Not checked: {WITHOUT_COMMITS}"),
