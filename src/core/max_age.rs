@@ -365,8 +365,8 @@ impl MaxAgeCheck<'_> {
                     .map(|reader| format!(" by {reader}"))
                     .unwrap_or_default();
                 format!(
-                    "the change that keeps maxAge is blocked{by}: let the reader catch up, or set \
-                     readers.onLoss: Allow, which deletes what it has not read"
+                    "the change that keeps maxAge is blocked{by}: let the reader catch up, ignore it if it is gone, \
+                     or set readers.onLoss: Allow, which deletes what it has not read"
                 )
             }
             _ => match MaxAgeAdvice::new(declared, self.max_age_ms, self.trim_older_than_ms) {

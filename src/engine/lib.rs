@@ -179,6 +179,15 @@ impl Engine {
         self.groups.flush().await;
     }
 
+    /// Runs the timers of groups that are due. Returns whether a group waits for its members.
+    pub fn run_group_timers(&self) -> bool {
+        self.groups.run_due();
+        self.groups
+            .groups()
+            .iter()
+            .any(|group| group.state == "PreparingRebalance")
+    }
+
     /// Checks the pending changes of settings that something has woken.
     ///
     /// # Errors

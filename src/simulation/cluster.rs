@@ -127,6 +127,10 @@ pub fn coordinator_of(group: &str) -> usize {
     usize::from(group.as_bytes()[0]) % COORDINATORS
 }
 
+pub(crate) fn is_throwaway(group: &str) -> bool {
+    group.starts_with("console-consumer-")
+}
+
 pub fn topic_named(name: &str) -> Option<usize> {
     TOPICS.iter().position(|topic| *topic == name)
 }

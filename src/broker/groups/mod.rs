@@ -243,8 +243,15 @@ impl Groups {
         self.standalone.sweep();
     }
 
+    /// Removes the expired positions on a topic of the groups that are `chosen`, and returns those groups as they were.
+    pub fn forget_expired(&self, topic: &str, chosen: impl Fn(&str) -> bool) -> Vec<GroupReader> {
+        let step = self
+            .runtime
+            .step(|coordinator, step| coordinator.forget_expired(topic, chosen, step));
+        step.0
+    }
+
     /// Does what is due. The timer does so by itself; for tests that set the clock.
-    #[cfg(test)]
     pub fn run_due(&self) {
         self.runtime.run_due();
         self.standalone.sweep();

@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::newtypes::TopicRef;
+use tidemark_core::retention::is_throwaway;
 use tidemark_log::store::Store;
 use tidemark_net::principal::Principal;
 use tokio::sync::{mpsc, oneshot};
@@ -157,8 +158,10 @@ impl PositionWriter {
                 CoordinatorRecord::Interest {
                     group,
                     topic,
-                    interest: None,
-                } => listener.changed(TopicRef(topic), kind, group),
+                    interest,
+                } if interest.is_none() || is_throwaway(kind, group) => {
+                    listener.changed(TopicRef(topic), kind, group)
+                }
                 CoordinatorRecord::Interest { .. }
                 | CoordinatorRecord::Group { .. }
                 | CoordinatorRecord::RemoveGroup { .. } => {}

@@ -146,20 +146,10 @@ impl Planned {
         verdict.message
     }
 
-    /// What to do about slow or unknown readers, in the fields that this user has.
+    /// What to do about slow readers, in the fields that this user has.
     pub fn next_step(&self) -> Option<String> {
         if self.has_way_out {
             return None;
-        }
-        if self.is_refused() && self.verdict.reason == Reason::NoReadersKnown {
-            let place = match self.written_in {
-                WrittenIn::Topic => "spec.readers.whenNone: Allow".to_owned(),
-                WrittenIn::KafkaTopic => format!("whenNone: Allow in the annotation {READERS_ANNOTATION}"),
-                WrittenIn::Terraform | WrittenIn::Flags => "--when-none allow".to_owned(),
-            };
-            return Some(format!(
-                "If you know that nothing needs these records, say so with {place}"
-            ));
         }
         let readers = &self.verdict.readers;
         let can_catch_up = !readers.is_empty()

@@ -35,8 +35,12 @@ impl Decision {
         self.findings
             .iter()
             .for_each(|finding| finding.add_to(&mut verdict));
-        if self.findings.is_blocked() {
-            facts.put_verdict_first(&mut verdict.explanation);
+        // The finding on a raise that is kept is about another client's change.
+        if self.findings.is_blocked()
+            && self.findings.decided_by() != Some(Rule::RaiseKept)
+            && let Some(finding) = facts.finding_with_verdict_first(&verdict.explanation.cause)
+        {
+            verdict.explanation.finding = finding;
         }
         for unchecked in facts.unchecked.iter().filter(|_| !self.findings.is_overruled()) {
             unchecked.add_to(&mut verdict);
@@ -136,44 +140,43 @@ impl Unchecked {
 }
 
 impl Facts {
-    /// Rewords the finding on several blocked changes, at whose end the verdict is overlooked.
-    fn put_verdict_first(&self, words: &mut Explanation) {
-        let Action::Alter(Alteration { changes, .. }) = &self.action else {
-            return;
+    /// The finding on several blocked changes, at whose end the verdict would be overlooked.
+    fn finding_with_verdict_first(&self, cause: &str) -> Option<String> {
+        let changes = &self.alteration()?.changes;
+        (SettingChange::all_shown(deciding(changes)).len() > 1).then(|| {
+            format!(
+                "{}: changes blocked ({}): {cause}",
+                self.topic,
+                deciding_in_words(changes)
+            )
+        })
+    }
+
+    /// Whether the subject lists the changes, because the limits of the partition that decides do not show them all.
+    fn lists_changes(&self, alteration: &Alteration) -> bool {
+        let (mut changes, losses) = (deciding(&alteration.changes), &self.readers.losses);
+        let count = changes.clone().count();
+        // That partition may override one of the topic's changed limits.
+        let is_shown = |change: &SettingChange| {
+            change.partition.is_none() && is_of_limits(change) && (count == 1 || losses.changes(&change.key))
         };
-        let (topic, listed) = (&self.topic, deciding_in_words(changes));
-        let is_list = SettingChange::all_shown(deciding(changes)).len() > 1;
-        if is_list && words.finding == format!("{topic}: {listed} blocked: {}", words.cause) {
-            words.finding = format!("{topic}: changes blocked ({listed}): {}", words.cause);
-        }
+        !changes.all(is_shown) || (losses.change.is_none() && alteration.lowers && count > 0)
     }
 
     /// The action in words: `orders: retention.ms 30d → 5d`.
     pub(super) fn subject(&self) -> String {
-        let (topic, losses) = (&self.topic, &self.readers.losses);
-        let alteration = match &self.action {
-            Action::Alter(alteration) => alteration,
-            Action::Trim(trim, _) => {
-                return format!("{topic}: trim after {}", show_duration_ms(trim.older_than_ms));
+        let topic = &self.topic;
+        match &self.action {
+            Action::Alter(alteration) if self.lists_changes(alteration) => {
+                format!("{topic}: {}", deciding_in_words(&alteration.changes))
             }
-            Action::DeleteRecords => return losses.subject(),
-            Action::DeleteTopic => return format!("{topic}: deletion"),
-        };
-        let (changes, of_one_partition) = (deciding(&alteration.changes), losses.subject());
-        let count = changes.clone().count();
-        // The partition that decides may override one of the topic's changed limits.
-        let is_shown = |change: &SettingChange| {
-            change.partition.is_none()
-                && is_of_limits(change)
-                && (count == 1 || of_one_partition.contains(&change.key))
-        };
-        if !changes.clone().all(is_shown) || (losses.change.is_none() && alteration.lowers && count > 0) {
-            return format!("{topic}: {}", deciding_in_words(&alteration.changes));
+            Action::Alter(alteration) if self.logs.table_loss.is_some() && alteration.changes.is_empty() => {
+                format!("{topic}: spec.trim")
+            }
+            Action::Alter(_) | Action::DeleteRecords => self.readers.losses.subject(),
+            Action::Trim(trim, _) => format!("{topic}: trim after {}", show_duration_ms(trim.older_than_ms)),
+            Action::DeleteTopic => format!("{topic}: deletion"),
         }
-        if self.logs.table_loss.is_some() && alteration.changes.is_empty() {
-            return format!("{topic}: spec.trim");
-        }
-        of_one_partition
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{KnownPosition, Sighting, step};
 use crate::contract::{ReaderKind, ReadersPolicy};
-use crate::retention::{Position, PositionState, Reader, Reading, Role, is_lasting_reader};
+use crate::retention::{Position, PositionState, Reader, Reading, Role, is_throwaway};
 use crate::survey::ReaderSurvey;
 
 /// By partition on which a reader is gone, from when on the limits in force may delete its next record, ms.
@@ -30,9 +30,14 @@ impl NextExpiries {
     }
 }
 
-/// Whether a reader goes on counting when it drops out of view. A throw-away group does not.
+/// Whether a reader goes on counting when it drops out of view. A throw-away reader does not, unless it is required.
 pub fn outlasts_its_offsets(kind: ReaderKind, name: &str, policy: &ReadersPolicy) -> bool {
-    !kind.is_group() || is_lasting_reader(kind, name, Role::named(kind, name, policy) == Role::Required)
+    !is_throwaway(kind, name) || Role::named(kind, name, policy) == Role::Required
+}
+
+/// Whether the end of a group's offsets is reported, and what it loses afterwards.
+pub fn is_followed(group: &str, policy: &ReadersPolicy) -> bool {
+    !policy.ignores(group) && outlasts_its_offsets(ReaderKind::Group, group, policy)
 }
 
 /// Where a reader counts that went at one of the `next` offsets. A log that is unknown may have its next record.

@@ -8,7 +8,7 @@ mod uncommitted;
 
 use std::ops::{Range, RangeInclusive};
 
-pub use self::gone::{NextExpiries, add_gone, outlasts_its_offsets, recall_expired};
+pub use self::gone::{NextExpiries, add_gone, is_followed, outlasts_its_offsets, recall_expired};
 pub use self::uncommitted::{UncommittedPosition, UncommittedReader, UncommittedReaders};
 use crate::retention::{Position, PositionState, Reading};
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::gone::{counted_at, outlasts_its_offsets};
 use crate::contract::{ReaderKind, ReadersPolicy};
-use crate::retention::{Position, PositionState, Reader, Role};
+use crate::retention::{Position, PositionState, Reader};
 
 /// The most readers that are remembered of one topic.
 const MAX_READERS: usize = 100;
@@ -50,7 +50,7 @@ impl UncommittedReaders {
         self.0.iter().any(|known| known.is(kind, name))
     }
 
-    /// Remembers a reader that blocks a change, unless it has a commit or is a throw-away group.
+    /// Remembers a reader that blocks a change, unless it has a commit or is a throw-away reader.
     pub fn remember(&mut self, reader: &Reader, policy: &ReadersPolicy, now_ms: i64) {
         if self.contains(reader.kind, &reader.name)
             || has_commit(reader)
@@ -78,6 +78,15 @@ impl UncommittedReaders {
         });
     }
 
+    /// Forgets and returns those that `policy` ignores and that are not among the `shown` readers.
+    pub fn forget_ignored(&mut self, shown: &[Reader], policy: &ReadersPolicy) -> Vec<UncommittedReader> {
+        let is_shown =
+            |known: &UncommittedReader| shown.iter().any(|reader| known.is(reader.kind, &reader.name));
+        self.0
+            .extract_if(.., |known| known.is_ignored(policy) && !is_shown(known))
+            .collect()
+    }
+
     /// Forgets the positions that have not been seen for `offsets_retention_ms`.
     pub fn expire(&mut self, now_ms: i64, offsets_retention_ms: i64) {
         self.0.retain_mut(|known| {
@@ -96,13 +105,7 @@ impl UncommittedReaders {
         policy: &ReadersPolicy,
         log: impl Fn(i32) -> Option<Range<i64>>,
     ) -> Vec<Reader> {
-        // `ignored` names no consumer without a group while that fetches. Once it is gone, there is no other way out.
-        let counted = self.0.iter().filter(|known| {
-            !matches!(
-                Role::named(ReaderKind::Group, &known.name, policy),
-                Role::Ignored(_)
-            )
-        });
+        let counted = self.0.iter().filter(|known| !known.is_ignored(policy));
         let readers = counted.map(|known| Reader {
             kind: known.kind,
             name: known.name.as_str().into(),
@@ -131,6 +134,11 @@ impl UncommittedReaders {
 impl UncommittedReader {
     pub fn is(&self, kind: ReaderKind, name: &str) -> bool {
         self.kind == kind && self.name == name
+    }
+
+    /// `ignored` names no consumer without a group while that fetches. Once it is gone, there is no other way out.
+    fn is_ignored(&self, policy: &ReadersPolicy) -> bool {
+        policy.ignores(&self.name)
     }
 
     fn place_of(&self, partition: i32) -> Result<usize, usize> {

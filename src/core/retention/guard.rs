@@ -20,6 +20,7 @@ use super::losses::{AtRisk, LastSeen, Losses, Worst};
 use super::projected_partition::{ProjectedPartition, Proposed, ReleaseConditions, ShortStop};
 use super::readers::{Counted, CountedPosition, PositionState, Reader, Reading, Unknown, has_known_reader};
 use super::rules::Rules;
+use super::ways_out::WaysOut;
 use crate::contract::{IgnoredReader, LoweringEffect, PartitionVerdict, ReaderKind, ReadersPolicy, WhenNone};
 use crate::reason::Reason;
 
@@ -121,7 +122,7 @@ pub fn check_readers(
     let (slowest, already_lost) = slowest_positions(projections, &counted);
     let Blockers {
         blocked,
-        losses,
+        mut losses,
         worst,
         any_unknown,
         without_readers,
@@ -129,6 +130,7 @@ pub fn check_readers(
     } = find_blockers(projections, &slowest, &counted, policy, last_data);
     let (decision, reason) =
         crate::decision::rule_on_losses(policy, &losses, any_unknown, without_readers, can_clamp);
+    losses.ways_out = WaysOut::find(&losses, &counted, policy);
     let worst = worst.into_list();
     let deciding = worst.first().map(|risk| risk.partition);
     let change = projections

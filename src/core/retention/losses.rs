@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::readers::{CountedPosition, Reading};
+use super::ways_out::WaysOut;
 use crate::contract::{MOST_READERS_LISTED, ReaderKind, ReaderTotal};
 
 /// A reader that would lose records on a partition.
@@ -60,8 +61,9 @@ pub struct Losses {
     pairs: Vec<Pair>,
     /// By the reader's place.
     totals: BTreeMap<usize, ReaderTotal>,
-    /// The first reader that is gone.
-    pub(super) gone: Option<(ReaderKind, Arc<str>)>,
+    /// The readers that are gone.
+    pub(super) gone: BTreeMap<Arc<str>, ReaderKind>,
+    pub(super) ways_out: WaysOut,
 }
 
 /// What one reader would lose on one partition.
@@ -165,9 +167,8 @@ impl Losses {
             let certain = risk.records_at_least().unwrap_or(risk.records());
             total.records_at_least = total.records_at_least.saturating_add(certain);
         }
-        if self.gone.is_none() {
-            self.gone = risk.gone.map(|_| (risk.kind, Arc::clone(&risk.name)));
-        }
+        self.gone
+            .extend(risk.gone.map(|_| (Arc::clone(&risk.name), risk.kind)));
         if total.detail.is_none() {
             total.detail = risk.detail();
         }

@@ -18,15 +18,6 @@ const MAX_NAMED: usize = 3;
 const MAX_NAME: usize = 48;
 const ONLY_PASSING: &str = "only mirrors, throw-away groups or consumers without a group";
 const FROM_START: &str = "reads from the log start at each restart (behindAtMost: -1)";
-const STILL_COUNTS: &str = "is gone and still counts";
-
-impl Verdict {
-    /// Whether its next steps are for a reader that is gone, which does not catch up by itself.
-    pub fn is_blocked_by_gone_reader(&self) -> bool {
-        let mut steps = self.explanation.next_steps.iter();
-        steps.any(|step| step.contains(STILL_COUNTS))
-    }
-}
 
 impl fmt::Display for Unknown {
     /// Why the position is unknown.
@@ -221,7 +212,12 @@ impl GuardVerdict {
             Some((_, Proposed::DeleteRecords(offset))) => {
                 format!("deletion of records below offset {offset}")
             }
-            Some((old, Proposed::Rules(new))) => changed_settings(&old, &new),
+            Some((old, Proposed::Rules(new))) => Vec::from_iter(
+                changed_settings(&old, &new)
+                    .iter()
+                    .map(|(key, change)| format!("{key} {change}")),
+            )
+            .join(", "),
             None => String::new(),
         };
         let change = if change.is_empty() { "change" } else { &change };
@@ -229,6 +225,11 @@ impl GuardVerdict {
             "" => change.to_owned(),
             topic => format!("{topic}: {change}"),
         }
+    }
+
+    /// Whether this setting changes on the partition that decided.
+    pub(crate) fn changes(&self, key: &str) -> bool {
+        matches!(self.change, Some((old, Proposed::Rules(new))) if changed_settings(&old, &new).iter().any(|(changed, _)| *changed == key))
     }
 
     /// The verdict in words.
@@ -260,21 +261,9 @@ impl GuardVerdict {
             verdict
                 .add_sentence("Waiting does not help: such a reader blocks every lowering and the deletion");
         }
-        if let Some((kind, name)) = self
-            .losses
-            .gone
-            .as_ref()
-            .filter(|_| self.decision != Decision::Apply)
-        {
-            verdict.add_next_step(&format!(
-                "The {} {} {STILL_COUNTS}: if it will not return, list it under spec.readers.ignored",
-                kind.noun(),
-                text::name(name)
-            ));
-            if *kind == ReaderKind::Group {
-                verdict.add_next_step("Restore its offsets before you start it, or it may skip to the end");
-            }
-        }
+        self.ways_out()
+            .iter()
+            .for_each(|step| verdict.add_next_step(step));
         if !self.already_lost.is_empty() {
             let lost = self
                 .already_lost
@@ -409,8 +398,8 @@ fn total_sentence(total: &ReaderTotal, names: &ShortNames) -> String {
     )
 }
 
-/// `retention.ms 30d → 5d, segment.ms 7d → 1d`; empty where both are the same.
-fn changed_settings(old: &Rules, new: &Rules) -> String {
+/// The key of each setting that differs, with the change in words: `30d → 5d`.
+fn changed_settings(old: &Rules, new: &Rules) -> Vec<(&'static str, String)> {
     let numbers = |rules: &Rules| {
         [
             ("retention.bytes", show_bytes(rules.retention_bytes)),
@@ -422,25 +411,25 @@ fn changed_settings(old: &Rules, new: &Rules) -> String {
             ),
         ]
     };
-    let mut changes: Vec<String> = numbers(old)
+    let mut changes: Vec<_> = numbers(old)
         .into_iter()
         .zip(numbers(new))
         .filter(|(old, new)| old != new)
-        .map(|((key, old), (_, new))| format!("{key} {old} → {new}"))
+        .map(|((key, old), (_, new))| (key, format!("{old} → {new}")))
         .collect();
     if old.retention_ms.max(-1) != new.retention_ms.max(-1) {
         let (from, to) = (
             show_former_duration_ms(old.retention_ms),
             show_duration_ms(new.retention_ms),
         );
-        changes.insert(0, format!("retention.ms {from} → {to}"));
+        changes.insert(0, ("retention.ms", format!("{from} → {to}")));
     }
     match (old.delete, new.delete) {
-        (false, true) => changes.push("cleanup.policy with delete".to_owned()),
-        (true, false) => changes.push("cleanup.policy without delete".to_owned()),
+        (false, true) => changes.push(("cleanup.policy", "with delete".to_owned())),
+        (true, false) => changes.push(("cleanup.policy", "without delete".to_owned())),
         _ => {}
     }
-    changes.join(", ")
+    changes
 }
 
 fn unread_records(count: i64) -> String {

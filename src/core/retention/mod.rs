@@ -26,8 +26,10 @@ mod size_limit;
 mod table;
 #[cfg(test)]
 mod test_profile;
+mod throwaway;
 mod vanished;
 mod watch;
+mod ways_out;
 
 #[cfg(test)]
 mod arrivals_tests;
@@ -56,9 +58,11 @@ pub use readers::{
 pub use rules::{Rules, is_for_ever, is_lower};
 pub use size_limit::check_size_limit;
 pub use table::{ALLOW_LOSS, KeyRetention, TableChange};
+pub use throwaway::is_throwaway;
 pub(crate) use vanished::OFFSETS_EXPIRE;
 pub use vanished::{
     LastPosition, VanishCause, VanishedGroup, expiry_warning, is_expiry_warning, possible_expiry_warning,
-    released_by_absence,
+    released_by_absence, released_by_absence_under, released_by_ignoring,
 };
 pub use watch::Watch;
+pub use ways_out::step_for_reader;

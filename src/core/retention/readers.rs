@@ -6,6 +6,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use super::throwaway::is_throwaway;
 use crate::contract::{ReaderKind, ReadersPolicy};
 use crate::telemetry::text;
 
@@ -317,6 +318,13 @@ impl Role {
     }
 }
 
+impl ReadersPolicy {
+    /// Whether it leaves out a group of this name.
+    pub fn ignores(&self, group: &str) -> bool {
+        matches!(Role::named(ReaderKind::Group, group, self), Role::Ignored(_))
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CountedReader {
     pub reader: Reader,
@@ -343,16 +351,6 @@ impl CountedReader {
     }
 }
 
-/// The names that tools and libraries give to a group which is used once.
-const THROWAWAY_GROUPS: [&str; 6] = [
-    "console-consumer-*",
-    "console-share-consumer",
-    "perf-consumer-*",
-    "perf-share-consumer",
-    "anonymous.*",
-    "_confluent-ksql-*transient_*",
-];
-
 /// Whether a counted reader shows that somebody takes care of a topic. Only such a one satisfies `whenNone`, starts
 /// trim and grounds advice; the others only ever keep records.
 ///
@@ -363,9 +361,7 @@ pub fn is_lasting_reader(kind: ReaderKind, name: &str, required: bool) -> bool {
         _ if required => true,
         ReaderKind::Required | ReaderKind::Declared => true,
         ReaderKind::Fetcher | ReaderKind::Mirror => false,
-        ReaderKind::Group | ReaderKind::Share => {
-            !is_uuid(name) && !THROWAWAY_GROUPS.iter().any(|pattern| matches(pattern, name))
-        }
+        ReaderKind::Group | ReaderKind::Share => !is_throwaway(kind, name),
     }
 }
 
@@ -378,12 +374,6 @@ pub fn has_known_reader<'a>(
         let is_named = required || reader.kind == ReaderKind::Declared;
         is_named || (!policy.awaits_reader() && is_lasting_reader(reader.kind, &reader.name, required))
     })
-}
-
-/// Programs that want a new group at each start often name it so.
-fn is_uuid(name: &str) -> bool {
-    name.split('-').map(str::len).eq([8, 4, 4, 4, 12])
-        && name.chars().all(|one| one == '-' || one.is_ascii_hexdigit())
 }
 
 /// The `readers` that `policy` counts, each at the next offset it will read, and required groups that are not

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::CountedReader;
-use crate::contract::Verdict;
+use crate::contract::{ReaderKind, ReadersPolicy, Verdict};
 use crate::decision::WarningKind;
 use crate::telemetry::text;
 use crate::trim::list_readers;
@@ -96,11 +96,42 @@ fn expiry_after(group: &str, stop: &str, offsets_retention_ms: i64) -> String {
 
 /// The message of the event `Released`, if a reader that had `blocked` a change is no longer `counted`.
 pub fn released_by_absence(topic: &str, blocked: &Verdict, counted: &[CountedReader]) -> Option<String> {
-    let at_risk = blocked.readers_at_risk.iter();
-    let gone = at_risk.filter(|risk| counted.iter().all(|one| *one.reader.name != *risk.name));
+    released_by_absence_under(topic, blocked, counted, &ReadersPolicy::default())
+}
+
+/// The same without the readers that `policy` ignores, which have not gone away.
+pub fn released_by_absence_under(
+    topic: &str,
+    blocked: &Verdict,
+    counted: &[CountedReader],
+    policy: &ReadersPolicy,
+) -> Option<String> {
+    let at_risk = blocked
+        .readers_at_risk
+        .iter()
+        .filter(|risk| !policy.ignores(&risk.name));
+    // A group that is gone may still count on another partition.
+    let counts_on = |one: &CountedReader, partition| {
+        !one.reader.kind.is_group() || one.counted_position(partition, i64::MAX).is_some()
+    };
+    let gone = at_risk.filter(|risk| {
+        !counted
+            .iter()
+            .any(|one| *one.reader.name == *risk.name && counts_on(one, risk.partition))
+    });
     let gone: BTreeSet<_> = gone.map(|risk| (risk.kind, risk.name.as_str())).collect();
     (!gone.is_empty()).then(|| {
         let readers = list_readers(gone.into_iter());
         format!("{topic}: pending change released because {readers} went away without catching up")
     })
+}
+
+/// The message of the event `Released` for a reader that was gone, and is forgotten because it is ignored.
+pub fn released_by_ignoring(topic: &str, kind: ReaderKind, name: &str) -> String {
+    format!(
+        "{topic}: {} {} is gone and ignored, so its last positions are forgotten; remove its entry from the ignored \
+         readers, or it is not guarded if it returns",
+        kind.noun(),
+        text::name(name)
+    )
 }

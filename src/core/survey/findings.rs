@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 
 use super::{PartitionSurvey, ReaderSurvey, Survey, TopicSurvey};
-use crate::retention::is_short_headroom;
+use crate::retention::{is_short_headroom, step_for_reader};
 use crate::telemetry::text;
 use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, about_bytes, about_duration_ms, show_duration_ms};
 
@@ -276,9 +276,10 @@ impl TopicSurvey {
             text::name(&reader.name),
             loss(reader)?
         );
+        let step = step_for_reader(reader.is_gone());
         let next_step = match self.or_raise(reader, is_full) {
-            raise if raise.is_empty() => "let it catch up".to_owned(),
-            raise => format!("let it catch up,{raise}"),
+            raise if raise.is_empty() => step.to_owned(),
+            raise => format!("{step},{raise}"),
         };
         Some(TopicFinding {
             group: Some(reader.name.clone()),

@@ -181,6 +181,9 @@ impl LossTracker {
                         size_bytes: size_bytes.or(last.and_then(|last| last.size_bytes)),
                     };
                     tracked.insert(one.partition, now);
+                    if !reader.is_reported() {
+                        continue;
+                    }
                     // Kafka Streams purges its repartition topics behind its own commits.
                     let is_live = reader.live == Some(true);
                     let purges = is_live && topic.name.ends_with("-repartition");

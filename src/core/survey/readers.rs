@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{OffsetSpan, RetentionLimits, least, scaled};
 use crate::contract::{ObservedReader, OpenTransaction, ReaderKind, ReaderPosition};
-use crate::retention::{HeadroomLeft, is_lasting_reader};
+use crate::retention::{HeadroomLeft, is_lasting_reader, is_throwaway};
 use crate::telemetry::text;
 
 /// Why a figure of a reader on a partition is unknown.
@@ -317,6 +317,11 @@ impl ReaderSurvey {
     /// See [`is_lasting_reader`].
     pub fn is_lasting(&self) -> bool {
         is_lasting_reader(self.kind, &self.name, self.required)
+    }
+
+    /// Whether events and alerts are about it. They leave out a throw-away reader, unless it is a group that runs.
+    pub fn is_reported(&self) -> bool {
+        self.required || self.live == Some(true) || !is_throwaway(self.kind, &self.name)
     }
 
     /// Its lag on all partitions; `None` where it is unknown on one.

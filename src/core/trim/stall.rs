@@ -27,7 +27,7 @@ impl TrimStall {
             }
             Self::ShieldsUnread => {
                 "without its first records, retention.ms would delete unread ones behind them; let the slowest \
-                 reader catch up, or raise retention.ms"
+                 reader catch up, ignore it if it is gone, or raise retention.ms"
             }
             Self::AgeUnknown => {
                 "its leader cannot tell which of its records are old; that ends with its next young record"

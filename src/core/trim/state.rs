@@ -1,8 +1,9 @@
 //! The condition `TrimActive`, from what was found on each partition.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::contract::{KeptBytes, ObservedTrim, PartitionTrim, ReaderKind, TrimPolicy};
 use crate::reason::Reason;
+use crate::suggestions::meant;
 use crate::telemetry::text;
 use crate::units::show_duration_ms;
 
@@ -35,6 +36,8 @@ pub struct ReaderFinding {
     pub name: String,
     /// Whether it is [a lasting reader](crate::retention::is_lasting_reader).
     pub starts_trim: bool,
+    /// Whether its position is only remembered.
+    pub is_gone: bool,
     /// Bytes older than `olderThan` that are kept for it; at least 1 where any record is.
     pub kept_bytes: i64,
     /// Why its position is unknown, if it is and the partition has records.
@@ -120,9 +123,15 @@ fn condition(policy: TrimPolicy, readers: &[KeptBytes], partitions: &[PartitionF
         readers.find_map(|reader| Some((found.trim.partition, reader, reader.unknown.as_ref()?)))
     });
     if let Some((partition, reader, cause)) = unknown {
+        let groups = readers
+            .iter()
+            .filter(|other| other.kind != ReaderKind::Required && other.kind.can_be_listed());
+        let nearest = meant(&reader.name, groups.map(|group| &*group.name))
+            .filter(|_| reader.kind == ReaderKind::Required);
         let reader = named(reader.kind, &reader.name);
-        let message =
+        let mut message =
             format!("partition {partition} is not trimmed: the position of {reader} is unknown: {cause}");
+        message.extend(nearest.map(|name| format!("; the nearest name is {}", text::name(name))));
         return (Reason::ReaderUnknown, message);
     }
     let is_unread = |found: &&PartitionFinding| {
@@ -137,8 +146,26 @@ fn condition(policy: TrimPolicy, readers: &[KeptBytes], partitions: &[PartitionF
     if slowest.bytes > 0 {
         let reader = named(slowest.kind, &slowest.name);
         let message = format!("records older than {floor} are kept for {reader}");
-        return (Reason::KeptForReader, message);
+        return (
+            Reason::KeptForReader,
+            message + &note_on_gone(slowest, partitions),
+        );
     }
     let message = format!("records older than {floor} are deleted once every reader has read them");
     (Reason::Trimming, message)
+}
+
+/// What follows the name of the `slowest` reader if it is gone, and so does not catch up by itself.
+fn note_on_gone(slowest: &KeptBytes, partitions: &[PartitionFinding]) -> String {
+    let readers = partitions.iter().flat_map(|found| &found.readers);
+    let gone = readers.filter(|reader| reader.is_gone && reader.kept_bytes > 0);
+    let gone = BTreeSet::from_iter(gone.map(|reader| &reader.name));
+    match gone.len() {
+        _ if !gone.contains(&slowest.name) => String::new(),
+        1 => ", which is gone: if it will not return, list it under readers.ignored".to_owned(),
+        count => format!(
+            ", one of {count} readers that are gone: list those that will not return under readers.ignored, which \
+             takes patterns with *"
+        ),
+    }
 }

@@ -402,7 +402,8 @@ impl Guard {
             }
             TopicChange::Record(record) => self.topics.replace(lock, topic, *record, batch)?,
             TopicChange::Delete => {
-                self.vanished.note_removed();
+                // The policy goes with the topic, so the groups that it ignores are forgotten first.
+                self.vanished.report();
                 let message = records::of_deletion(&self.checker.readers, topic, transition.is_by_resource);
                 self.topics.delete(lock, topic, batch, message)?;
                 Arc::clone(topic)

@@ -158,6 +158,17 @@ impl TopicReaders {
         changed
     }
 
+    /// Forgets and returns the consumers that are gone and that their topic ignores. Blocks.
+    pub fn forget_ignored_consumers(&self, topic: &TopicState) -> Vec<UncommittedReader> {
+        let (record, mut forgotten) = (&topic.record, Vec::new());
+        if self.consumers.known.lock().contains_key(&record.id) {
+            self.consumers.update(record.id, self.clock.wall_ms(), |known| {
+                forgotten = known.forget_ignored(&self.observed(topic), &record.readers);
+            });
+        }
+        forgotten
+    }
+
     /// Forgets the consumers that have been gone for as long as offsets last. The wall clock has to be trusted. Blocks.
     pub fn expire_consumers(&self) {
         let now_ms = self.clock.wall_ms();

@@ -8,8 +8,8 @@ use crate::readers::TopicReaders;
 use crate::topics::catalog::TopicState;
 
 impl TopicReaders {
-    /// The names of the `counted` readers of a topic that are not required, have no members, and have not
-    /// committed for half of the time after which offsets expire.
+    /// The names of the `counted` readers of a topic that are lasting but not required, have no members, and
+    /// have not committed for half of the time after which offsets expire.
     pub fn expiring(&self, topic: &TopicState, counted: &[CountedReader], now_ms: i64) -> Vec<Arc<str>> {
         let stale_before_ms = now_ms.saturating_sub(self.offsets_retention_ms / 2);
         let is_stale = |counted: &&CountedReader| {
@@ -20,6 +20,7 @@ impl TopicReaders {
             };
             counted.reader.kind == ReaderKind::Group
                 && !counted.required
+                && counted.is_lasting()
                 && topic
                     .logs()
                     .any(|(partition, log)| is_stale_on(partition, log.log_end()))

@@ -2,6 +2,7 @@
 pub(crate) mod consumers;
 pub(crate) mod declared;
 mod expiring;
+mod ignored;
 pub(crate) mod record_times;
 pub(crate) mod vanished;
 pub(crate) mod watch;
@@ -15,7 +16,7 @@ use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::{
     CommitMoves, CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Role, Rules,
-    counted_readers,
+    counted_readers, is_throwaway,
 };
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::headroom_until_expiry;
@@ -111,6 +112,12 @@ impl TopicReaders {
                 .any(|group| *group.group == *name && group.is_live())
                 || self.is_moving(topic, name)
         })
+    }
+
+    /// Whether events and alerts are about a reader. They leave out a throw-away reader, unless it is a group that runs.
+    pub fn is_reported(&self, topic: &TopicState, counted: &CountedReader) -> bool {
+        let Reader { kind, name, .. } = &counted.reader;
+        counted.required || !is_throwaway(*kind, name) || self.is_live(topic, *kind, name) == Some(true)
     }
 
     /// `readers.headroom` of a topic, ms.

@@ -10,10 +10,8 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tidemark_broker::groups::removed_commits::RemovedCommit;
 use tidemark_core::contract::{EventKind, ReaderKind};
-use tidemark_core::positions::{KnownPosition, Sighting, outlasts_its_offsets, step};
-use tidemark_core::retention::{
-    CountedPosition, LastPosition, Reader, Reading, Role, VanishCause, VanishedGroup,
-};
+use tidemark_core::positions::{KnownPosition, Sighting, is_followed, step};
+use tidemark_core::retention::{CountedPosition, LastPosition, Reader, Reading, VanishCause, VanishedGroup};
 use tidemark_core::telemetry::text;
 use tidemark_log::store::{Batch, Store, StoreError, Table};
 use uuid::Uuid;
@@ -96,18 +94,20 @@ impl VanishedReader {
         format!("{KEY_PREFIX}{}/{}", self.topic_id, self.group)
     }
 
-    fn has_new_loss(&self, topic: &TopicState) -> bool {
+    /// Whether it has a new loss, or is to be forgotten.
+    fn is_outdated(&self, topic: &TopicState) -> bool {
         let mut partitions = self.partitions.iter();
-        partitions.any(|(number, unread)| {
-            topic
-                .log(*number)
-                .is_some_and(|log| log.log_start() > unread.next)
-        })
+        !is_followed(&self.group, &topic.record.readers)
+            || partitions.any(|(number, unread)| {
+                topic
+                    .log(*number)
+                    .is_some_and(|log| log.log_start() > unread.next)
+            })
     }
 
     /// Follows the logs of its topic, which has these `readers`; answers how many records are lost.
     fn follow(&mut self, topic: &TopicState, readers: &[Reader]) -> i64 {
-        if let Role::Ignored(_) = Role::named(ReaderKind::Group, &self.group, &topic.record.readers) {
+        if !is_followed(&self.group, &topic.record.readers) {
             self.partitions.clear();
         }
         let mut groups = readers.iter().filter(|reader| reader.kind.is_group());
@@ -176,7 +176,7 @@ impl VanishedReaders {
         self.update(false);
     }
 
-    /// The same, and forgets those that are back or ignored, which costs a list of the readers of their topics.
+    /// The same, and forgets those that are back, which costs a list of the readers of their topics.
     pub fn report_and_prune(&self) {
         self.update(true);
     }
@@ -188,7 +188,7 @@ impl VanishedReaders {
         let mut present: BTreeMap<Uuid, Vec<Reader>> = BTreeMap::new();
         readers.retain(|key, reader| {
             let topic = self.watch.catalog.by_id(reader.topic_id);
-            if !prunes && topic.as_ref().is_some_and(|topic| !reader.has_new_loss(topic)) {
+            if !prunes && topic.as_ref().is_some_and(|topic| !reader.is_outdated(topic)) {
                 return true;
             }
             let before = reader.partitions.clone();
@@ -262,7 +262,7 @@ impl VanishedReaders {
         }
     }
 
-    /// Emits the event if the group had unread records. `None` for one that is ignored.
+    /// Emits the event if the group had unread records. `None` for one that is not followed.
     fn report_vanished(
         &self,
         topic: &TopicState,
@@ -271,13 +271,11 @@ impl VanishedReaders {
         commits: &[RemovedCommit],
     ) -> Option<VanishedReader> {
         let record = &topic.record;
-        let role = Role::named(ReaderKind::Group, group, &record.readers);
-        if let Role::Ignored(_) = role {
+        if !is_followed(group, &record.readers) {
             return None;
         }
         let reading = Reading::named(ReaderKind::Group, group, &record.readers);
-        let goes_on =
-            cause == VanishCause::Expired && outlasts_its_offsets(ReaderKind::Group, group, &record.readers);
+        let goes_on = cause == VanishCause::Expired;
         let mut positions = Vec::new();
         let mut partitions = BTreeMap::new();
         for RemovedCommit { key, last, .. } in commits {

@@ -8,7 +8,9 @@ use parking_lot::Mutex;
 use tidemark_broker::groups::fetchers;
 use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::positions::add_gone;
-use tidemark_core::retention::{CountedPosition, CountedReader, Reader, Role, Rules, counted_readers};
+use tidemark_core::retention::{
+    CountedPosition, CountedReader, Reader, Role, Rules, counted_readers, step_for_reader,
+};
 use tidemark_core::survey::{RetentionLimits, after_a_loss};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::metrics::{Metrics, TopicReader};
@@ -30,6 +32,8 @@ pub(crate) struct LowHeadroom {
     readers: BTreeSet<ReaderOnPartition>,
     /// The readers with low headroom that only trim endangers.
     by_trim: BTreeSet<ReaderOnPartition>,
+    /// The readers with low headroom that are gone.
+    gone: BTreeSet<ReaderOnPartition>,
     /// Topics and their groups whose offsets will expire.
     expiring: BTreeSet<(String, Arc<str>)>,
 }
@@ -76,7 +80,11 @@ impl ReaderWatch {
         let mut readers = self.readers.observed(topic);
         add_gone(&mut readers, gone);
         readers.extend(declared);
-        for counted in counted_readers(readers, &topic.record.readers) {
+        let readers = counted_readers(readers, &topic.record.readers);
+        for counted in readers
+            .iter()
+            .filter(|counted| self.readers.is_reported(topic, counted))
+        {
             let is_live = || {
                 self.readers
                     .is_live(topic, counted.reader.kind, &counted.reader.name)
@@ -153,12 +161,17 @@ impl ReaderWatch {
             low.expiring
                 .extend(expiring.map(|group| (topic.record.name.clone(), group)));
         }
+        let readers = Vec::from_iter(
+            readers
+                .iter()
+                .filter(|counted| self.readers.is_reported(topic, counted)),
+        );
         let alert_ms = millis(self.alert_below);
         let trim = topic.record.trim;
         let trim_alert_ms = trim.map(|trim| alert_ms.min(trim.older_than_ms.max(fetchers::RETENTION_MS) / 4));
         for (partition, log) in topic.logs() {
             let bounds = log.bounds();
-            for counted in readers {
+            for counted in &readers {
                 let (reader, position) = (
                     &counted.reader,
                     counted.counted_position(partition, bounds.log_end),
@@ -173,6 +186,8 @@ impl ReaderWatch {
                 if by_settings || by_trim().is_some() {
                     let key = (topic.record.name.clone(), Arc::clone(&reader.name), partition);
                     low.by_trim.extend((!by_settings).then(|| key.clone()));
+                    low.gone
+                        .extend(reader.position(partition).is_gone().then(|| key.clone()));
                     low.readers.insert(key);
                 }
             }
@@ -223,6 +238,7 @@ impl ReaderWatch {
         LowHeadroom {
             readers: low,
             by_trim,
+            gone,
             expiring,
         }: LowHeadroom,
     ) {
@@ -237,11 +253,12 @@ impl ReaderWatch {
                 .map(|log| limits_of(&Rules::from(&*log.settings())));
             let raise = limits.unwrap_or_default().raise_advice();
             let has_own_settings = state.record.baseline().partition_config.contains_key(partition);
+            let step = step_for_reader(gone.contains(key));
             let cure = match by_trim.contains(key) {
                 true => "trim waits for a consumer without a group only ten minutes, so list it under spec.readers.declared"
                     .to_owned(),
-                false if has_own_settings => format!("let it catch up, or raise {raise} in spec.partitionConfig"),
-                false => format!("let it catch up, or raise {raise}"),
+                false if has_own_settings => format!("{step}, or raise {raise} in spec.partitionConfig"),
+                false => format!("{step}, or raise {raise}"),
             };
             let message = format!(
                 "{} is about to lose records of topic {topic} partition {partition}: its headroom is below the alert \

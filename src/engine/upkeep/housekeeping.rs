@@ -141,6 +141,7 @@ impl Housekeeping {
         for topic in self.passes.readers.follow_consumers(&self.topics.catalog) {
             self.runner.guard.pending.wake(&topic);
         }
+        self.passes.watch.forget_ignored();
         self.runner.wake_due();
         self.reports.refresh();
         self.report_findings();

@@ -1,11 +1,11 @@
 //! Changes the settings of a topic: observes, has [`decide_change`] decide, and acts.
 use std::sync::Arc;
 
-use tidemark_core::contract::{EventKind, Outcome, ProblemCode, ReadersPolicy, Verdict};
+use tidemark_core::contract::{EventKind, Outcome, ProblemCode, Verdict};
 use tidemark_core::decision::{self, Action, Alteration, Facts, Fate, TableLoss, decide};
 use tidemark_core::keys::effects::{effect, only_raises};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{TableChange, counted_readers, released_by_absence};
+use tidemark_core::retention::{TableChange, counted_readers, released_by_absence_under};
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
@@ -61,9 +61,8 @@ impl Cluster {
         blocked: &Verdict,
         state: &ClusterState,
     ) {
-        // A reader that is ignored now has not gone away.
-        let counted = counted_readers(state.readers(topic), &ReadersPolicy::default());
-        if let Some(message) = released_by_absence(topic, blocked, &counted) {
+        let counted = counted_readers(state.readers(topic), &managed.readers);
+        if let Some(message) = released_by_absence_under(topic, blocked, &counted, &managed.readers) {
             self.emit(EventKind::Released, topic, managed, message);
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::min_age::MinAgeCut;
-use tidemark_core::retention::expiry_warning;
+use tidemark_core::retention::{expiry_warning, step_for_reader};
 use tidemark_core::survey::{
     LossTracker, ReaderLoss, ReaderSurvey, Survey, TopicSurvey, UnknownCause, after_a_loss,
 };
@@ -255,7 +255,7 @@ fn close_to_a_loss(survey: &Survey, alert_ms: i64) -> BTreeMap<Warning, String> 
     let mut close = BTreeMap::new();
     for topic in &survey.topics {
         let limits = topic.limits.unwrap_or_default();
-        for reader in topic.counted() {
+        for reader in topic.counted().filter(|reader| reader.is_reported()) {
             let is_low = reader
                 .positions
                 .iter()
@@ -268,9 +268,9 @@ fn close_to_a_loss(survey: &Survey, alert_ms: i64) -> BTreeMap<Warning, String> 
                 _ => format!("in {}", about_duration_ms(left_ms)),
             };
             let (kind, name) = (reader.kind.noun(), text::name(&reader.name));
-            let raise = limits.raise_advice_for(reader);
+            let (step, raise) = (step_for_reader(reader.is_gone()), limits.raise_advice_for(reader));
             let message = format!(
-                "{kind} {name} may lose records of topic {} {when}; let it catch up, or raise {raise}",
+                "{kind} {name} may lose records of topic {} {when}; {step}, or raise {raise}",
                 topic.name
             );
             close.insert(Warning::new(topic, reader, Danger::Loss), message);

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{LostOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets};
 use tidemark_core::remembered::{LogEnds, Remembered};
-use tidemark_core::retention::{Reader, Role, VanishedGroup};
+use tidemark_core::retention::{Reader, VanishedGroup, released_by_ignoring};
 use tidemark_core::survey::{ReaderLoss, TopicSurvey};
 use tidemark_core::trim::list_readers;
 use tidemark_core::units::{DAY_MS, MINUTE_MS};
@@ -283,8 +283,7 @@ impl TopicMemory {
         let is_reported = |name: &str| {
             let kind = ReaderKind::Mirror;
             let is_shown = readers.iter().any(|one| one.kind == kind && *one.name == *name);
-            (!is_shown || self.mirrors.is_silent(kind, name))
-                && !matches!(Role::named(kind, name, policy), Role::Ignored(_))
+            (!is_shown || self.mirrors.is_silent(kind, name)) && !policy.ignores(name)
         };
         let of_mirrors = mirrors::losses(topic, &self.uncommitted, is_reported, log);
         self.mirrors
@@ -307,6 +306,15 @@ impl TopicMemory {
                     false => vanished.to_string(),
                 },
                 facts: EventFacts::Readers(vec![group.to_string()]),
+            });
+        }
+        let uncommitted = self.uncommitted.forget_ignored(&readers, policy);
+        let groups = found.ignored.iter().map(|group| (ReaderKind::Group, &**group));
+        for (kind, name) in groups.chain(uncommitted.iter().map(|reader| (reader.kind, &*reader.name))) {
+            news.events.push(TopicEvent {
+                kind: EventKind::Released,
+                message: released_by_ignoring(topic, kind, name),
+                facts: EventFacts::Readers(vec![name.to_owned()]),
             });
         }
         news.of_vanished = found

@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting};
-use tidemark_core::retention::{LastPosition, Reader, Reading, Role, VanishCause};
+use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting, is_followed};
+use tidemark_core::retention::{LastPosition, Reader, Reading, VanishCause};
 use tidemark_core::survey::TopicSurvey;
 
 use self::group::{GroupMemory, GroupPoll, Source};
@@ -61,6 +61,8 @@ pub struct PositionNews {
     pub vanished: BTreeMap<(Arc<str>, VanishCause), Vec<LastPosition>>,
     /// The vanished groups of which only bounds of the positions were stored.
     pub bounded: BTreeSet<Arc<str>>,
+    /// The groups that were gone, and are forgotten because they are ignored.
+    pub ignored: Vec<Arc<str>>,
     /// The offsets that vanished groups have lost, or may have lost.
     pub lost: Vec<(GroupPartition, LostOffsets)>,
 }
@@ -95,11 +97,16 @@ impl LastPositions {
         for name in shown.keys() {
             groups.entry(Arc::clone(name)).or_default();
         }
+        let gone = groups
+            .iter()
+            .filter(|(_, group)| group.is_gone())
+            .map(|(name, _)| name);
+        news.ignored = gone.filter(|name| !counts(name, poll.policy)).cloned().collect();
         groups.retain(|name, _| counts(name, poll.policy));
         let mut has_skipped = false;
         for (name, group) in &mut groups {
-            // The groups that have no name may all be there.
-            let news = match **name == *OTHER_GROUPS {
+            // The groups that have no name may all be there, and nobody misses a throw-away group.
+            let news = match **name == *OTHER_GROUPS || !is_followed(name, poll.policy) {
                 true => &mut PositionNews::default(),
                 false => &mut news,
             };
@@ -324,7 +331,9 @@ impl LastPositions {
 
     /// The offsets that groups had not read at the last poll.
     pub fn unread(&self, policy: &ReadersPolicy) -> Vec<(GroupPartition, Range<i64>)> {
-        let named = self.positions().filter(|(name, ..)| ***name != *OTHER_GROUPS);
+        let named = self
+            .positions()
+            .filter(|(name, ..)| ***name != *OTHER_GROUPS && is_followed(name, policy));
         let unread = named.filter_map(|(name, partition, position)| {
             let next = *position.next(reading(name, policy)).start();
             let offsets = next.max(self.start(partition))..self.end(partition, position)?;
@@ -348,7 +357,7 @@ impl LastPositions {
 }
 
 fn counts(group: &str, policy: &ReadersPolicy) -> bool {
-    !matches!(Role::named(ReaderKind::Group, group, policy), Role::Ignored(_))
+    !policy.ignores(group)
 }
 
 fn reading(group: &str, policy: &ReadersPolicy) -> Reading {

@@ -49,6 +49,7 @@ impl StoppedGroups {
             let stopped = topic.readers.iter_mut().filter(|reader| {
                 reader.kind == ReaderKind::Group
                     && !reader.required
+                    && reader.is_lasting()
                     && !reader.is_gone()
                     && reader.ignored.is_none()
                     && !now.state.groups.is_subscribed(&reader.name, &topic.name)

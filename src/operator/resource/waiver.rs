@@ -13,7 +13,7 @@ use tidemark_core::settings::Overrides;
 use super::topic::Topic;
 
 /// What a KafkaTopic has in the place of the fields of a Topic.
-const ANNOTATIONS: [(&str, &str); 8] = [
+const ANNOTATIONS: [(&str, &str); 9] = [
     ("spec.readers.onLoss is Allow", "an annotation accepts the loss"),
     (
         "spec.readers.required or declared",
@@ -26,6 +26,10 @@ const ANNOTATIONS: [(&str, &str); 8] = [
     (
         "spec.readers.ignored",
         "ignored in the annotation tidemark.dev/readers",
+    ),
+    (
+        "spec.readers.whenNone: Allow",
+        "whenNone: Allow in the annotation tidemark.dev/readers",
     ),
     ("spec.readers.whenNone", "whenNone"),
     ("spec.trim.olderThan", "tidemark.dev/trim-older-than"),

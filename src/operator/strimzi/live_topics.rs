@@ -2,9 +2,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidemark_core::contract::{NotApplied, ReadersPolicy, Verdict};
+use tidemark_core::contract::{NotApplied, Verdict};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{PositionState, Reader, counted_readers, released_by_absence};
+use tidemark_core::retention::{PositionState, Reader, counted_readers, released_by_absence_under};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::client::KafkaClient;
@@ -75,11 +75,8 @@ impl<'a> LiveTopics<'a> {
                 .iter()
                 .map(|one| Reader::declared(&one.name, [PositionState::Assigned])),
         );
-        released_by_absence(
-            &topic,
-            blocked,
-            &counted_readers(readers, &ReadersPolicy::default()),
-        )
+        let policy = &read.desired.readers;
+        released_by_absence_under(&topic, blocked, &counted_readers(readers, policy), policy)
     }
 
     fn planner(&self) -> TopicPlanner<'_, KafkaClient> {

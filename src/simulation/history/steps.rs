@@ -1,6 +1,5 @@
 //! The steps of a history.
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;

@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Sent;
-use crate::cluster::{Commit, OFFSETS_RETENTION_MS};
+use crate::cluster::{Commit, OFFSETS_RETENTION_MS, is_throwaway};
 use crate::log::{Log, Record};
 use crate::spec::Terms;
 
@@ -162,7 +162,10 @@ impl Positions {
         let progress = match position.now() {
             Progress::Expired(_) if has_expired => return,
             Progress::Reads(next)
-                if has_expired && !is_lost(next) && (position.is_in_memory || position.is_stored()) =>
+                if has_expired
+                    && !is_throwaway(group)
+                    && !is_lost(next)
+                    && (position.is_in_memory || position.is_stored()) =>
             {
                 Progress::Expired(next)
             }

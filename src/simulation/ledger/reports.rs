@@ -8,7 +8,7 @@ use tidemark_kafka::EventFacts;
 
 use super::positions::Positions;
 use super::{Breach, Checked, CompletePoll, Ledger, TopicLogs};
-use crate::cluster::{PARTITIONS, TAIL};
+use crate::cluster::{PARTITIONS, TAIL, is_throwaway};
 use crate::log::Log;
 
 /// For so long after an event, the next purges of a topic may be summed up.
@@ -97,14 +97,22 @@ pub struct Reports {
 }
 
 impl Owed {
+    fn loser(&self) -> Option<&Arc<str>> {
+        match self {
+            Self::Loss(loser, ..) | Self::Passed(loser) | Self::WithTopic(loser) => Some(loser),
+            Self::LateTrim | Self::Young => None,
+        }
+    }
+
     fn is_about(&self, group: Option<&Arc<str>>) -> bool {
-        matches!(self, Self::Loss(loser, ..) | Self::Passed(loser) | Self::WithTopic(loser) if Some(loser) == group)
+        group.is_some() && self.loser() == group
     }
 }
 
 impl Reports {
     fn owe(&mut self, owed: Owed, partition: usize, process: Option<usize>, at_ms: i64) {
-        if owed.is_about(self.ignored.as_ref()) {
+        let is_unreported = owed.loser().is_some_and(|group| is_throwaway(group));
+        if is_unreported || owed.is_about(self.ignored.as_ref()) {
             return;
         }
         self.debts.push(Debt {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::newtypes::TopicRef;
-use tidemark_core::retention::{Position, PositionState, Reader};
+use tidemark_core::retention::{Position, PositionState, Reader, is_throwaway};
 use tidemark_net::principal::Principal;
 use uuid::Uuid;
 
@@ -13,9 +13,11 @@ use super::patterns::interest_name;
 use crate::group_coordinator::ClientIdentity;
 use crate::groups::classic::ClassicGroupState;
 use crate::groups::group::Group;
+use crate::groups::offsets::{CommittedOffsets, position_key};
 use crate::groups::record::{
     CommittedOffset, CoordinatorRecord, FormerPosition, Interest, PositionKey, RemovalReason,
 };
+use crate::groups::step::CoordinatorStep;
 
 /// The most patterns and names of absent topics that a group keeps after it has unsubscribed from them. A
 /// client can invent others with every heartbeat.
@@ -30,7 +32,7 @@ pub struct GroupReader {
     pub members: usize,
     /// A member is known to subscribe to the topic.
     pub subscribed: bool,
-    /// A member did, and its interest has not expired.
+    /// A member did, and its interest has not expired. A throw-away group without commits ends with its members.
     pub subscribed_last: bool,
     /// Number of partitions the topic had when the group first committed on it.
     pub partitions_at_first: Option<i32>,
@@ -164,21 +166,48 @@ impl Coordinator {
         let group = self.groups.get(id);
         let interest = self.offsets.interest(id, TopicRef(topic));
         let image = self.topics.by_name(topic);
+        let committed = self.lowest_offsets(id, topic);
+        let may_return = !committed.is_empty() || !is_throwaway(ReaderKind::Group, id);
         GroupReader {
             group: Arc::clone(id),
             state: group.map_or(ClassicGroupState::Empty.name(), Group::state),
             members: group.map_or(0, |group| group.members().len()),
             subscribed: group.is_some_and(|group| group.reads(topic)),
-            subscribed_last: interest.is_some_and(|interest| interest.left_ms.is_some()),
+            subscribed_last: may_return && interest.is_some_and(|interest| interest.left_ms.is_some()),
             partitions_at_first: interest.and_then(|interest| interest.partitions),
             owned: group.map(|group| group.owned(topic, image)).unwrap_or_default(),
-            committed: self.lowest_offsets(id, topic),
+            committed,
             former: self
                 .offsets
                 .former_of(id, TopicRef(topic))
                 .cloned()
                 .unwrap_or_default(),
         }
+    }
+
+    /// Removes the expired positions on a topic of the groups that are `chosen`, and returns those groups as they were.
+    /// It takes effect at once: if the write fails, a restart only brings readers back.
+    pub(crate) fn forget_expired(
+        &mut self,
+        topic: &str,
+        chosen: impl Fn(&str) -> bool,
+        step: &mut CoordinatorStep,
+    ) -> Vec<GroupReader> {
+        let is_expired = |former: &FormerPosition| former.reason == RemovalReason::Expired;
+        let groups = self
+            .offsets
+            .former_on(topic)
+            .filter(|(group, former)| chosen(group) && former.values().any(is_expired));
+        let groups = Vec::from_iter(groups.map(|(group, _)| self.reader(group, topic)));
+        for reader in &groups {
+            for (partition, _) in reader.former.iter().filter(|(_, former)| is_expired(former)) {
+                let key = position_key(&reader.group, TopicRef(&Arc::from(topic)), *partition);
+                let record = CoordinatorRecord::RemoveFormer { key };
+                self.change_offsets(&record, CommittedOffsets::apply);
+                step.records.push(record);
+            }
+        }
+        groups
     }
 
     /// Completes the `records` of an expiry. Where a group had not begun a partition, or its commit lay beyond the end,

@@ -21,7 +21,7 @@ use crate::plan::question::{Question, Subject};
 pub const ACCEPT_LOSS: &str = "To accept the loss, add this to the file of --readers:";
 
 /// What a command has in the place of the fields of a Topic.
-const FLAGS: [(&str, &str); 9] = [
+const FLAGS: [(&str, &str); 10] = [
     (
         "spec.readers.onLoss: Allow",
         "acceptLoss in the file of --readers",
@@ -33,6 +33,7 @@ const FLAGS: [(&str, &str); 9] = [
     ("under spec.readers.required or declared", "with --require-group"),
     ("under spec.readers.required", "with --require-group"),
     ("under spec.readers.ignored", "with --ignore-group"),
+    ("spec.readers.whenNone: Allow", "--when-none allow"),
     ("spec.readers.whenNone is Refuse", "--when-none is refuse"),
     ("spec.trim.olderThan", "trim.olderThan"),
     ("spec.trim", "trim.olderThan"),

@@ -112,6 +112,10 @@ impl NoStep {
             Self::Seconds => format!("its timestamps are in seconds; {SECONDS_CURE}"),
             Self::MinAge(ms) => format!("its records must stay for the {} of minAge", show_duration_ms(ms)),
             Self::Unread => match examined.topic.counted().max_by_key(|reader| reader.unread()) {
+                Some(reader) if reader.is_gone() => format!(
+                    "what would free space is unread; {} is gone, so ignore it if it will not return",
+                    named(reader)
+                ),
                 Some(reader) if examined.is_full => format!(
                     "let {} catch up, which works on a full volume; what would free space is unread",
                     named(reader)

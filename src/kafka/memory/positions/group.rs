@@ -86,8 +86,7 @@ impl GroupMemory {
         let source = std::mem::take(&mut self.source);
         let is_recalled = matches!(source, Source::Store | Source::PartialStore);
         let is_bounded = is_recalled && self.has_bounds();
-        if !has_commit && is_bounded && !is_lasting {
-            // The bounds are those of other groups too, so they show no loss of this one.
+        if !has_commit && !is_lasting {
             return self.positions.clear();
         }
         if !has_commit && source == Source::PartialStore {
@@ -270,6 +269,13 @@ impl GroupMemory {
         }
     }
 
+    /// Whether it counts on a partition where the cluster does not show it.
+    pub fn is_gone(&self) -> bool {
+        self.positions
+            .values()
+            .any(|position| position.as_gone().is_some())
+    }
+
     /// Whether a poll has a position wherever one is remembered.
     pub fn is_shown_by(&self, shown: Option<&Reader>) -> bool {
         let mut partitions = self.positions.keys();
@@ -280,9 +286,8 @@ impl GroupMemory {
 
     /// The group as the guard counts it where it is gone; `None` if it is nowhere.
     pub fn as_gone(&self, name: &Arc<str>, partitions: usize) -> Option<Reader> {
-        self.positions.values().find_map(KnownPosition::as_gone)?;
         let gone = |partition| self.positions.get(&partition)?.as_gone();
-        Some(Reader {
+        self.is_gone().then(|| Reader {
             kind: ReaderKind::Group,
             name: Arc::clone(name),
             positions: (0..)

@@ -48,7 +48,7 @@ impl Owners for DeclaredTopics<'_> {
     }
 
     fn how_to_keep(&self, _: &Owner) -> Option<String> {
-        Some("To keep the topic, restore its manifest".to_owned())
+        Some("To change its spec, put the edited manifest back, and remove it once it is applied. To keep the topic, restore its manifest".to_owned())
     }
 
     fn doubts_only_rules(&self, owner: &Owner) -> bool {

@@ -3,7 +3,7 @@ use tidemark_core::contract::ReadersPolicy;
 
 use super::changes::older_than_ms;
 use super::log::Log;
-use super::readers::{Counted, slowest};
+use super::readers::{Counted, is_throwaway, slowest};
 use super::topic::{Topic, margin_ms};
 use super::{Ledger, ensure};
 use crate::engine::clients::RECORD_BYTES;
@@ -36,7 +36,11 @@ impl Ledger {
                 now_ms,
             )?;
         }
-        for reader in readers.into_iter().filter(|reader| !reader.has_expired) {
+        let policy = &topic.observed.readers_policy;
+        for reader in readers
+            .into_iter()
+            .filter(|reader| !reader.has_expired && !is_throwaway(policy, &reader.name))
+        {
             self.reports
                 .lose(reader.name, topic.logs[reader.partition].start - reader.next);
         }
@@ -45,6 +49,8 @@ impl Ledger {
             .into_iter()
             .try_for_each(|partition| self.trim(partition))?;
         let topic = self.topic.as_ref().unwrap();
+        self.readers
+            .forget_ignored(&topic.observed.readers_policy, now_ms);
         self.readers
             .expire(&topic.logs, &topic.observed.readers_policy, now_ms);
         Ok(())

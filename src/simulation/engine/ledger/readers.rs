@@ -84,6 +84,10 @@ pub fn is_ignored(policy: &ReadersPolicy, group: &str) -> bool {
     !is_listed(&policy.required, group) && policy.ignored.iter().any(|ignored| matches(&ignored.group))
 }
 
+pub fn is_throwaway(policy: &ReadersPolicy, group: &str) -> bool {
+    group.starts_with("console-consumer-") && !is_listed(&policy.required, group)
+}
+
 /// What a group adds to its commit to get its next offset.
 pub fn commit_lag(policy: &ReadersPolicy, group: &str) -> i64 {
     is_listed(&policy.commit_last_read, group).into()
@@ -201,6 +205,22 @@ impl Readers {
         }
     }
 
+    /// Ignoring ends the positions of a reader that is gone.
+    pub fn forget_ignored(&mut self, policy: &ReadersPolicy, now_ms: i64) {
+        if is_ignored(policy, JOB) && self.fetches(now_ms).next().is_none() {
+            self.remembered.clear();
+        }
+        let ignored = self
+            .groups
+            .iter_mut()
+            .filter(|(name, _)| is_ignored(policy, name));
+        for position in ignored.flat_map(|(_, group)| &mut group.positions) {
+            if let Position::Expired(_) = position {
+                *position = Position::Absent;
+            }
+        }
+    }
+
     pub fn expire(&mut self, logs: &[Log], policy: &ReadersPolicy, now_ms: i64) {
         let is_old = |at_ms: i64| now_ms - at_ms >= OFFSETS_RETENTION_MS;
         self.remembered.retain(|_, fetch| !is_old(fetch.at_ms));
@@ -284,7 +304,7 @@ impl Readers {
         policy: &ReadersPolicy,
     ) -> Option<Counted> {
         let (is_required, lag) = (is_listed(&policy.required, name), commit_lag(policy, name));
-        let (group, is_throw_away) = (self.groups.get(name), name.starts_with("console-consumer-"));
+        let (group, is_throw_away) = (self.groups.get(name), is_throwaway(policy, name));
         let (next, has_expired) = match group.map_or(Position::Absent, |group| group.positions[partition]) {
             _ if is_ignored(policy, name) => return None,
             Position::Committed(offset) => (within(log, offset + lag), false),
@@ -302,7 +322,7 @@ impl Readers {
             partition,
             next,
             is_named: is_required,
-            is_lasting: is_required || !is_throw_away,
+            is_lasting: !is_throw_away,
             has_expired,
         })
     }

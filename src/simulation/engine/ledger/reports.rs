@@ -5,7 +5,7 @@ use std::mem::take;
 use tidemark_core::contract::{EngineEvent, EventKind};
 
 use super::durability::LostOffsets;
-use super::readers::is_ignored;
+use super::readers::{is_ignored, is_throwaway};
 use super::{Ledger, ensure};
 use crate::ledger::{Breach, Checked};
 
@@ -51,7 +51,8 @@ impl Ledger {
             let is_back = counted
                 .iter()
                 .any(|one| one.name == gone.group && one.partition == gone.partition && !one.has_expired);
-            if is_back || is_ignored(&topic.observed.readers_policy, gone.group) {
+            let policy = &topic.observed.readers_policy;
+            if is_back || is_ignored(policy, gone.group) || is_throwaway(policy, gone.group) {
                 gone.unread.end = 0;
             }
             let start = gone.unread.start.max(topic.logs[gone.partition].start);
@@ -121,6 +122,10 @@ impl Ledger {
     /// The engine has ticked: it has begun a new trim, and has reported what vanished groups have lost.
     pub fn tick(&mut self, events: &[EngineEvent]) -> Checked {
         self.check_reports(events)?;
+        if let Some(topic) = &self.topic {
+            self.readers
+                .forget_ignored(&topic.observed.readers_policy, self.now_ms);
+        }
         if self
             .topic
             .as_ref()

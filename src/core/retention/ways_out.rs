@@ -1,0 +1,146 @@
+//! What ends a block that waiting does not end: readers that are gone, a misspelt name, a topic without a known reader.
+use std::collections::BTreeSet;
+
+use super::guard::{Decision, GuardVerdict};
+use super::losses::Losses;
+use super::projected_partition::Proposed;
+use super::readers::{Counted, Reader, has_known_reader, matches};
+use crate::contract::{ReaderKind, ReadersPolicy, Verdict, WhenNone};
+use crate::reason::Reason;
+use crate::suggestions::meant;
+use crate::telemetry::text;
+
+/// The most names of one list that are compared with those of the readers.
+const MAX_HINTS: usize = 10;
+/// Releases send a next step as text, so these words mark the one for readers that are gone.
+const STILL_COUNT: &str = "gone and still count";
+
+/// What the advice on a blocked change needs to know beside the losses.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct WaysOut {
+    /// Whether `whenNone` blocks the change once the readers that are gone are ignored, or else all that block it.
+    leaves_no_reader: bool,
+    /// A sentence for each name in the policy that looks misspelt.
+    hints: Vec<String>,
+}
+
+impl WaysOut {
+    pub fn find(losses: &Losses, counted: &Counted<'_>, policy: &ReadersPolicy) -> Self {
+        if losses.is_empty() {
+            return Self::default();
+        }
+        let blockers = BTreeSet::from_iter(losses.totals().into_iter().map(|total| total.name.as_str()));
+        let stays = |(reader, required): &(&Reader, bool)| match losses.gone.is_empty() {
+            true => *required || !reader.kind.can_be_listed() || !blockers.contains(&*reader.name),
+            false => !losses.gone.contains_key(&reader.name),
+        };
+        let unlisted = counted
+            .all()
+            .filter(|(reader, required)| !required && reader.kind.can_be_listed());
+        let unlisted = Vec::from_iter(unlisted.map(|(reader, _)| &*reader.name));
+        let required = counted.missing.iter().take(MAX_HINTS);
+        let required =
+            required.filter_map(|missing| hint("required", &missing.name, unlisted.iter().copied()));
+        let is_unmatched = |pattern: &&String| {
+            !counted
+                .ignored
+                .iter()
+                .any(|(reader, _)| matches(pattern, &reader.name))
+        };
+        let ignored = policy
+            .ignored
+            .iter()
+            .map(|entry| &entry.group)
+            .filter(is_unmatched)
+            .take(MAX_HINTS);
+        let ignored = ignored.filter_map(|name| {
+            hint(
+                "ignored",
+                name,
+                unlisted.iter().copied().filter(|name| blockers.contains(name)),
+            )
+        });
+        Self {
+            leaves_no_reader: policy.when_none == WhenNone::Refuse
+                && !has_known_reader(counted.all().filter(stays), policy),
+            hints: required.chain(ignored).collect(),
+        }
+    }
+}
+
+fn hint<'a>(list: &str, name: &str, readers: impl Iterator<Item = &'a str>) -> Option<String> {
+    let (name, nearest) = (text::name(name), text::name(meant(name, readers)?));
+    Some(format!(
+        "The {list} name {name} matches no reader; the nearest name is {nearest}"
+    ))
+}
+
+/// What to do about a reader that is behind, as a clause.
+pub fn step_for_reader(is_gone: bool) -> &'static str {
+    match is_gone {
+        true => "it is gone, so bring it back at its last position or ignore it",
+        false => "let it catch up",
+    }
+}
+
+impl Verdict {
+    /// Whether its next steps are for a reader that is gone, which does not catch up by itself.
+    pub fn is_blocked_by_gone_reader(&self) -> bool {
+        self.explanation
+            .next_steps
+            .iter()
+            .any(|step| step.contains(STILL_COUNT))
+    }
+}
+
+impl GuardVerdict {
+    /// The next steps of a change that is blocked or clamped.
+    pub(super) fn ways_out(&self) -> Vec<String> {
+        const ALLOW_NONE: &str = "spec.readers.whenNone: Allow";
+        if self.decision == Decision::Apply {
+            return Vec::new();
+        }
+        let (gone, ways_out) = (&self.losses.gone, &self.losses.ways_out);
+        let mut steps = ways_out.hints.clone();
+        steps.extend(self.step_for_gone());
+        let is_deletion = matches!(self.change, Some((_, Proposed::DeleteTopic)));
+        if self.reason == Reason::NoReadersKnown {
+            steps.push(format!(
+                "If you know that nothing needs these records, say so with {ALLOW_NONE}"
+            ));
+        } else if ways_out.leaves_no_reader && (is_deletion || !gone.is_empty()) {
+            steps.push(format!(
+                "No other lasting reader is known, so ignoring also needs {ALLOW_NONE}"
+            ));
+        }
+        // The syncs of a mirror stay on the cluster, and would make it count again.
+        if !gone.is_empty() && gone.values().all(|kind| *kind != ReaderKind::Mirror) {
+            steps.push(
+                "Ignoring ends a gone position for good, so the entry can go after the event Released"
+                    .to_owned(),
+            );
+        }
+        if gone.values().any(|kind| *kind == ReaderKind::Group) {
+            let whose = if gone.len() == 1 { "its" } else { "a group's" };
+            steps.push(format!(
+                "Restore {whose} offsets before you start it, or it may skip to the end"
+            ));
+        }
+        steps
+    }
+
+    fn step_for_gone(&self) -> Option<String> {
+        let (name, kind) = self.losses.gone.first_key_value()?;
+        Some(match self.losses.gone.len() {
+            1 => format!(
+                "The {} {} is {STILL_COUNT}s: if it will not return, list it under spec.readers.ignored",
+                kind.noun(),
+                text::name(name)
+            ),
+            count => format!(
+                "{count} readers are {STILL_COUNT}, and `tidemark readers` without --kafka shows them; list those \
+                 that will not return under spec.readers.ignored, which takes patterns with *"
+            ),
+        })
+    }
+}

@@ -1,0 +1,43 @@
+//! Ends the positions of readers that are gone and ignored. Their entries can then be removed, so that a reader which
+//! returns is guarded again.
+use tidemark_core::contract::EventKind;
+use tidemark_core::positions::recall_expired;
+use tidemark_core::retention::released_by_ignoring;
+
+use super::offsets;
+use super::watch::ReaderWatch;
+
+impl ReaderWatch {
+    /// Emits one event for each reader that would have counted. Blocks.
+    pub fn forget_ignored(&self) {
+        let topics = self.catalog.snapshot();
+        for topic in topics
+            .iter()
+            .filter(|topic| !topic.record.readers.ignored.is_empty())
+        {
+            let (record, policy) = (&topic.record, &topic.record.readers);
+            let groups = self
+                .readers
+                .groups
+                .forget_expired(&record.name, |group| policy.ignores(group));
+            let mut groups = Vec::from_iter(
+                groups
+                    .iter()
+                    .map(|group| group.reader(record.id, record.partitions)),
+            );
+            recall_expired(&mut groups, policy, |partition| offsets(topic, partition));
+            groups.retain(|group| group.positions.iter().any(|position| position.is_gone()));
+            let consumers = self.readers.forget_ignored_consumers(topic);
+            let consumers = consumers.iter().map(|consumer| (consumer.kind, &*consumer.name));
+            for (kind, name) in groups
+                .iter()
+                .map(|group| (group.kind, &*group.name))
+                .chain(consumers)
+            {
+                let message = released_by_ignoring(&record.name, kind, name);
+                self.events
+                    .emit(EventKind::Released, &record.name, record.owner.as_ref(), message);
+            }
+        }
+    }
+}
