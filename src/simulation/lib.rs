@@ -298,6 +298,15 @@ impl Simulation {
         self.manager().inspect(|manager| manager.notice_edit(topic));
     }
 
+    /// Gives a Topic that is being deleted the readers of `spec`.
+    pub fn edit_deleted(&self, topic: usize, spec: Spec) {
+        if let Some(resource) = &mut self.world().resources[topic] {
+            resource.topic.spec.readers = spec.resource(topic).spec.readers;
+            resource.last_valid = spec;
+        }
+        self.manager().inspect(|manager| manager.notice_edit(topic));
+    }
+
     fn edit(&self, topic: usize, spec: Option<Spec>, edit: impl FnOnce(&mut Topic)) {
         let world = &mut *self.world();
         let is_editable = |resource: &&mut Resource| resource.topic.metadata.deletion_timestamp.is_none();

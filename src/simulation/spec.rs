@@ -193,7 +193,12 @@ impl Terms {
 
     /// A group that is both required and ignored is required.
     pub fn counts(self, group: &str) -> bool {
-        self.spec.ignored != Some(group) || self.required().any(|required| required == group)
+        let matches = |pattern: &str| {
+            pattern
+                .strip_suffix('*')
+                .map_or(pattern == group, |start| group.starts_with(start))
+        };
+        !self.spec.ignored.is_some_and(matches) || self.required().any(|required| required == group)
     }
 
     pub fn accepts_loss(self) -> bool {

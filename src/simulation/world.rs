@@ -178,6 +178,13 @@ impl World {
         }
     }
 
+    /// The member that tails `orders` leaves its group.
+    pub fn end_tail(&mut self) {
+        if let Some(group) = self.cluster.tailed_by.take() {
+            self.left_ms.insert(group.into(), self.now_ms());
+        }
+    }
+
     pub(crate) fn groups_subscribe(&self) -> bool {
         self.membership != Membership::None
     }

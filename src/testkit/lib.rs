@@ -30,6 +30,7 @@ pub mod kcat;
 pub mod kube;
 pub mod logins;
 pub mod many_topics;
+pub mod member;
 pub mod node;
 pub mod operator;
 pub mod peer;

@@ -7,6 +7,7 @@
 //! | `disk` | the page cache, which a loss of power empties |
 //! | `history` | one play of the steps |
 //! | `limits`, `ledger` | what must hold, checked after every act |
+//! | `pod` | both processes without a ledger, for tests with clients of their own |
 //! | `restarts` | the comparison with a second play that has further restarts |
 //!
 //! One thing happens at a time, except that an append may await its flush, and the cleaner does not run. `tests/engine` has races, kills in the middle of a change,
@@ -18,6 +19,7 @@ mod ledger;
 mod limits;
 mod manifest;
 mod operator;
+mod pod;
 mod restarts;
 mod sidecar;
 mod steps;
@@ -28,6 +30,7 @@ pub use tidemark_log::open_log::Durability;
 use self::history::History;
 pub use self::limits::{Config, Limits};
 pub use self::manifest::Manifest;
+pub use self::pod::Pod;
 pub use self::steps::{Place, Step, Stop, draw};
 use crate::ledger::Checked;
 use crate::{Outcome, Setup};

@@ -1,5 +1,4 @@
 //! What the cluster forgets, and a process remembers over its restart.
-use std::time::Duration;
 
 use tidemark_core::contract::{DesiredTopic, EventKind, OnLoss};
 use tidemark_core::reason::Reason;
@@ -9,7 +8,6 @@ use super::desired;
 use super::peers::{Peers, now_ms};
 use super::scenes::{FLOOR, events, ignored, process};
 use crate::managing::{DAY, until};
-use crate::support::kafka::Kafka;
 
 pub async fn a_group_that_is_deleted_on_purpose_or_ignored_holds_nothing(peers: &Peers) {
     const TOPIC: &str = "abandoned";
@@ -31,7 +29,7 @@ pub async fn a_group_that_is_deleted_on_purpose_or_ignored_holds_nothing(peers: 
     assert_eq!(peers.log_start(TOPIC).await, 6);
 }
 
-fn with(topic: &str, older_than_ms: Option<i64>, config: &[(&str, &str)]) -> DesiredTopic {
+pub fn with(topic: &str, older_than_ms: Option<i64>, config: &[(&str, &str)]) -> DesiredTopic {
     let config = config
         .iter()
         .map(|(key, value)| (key.to_string(), value.to_string()));
@@ -101,51 +99,6 @@ pub async fn what_was_applied_is_restored_after_a_restart(peers: &Peers) {
     until("the policy", async || {
         peers
             .is_everywhere(TOPIC, "cleanup.policy", Some("compact"))
-            .await
-    })
-    .await;
-}
-
-/// The broker keeps offsets for a minute, and `billing` keeps committing.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_lowering_stays_blocked_when_the_broker_lets_the_offsets_expire() {
-    const TOPIC: &str = "orders";
-    let kafka = Kafka::start(&[
-        ("offsets.retention.minutes", "1"),
-        ("offsets.retention.check.interval.ms", "1000"),
-    ]);
-    let peers = &Peers::for_brokers(&[&kafka]);
-    peers.days(TOPIC, &[], 10).await;
-    peers.commit("stopped", TOPIC, 2).await;
-    let (process, mut lowered) = (
-        process(peers),
-        with(TOPIC, None, &[("retention.ms", "432000000")]),
-    );
-    process.apply(TOPIC, &lowered).await;
-    for polls in 0.. {
-        assert!(polls < 150, "the offsets do not expire");
-        tokio::time::sleep(Duration::from_secs(2)).await;
-        peers.commit("billing", TOPIC, 10).await;
-        process.poll_after(2_000).await;
-        if !events(&process, EventKind::ReaderVanished).is_empty() {
-            break;
-        }
-    }
-
-    let process = process.restart(peers.connect());
-    let verdict = process.storage.apply(TOPIC, &lowered).await.unwrap();
-    assert_eq!(verdict.reason, Reason::SlowReader, "{verdict:?}");
-    assert!(
-        verdict
-            .message
-            .contains("group stopped, partition 0: next offset 2 (gone, last seen "),
-        "{verdict:?}"
-    );
-    lowered.readers.ignored = vec![ignored("stopped")];
-    process.apply(TOPIC, &lowered).await;
-    until("the lowering", async || {
-        peers
-            .is_everywhere(TOPIC, "retention.ms", Some("432000000"))
             .await
     })
     .await;

@@ -1,6 +1,7 @@
 //! Trim and `maxAge` on real brokers. Each case has topics of its own.
 mod acceptance;
 mod cures;
+mod expiry;
 mod faults;
 mod forgotten;
 mod healthy;

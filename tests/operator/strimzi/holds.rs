@@ -76,7 +76,9 @@ fn a_change_waits_for_its_reader_and_a_deletion_is_denied() {
     let _garbage_collector = gitops::begin_to_delete_the_application(strimzi);
     same_as_plan::compare(strimzi);
     a_lowering_around_the_guard_is_reported(strimzi);
-    super::trim::annotations_trim_and_check(strimzi, || patch_cluster(strimzi, &json!({"mode": "Manage"})));
+    super::trim::annotations_trim_and_check(strimzi, &mut operator, || {
+        patch_cluster(strimzi, &json!({"mode": "Manage"}))
+    });
     a_topic_of_ours_is_a_conflict(strimzi);
 
     apply(strimzi, &retaining("clicks", DAY));

@@ -1,8 +1,8 @@
 //! Trim and `maxAge` as annotations of a KafkaTopic.
 use serde_json::{Value, json};
 
-use super::{DAY, MONTH, annotated, apply, behind, dry_run, events, retaining, retention};
-use crate::running::{self, TIMEOUT};
+use super::{DAY, MONTH, annotated, apply, behind, dry_run, events, retaining, retention, until_cluster};
+use crate::running::{self, Operator, TIMEOUT};
 use crate::support::operator::strimzi::Strimzi;
 use crate::support::tidemark::tidemark;
 use crate::support::wait::{eventually, until};
@@ -35,7 +35,7 @@ fn plan(strimzi: &Strimzi, manifest: &Value) -> (Option<i32>, String) {
 }
 
 /// The KafkaCluster has the mode Observe; `manage` changes that.
-pub fn annotations_trim_and_check(strimzi: &Strimzi, manage: impl FnOnce()) {
+pub fn annotations_trim_and_check(strimzi: &Strimzi, operator: &mut Operator, manage: impl FnOnce()) {
     for topic in [TOPIC, "ledger"] {
         behind(strimzi, topic);
         // Before the topic is watched, so that the group counts as expired when it is gone.
@@ -86,6 +86,8 @@ pub fn annotations_trim_and_check(strimzi: &Strimzi, manage: impl FnOnce()) {
     assert_eq!(strimzi.settings(TOPIC), Some(retention(30 * DAY)));
 
     records_that_only_memory_keeps_are_named(strimzi);
+    move_with_a_restart(strimzi, operator, &trimming);
+    strimzi.commit("nightly", TOPIC, 10);
 
     apply(strimzi, &annotated(trimming.clone(), super::PAUSE, "true"));
     until_status(strimzi, "trim-status", Some("Paused"));
@@ -181,6 +183,40 @@ fn records_that_only_memory_keeps_are_named(strimzi: &Strimzi) {
             .all(|status| status.contains("group nightly are gone, and only this resource"));
         is_named.then_some(()).ok_or(statuses.join("\n"))
     });
+    only_the_gone_group_holds_a_lowering(strimzi);
+}
+
+/// Moves the KafkaTopic as Strimzi's manual says. Its successor has no annotation of ours.
+fn move_with_a_restart(strimzi: &Strimzi, operator: &mut Operator, trimming: &Value) {
+    until_cluster(strimzi, "True", &format!("\"{TOPIC}\":{{"));
+    apply(
+        strimzi,
+        &annotated(trimming.clone(), "strimzi.io/managed", "false"),
+    );
+    until_status(strimzi, "trim-status", None);
+    strimzi
+        .kubectl(&["delete", "kafkatopic", TOPIC, "--wait=false"])
+        .run();
+    strimzi.reconcile();
+    operator.stop();
+    operator.start_again();
+    eventually("the webhook to reach the cluster", TIMEOUT, || {
+        let (stored, warnings) = dry_run(strimzi, trimming)?;
+        stored["metadata"]["annotations"][super::HELD]
+            .is_null()
+            .then_some(())
+            .ok_or(warnings)
+    });
+    only_the_gone_group_holds_a_lowering(strimzi);
+    apply(strimzi, trimming);
+    until("the successor to store the group", TIMEOUT, || {
+        strimzi.kafka_topic(TOPIC)["metadata"]["annotations"]["tidemark.dev/remembered"]
+            .to_string()
+            .contains("nightly")
+    });
+}
+
+fn only_the_gone_group_holds_a_lowering(strimzi: &Strimzi) {
     let lowered = retaining(TOPIC, 2 * DAY);
     for (ignored, is_held) in [
         ("{group: billing}", true),
@@ -200,5 +236,4 @@ fn records_that_only_memory_keeps_are_named(strimzi: &Strimzi) {
             "{annotations}"
         );
     }
-    strimzi.commit("nightly", TOPIC, 10);
 }

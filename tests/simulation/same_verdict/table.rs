@@ -1,0 +1,179 @@
+//! Each kind of reader, each way in which it ends, and what the guard then says.
+use tidemark_simulation::Membership;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Group(Membership),
+    Required,
+    Throwaway,
+    WithoutCommits,
+    ThrowawayWithoutCommits,
+    WithoutGroup,
+    WebUi,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum End {
+    Runs,
+    Stops,
+    Expires,
+    /// Its offsets are reset for a replay on the fifth day after it has stopped.
+    IsResetAndExpires,
+    IsDeleted,
+    /// It is deleted on that day.
+    IsDeletedLate,
+    /// It expires and is ignored, and its entry is removed again.
+    IsIgnoredForAWhile,
+}
+
+/// The records that it has not read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unread {
+    None,
+    /// They are there when it ends.
+    Left,
+    /// The same, and the change is declared before it ends.
+    Blocking,
+    /// They come after it has ended.
+    Later,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Change {
+    Lowering,
+    Trim,
+    Deletion,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct History {
+    pub kind: Kind,
+    pub end: End,
+    pub unread: Unread,
+    /// Whether Tidemark is killed after the reader has ended.
+    pub restarts: bool,
+    pub change: Change,
+}
+
+const EVERY_END: &[End] = {
+    use End::*;
+    &[
+        Runs,
+        Stops,
+        Expires,
+        IsResetAndExpires,
+        IsDeleted,
+        IsDeletedLate,
+        IsIgnoredForAWhile,
+    ]
+};
+
+const ENDS: [(Kind, &[End]); 9] = [
+    (Kind::Group(Membership::Classic), EVERY_END),
+    (Kind::Group(Membership::Consumer), EVERY_END),
+    (Kind::Group(Membership::None), EVERY_END),
+    (Kind::Required, &[End::Stops, End::Expires, End::IsDeleted]),
+    (
+        Kind::Throwaway,
+        &[End::Runs, End::Stops, End::Expires, End::IsDeleted],
+    ),
+    (
+        Kind::WithoutCommits,
+        &[End::Runs, End::Stops, End::Expires, End::IsDeleted],
+    ),
+    (Kind::ThrowawayWithoutCommits, &[End::Runs, End::Stops]),
+    (Kind::WithoutGroup, &[End::Stops, End::Expires]),
+    (Kind::WebUi, &[End::Stops]),
+];
+
+/// A lowering meets every reader. The type of a group matters only for its expiry, so the other changes take one.
+pub fn histories(change: Change) -> Vec<History> {
+    let mut all = Vec::new();
+    for (kind, ends) in ENDS {
+        let is_played = match kind {
+            Kind::Group(membership) => membership == Membership::Classic || change == Change::Lowering,
+            _ => change != Change::Deletion,
+        };
+        for &end in ends.iter().filter(|_| is_played) {
+            let unreads: &[Unread] = match kind.commits() && end != End::IsResetAndExpires {
+                true => &[Unread::Left, Unread::Blocking, Unread::None, Unread::Later],
+                false => &[Unread::Left, Unread::Blocking],
+            };
+            for &unread in unreads {
+                all.extend([false, true].map(|restarts| History {
+                    kind,
+                    end,
+                    unread,
+                    restarts,
+                    change,
+                }));
+            }
+        }
+    }
+    all
+}
+
+impl Kind {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Group(_) | Self::Required | Self::WithoutCommits => "audit",
+            Self::Throwaway | Self::ThrowawayWithoutCommits => "console-consumer-7",
+            Self::WithoutGroup => "rdkafka@127.0.0.1",
+            Self::WebUi => "redpanda-console@127.0.0.1",
+        }
+    }
+
+    pub fn membership(self) -> Membership {
+        match self {
+            Self::Group(membership) => membership,
+            Self::WithoutGroup | Self::WebUi => Membership::None,
+            _ => Membership::Classic,
+        }
+    }
+
+    pub fn is_lasting(self) -> bool {
+        matches!(self, Self::Group(_) | Self::Required)
+    }
+
+    pub fn commits(self) -> bool {
+        self.is_lasting() || self == Self::Throwaway
+    }
+}
+
+impl History {
+    /// Whether the reader counts at the end, for a back end that sees everything.
+    pub fn counts(self) -> bool {
+        match (self.kind, self.end) {
+            (Kind::Required, _)
+            | (_, End::Runs)
+            | (Kind::Group(_), End::Stops | End::Expires | End::IsResetAndExpires)
+            | (Kind::Throwaway | Kind::WithoutCommits, End::Stops) => true,
+            (Kind::WithoutGroup, End::Stops) => self.unread == Unread::Blocking,
+            _ => false,
+        }
+    }
+
+    /// Why the opposite holds on a Kafka cluster, in the words of the manual.
+    pub fn difference_on_kafka(self) -> Option<&'static str> {
+        match (self.kind, self.end, self.unread) {
+            (Kind::Group(_), End::IsDeletedLate, _) => Some("Kafka does not say why offsets are gone"),
+            (Kind::WithoutCommits, End::Stops, Unread::Left)
+            | (Kind::WithoutCommits, End::IsDeleted, Unread::Blocking) => {
+                Some("Kafka keeps no subscription once the members have left")
+            }
+            (Kind::WithoutGroup, End::Stops, Unread::Blocking) => Some("Kafka shows no fetches"),
+            _ => None,
+        }
+    }
+
+    /// The reason for which the change is blocked.
+    pub fn block(self, counts: bool) -> Option<&'static str> {
+        match self.change {
+            _ if self.kind == Kind::Required && self.end != End::Stops => Some("ReaderUnknown"),
+            Change::Deletion if !counts => Some("NoReadersKnown"),
+            _ if !counts || self.unread == Unread::None => None,
+            Change::Trim => Some("KeptForReader"),
+            Change::Lowering | Change::Deletion => Some("SlowReader"),
+        }
+    }
+}
