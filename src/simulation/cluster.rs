@@ -110,6 +110,8 @@ pub struct Cluster {
     pub tailed_by: Option<&'static str>,
     /// Whether the brokers know `require_stable`.
     pub has_stable_reads: bool,
+    /// Whether the brokers know `OffsetForLeaderEpoch`.
+    pub has_epoch_ends: bool,
     /// Whether the brokers deny that `__consumer_offsets` exists, as those of some services do.
     pub hides_offsets_topic: bool,
     /// How long a quota holds up each fetch.
@@ -191,6 +193,7 @@ impl Cluster {
             coordinators: Default::default(),
             tailed_by: None,
             has_stable_reads: true,
+            has_epoch_ends: true,
             hides_offsets_topic: false,
             fetch_throttle: None,
             starting_until_ms: 0,

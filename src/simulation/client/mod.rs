@@ -139,8 +139,10 @@ impl ClusterClient for SimulatedClient {
         &self,
         epochs: &BTreeMap<TopicPartition, i32>,
     ) -> Answers<TopicPartition, Option<i64>> {
-        self.by_leader(epochs.keys(), |key, log, _| {
-            Ok(Some(answers::epoch_end(log, epochs[key])))
+        let is_supported = self.world.lock().cluster.has_epoch_ends;
+        self.by_leader(epochs.keys(), |key, log, _| match is_supported {
+            true => Ok(Some(answers::epoch_end(log, epochs[key]))),
+            false => Err(ErrorCode::UnsupportedVersion.into()),
         })
         .await
     }

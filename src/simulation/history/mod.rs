@@ -141,16 +141,7 @@ pub fn play_with(setup: Setup, topics: usize, troubles: &[Step]) -> Outcome {
             needs_reader: troubles.contains(&Step::EditWhenNone),
             ..Spec::days(50).trimmed_after(5)
         };
-        let mut team = Team {
-            simulation,
-            random: Random::seeded(setup.seed).fork(),
-            specs: vec![spec; topics],
-            taken: Vec::new(),
-            cut_ends: Vec::new(),
-            command: None,
-            way_out: None,
-            calm_at: Instant::now(),
-        };
+        let mut team = Team::new(simulation, setup.seed, vec![spec; topics]);
         team.begin().await;
         for _ in 0..STEPS {
             let is_daily = troubles.is_empty() || team.random.one_in(2);
@@ -163,6 +154,13 @@ pub fn play_with(setup: Setup, topics: usize, troubles: &[Step]) -> Outcome {
         }
         team.settle().await;
     })
+}
+
+/// Ends a scene as a history ends that has `taken` these steps: the readers catch up, and `spec` has to come into force.
+pub async fn settle(simulation: &mut Simulation, spec: Spec, taken: &[Step]) {
+    let mut team = Team::new(simulation, 0, vec![spec]);
+    team.taken.extend(taken);
+    team.settle().await;
 }
 
 struct Team<'a> {
@@ -185,7 +183,20 @@ fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-impl Team<'_> {
+impl<'a> Team<'a> {
+    fn new(simulation: &'a mut Simulation, seed: u64, specs: Vec<Spec>) -> Self {
+        Self {
+            simulation,
+            random: Random::seeded(seed).fork(),
+            specs,
+            taken: Vec::new(),
+            cut_ends: Vec::new(),
+            command: None,
+            way_out: None,
+            calm_at: Instant::now(),
+        }
+    }
+
     async fn begin(&mut self) {
         for (topic, spec) in self.specs.iter().enumerate() {
             self.simulation.declare_topic(topic, *spec);
