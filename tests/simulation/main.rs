@@ -8,10 +8,12 @@
 
 mod clamps;
 mod common;
+mod compaction;
 mod companies;
 mod declarations;
 mod declared_readers;
 mod defences;
+mod deleted_topics;
 mod deletion_delay;
 mod engine;
 mod faults;
@@ -25,11 +27,14 @@ mod keeping;
 mod lagging;
 mod moved;
 mod once;
+mod outages;
 mod outside;
 mod power_loss;
 mod purges;
 mod races;
 mod same_verdict;
+mod settling;
+mod stale_answers;
 mod ten_days;
 mod trim;
 mod ways_out;

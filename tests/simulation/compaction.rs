@@ -1,0 +1,136 @@
+//! Compaction begins or ends while another client edits the same topic.
+use std::time::Duration;
+
+use tidemark_core::contract::EventKind;
+use tidemark_simulation::cluster::ORDERS;
+use tidemark_simulation::log::{DAY_MS, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS};
+use tidemark_simulation::{Fault, Moment, Simulation, Spec};
+
+use crate::common::{UNTRIMMED, after_requests, commit, play, spoil_next_write};
+use crate::ten_days::{HOUR_MS, assert_ready, skip};
+
+const UNLIMITED: Spec = Spec::days(-1);
+/// The cleaner may remove every record of a scene.
+const TABLE: Spec = Spec {
+    cleanup_policy: Some("compact"),
+    min_compaction_lag_days: Some(10),
+    ..UNLIMITED
+};
+
+fn compacts(simulation: &Simulation) -> bool {
+    simulation.world().cluster.image.limits(ORDERS).unwrap().compacts
+}
+
+/// Another client makes one of the three edits that lead to [`TABLE`].
+fn repeat_one_edit(simulation: &Simulation) {
+    simulation.world().set(ORDERS, MIN_COMPACTION_LAG_MS, 10 * DAY_MS);
+}
+
+#[track_caller]
+fn assert_rolled_back(simulation: &Simulation) {
+    let rollbacks = simulation.events(EventKind::RolledBack);
+    assert_eq!(rollbacks.len(), 1, "{}", simulation.trace());
+}
+
+/// If the change counted as applied, the repair of drift would turn compaction on without a check.
+#[test]
+fn a_late_change_does_not_count_as_applied_if_another_client_repeats_a_part() {
+    play(UNTRIMMED, async |simulation| {
+        commit(simulation, "billing", 10);
+        simulation.declare(TABLE);
+        spoil_next_write(simulation, Fault::Late(Duration::from_secs(65))).await;
+        repeat_one_edit(simulation);
+        simulation.wait(100).await;
+        assert_rolled_back(simulation);
+        assert_ready(simulation, "Applied");
+    });
+}
+
+#[test]
+fn an_interrupted_rollback_goes_on_if_another_client_repeats_a_part_of_the_change() {
+    play(UNTRIMMED, async |simulation| {
+        commit(simulation, "billing", 10);
+        simulation.declare(TABLE);
+        simulation.until(Moment::Write, Duration::from_secs(60)).await;
+        // A reset causes a rollback, and Tidemark dies before it learns the result.
+        commit(simulation, "billing", 4);
+        spoil_next_write(simulation, Fault::ResponseLost).await;
+        simulation.kill();
+        assert!(!compacts(simulation));
+
+        repeat_one_edit(simulation);
+        commit(simulation, "billing", 10);
+        simulation.start();
+        simulation.wait(60).await;
+        assert_rolled_back(simulation);
+        assert_ready(simulation, "Applied");
+    });
+}
+
+#[test]
+fn compaction_that_is_rolled_back_after_the_edit_of_another_client_leaves_no_table() {
+    play(UNLIMITED, async |simulation| {
+        commit(simulation, "billing", 10);
+        simulation.declare(TABLE);
+        simulation.until(Moment::Write, Duration::from_secs(60)).await;
+        after_requests(simulation, 1).await;
+        simulation.kill();
+        assert!(compacts(simulation));
+
+        simulation.world().set(ORDERS, DELETE_RETENTION_MS, 0);
+        commit(simulation, "billing", 4);
+        simulation.wait(20).await;
+        simulation.start();
+        simulation.wait(20).await;
+        assert_rolled_back(simulation);
+
+        // A table would get its first limit only with `onLoss: Allow`.
+        simulation.declare(UNTRIMMED);
+        simulation.wait(20).await;
+        assert_eq!(simulation.retention_days(), Some(50));
+    });
+}
+
+/// Tidemark cannot know that its own request has ended compaction, so the ledger allows this ("Restored policy").
+#[test]
+fn compaction_is_restored_if_another_client_limits_a_table_after_a_lost_response() {
+    let compacted = Spec {
+        cleanup_policy: Some("compact"),
+        ..UNTRIMMED
+    };
+    play(compacted, async |simulation| {
+        simulation.declare(UNLIMITED);
+        spoil_next_write(simulation, Fault::ResponseLost).await;
+        simulation.wait(24).await;
+        assert!(!compacts(simulation));
+        simulation.world().alter(ORDERS, 70);
+        simulation.wait(60).await;
+        let report = simulation.events(EventKind::LoweredBehindReader).concat();
+        assert!(report.contains("were restored"), "{}", simulation.trace());
+        assert_ready(simulation, "Applied");
+    });
+}
+
+/// As a mere raise, the end of compaction would leave no trace of the table, and trim would delete its latest values.
+#[test]
+fn compaction_does_not_end_during_a_conflict() {
+    let table = Spec {
+        delete_retention_days: Some(1),
+        ..TABLE
+    };
+    play(table, async |simulation| {
+        commit(simulation, "billing", 10);
+        for _ in 0..3 {
+            simulation.world().set(ORDERS, DELETE_RETENTION_MS, 1);
+            simulation.wait(20).await;
+        }
+        simulation.declare(UNLIMITED.trimmed_after(5));
+        simulation.wait(30).await;
+        assert_ready(simulation, "Conflict");
+
+        skip(simulation, HOUR_MS).await;
+        assert_eq!(simulation.log_start(0), 0, "{}", simulation.trace());
+        assert_ready(simulation, "CompactedData");
+        assert!(compacts(simulation));
+    });
+}
