@@ -44,22 +44,17 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: >-
-          KafkaCluster is an Apache Kafka cluster, version 2.8 to 4.4. Topics that name
-          it in spec.clusterRef declare topics of it.
+        description: KafkaCluster is an Apache Kafka cluster, version 2.8 to 4.4. Topics that name it in spec.clusterRef declare topics of it.
         properties:
           spec:
             description: An Apache Kafka cluster, and how to connect to it.
             properties:
               assumeApacheKafka:
-                description: >-
-                  Manage a cluster whose brokers are not Apache Kafka, or hide __consumer_offsets
-                  or log sizes. The guard then assumes Apache Kafka's retention rules. Without it
-                  such a cluster is only observed.
+                description: Manage a cluster whose brokers are not Apache Kafka, or hide __consumer_offsets or log sizes. The guard then assumes Apache Kafka's retention rules. Without it such a cluster is only observed.
                 nullable: true
                 type: boolean
               bindReaders:
-                description: "Makes spec.readers binding in other namespaces: their Topics and KafkaTopics may add required and declared readers, and may not ignore a reader, accept a loss or lower the headroom."
+                description: 'Makes spec.readers binding in other namespaces: their Topics and KafkaTopics may add required and declared readers, and may not ignore a reader, accept a loss or lower the headroom.'
                 nullable: true
                 type: boolean
               bootstrapServers:
@@ -72,37 +67,28 @@ spec:
                 minItems: 1
                 type: array
               mode:
-                description: "Observe (the default) changes nothing on the cluster: the status of each Topic shows what would be applied, and which reader would lose records. Manage applies what Topics declare."
+                description: 'Observe (the default) changes nothing on the cluster: the status of each Topic shows what would be applied, and which reader would lose records. Manage applies what Topics declare.'
                 enum:
                 - Observe
                 - Manage
                 nullable: true
                 type: string
               poll:
-                description: >-
-                  How often positions and settings are read; in milliseconds or with a unit. The
-                  default is 10s.
+                description: How often positions and settings are read; in milliseconds or with a unit. The default is 10s.
                 maxLength: 24
                 maximum: 3600000.0
                 minimum: 1000.0
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
-                - message: >-
-                    allowed is a whole number from 1000 to 3600000 (ms), or one with a unit of ms,
-                    s, m, h, d, w, such as 36h
-                  messageExpression: "'\"%s\": allowed is a whole number from 1000 to 3600000 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
-                  rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 9 || size(self) == 9 && self <= '3600000ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 5 || size(self) == 5 && self <= '3600s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 3 || size(self) == 3 && self <= '60m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 2 || size(self) == 2 && self <= '1h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 2 || size(self) == 2 && self <= '0d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 2 || size(self) == 2 && self <= '0w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 7 || size(self) == 7 && self <= '3600000'))"
+                - message: allowed is a whole number from 1000 to 3600000 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h
+                  messageExpression: '''"%s": allowed is a whole number from 1000 to 3600000 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h''.format([self])'
+                  rule: 'type(self) in [int] || [self.endsWith(''ms'') ? 2 : self.endsWith(''s'') || self.endsWith(''m'') || self.endsWith(''h'') || self.endsWith(''d'') || self.endsWith(''w'') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != ''0'') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= ''0'' && self.charAt(i) <= ''9''))) && (self.endsWith(''ms'') ? (size(self) > 6 || size(self) == 6 && self >= ''1000ms'') && (size(self) < 9 || size(self) == 9 && self <= ''3600000ms'') : self.endsWith(''s'') ? (size(self) > 2 || size(self) == 2 && self >= ''1s'') && (size(self) < 5 || size(self) == 5 && self <= ''3600s'') : self.endsWith(''m'') ? (size(self) > 2 || size(self) == 2 && self >= ''1m'') && (size(self) < 3 || size(self) == 3 && self <= ''60m'') : self.endsWith(''h'') ? (size(self) > 2 || size(self) == 2 && self >= ''1h'') && (size(self) < 2 || size(self) == 2 && self <= ''1h'') : self.endsWith(''d'') ? (size(self) > 2 || size(self) == 2 && self >= ''1d'') && (size(self) < 2 || size(self) == 2 && self <= ''0d'') : self.endsWith(''w'') ? (size(self) > 2 || size(self) == 2 && self >= ''1w'') && (size(self) < 2 || size(self) == 2 && self <= ''0w'') : (size(self) > 4 || size(self) == 4 && self >= ''1000'') && (size(self) < 7 || size(self) == 7 && self <= ''3600000''))'
               readers:
-                description: >-
-                  Defaults for spec.readers of the Topics of this cluster. Lists are joined with
-                  those of a Topic; a single value that a Topic sets replaces the one here.
+                description: Defaults for spec.readers of the Topics of this cluster. Lists are joined with those of a Topic; a single value that a Topic sets replaces the one here.
                 nullable: true
                 properties:
                   commitLastRead:
-                    description: >-
-                      Consumer groups that commit the offset of the last record they processed
-                      instead of the next one, as Mimir and brod do; * stands for any characters. Their
-                      position is their committed offset plus one.
+                    description: Consumer groups that commit the offset of the last record they processed instead of the next one, as Mimir and brod do; * stands for any characters. Their position is their committed offset plus one.
                     items:
                       maxLength: 255
                       minLength: 1
@@ -111,22 +97,20 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   declared:
-                    description: "Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the topic from the start at each restart, such as a schema registry, has behindAtMost: -1."
+                    description: 'Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the topic from the start at each restart, such as a schema registry, has behindAtMost: -1.'
                     items:
                       properties:
                         behindAtMost:
-                          description: "The reader has read every record older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering of retention and the deletion of the topic."
+                          description: 'The reader has read every record older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering of retention and the deletion of the topic.'
                           maxLength: 24
                           minimum: -1.0
                           x-kubernetes-int-or-string: true
                           x-kubernetes-validations:
-                          - message: >-
-                              allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a
-                              unit of ms, s, m, h, d, w, such as 36h
-                            messageExpression: "'\"%s\": allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
-                            rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [self.startsWith('-') ? 1 : 0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : self.startsWith('-') ? (size(self) < 2 || size(self) == 2 && self <= '-1') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
-                          - message: "cannot be 0: allowed is a time such as 2d, or -1 for a reader from the start"
-                            rule: "type(self) in [int] ? self != 0 : !self.startsWith('0') && !self.startsWith('-0')"
+                          - message: allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h
+                            messageExpression: '''"%s": allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h''.format([self])'
+                            rule: 'type(self) in [int] || [self.endsWith(''ms'') ? 2 : self.endsWith(''s'') || self.endsWith(''m'') || self.endsWith(''h'') || self.endsWith(''d'') || self.endsWith(''w'') ? 1 : 0].all(u, [self.startsWith(''-'') ? 1 : 0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != ''0'') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= ''0'' && self.charAt(i) <= ''9''))) && (self.endsWith(''ms'') ? (size(self) < 21 || size(self) == 21 && self <= ''9223372036854775807ms'') : self.endsWith(''s'') ? (size(self) < 17 || size(self) == 17 && self <= ''9223372036854775s'') : self.endsWith(''m'') ? (size(self) < 16 || size(self) == 16 && self <= ''153722867280912m'') : self.endsWith(''h'') ? (size(self) < 14 || size(self) == 14 && self <= ''2562047788015h'') : self.endsWith(''d'') ? (size(self) < 13 || size(self) == 13 && self <= ''106751991167d'') : self.endsWith(''w'') ? (size(self) < 12 || size(self) == 12 && self <= ''15250284452w'') : self.startsWith(''-'') ? (size(self) < 2 || size(self) == 2 && self <= ''-1'') : (size(self) < 19 || size(self) == 19 && self <= ''9223372036854775807''))'
+                          - message: 'cannot be 0: allowed is a time such as 2d, or -1 for a reader from the start'
+                            rule: 'type(self) in [int] ? self != 0 : !self.startsWith(''0'') && !self.startsWith(''-0'')'
                         name:
                           description: Name of the reader in messages.
                           maxLength: 255
@@ -142,16 +126,14 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                   headroom:
-                    description: "How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the engine's check interval."
+                    description: 'How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the engine''s check interval.'
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
-                    - message: >-
-                        allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a
-                        unit of ms, s, m, h, d, w, such as 36h
-                      messageExpression: "'\"%s\": allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
-                      rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
+                    - message: allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h
+                      messageExpression: '''"%s": allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h''.format([self])'
+                      rule: 'type(self) in [int] || [self.endsWith(''ms'') ? 2 : self.endsWith(''s'') || self.endsWith(''m'') || self.endsWith(''h'') || self.endsWith(''d'') || self.endsWith(''w'') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != ''0'') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= ''0'' && self.charAt(i) <= ''9''))) && (self.endsWith(''ms'') ? (size(self) < 21 || size(self) == 21 && self <= ''9223372036854775807ms'') : self.endsWith(''s'') ? (size(self) < 17 || size(self) == 17 && self <= ''9223372036854775s'') : self.endsWith(''m'') ? (size(self) < 16 || size(self) == 16 && self <= ''153722867280912m'') : self.endsWith(''h'') ? (size(self) < 14 || size(self) == 14 && self <= ''2562047788015h'') : self.endsWith(''d'') ? (size(self) < 13 || size(self) == 13 && self <= ''106751991167d'') : self.endsWith(''w'') ? (size(self) < 12 || size(self) == 12 && self <= ''15250284452w'') : (size(self) < 19 || size(self) == 19 && self <= ''9223372036854775807''))'
                   ignored:
                     description: Consumer groups that the guard does not protect, by name.
                     items:
@@ -174,11 +156,7 @@ spec:
                     - group
                     x-kubernetes-list-type: map
                   onLoss:
-                    description: >-
-                      What happens to a change by which a reader would lose records. Refuse (the
-                      default) blocks it until no reader would; Clamp applies the lowest safe settings, and
-                      lower ones as readers advance; Allow applies it and reports the records that
-                      readers lose.
+                    description: What happens to a change by which a reader would lose records. Refuse (the default) blocks it until no reader would; Clamp applies the lowest safe settings, and lower ones as readers advance; Allow applies it and reports the records that readers lose.
                     enum:
                     - Refuse
                     - Clamp
@@ -186,9 +164,7 @@ spec:
                     nullable: true
                     type: string
                   required:
-                    description: >-
-                      Consumer groups that always count as readers. On a partition without a commit,
-                      such a group is assumed to be at the log start.
+                    description: Consumer groups that always count as readers. On a partition without a commit, such a group is assumed to be at the log start.
                     items:
                       maxLength: 255
                       minLength: 1
@@ -197,10 +173,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   whenNone:
-                    description: >-
-                      What happens to a change that lowers retention when no reader is known at all.
-                      Allow applies it, with reason NoReadersKnown; Refuse blocks it. The default is
-                      Allow on the engine, and Refuse on a Kafka cluster, where readers can be invisible.
+                    description: What happens to a change that lowers retention when no reader is known at all. Allow applies it, with reason NoReadersKnown; Refuse blocks it. The default is Allow on the engine, and Refuse on a Kafka cluster, where readers can be invisible.
                     enum:
                     - Allow
                     - Refuse
@@ -208,32 +181,25 @@ spec:
                     type: string
                 type: object
               rules:
-                description: "Defaults by topic name pattern, as in the --readers file. An entry's readers take precedence over spec.readers. An entry's minAge binds every namespace: a Topic or KafkaTopic can only set a longer one."
+                description: 'Defaults by topic name pattern, as in the --readers file. An entry''s readers take precedence over spec.readers. An entry''s minAge binds every namespace: a Topic or KafkaTopic can only set a longer one.'
                 items:
                   description: Defaults for the topics that some patterns match.
                   properties:
                     minAge:
-                      description: "Lower bound for spec.minAge of these topics; in milliseconds or with a unit: 365d."
+                      description: 'Lower bound for spec.minAge of these topics; in milliseconds or with a unit: 365d.'
                       maxLength: 24
                       minimum: 1000.0
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                      - message: >-
-                          allowed is a whole number from 1000 to 9223372036854775807 (ms), or one with a
-                          unit of ms, s, m, h, d, w, such as 36h
-                        messageExpression: "'\"%s\": allowed is a whole number from 1000 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
-                        rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) > 6 || size(self) == 6 && self >= '1000ms') && (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) > 2 || size(self) == 2 && self >= '1s') && (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) > 2 || size(self) == 2 && self >= '1m') && (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) > 2 || size(self) == 2 && self >= '1h') && (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) > 2 || size(self) == 2 && self >= '1d') && (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) > 2 || size(self) == 2 && self >= '1w') && (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) > 4 || size(self) == 4 && self >= '1000') && (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
+                      - message: allowed is a whole number from 1000 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h
+                        messageExpression: '''"%s": allowed is a whole number from 1000 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h''.format([self])'
+                        rule: 'type(self) in [int] || [self.endsWith(''ms'') ? 2 : self.endsWith(''s'') || self.endsWith(''m'') || self.endsWith(''h'') || self.endsWith(''d'') || self.endsWith(''w'') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != ''0'') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= ''0'' && self.charAt(i) <= ''9''))) && (self.endsWith(''ms'') ? (size(self) > 6 || size(self) == 6 && self >= ''1000ms'') && (size(self) < 21 || size(self) == 21 && self <= ''9223372036854775807ms'') : self.endsWith(''s'') ? (size(self) > 2 || size(self) == 2 && self >= ''1s'') && (size(self) < 17 || size(self) == 17 && self <= ''9223372036854775s'') : self.endsWith(''m'') ? (size(self) > 2 || size(self) == 2 && self >= ''1m'') && (size(self) < 16 || size(self) == 16 && self <= ''153722867280912m'') : self.endsWith(''h'') ? (size(self) > 2 || size(self) == 2 && self >= ''1h'') && (size(self) < 14 || size(self) == 14 && self <= ''2562047788015h'') : self.endsWith(''d'') ? (size(self) > 2 || size(self) == 2 && self >= ''1d'') && (size(self) < 13 || size(self) == 13 && self <= ''106751991167d'') : self.endsWith(''w'') ? (size(self) > 2 || size(self) == 2 && self >= ''1w'') && (size(self) < 12 || size(self) == 12 && self <= ''15250284452w'') : (size(self) > 4 || size(self) == 4 && self >= ''1000'') && (size(self) < 19 || size(self) == 19 && self <= ''9223372036854775807''))'
                     readers:
-                      description: >-
-                        Defaults for spec.readers. Lists are joined; for a single value, the first
-                        matching entry that sets it wins.
+                      description: Defaults for spec.readers. Lists are joined; for a single value, the first matching entry that sets it wins.
                       nullable: true
                       properties:
                         commitLastRead:
-                          description: >-
-                            Consumer groups that commit the offset of the last record they processed
-                            instead of the next one, as Mimir and brod do; * stands for any characters. Their
-                            position is their committed offset plus one.
+                          description: Consumer groups that commit the offset of the last record they processed instead of the next one, as Mimir and brod do; * stands for any characters. Their position is their committed offset plus one.
                           items:
                             maxLength: 255
                             minLength: 1
@@ -242,22 +208,20 @@ spec:
                           type: array
                           x-kubernetes-list-type: set
                         declared:
-                          description: "Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the topic from the start at each restart, such as a schema registry, has behindAtMost: -1."
+                          description: 'Readers that commit no offsets, such as Spark, with how far each is behind at most. One that reads the topic from the start at each restart, such as a schema registry, has behindAtMost: -1.'
                           items:
                             properties:
                               behindAtMost:
-                                description: "The reader has read every record older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering of retention and the deletion of the topic."
+                                description: 'The reader has read every record older than this; in milliseconds or with a unit: 2d. With -1 it reads the topic from the start at each restart, and blocks every lowering of retention and the deletion of the topic.'
                                 maxLength: 24
                                 minimum: -1.0
                                 x-kubernetes-int-or-string: true
                                 x-kubernetes-validations:
-                                - message: >-
-                                    allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a
-                                    unit of ms, s, m, h, d, w, such as 36h
-                                  messageExpression: "'\"%s\": allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
-                                  rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [self.startsWith('-') ? 1 : 0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : self.startsWith('-') ? (size(self) < 2 || size(self) == 2 && self <= '-1') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
-                                - message: "cannot be 0: allowed is a time such as 2d, or -1 for a reader from the start"
-                                  rule: "type(self) in [int] ? self != 0 : !self.startsWith('0') && !self.startsWith('-0')"
+                                - message: allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h
+                                  messageExpression: '''"%s": allowed is a whole number from -1 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h''.format([self])'
+                                  rule: 'type(self) in [int] || [self.endsWith(''ms'') ? 2 : self.endsWith(''s'') || self.endsWith(''m'') || self.endsWith(''h'') || self.endsWith(''d'') || self.endsWith(''w'') ? 1 : 0].all(u, [self.startsWith(''-'') ? 1 : 0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != ''0'') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= ''0'' && self.charAt(i) <= ''9''))) && (self.endsWith(''ms'') ? (size(self) < 21 || size(self) == 21 && self <= ''9223372036854775807ms'') : self.endsWith(''s'') ? (size(self) < 17 || size(self) == 17 && self <= ''9223372036854775s'') : self.endsWith(''m'') ? (size(self) < 16 || size(self) == 16 && self <= ''153722867280912m'') : self.endsWith(''h'') ? (size(self) < 14 || size(self) == 14 && self <= ''2562047788015h'') : self.endsWith(''d'') ? (size(self) < 13 || size(self) == 13 && self <= ''106751991167d'') : self.endsWith(''w'') ? (size(self) < 12 || size(self) == 12 && self <= ''15250284452w'') : self.startsWith(''-'') ? (size(self) < 2 || size(self) == 2 && self <= ''-1'') : (size(self) < 19 || size(self) == 19 && self <= ''9223372036854775807''))'
+                                - message: 'cannot be 0: allowed is a time such as 2d, or -1 for a reader from the start'
+                                  rule: 'type(self) in [int] ? self != 0 : !self.startsWith(''0'') && !self.startsWith(''-0'')'
                               name:
                                 description: Name of the reader in messages.
                                 maxLength: 255
@@ -273,16 +237,14 @@ spec:
                           - name
                           x-kubernetes-list-type: map
                         headroom:
-                          description: "How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the engine's check interval."
+                          description: 'How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the engine''s check interval.'
                           maxLength: 24
                           minimum: 0.0
                           x-kubernetes-int-or-string: true
                           x-kubernetes-validations:
-                          - message: >-
-                              allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a
-                              unit of ms, s, m, h, d, w, such as 36h
-                            messageExpression: "'\"%s\": allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h'.format([self])"
-                            rule: "type(self) in [int] || [self.endsWith('ms') ? 2 : self.endsWith('s') || self.endsWith('m') || self.endsWith('h') || self.endsWith('d') || self.endsWith('w') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != '0') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= '0' && self.charAt(i) <= '9'))) && (self.endsWith('ms') ? (size(self) < 21 || size(self) == 21 && self <= '9223372036854775807ms') : self.endsWith('s') ? (size(self) < 17 || size(self) == 17 && self <= '9223372036854775s') : self.endsWith('m') ? (size(self) < 16 || size(self) == 16 && self <= '153722867280912m') : self.endsWith('h') ? (size(self) < 14 || size(self) == 14 && self <= '2562047788015h') : self.endsWith('d') ? (size(self) < 13 || size(self) == 13 && self <= '106751991167d') : self.endsWith('w') ? (size(self) < 12 || size(self) == 12 && self <= '15250284452w') : (size(self) < 19 || size(self) == 19 && self <= '9223372036854775807'))"
+                          - message: allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h
+                            messageExpression: '''"%s": allowed is a whole number from 0 to 9223372036854775807 (ms), or one with a unit of ms, s, m, h, d, w, such as 36h''.format([self])'
+                            rule: 'type(self) in [int] || [self.endsWith(''ms'') ? 2 : self.endsWith(''s'') || self.endsWith(''m'') || self.endsWith(''h'') || self.endsWith(''d'') || self.endsWith(''w'') ? 1 : 0].all(u, [0].all(n, n * u == 0 && size(self) > n + u && (size(self) == n + u + 1 || self.charAt(n) != ''0'') && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23].all(i, i < n || i >= size(self) - u || self.charAt(i) >= ''0'' && self.charAt(i) <= ''9''))) && (self.endsWith(''ms'') ? (size(self) < 21 || size(self) == 21 && self <= ''9223372036854775807ms'') : self.endsWith(''s'') ? (size(self) < 17 || size(self) == 17 && self <= ''9223372036854775s'') : self.endsWith(''m'') ? (size(self) < 16 || size(self) == 16 && self <= ''153722867280912m'') : self.endsWith(''h'') ? (size(self) < 14 || size(self) == 14 && self <= ''2562047788015h'') : self.endsWith(''d'') ? (size(self) < 13 || size(self) == 13 && self <= ''106751991167d'') : self.endsWith(''w'') ? (size(self) < 12 || size(self) == 12 && self <= ''15250284452w'') : (size(self) < 19 || size(self) == 19 && self <= ''9223372036854775807''))'
                         ignored:
                           description: Consumer groups that the guard does not protect, by name.
                           items:
@@ -305,11 +267,7 @@ spec:
                           - group
                           x-kubernetes-list-type: map
                         onLoss:
-                          description: >-
-                            What happens to a change by which a reader would lose records. Refuse (the
-                            default) blocks it until no reader would; Clamp applies the lowest safe settings, and
-                            lower ones as readers advance; Allow applies it and reports the records that
-                            readers lose.
+                          description: What happens to a change by which a reader would lose records. Refuse (the default) blocks it until no reader would; Clamp applies the lowest safe settings, and lower ones as readers advance; Allow applies it and reports the records that readers lose.
                           enum:
                           - Refuse
                           - Clamp
@@ -317,9 +275,7 @@ spec:
                           nullable: true
                           type: string
                         required:
-                          description: >-
-                            Consumer groups that always count as readers. On a partition without a commit,
-                            such a group is assumed to be at the log start.
+                          description: Consumer groups that always count as readers. On a partition without a commit, such a group is assumed to be at the log start.
                           items:
                             maxLength: 255
                             minLength: 1
@@ -328,10 +284,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: set
                         whenNone:
-                          description: >-
-                            What happens to a change that lowers retention when no reader is known at all.
-                            Allow applies it, with reason NoReadersKnown; Refuse blocks it. The default is
-                            Allow on the engine, and Refuse on a Kafka cluster, where readers can be invisible.
+                          description: What happens to a change that lowers retention when no reader is known at all. Allow applies it, with reason NoReadersKnown; Refuse blocks it. The default is Allow on the engine, and Refuse on a Kafka cluster, where readers can be invisible.
                           enum:
                           - Allow
                           - Refuse
@@ -352,9 +305,7 @@ spec:
                 maxItems: 100
                 type: array
               sasl:
-                description: >-
-                  The user that the operator connects as. If absent, the listener must accept
-                  anonymous clients or the TLS client certificate.
+                description: The user that the operator connects as. If absent, the listener must accept anonymous clients or the TLS client certificate.
                 nullable: true
                 properties:
                   aws:
@@ -362,11 +313,7 @@ spec:
                     nullable: true
                     properties:
                       credentialsSecretRef:
-                        description: >-
-                          A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally
-                          AWS_SESSION_TOKEN. Absent, the operator uses its own AWS identity, but only towards
-                          brokers of MSK, with the CAs of the system, and only for a KafkaCluster in its own
-                          namespace or in a trusted one.
+                        description: A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. Absent, the operator uses its own AWS identity, but only towards brokers of MSK, with the CAs of the system, and only for a KafkaCluster in its own namespace or in a trusted one.
                         nullable: true
                         properties:
                           name:
@@ -409,25 +356,17 @@ spec:
                         type: string
                     type: object
                   delegationToken:
-                    description: >-
-                      Whether username and password are the id and HMAC of a delegation token. Only
-                      with SCRAM.
+                    description: Whether username and password are the id and HMAC of a delegation token. Only with SCRAM.
                     nullable: true
                     type: boolean
                   extensions:
                     additionalProperties:
                       type: string
-                    description: >-
-                      SASL extensions that are sent with an OAUTHBEARER token, such as logicalCluster
-                      and identityPoolId.
+                    description: SASL extensions that are sent with an OAUTHBEARER token, such as logicalCluster and identityPoolId.
                     maxProperties: 16
                     type: object
                   mechanism:
-                    description: >-
-                      How the user is authenticated. PLAIN sends the password in clear text, and
-                      needs TLS; SCRAM-SHA-256 and SCRAM-SHA-512 prove it without sending it; OAUTHBEARER
-                      sends the token of tokenFile or of oauth; AWS_MSK_IAM signs a token with AWS
-                      credentials.
+                    description: How the user is authenticated. PLAIN sends the password in clear text, and needs TLS; SCRAM-SHA-256 and SCRAM-SHA-512 prove it without sending it; OAUTHBEARER sends the token of tokenFile or of oauth; AWS_MSK_IAM signs a token with AWS credentials.
                     enum:
                     - PLAIN
                     - SCRAM-SHA-256
@@ -436,7 +375,7 @@ spec:
                     - AWS_MSK_IAM
                     type: string
                   oauth:
-                    description: "Instead of tokenFile: tokens come from an OAuth 2 server, for a client id and secret."
+                    description: 'Instead of tokenFile: tokens come from an OAuth 2 server, for a client id and secret.'
                     nullable: true
                     properties:
                       audience:
@@ -446,9 +385,7 @@ spec:
                         nullable: true
                         type: string
                       caSecretRef:
-                        description: >-
-                          The CAs of the endpoint, as PEM; absent, those of the system. The Secret key
-                          defaults to "ca.crt".
+                        description: The CAs of the endpoint, as PEM; absent, those of the system. The Secret key defaults to "ca.crt".
                         nullable: true
                         properties:
                           key:
@@ -522,10 +459,7 @@ spec:
                     - name
                     type: object
                   tokenFile:
-                    description: >-
-                      A file of the operator's container with the token for OAUTHBEARER, in
-                      /var/run/secrets/tidemark. It is read again each time. Only for a KafkaCluster in the
-                      operator's own namespace or in a trusted one.
+                    description: A file of the operator's container with the token for OAUTHBEARER, in /var/run/secrets/tidemark. It is read again each time. Only for a KafkaCluster in the operator's own namespace or in a trusted one.
                     maxLength: 300
                     pattern: ^/var/run/secrets/tidemark/[a-zA-Z0-9_-][a-zA-Z0-9._-]*$
                     type: string
@@ -539,16 +473,11 @@ spec:
                 - mechanism
                 type: object
               strimzi:
-                description: >-
-                  Guard the KafkaTopics of a Strimzi Kafka resource. This needs the admission
-                  webhook for KafkaTopics, in both Observe and Manage mode.
+                description: Guard the KafkaTopics of a Strimzi Kafka resource. This needs the admission webhook for KafkaTopics, in both Observe and Manage mode.
                 nullable: true
                 properties:
                   effect:
-                    description: >-
-                      What becomes of a change that the guard blocks. Hold (the default) admits it
-                      and pauses the KafkaTopic until no reader is at risk; Deny refuses it; both refuse
-                      a deletion. Warn only warns.
+                    description: What becomes of a change that the guard blocks. Hold (the default) admits it and pauses the KafkaTopic until no reader is at risk; Deny refuses it; both refuse a deletion. Warn only warns.
                     enum:
                     - Warn
                     - Hold
@@ -556,17 +485,13 @@ spec:
                     nullable: true
                     type: string
                   kafka:
-                    description: >-
-                      Name of the Kafka resource; its KafkaTopics have it in the label
-                      strimzi.io/cluster.
+                    description: Name of the Kafka resource; its KafkaTopics have it in the label strimzi.io/cluster.
                     maxLength: 63
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                     type: string
                   listener:
-                    description: >-
-                      The listener of the Kafka to connect to. It may be left out where there is only
-                      one.
+                    description: The listener of the Kafka to connect to. It may be left out where there is only one.
                     maxLength: 63
                     minLength: 1
                     nullable: true
@@ -579,18 +504,14 @@ spec:
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
                   topicNamespace:
-                    description: >-
-                      Namespace of the KafkaTopics. The default is the one that the Topic Operator of
-                      the Kafka watches; set it for a Topic Operator that is deployed by itself.
+                    description: Namespace of the KafkaTopics. The default is the one that the Topic Operator of the Kafka watches; set it for a Topic Operator that is deployed by itself.
                     maxLength: 63
                     minLength: 1
                     nullable: true
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
                   user:
-                    description: >-
-                      The KafkaUser whose Secret has the credentials, for a listener with tls or
-                      scram-sha-512 authentication.
+                    description: The KafkaUser whose Secret has the credentials, for a listener with tls or scram-sha-512 authentication.
                     maxLength: 253
                     minLength: 1
                     nullable: true
@@ -600,15 +521,11 @@ spec:
                 - kafka
                 type: object
               tls:
-                description: >-
-                  TLS. Absent, connections are plaintext; an empty object trusts the certificate
-                  authorities of the system.
+                description: TLS. Absent, connections are plaintext; an empty object trusts the certificate authorities of the system.
                 nullable: true
                 properties:
                   caPasswordSecretRef:
-                    description: >-
-                      The password of a PKCS12 or JKS store in caSecretRef. The Secret key defaults
-                      to "password".
+                    description: The password of a PKCS12 or JKS store in caSecretRef. The Secret key defaults to "password".
                     nullable: true
                     properties:
                       key:
@@ -626,9 +543,7 @@ spec:
                     - name
                     type: object
                   caSecretRef:
-                    description: >-
-                      The certificate authorities that sign the brokers' certificates, as PEM, PKCS12
-                      or JKS. The Secret key defaults to "ca.crt".
+                    description: The certificate authorities that sign the brokers' certificates, as PEM, PKCS12 or JKS. The Secret key defaults to "ca.crt".
                     nullable: true
                     properties:
                       key:
@@ -646,7 +561,7 @@ spec:
                     - name
                     type: object
                   clientSecretRef:
-                    description: "The certificate that the operator presents (mutual TLS): a Secret with tls.crt and tls.key, or user.crt and user.key."
+                    description: 'The certificate that the operator presents (mutual TLS): a Secret with tls.crt and tls.key, or user.crt and user.key.'
                     nullable: true
                     properties:
                       name:
@@ -658,9 +573,7 @@ spec:
                     - name
                     type: object
                   keyPasswordSecretRef:
-                    description: >-
-                      The password of an encrypted private key, if it is not that of the store. The
-                      Secret key defaults to "password".
+                    description: The password of an encrypted private key, if it is not that of the store. The Secret key defaults to "password".
                     nullable: true
                     properties:
                       key:
@@ -678,9 +591,7 @@ spec:
                     - name
                     type: object
                   keystorePasswordSecretRef:
-                    description: >-
-                      The password of the store in keystoreSecretRef. The Secret key defaults to
-                      "password".
+                    description: The password of the store in keystoreSecretRef. The Secret key defaults to "password".
                     nullable: true
                     properties:
                       key:
@@ -698,7 +609,7 @@ spec:
                     - name
                     type: object
                   keystoreSecretRef:
-                    description: "Instead of clientSecretRef: the operator's certificate and key in one PKCS12, JKS or PEM store. The Secret key defaults to \"keystore.p12\"."
+                    description: 'Instead of clientSecretRef: the operator''s certificate and key in one PKCS12, JKS or PEM store. The Secret key defaults to "keystore.p12".'
                     nullable: true
                     properties:
                       key:
@@ -723,11 +634,11 @@ spec:
                     type: string
                   maxItems: 1000
                   type: array
-                description: "By namespace, the topics that its Topics may declare: names in which * stands for any characters. Once it is set, a namespace that is not listed may declare none, except that of the KafkaCluster."
+                description: 'By namespace, the topics that its Topics may declare: names in which * stands for any characters. Once it is set, a namespace that is not listed may declare none, except that of the KafkaCluster.'
                 maxProperties: 10000
                 type: object
               topicsFrom:
-                description: "Namespaces whose Topics may name this cluster: Same (the default) for the KafkaCluster's namespace, All, or a list of namespaces."
+                description: 'Namespaces whose Topics may name this cluster: Same (the default) for the KafkaCluster''s namespace, All, or a list of namespaces.'
                 maxItems: 256
                 pattern: ^(Same|All)$
                 x-kubernetes-preserve-unknown-fields: true
@@ -744,17 +655,15 @@ spec:
                 nullable: true
                 type: integer
               checkInterval:
-                description: "How often brokers delete old segments: the longest log.retention.check.interval.ms of them."
+                description: 'How often brokers delete old segments: the longest log.retention.check.interval.ms of them.'
                 nullable: true
                 type: string
               clusterId:
-                description: >-
-                  Id of the cluster that answered first. If another one answers at these
-                  addresses, nothing is applied.
+                description: Id of the cluster that answered first. If another one answers at these addresses, nothing is applied.
                 nullable: true
                 type: string
               conditions:
-                description: "Conditions: Ready, and, only while True, Reconciling and Stalled."
+                description: 'Conditions: Ready, and, only while True, Reconciling and Stalled.'
                 items:
                   properties:
                     lastTransitionTime:
@@ -779,8 +688,8 @@ spec:
                     status:
                       description: True, False or Unknown.
                       enum:
-                      - "True"
-                      - "False"
+                      - 'True'
+                      - 'False'
                       - Unknown
                       type: string
                     type:
@@ -867,9 +776,7 @@ spec:
                   - remembered
                   - uid
                   type: object
-                description: >-
-                  By topic, the deletions of Topics with spec.deletionDelay that are still to
-                  come. If an entry is lost, its topic is kept.
+                description: By topic, the deletions of Topics with spec.deletionDelay that are still to come. If an entry is lost, its topic is kept.
                 type: object
                 x-kubernetes-map-type: atomic
               topicMinAges:
@@ -882,9 +789,7 @@ spec:
               topicOwners:
                 additionalProperties:
                   type: string
-                description: >-
-                  By topic, namespace/name of the Topic that owns it or owned it last. Another
-                  Topic needs spec.adopt to take it over.
+                description: By topic, namespace/name of the Topic that owns it or owned it last. Another Topic needs spec.adopt to take it over.
                 type: object
                 x-kubernetes-map-type: atomic
               topicReaders:
@@ -902,16 +807,12 @@ spec:
                         lets it go on.
                       type: boolean
                     clockDoubtedUntilMs:
-                      description: >-
-                        With trim, the time until which a clock that jumped ahead is in doubt, in ms
-                        since 1970 by that clock.
+                      description: With trim, the time until which a clock that jumped ahead is in doubt, in ms since 1970 by that clock.
                       format: int64
                       nullable: true
                       type: integer
                     declaredTopicId:
-                      description: >-
-                        The id that the topic had when its Topic was last valid. No other topic of that
-                        name is deleted for it.
+                      description: The id that the topic had when its Topic was last valid. No other topic of that name is deleted for it.
                       nullable: true
                       type: string
                     defaults:
@@ -928,16 +829,12 @@ spec:
                         description: The times that are known of one group.
                         properties:
                           committedAfterMs:
-                            description: >-
-                              A time before its newest commit, in ms since 1970. Offsets that go soon after
-                              it were deleted.
+                            description: A time before its newest commit, in ms since 1970. Offsets that go soon after it were deleted.
                             format: int64
                             nullable: true
                             type: integer
                           lastSeenMs:
-                            description: >-
-                              When a poll last showed the offsets of a group that has stopped or is gone, in
-                              ms since 1970.
+                            description: When a poll last showed the offsets of a group that has stopped or is gone, in ms since 1970.
                             format: int64
                             nullable: true
                             type: integer
@@ -991,13 +888,9 @@ spec:
                       nullable: true
                       type: integer
                     positionBounds:
-                      description: >-
-                        Bounds that replace the positions where those are too many, with one entry for
-                        each state of the commits.
+                      description: Bounds that replace the positions where those are too many, with one entry for each state of the commits.
                       items:
-                        description: >-
-                          Between which offsets some groups were. A partition that the lists lack has no
-                          bounds.
+                        description: Between which offsets some groups were. A partition that the lists lack has no bounds.
                         properties:
                           groups:
                             description: The groups.
@@ -1139,9 +1032,7 @@ spec:
                       description: Whether the topic was compacted and has had no limit since.
                       type: boolean
                   type: object
-                description: >-
-                  By topic, the positions of stopped and expired groups, which its next Topic
-                  takes over.
+                description: By topic, the positions of stopped and expired groups, which its next Topic takes over.
                 type: object
                 x-kubernetes-map-type: atomic
             type: object
@@ -1150,24 +1041,16 @@ spec:
         title: KafkaCluster
         type: object
         x-kubernetes-validations:
-        - message: >-
-            spec.sasl needs tokenFile with OAUTHBEARER, or else oauth, and username and
-            passwordSecretRef with PLAIN and SCRAM
-          rule: "!has(self.spec.sasl) || self.spec.sasl.mechanism == 'AWS_MSK_IAM' || (self.spec.sasl.mechanism == 'OAUTHBEARER' ? has(self.spec.sasl.tokenFile) != has(self.spec.sasl.oauth) : has(self.spec.sasl.username) && has(self.spec.sasl.passwordSecretRef))"
-        - message: >-
-            spec.sasl.aws.roleExternalId and roleSessionName have no effect without
-            roleArn; set it, or remove them
-          rule: "!has(self.spec.sasl) || !has(self.spec.sasl.aws) || has(self.spec.sasl.aws.roleArn) || !(has(self.spec.sasl.aws.roleExternalId) || has(self.spec.sasl.aws.roleSessionName))"
+        - message: spec.sasl needs tokenFile with OAUTHBEARER, or else oauth, and username and passwordSecretRef with PLAIN and SCRAM
+          rule: '!has(self.spec.sasl) || self.spec.sasl.mechanism == ''AWS_MSK_IAM'' || (self.spec.sasl.mechanism == ''OAUTHBEARER'' ? has(self.spec.sasl.tokenFile) != has(self.spec.sasl.oauth) : has(self.spec.sasl.username) && has(self.spec.sasl.passwordSecretRef))'
+        - message: spec.sasl.aws.roleExternalId and roleSessionName have no effect without roleArn; set it, or remove them
+          rule: '!has(self.spec.sasl) || !has(self.spec.sasl.aws) || has(self.spec.sasl.aws.roleArn) || !(has(self.spec.sasl.aws.roleExternalId) || has(self.spec.sasl.aws.roleSessionName))'
         - message: spec needs bootstrapServers, or strimzi to find them
           rule: has(self.spec.bootstrapServers) || has(self.spec.strimzi)
-        - message: >-
-            spec.tls and spec.sasl need spec.bootstrapServers; without them
-            spec.strimzi.listener and spec.strimzi.user give the login
+        - message: spec.tls and spec.sasl need spec.bootstrapServers; without them spec.strimzi.listener and spec.strimzi.user give the login
           rule: has(self.spec.bootstrapServers) || !(has(self.spec.tls) || has(self.spec.sasl))
-        - message: >-
-            spec.strimzi.listener and spec.strimzi.user have no effect beside
-            spec.bootstrapServers; remove one or the other
-          rule: "!has(self.spec.bootstrapServers) || !has(self.spec.strimzi) || !(has(self.spec.strimzi.listener) || has(self.spec.strimzi.user))"
+        - message: spec.strimzi.listener and spec.strimzi.user have no effect beside spec.bootstrapServers; remove one or the other
+          rule: '!has(self.spec.bootstrapServers) || !has(self.spec.strimzi) || !(has(self.spec.strimzi.listener) || has(self.spec.strimzi.user))'
     served: true
     storage: true
     subresources:

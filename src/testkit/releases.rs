@@ -211,7 +211,7 @@ pub fn shape(subject: &str, document: &Value) -> Facts {
 /// The documents of a YAML stream, without the empty ones.
 #[track_caller]
 pub fn documents(yaml: &str) -> Vec<Value> {
-    let parse = |text: &str| serde_yaml::from_str::<Value>(text).expect("YAML");
+    let parse = |text: &str| serde_saphyr::from_str::<Value>(text).expect("YAML");
     yaml.split("\n---\n")
         .map(parse)
         .filter(Value::is_object)

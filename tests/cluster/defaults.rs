@@ -377,7 +377,7 @@ fn in_terraform(site: &Site) {
             1,
             "has other text before the plan",
         ),
-        (serde_yaml::to_string(&lowered).unwrap(), 1, "plan.json"),
+        (serde_saphyr::to_string(&lowered).unwrap(), 1, "plan.json"),
         (json!(lowered.to_string()).to_string(), 1, "plan.json"),
         (json!({"data": lowered}).to_string(), 1, "plan.json"),
         ("wrote tfplan".to_owned(), 1, "is no plan"),

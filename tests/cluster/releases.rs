@@ -161,7 +161,7 @@ impl Scene {
     fn status(&self, name: &str) -> Option<Value> {
         let text =
             std::fs::read_to_string(self.home.join(format!("data/status/default/{name}.yaml"))).ok()?;
-        Some(serde_yaml::from_str::<Value>(&text).unwrap()["status"].take())
+        Some(serde_saphyr::from_str::<Value>(&text).unwrap()["status"].take())
     }
 
     #[track_caller]

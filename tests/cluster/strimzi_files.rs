@@ -229,7 +229,7 @@ fn templates(shell: &Shell) {
     write(shell, "client.properties", "client.id=ci\n");
     shell.run("git init -b main; git add topics values; git -c user.name=test -c user.email=test@example.com commit -m base");
     let job = |file: &str, pointer: &str, variables: &str| {
-        let template: Value = serde_yaml::from_str(&shell.read(&format!("deploy/ci/{file}"))).unwrap();
+        let template: Value = serde_saphyr::from_str(&shell.read(&format!("deploy/ci/{file}"))).unwrap();
         let script = template.pointer(pointer).unwrap().as_str().unwrap();
         let start = shell.start(&format!("export {variables}\n{script}"));
         start.env(

@@ -447,7 +447,7 @@ fn real_output(shell: &Shell) {
 
 /// The examples of the how-to, and the job for GitLab.
 fn pipelines(shell: &Shell) {
-    let yaml = |text: &str| serde_yaml::from_str::<Value>(text).unwrap();
+    let yaml = |text: &str| serde_saphyr::from_str::<Value>(text).unwrap();
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     std::os::unix::fs::symlink(peers::source("deploy"), shell.join("deploy")).unwrap();
     let steps = yaml(&overlay("steps.yaml"));

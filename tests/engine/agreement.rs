@@ -59,7 +59,7 @@ fn same<T: PartialEq + std::fmt::Debug>(what: &str, one: &T, other: &T) -> Resul
 impl Answers {
     async fn ask(scene: &Scene, record: &Path) -> Result<Self, String> {
         let text = std::fs::read_to_string(record).map_err(|error| error.to_string())?;
-        let topic: Topic = serde_yaml::from_str(&text).map_err(|error| error.to_string())?;
+        let topic: Topic = serde_saphyr::from_str(&text).map_err(|error| error.to_string())?;
         let observed = scene.control.observe("orders").await.unwrap();
         let observed = observed.ok_or("the topic is not there yet")?;
         let owner = Owner {
@@ -336,7 +336,7 @@ async fn play(seed: u64) {
                 }
             }
         }
-        let declared: Topic = serde_yaml::from_str(&manifest).unwrap();
+        let declared: Topic = serde_saphyr::from_str(&manifest).unwrap();
         eventually(&history.join("\n"), async || {
             Answers::ask(&scene, &record).await?.agree(&declared)
         })

@@ -200,7 +200,7 @@ impl<'a> Checkout<'a> {
 
         let manifests = overlay("checkout.yaml");
         let (others, pod) = manifests.rsplit_once("---\n").unwrap();
-        let mut pod: Value = serde_yaml::from_str(pod).unwrap();
+        let mut pod: Value = serde_saphyr::from_str(pod).unwrap();
         let spec = &mut pod["spec"];
         spec["hostAliases"] = alias(node, "tidemark", "tidemark");
         spec["securityContext"] = json!({"runAsUser": 0});

@@ -16,7 +16,7 @@ fn read(file: &str) -> String {
 
 /// The rules of `deploy/monitoring`.
 pub fn rules() -> Vec<Value> {
-    let rules: Value = serde_yaml::from_str(&read("deploy/monitoring/prometheusrule.yaml")).expect("YAML");
+    let rules: Value = serde_saphyr::from_str(&read("deploy/monitoring/prometheusrule.yaml")).expect("YAML");
     rules["spec"]["groups"][0]["rules"]
         .as_array()
         .expect("a list")
@@ -25,7 +25,7 @@ pub fn rules() -> Vec<Value> {
 
 /// The series that the tests of the alerts make up: `name{label="value", …}`.
 pub fn made_up_series() -> BTreeSet<String> {
-    let tests: Value = serde_yaml::from_str(&read("tests/operator/alerts.yaml")).expect("YAML");
+    let tests: Value = serde_saphyr::from_str(&read("tests/operator/alerts.yaml")).expect("YAML");
     let all = tests["tests"].as_array().expect("a list").iter();
     all.flat_map(|test| test["input_series"].as_array().expect("a list"))
         .map(|input| input["series"].as_str().expect("text").to_owned())
@@ -102,7 +102,7 @@ pub fn table_query() -> String {
 /// Each alert fires and is silent where `alerts.yaml` says so, by Prometheus' own evaluation.
 #[test]
 fn each_alert_fires_when_it_should_and_only_then() {
-    let file: Value = serde_yaml::from_str(&read("deploy/monitoring/prometheusrule.yaml")).expect("YAML");
+    let file: Value = serde_saphyr::from_str(&read("deploy/monitoring/prometheusrule.yaml")).expect("YAML");
     let tests = read("tests/operator/alerts.yaml");
     let folder = TempDir::new("alerts");
     std::fs::write(folder.join("rules.yaml"), file["spec"].to_string()).expect("a file in our own folder");
@@ -114,7 +114,7 @@ fn each_alert_fires_when_it_should_and_only_then() {
         .args(["test", "rules", "alerts.yaml"])
         .run();
 
-    let tests: Value = serde_yaml::from_str(&tests).expect("YAML");
+    let tests: Value = serde_saphyr::from_str(&tests).expect("YAML");
     let all = tests["tests"].as_array().expect("a list").iter();
     let expectations = all.flat_map(|test| test["alert_rule_test"].as_array().expect("a list"));
     let (firing, silent): (Vec<&Value>, Vec<&Value>) =
@@ -162,7 +162,7 @@ fn the_page_on_monitoring_works_as_written() {
         assert!(built.contains(object), "{object}");
     }
     assert!(!built.contains("namespace: tidemark\n"), "{built}");
-    let collector: Value = serde_yaml::from_str(&overlay("collector.yaml")).expect("YAML");
+    let collector: Value = serde_saphyr::from_str(&overlay("collector.yaml")).expect("YAML");
     let folder = TempDir::new("collector");
     let scrapes = collector["receivers"]["prometheus"]["config"].to_string();
     std::fs::write(folder.join("prometheus.yaml"), scrapes).expect("a file in our own folder");

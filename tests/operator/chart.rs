@@ -47,7 +47,7 @@ pub fn objects(manifests: &str) -> BTreeMap<String, Value> {
         }
     }
     let parse = |text: &str| -> Option<(String, Value)> {
-        let mut object: Value = serde_yaml::from_str(text).expect("YAML");
+        let mut object: Value = serde_saphyr::from_str(text).expect("YAML");
         with_plain_numbers(&mut object);
         // A patch puts its variables first.
         for containers in ["initContainers", "containers"] {

@@ -29,7 +29,7 @@ pub fn argocd(object: &Value) -> String {
 fn argocd_shows_why_a_kafka_topic_is_held() {
     let script = "deploy/argocd/kafkatopic-health.lua";
     let read = |path: &str| std::fs::read_to_string(peers::source(path)).expect("a file of the tree");
-    let map: Value = serde_yaml::from_str(&read("deploy/argocd/argocd-cm.yaml")).expect("YAML");
+    let map: Value = serde_saphyr::from_str(&read("deploy/argocd/argocd-cm.yaml")).expect("YAML");
     assert_eq!(
         map["data"]["resource.customizations.health.kafka.strimzi.io_KafkaTopic"],
         read(script)
@@ -64,7 +64,7 @@ fn argocd_shows_why_a_kafka_topic_is_held() {
 #[test]
 fn the_config_map_holds_the_health_script() {
     let read = |path: &str| std::fs::read_to_string(peers::source(path)).expect("a file of the tree");
-    let map: Value = serde_yaml::from_str(&read("deploy/argocd/argocd-cm.yaml")).expect("YAML");
+    let map: Value = serde_saphyr::from_str(&read("deploy/argocd/argocd-cm.yaml")).expect("YAML");
     for kind in ["Topic", "KafkaCluster"] {
         assert_eq!(
             map["data"][format!("resource.customizations.health.tidemark.dev_{kind}")],
@@ -111,7 +111,7 @@ fn flux_fails_on_a_held_kafka_topic() {
         .expect("a file of the tree");
     let steps: Vec<Value> = text
         .split("\n---\n")
-        .map(|document| serde_yaml::from_str(document).expect("YAML"))
+        .map(|document| serde_saphyr::from_str(document).expect("YAML"))
         .collect();
     for pair in steps.windows(2) {
         assert_eq!(pair[0]["spec"]["wait"], true);

@@ -39,7 +39,7 @@ pub fn the_plugin_follows_https_proxy_no_proxy_and_the_kubeconfig(kube: &KubeApi
     // The name is one of the certificate, and only the proxy knows the host.
     let direct = std::fs::read_to_string(kube.kubeconfig()).unwrap();
     let edited = |cluster: serde_json::Value| {
-        let mut config: serde_json::Value = serde_yaml::from_str(&direct).unwrap();
+        let mut config: serde_json::Value = serde_saphyr::from_str(&direct).unwrap();
         let fields = config["clusters"][0]["cluster"].as_object_mut().unwrap();
         fields.extend(cluster.as_object().unwrap().clone());
         config.to_string()

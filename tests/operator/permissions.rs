@@ -19,7 +19,7 @@ fn allowed(file: &str, name: &str) -> BTreeSet<Right> {
     let text = std::fs::read_to_string(peers::source(file)).expect("a file of the tree");
     let role: Value = text
         .split("---\n")
-        .map(|document| serde_yaml::from_str::<Value>(document).expect("YAML"))
+        .map(|document| serde_saphyr::from_str::<Value>(document).expect("YAML"))
         .find(|document| document["metadata"]["name"] == name && document["rules"].is_array())
         .expect("a role");
     let mut rights = BTreeSet::new();

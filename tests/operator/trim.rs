@@ -78,7 +78,7 @@ impl Scene {
 
     /// The warnings of the webhook, which is asked as an API server asks it.
     fn warnings(&self, name: &str, spec: &str) -> Vec<String> {
-        let object: Value = serde_yaml::from_str(&manifest(name, spec)).unwrap();
+        let object: Value = serde_saphyr::from_str(&manifest(name, spec)).unwrap();
         let review = json!({
             "apiVersion": "admission.k8s.io/v1",
             "kind": "AdmissionReview",

@@ -84,7 +84,7 @@ spec:
         - Read
   deletionPolicy: Retain
 "#;
-    let parsed = |text: &str| serde_yaml::from_str::<serde_json::Value>(text).unwrap();
+    let parsed = |text: &str| serde_saphyr::from_str::<serde_json::Value>(text).unwrap();
     assert_eq!(
         parsed(&contents(&home.join("a/b"))["shop_sales.yaml"]),
         parsed(expected)

@@ -74,7 +74,7 @@ fn status_is_reported_for_people_and_for_scripts() {
     assert_eq!(listed["kind"], "List");
     assert_eq!(listed["items"].as_array().map(Vec::len), Some(3));
     let json: Value = serde_json::from_str(&printed("status orders -o json")).unwrap();
-    let yaml: Value = serde_yaml::from_str(&printed("status orders -o yaml")).unwrap();
+    let yaml: Value = serde_saphyr::from_str(&printed("status orders -o yaml")).unwrap();
     assert_eq!(json, yaml);
 }
 

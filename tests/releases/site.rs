@@ -132,7 +132,7 @@ pub fn declare(home: &Path, manifest: &Value) {
 
 pub fn status_file(home: &Path, name: &str) -> Option<Value> {
     let text = std::fs::read_to_string(home.join(format!("data/status/default/{name}.yaml"))).ok()?;
-    Some(serde_yaml::from_str(&text).unwrap())
+    Some(serde_saphyr::from_str(&text).unwrap())
 }
 
 /// Waits until a condition of a Topic has this reason; returns the condition.

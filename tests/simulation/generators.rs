@@ -21,7 +21,7 @@ fn assert_covers_schema(specs: &[Value], reasons: &[(&str, &str)]) {
 }
 
 fn compare(specs: &[Value], reasons: &[(&str, &str)]) -> Vec<String> {
-    let crd: Value = serde_yaml::from_str(CRD).unwrap();
+    let crd: Value = serde_saphyr::from_str(CRD).unwrap();
     let schema = crd
         .pointer("/spec/versions/0/schema/openAPIV3Schema/properties/spec")
         .unwrap();

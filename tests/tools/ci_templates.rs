@@ -73,7 +73,7 @@ fn declare(shell: &Shell, retention: &str) {
 /// The shell of a template that conforms to its schema.
 fn template(file: &str, schema: &str, pointer: &str) -> String {
     let text = std::fs::read_to_string(peers::source("deploy/ci").join(file)).unwrap();
-    let template: Value = serde_yaml::from_str(&text).unwrap();
+    let template: Value = serde_saphyr::from_str(&text).unwrap();
     schemas::validate(schema, &template);
     template.pointer(pointer).unwrap().as_str().unwrap().to_owned()
 }
@@ -163,7 +163,7 @@ fn what_is_not_checked_fails_a_strict_job(shell: &Shell) {
     }
     shell.run("rm topics/main.tf");
     // The variables of a job would win over those of the file that includes it.
-    let gitlab: Value = serde_yaml::from_str(&shell.read("deploy/ci/gitlab.yml")).unwrap();
+    let gitlab: Value = serde_saphyr::from_str(&shell.read("deploy/ci/gitlab.yml")).unwrap();
     assert_eq!(
         gitlab["tidemark-plan"]["variables"],
         serde_json::json!({"GIT_DEPTH": "0"})

@@ -98,7 +98,7 @@ struct Tree {
 impl Tree {
     fn file(&mut self, path: &str, content: &Value) {
         self.files
-            .insert(path.to_owned(), serde_yaml::to_string(content).unwrap());
+            .insert(path.to_owned(), serde_saphyr::to_string(content).unwrap());
     }
 
     fn list(&mut self, folder: &'static str, field: &'static str, item: impl Into<Value>) {

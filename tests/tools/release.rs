@@ -76,7 +76,7 @@ fn a_release_is_complete_and_signed() {
 
 fn jobs_of_the_workflow() -> serde_json::Map<String, Value> {
     let workflow = std::fs::read_to_string(peers::source(".github/workflows/release.yml")).unwrap();
-    let mut workflow: Value = serde_yaml::from_str(&workflow).unwrap();
+    let mut workflow: Value = serde_saphyr::from_str(&workflow).unwrap();
     assert_eq!(workflow["permissions"], serde_json::json!({"contents": "read"}));
     serde_json::from_value(workflow["jobs"].take()).unwrap()
 }
@@ -134,7 +134,7 @@ fn the_workflow_publishes_it(shell: &Shell) {
 }
 
 fn the_krew_manifest_leads_to_the_plugin(shell: &Shell) {
-    let manifest: Value = serde_yaml::from_str(&shell.read("dist/tidemark.yaml")).unwrap();
+    let manifest: Value = serde_saphyr::from_str(&shell.read("dist/tidemark.yaml")).unwrap();
     let platforms = &manifest["spec"]["platforms"];
     assert_eq!(platforms[1]["selector"]["matchLabels"]["arch"], "arm64");
     let on_a_mac = serde_json::json!({"os": "darwin", "arch": "arm64"});

@@ -89,7 +89,7 @@ impl ImportCommand {
         }
         Ok(NewFile {
             name: manifest::file_name(&topic),
-            text: serde_yaml::to_string(&topic)?,
+            text: serde_saphyr::to_string(&topic)?,
         })
     }
 

@@ -173,7 +173,7 @@ impl<'a> StatusDirectory<'a> {
                 let Ok(text) = std::fs::read_to_string(&file) else {
                     continue;
                 };
-                let topic: Topic = serde_yaml::from_str(&text).with_context(|| unreadable_record(&file))?;
+                let topic: Topic = serde_saphyr::from_str(&text).with_context(|| unreadable_record(&file))?;
                 if self.view.wants_topic(&topic) {
                     found.push(topic);
                 }

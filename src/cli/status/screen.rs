@@ -115,7 +115,7 @@ impl Screen {
             Self::Wide(table) => table.used_rows(topics)?,
             Self::Yaml => topics
                 .values()
-                .map(serde_yaml::to_string)
+                .map(serde_saphyr::to_string)
                 .collect::<Result<Vec<_>, _>>()
                 .context("write the Topics as YAML")?
                 .join("---\n"),

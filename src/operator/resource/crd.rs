@@ -3,6 +3,9 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSONSchemaProps, JSONSchemaPropsOrArray,
 };
 use kube::CustomResourceExt as _;
+use serde::Serialize;
+use serde::ser::Error as _;
+use serde_yaml::Value;
 
 use super::engine_rules;
 use super::kafka_cluster::KafkaCluster;
@@ -71,10 +74,42 @@ fn tidy(schema: &mut JSONSchemaProps) {
 /// Every definition as YAML, as `tidemark crd` prints them and the files of `crds/` hold them.
 ///
 /// # Errors
-/// Never in practice; the serializer's error is passed on.
-pub fn yaml() -> Result<String, serde_yaml::SerializeError> {
-    let documents: Result<Vec<String>, _> = definitions().iter().map(serde_yaml::to_string).collect();
-    Ok(documents?.join("---\n"))
+/// Never in practice. The serializer's message is passed on in the error type that releases have returned.
+pub fn yaml() -> Result<String, serde_saphyr::SerializeError> {
+    let documents: Result<Vec<String>, _> = definitions().iter().map(document).collect();
+    Ok(documents
+        .map_err(serde_saphyr::SerializeError::custom)?
+        .join("---\n"))
+}
+
+/// `serde_yaml` has no option to quote a string, but it has to quote one that begins with `@`.
+const FORCE_QUOTES: &str = "@tidemark-force-quotes@";
+
+/// Writes one YAML document for Kubernetes, which reads YAML 1.1. `serde_yaml` alone quotes only what YAML 1.2 would
+/// misread, so the string `no` would arrive as `false`.
+fn document(object: &impl Serialize) -> Result<String, serde_yaml::Error> {
+    let marked = mark_ambiguous_strings(serde_yaml::to_value(object)?);
+    Ok(serde_yaml::to_string(&marked)?.replace(FORCE_QUOTES, ""))
+}
+
+fn mark_ambiguous_strings(value: Value) -> Value {
+    match value {
+        Value::String(text) if is_ambiguous(&text) => Value::String(format!("{FORCE_QUOTES}{text}")),
+        Value::Sequence(items) => items.into_iter().map(mark_ambiguous_strings).collect(),
+        Value::Mapping(entries) => {
+            let mark = |(key, value)| (mark_ambiguous_strings(key), mark_ambiguous_strings(value));
+            Value::Mapping(entries.into_iter().map(mark).collect())
+        }
+        other => other,
+    }
+}
+
+/// Returns whether YAML 1.1 may read this text as a boolean, a special key, a date, or a number such as `1_000`.
+fn is_ambiguous(text: &str) -> bool {
+    const KEYWORDS: [&str; 8] = ["y", "n", "yes", "no", "on", "off", "<<", "="];
+    let unsigned = text.trim_start_matches(['+', '-', '.', '_']);
+    KEYWORDS.iter().any(|keyword| text.eq_ignore_ascii_case(keyword))
+        || unsigned.starts_with(|first: char| first.is_ascii_digit())
 }
 
 #[cfg(test)]

@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn a_float_is_never_read_as_an_integer() {
-        let value: ConfigValue = serde_yaml::from_str("6.048e+08").expect("yaml");
+        let value: ConfigValue = serde_saphyr::from_str("6.048e+08").expect("yaml");
         assert_eq!(value.text(), "604800000.0");
         assert!(tidemark_core::keys::parse_with_units("retention.ms", &value.text()).is_err());
     }

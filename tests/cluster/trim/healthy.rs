@@ -317,7 +317,7 @@ impl Watchers {
         let tests = json!({"rule_files": ["rules.yaml"], "evaluation_interval": "2s", "tests": [test]});
         let rules =
             std::fs::read_to_string(installed::source("deploy/monitoring/prometheusrule.yaml")).unwrap();
-        let rules: Value = serde_yaml::from_str(&rules).unwrap();
+        let rules: Value = serde_saphyr::from_str(&rules).unwrap();
         let folder = TempDir::new("alerts");
         std::fs::write(folder.join("rules.yaml"), rules["spec"].to_string()).unwrap();
         std::fs::write(folder.join("scrapes.yaml"), tests.to_string()).unwrap();

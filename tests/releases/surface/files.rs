@@ -45,5 +45,5 @@ fn paths(checkout: &Path, folder: &str, facts: &mut Facts) {
 }
 
 fn yaml(file: &Path) -> Value {
-    serde_yaml::from_str(&std::fs::read_to_string(file).unwrap()).unwrap()
+    serde_saphyr::from_str(&std::fs::read_to_string(file).unwrap()).unwrap()
 }

@@ -178,9 +178,11 @@ const RESOURCES_INTRODUCTION: &str = "\
 fn resources() {
     let mut text = RESOURCES_INTRODUCTION.to_owned();
     let mut described = BTreeMap::new();
+    let yaml = crd::yaml().unwrap();
+    let mut documents = yaml.split("---\n");
     for definition in crd::definitions() {
         let file = format!("crds/{}.yaml", definition.metadata.name.as_ref().unwrap());
-        is_current(&file, &serde_yaml::to_string(&definition).unwrap());
+        is_current(&file, documents.next().unwrap());
         let (spec, version) = (&definition.spec, &definition.spec.versions[0]);
         writeln!(
             text,

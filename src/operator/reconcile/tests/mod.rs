@@ -34,7 +34,7 @@ impl Owners for Answer {
 impl Scene {
     fn new(spec: &str) -> Self {
         let clock = Arc::new(ManualClock::at(1_700_000_000_000));
-        let mut topic: Topic = serde_yaml::from_str(&format!(
+        let mut topic: Topic = serde_saphyr::from_str(&format!(
             "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: orders, namespace: shop, uid: u1, generation: 1}}\nspec: {spec}\n"
         ))
         .expect("a Topic");
@@ -56,7 +56,7 @@ impl Scene {
     }
 
     fn edit(&mut self, spec: &str) {
-        self.topic.spec = serde_yaml::from_str(spec).expect("a spec");
+        self.topic.spec = serde_saphyr::from_str(spec).expect("a spec");
         self.topic.metadata.generation = self.topic.metadata.generation.map(|generation| generation + 1);
     }
 

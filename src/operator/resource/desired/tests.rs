@@ -13,7 +13,7 @@ fn owner() -> Owner {
 fn topic(spec: &str) -> Topic {
     let yaml =
         format!("apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: orders}}\nspec: {spec}\n");
-    serde_yaml::from_str(&yaml).expect("a Topic")
+    serde_saphyr::from_str(&yaml).expect("a Topic")
 }
 
 fn errors(spec: &str) -> Vec<String> {

@@ -1,6 +1,6 @@
 //! Cuts a file into the texts of its documents, where `kubectl` cuts it.
 use serde::de::IgnoredAny;
-use serde_yaml::granit_parser::Span;
+use serde_saphyr::granit_parser::Span;
 
 use super::InvalidDocument;
 

@@ -113,7 +113,7 @@ impl StatusFiles {
     /// # Errors
     /// When the file system fails; the old record stays.
     pub fn write(&self, key: &Key, topic: &Topic) -> io::Result<()> {
-        let text = serde_yaml::to_string(topic).map_err(io::Error::other)?;
+        let text = serde_saphyr::to_string(topic).map_err(io::Error::other)?;
         self.replace(&self.path(key), text.as_bytes())?;
         let format = self.root.join(FORMAT);
         if format.exists() {
@@ -257,7 +257,7 @@ pub fn unreadable_record(path: &Path) -> String {
 }
 
 fn read(path: &Path) -> Option<Topic> {
-    serde_yaml::from_str(&fs::read_to_string(path).ok()?).ok()
+    serde_saphyr::from_str(&fs::read_to_string(path).ok()?).ok()
 }
 
 fn entries(folder: &Path) -> Vec<PathBuf> {

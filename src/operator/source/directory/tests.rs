@@ -150,7 +150,7 @@ impl Scene {
     fn record(&self, name: &str) -> Topic {
         let text =
             fs::read_to_string(self.folder.path().join("status/default").join(name)).expect("a record");
-        serde_yaml::from_str(&text).expect("a Topic")
+        serde_saphyr::from_str(&text).expect("a Topic")
     }
 
     async fn stop(self) -> (tempfile::TempDir, Arc<FakeStorage>) {

@@ -441,7 +441,7 @@ mod tests {
     use super::*;
 
     fn spec(text: &str) -> KafkaClusterSpec {
-        serde_yaml::from_str(text).expect("a spec")
+        serde_saphyr::from_str(text).expect("a spec")
     }
 
     fn secrets() -> SecretData {

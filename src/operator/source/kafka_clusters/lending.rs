@@ -89,7 +89,7 @@ mod tests {
                 false,
             ),
         ] {
-            let mut cluster = KafkaCluster::new("own", serde_yaml::from_str(&spec).expect("a spec"));
+            let mut cluster = KafkaCluster::new("own", serde_saphyr::from_str(&spec).expect("a spec"));
             cluster.metadata.namespace = Some("shop".to_owned());
             assert_eq!(
                 check(&cluster, &["tidemark".to_owned()]).is_err(),
