@@ -36,7 +36,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use self::holds::HoldReleaser;
+use self::holds::{KafkaTopicIndex, KafkaTopicWriter, StrimziGuard};
 pub use self::lookup::ClusterLookup;
 pub use self::one_owner::Claim;
 pub use self::records::RecordWrites;
@@ -113,7 +113,8 @@ struct ClusterWorker {
     uid: Option<String>,
     resource: watch::Sender<Arc<KafkaCluster>>,
     connection: Arc<Mutex<ConnectionState>>,
-    holds: Arc<HoldReleaser>,
+    index: Arc<KafkaTopicIndex>,
+    writer: Arc<KafkaTopicWriter>,
     stop: CancellationToken,
     /// It ends with this value, so that no worker outlives the lease.
     task: AbortOnDropHandle<()>,
@@ -224,7 +225,7 @@ impl KafkaClusters {
     }
 
     fn kafka_topics(&self, key: &Key) -> Option<KafkaTopics> {
-        self.clusters.lock().as_ref()?.get(key)?.holds.kafka_topics()
+        self.clusters.lock().as_ref()?.get(key)?.index.kafka_topics()
     }
 
     /// Finds out who guards which KafkaTopics now.
@@ -240,8 +241,8 @@ impl KafkaClusters {
         let mut unguarded = self.unguarded.lock();
         while unguarded.try_join_next().is_some() {}
         for (scope, _) in before.all().filter(|(scope, _)| now.cluster_for(scope).is_none()) {
-            let (holds, scope, guards) = (self.holds(), scope.clone(), self.guards.subscribe());
-            unguarded.spawn(async move { holds.leave_unguarded(&scope, guards).await });
+            let (writer, scope, guards) = (self.new_writer(), scope.clone(), self.guards.subscribe());
+            unguarded.spawn(async move { holds::leave_unguarded(&writer, &scope, guards).await });
         }
     }
 
@@ -251,24 +252,19 @@ impl KafkaClusters {
             return;
         }
         let events = pending_deletions::cancelled_with(&gone.resource.borrow());
-        let holds = Arc::clone(&gone.holds);
+        let writer = Arc::clone(&gone.writer);
         self.unguarded.lock().spawn(async move {
             for (resource, event) in events {
                 // A namespace that is being deleted takes no events.
                 tracing::warn!(kind = resource.kind, name = resource.name, "{}", event.note);
-                holds.publish(&resource, &event).await;
+                writer.publish_about(&resource, &event).await;
             }
         });
     }
 
-    fn holds(&self) -> Arc<HoldReleaser> {
-        let Shared {
-            client,
-            clock,
-            metrics,
-            ..
-        } = self.shared.clone();
-        Arc::new(HoldReleaser::new(client, clock, metrics))
+    fn new_writer(&self) -> Arc<KafkaTopicWriter> {
+        let Shared { client, metrics, .. } = &self.shared;
+        Arc::new(KafkaTopicWriter::new(client.clone(), metrics.clone()))
     }
 
     /// Whether every worker has connected, or knows why it cannot.
@@ -338,14 +334,16 @@ impl KafkaClusters {
         let (resource, edits) = watch::channel(cluster);
         let connection = Arc::new(Mutex::new(ConnectionState::Starting));
         let stop = CancellationToken::new();
-        let holds = self.holds();
+        let writer = self.new_writer();
+        let strimzi = StrimziGuard::new(&writer, &self.shared.clock);
+        let index = Arc::clone(&strimzi.index);
         let worker = Worker::new(
             self.shared.clone(),
             key,
             edits,
             self.guards.subscribe(),
             Arc::clone(&connection),
-            Arc::clone(&holds),
+            strimzi,
             topics,
         );
         let stopped = stop.clone();
@@ -362,7 +360,8 @@ impl KafkaClusters {
             uid,
             resource,
             connection,
-            holds,
+            index,
+            writer,
             stop,
             task: AbortOnDropHandle::new(task),
         }

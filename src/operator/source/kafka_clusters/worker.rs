@@ -22,7 +22,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{SecretData, connector};
 use super::discovery::{self, Discovered, KafkaOrError};
-use super::holds::HoldReleaser;
+use super::holds::StrimziGuard;
 use super::kafka_topics::{self, KafkaTopic};
 use super::records::StatusRecords;
 use super::removal::{self, ClusterFinalizer};
@@ -75,7 +75,7 @@ pub struct Worker {
     /// Why they may not be listed.
     kafka_topics_denied: Option<String>,
     /// The KafkaTopics that `spec.strimzi` guards.
-    holds: Arc<HoldReleaser>,
+    strimzi: StrimziGuard,
     /// The Kafka that `spec.strimzi` names, as of this poll.
     kafka: Option<KafkaOrError>,
     /// The metrics of the cluster that is served.
@@ -93,12 +93,12 @@ impl Worker {
         resource: watch::Receiver<Arc<KafkaCluster>>,
         guards: watch::Receiver<Option<Arc<Guards>>>,
         connection: Arc<Mutex<ConnectionState>>,
-        holds: Arc<HoldReleaser>,
+        strimzi: StrimziGuard,
         topics: Vec<Store<Topic>>,
     ) -> Self {
         let present = resource.borrow().clone();
         Self {
-            holds,
+            strimzi,
             guards,
             finalizer: ClusterFinalizer::default(),
             kafka: None,
@@ -142,7 +142,7 @@ impl Worker {
             let mut namespaces = self.kafka_topic_namespaces(&cluster);
             namespaces.extend(scope.map(|scope| Some(scope.namespace.clone())));
             self.watches.retain(&namespaces);
-            let listed = self.holds.list(&cluster, scope, &mut self.watches).await;
+            let listed = self.strimzi.index.list(&cluster, scope, &mut self.watches).await;
             let guarded = listed.as_ref().ok();
             match self.shared.role {
                 WorkerRole::Leader => {
@@ -151,10 +151,9 @@ impl Worker {
                     let polled = self.poll(&cluster, guarded, &stop).await;
                     let place = self.place(polled.as_ref().err());
                     if let Some(guarded) = guarded {
-                        self.holds
-                            .release(guarded, cluster.strimzi_effect(), &place)
-                            .await;
-                        self.holds.report_lifetimes(guarded, &place).await;
+                        let effect = cluster.strimzi_effect();
+                        self.strimzi.holds.release(guarded, effect, &place).await;
+                        self.strimzi.lifetimes.report(guarded, &place).await;
                         self.metrics
                             .as_ref()
                             .unwrap_or(&unconnected)
@@ -207,9 +206,8 @@ impl Worker {
         let served = self.served_or_blocked(&connected);
         // Before all else, because Strimzi may apply them at any moment.
         if let Some(guarded) = guarded.filter(|_| cluster.strimzi_effect() != StrimziEffect::Warn) {
-            self.holds
-                .hold_unapplied(guarded, &self.place(served.as_ref().err()))
-                .await;
+            let place = self.place(served.as_ref().err());
+            self.strimzi.unapplied.hold_unsafe(guarded, &place).await;
         }
         let served = served?;
         let storage = served.reconciler.storage();
@@ -480,12 +478,12 @@ impl Worker {
         self.lowering = Some(AbortOnDropHandle::new(lowering));
         if let Ok(mut events) = served.reconciler.storage().watch().await {
             let (key, sender, stop) = (self.key.clone(), self.shared.events.clone(), stop.clone());
-            let holds = Arc::clone(&self.holds);
+            let index = Arc::clone(&self.strimzi.index);
             tokio::spawn(async move {
                 while let Some(Some(event)) = stop.run_until_cancelled(events.next()).await {
                     // A listener that was too slow observes everything again.
                     let event = event.unwrap_or_else(|_| every_topic());
-                    holds.report(&event).await;
+                    index.report(&event).await;
                     if sender.unbounded_send((key.clone(), event)).is_err() {
                         return;
                     }

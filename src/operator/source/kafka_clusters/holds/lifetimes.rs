@@ -1,0 +1,89 @@
+//! Reports the state of trim, `minAge` and `maxAge` on KafkaTopics, and stores there what is remembered of their readers.
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use futures::StreamExt as _;
+use kube::ResourceExt as _;
+use tidemark_core::decision::shorter_min_age;
+use tidemark_core::remembered::Remembered;
+
+use super::writer::{KafkaTopicWriter, concurrently};
+use crate::events;
+use crate::resource::strimzi::is_managed;
+use crate::source::kafka_clusters::Place;
+use crate::strimzi::lifetimes;
+use crate::strimzi::listed::ListedKafkaTopics;
+
+pub(crate) struct LifetimeReporter {
+    writer: Arc<KafkaTopicWriter>,
+    /// By topic, the `minAge` that it had when a KafkaTopic last declared it, ms.
+    min_ages: HashMap<String, Option<i64>>,
+}
+
+impl LifetimeReporter {
+    pub(super) fn new(writer: Arc<KafkaTopicWriter>) -> Self {
+        Self {
+            writer,
+            min_ages: HashMap::new(),
+        }
+    }
+
+    /// Writes the state of trim and `maxAge` on each KafkaTopic where it differs, with an event for a new reason, and
+    /// what is remembered of its topic.
+    pub(crate) async fn report(&mut self, listed: &ListedKafkaTopics, place: &Place) {
+        let Place::Cluster(served) = place else { return };
+        self.report_min_ages(listed).await;
+        let storage = served.reconciler.storage();
+        let mut writes = Vec::new();
+        for (object, topic) in &listed.reported {
+            let declares = topic
+                .as_ref()
+                .filter(|topic| listed.watched.annotated.contains_key(*topic));
+            let report = declares.map(|topic| {
+                let mut report = storage.lifetime_report(topic);
+                lifetimes::note_memory(&mut report, topic, &listed.watched);
+                report
+            });
+            let mut edits = lifetimes::status_edits(object, &report.unwrap_or_default());
+            let remembered = match topic {
+                Some(topic) => storage
+                    .to_remember(topic)
+                    .filter(|_| !lifetimes::has_unreadable_memory(object)),
+                None if is_managed(&object.metadata) => None,
+                None => Some(Remembered::default()),
+            };
+            let edit = remembered.map(lifetimes::remembering);
+            edits.extend(edit.filter(|edit| edit.value.as_ref() != object.annotations().get(edit.name)));
+            if !edits.is_empty() {
+                writes.push(self.writer.write_state(object, edits));
+            }
+        }
+        concurrently(writes).count().await;
+    }
+
+    /// Emits an event for each topic whose `minAge` is shorter than at the poll before, or else than is stored.
+    async fn report_min_ages(&mut self, listed: &ListedKafkaTopics) {
+        for (object, topic) in &listed.reported {
+            let Some((topic, policy)) = topic
+                .as_ref()
+                .and_then(|topic| listed.watched.readers.get_key_value(topic))
+            else {
+                continue;
+            };
+            let stored_ms = listed
+                .watched
+                .remembered
+                .get(topic)
+                .and_then(|stored| stored.min_age_ms);
+            let former_ms = self.min_ages.get(topic).copied().unwrap_or(stored_ms);
+            if former_ms.or(policy.min_age_ms).is_some() {
+                self.min_ages.insert(topic.clone(), policy.min_age_ms);
+            }
+            if let Some(warning) = shorter_min_age(former_ms, policy.min_age_ms) {
+                self.writer
+                    .publish(object, &events::min_age_weakened(&warning))
+                    .await;
+            }
+        }
+    }
+}
