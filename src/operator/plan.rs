@@ -101,7 +101,7 @@ pub fn decide(
     if topic.metadata.deletion_timestamp.is_some() {
         return decide_deletion(topic, us, observation, ownership, request);
     }
-    let mut desired = match desired::checked(topic, us.clone()) {
+    let desired = match desired::checked(topic, us.clone()) {
         Ok(desired) => desired,
         Err(violations) => {
             let mut plan = ReconcilePlan::blocked(Reason::Invalid, sentence(&violations));
@@ -137,29 +137,7 @@ pub fn decide(
         }
         return plan;
     };
-    if let Some(decrease) = spec_rules::partition_decrease(desired.partitions, found.partition_count()) {
-        plan.partition_decrease = Some(decrease.message);
-        desired.partitions = None;
-    }
-    if let Ownership::Orphaned(owner) | Ownership::Moved(owner) = ownership {
-        desired.takes_over = Some(owner.uid.clone());
-    }
-    if matches!(
-        ownership,
-        Ownership::Unowned | Ownership::Orphaned(_) | Ownership::Moved(_)
-    ) {
-        plan.adopts = Some(records(found)).filter(|records| *records > 0);
-    }
-    plan.former_min_age_ms = found.readers_policy.min_age_ms;
-    let settings = differences(&desired, found);
-    if *ownership == Ownership::Ours && !new_generation && !is_pending(&desired, found) {
-        plan.drift = settings.clone();
-    }
-    if needs_apply(&desired, found, ownership, &settings) {
-        let is_repair = !plan.drift.is_empty() || continues_repair(&desired, found);
-        let prefix = if is_repair { DRIFT_REQUEST } else { "" };
-        plan.apply(desired, || format!("{prefix}{}", request()));
-    }
+    plan.update(desired, found, ownership, new_generation, request);
     plan
 }
 
@@ -219,6 +197,10 @@ impl ReconcilePlan {
         shorter_min_age(self.former_min_age_ms, self.desired.as_ref()?.readers.min_age_ms)
     }
 
+    pub(crate) fn adds_finalizer(&self) -> bool {
+        self.actions.first() == Some(&PlannedAction::AddFinalizer)
+    }
+
     /// Whether it asks storage to begin a `deletionDelay`.
     pub(crate) fn begins_delay(&self) -> bool {
         let mut actions = self.actions.iter();
@@ -233,6 +215,40 @@ impl ReconcilePlan {
                 "deletion blocked: {why}. To release this resource and keep the data, set spec.deletionPolicy to Retain"
             );
             *self = Self::blocked(Reason::DeletionUnconfirmed, message);
+        }
+    }
+
+    /// Plans what brings a topic that exists to its desired state. Without a new generation, a difference is drift.
+    fn update(
+        &mut self,
+        mut desired: DesiredTopic,
+        found: &ObservedTopic,
+        ownership: &Ownership,
+        new_generation: bool,
+        request: impl Fn() -> String,
+    ) {
+        if let Some(decrease) = spec_rules::partition_decrease(desired.partitions, found.partition_count()) {
+            self.partition_decrease = Some(decrease.message);
+            desired.partitions = None;
+        }
+        if let Ownership::Orphaned(owner) | Ownership::Moved(owner) = ownership {
+            desired.takes_over = Some(owner.uid.clone());
+        }
+        if matches!(
+            ownership,
+            Ownership::Unowned | Ownership::Orphaned(_) | Ownership::Moved(_)
+        ) {
+            self.adopts = Some(records(found)).filter(|records| *records > 0);
+        }
+        self.former_min_age_ms = found.readers_policy.min_age_ms;
+        let settings = differences(&desired, found);
+        if *ownership == Ownership::Ours && !new_generation && !is_pending(&desired, found) {
+            self.drift = settings.clone();
+        }
+        if needs_apply(&desired, found, ownership, &settings) {
+            let is_repair = !self.drift.is_empty() || continues_repair(&desired, found);
+            let prefix = if is_repair { DRIFT_REQUEST } else { "" };
+            self.apply(desired, || format!("{prefix}{}", request()));
         }
     }
 
@@ -404,6 +420,11 @@ pub(crate) fn may_be_delayed(topic: &Topic) -> bool {
         .labels
         .as_ref()
         .is_some_and(|labels| labels.contains_key(DELAY_LABEL))
+}
+
+/// Whether a resource that is being deleted stays until storage has deleted its topic, or has taken a delay back.
+pub(crate) fn deletion_awaits_storage(topic: &Topic) -> bool {
+    topic.deletion_policy() == DeletionPolicy::Delete || may_be_delayed(topic)
 }
 
 pub fn has_finalizer(topic: &Topic) -> bool {

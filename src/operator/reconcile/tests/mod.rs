@@ -3,8 +3,10 @@
 use tidemark_core::contract::{DeletionPolicy, Health, OnLoss};
 use tidemark_core::telemetry::manual_clock::ManualClock;
 
+use super::report::CONFLICT_EVERY;
 use super::*;
 use crate::backend::fake_storage::FakeStorage;
+use crate::plan;
 use crate::resource::topic::{FINALIZER, PAUSED_ANNOTATION, Topic};
 
 /// A resource, its storage, and how the source would behave around them.

@@ -58,6 +58,8 @@ use crate::events::TopicEvent;
 use crate::figures::FigureWrites;
 use crate::metrics::{OperatorMetrics, RunningReconciliation};
 use crate::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler, Reconciliation};
+use crate::resource::bounded::Bounded;
+use crate::resource::status::TopicStatus;
 use crate::resource::topic::{DeletionPolicy, FINALIZER, Topic};
 
 /// What every reconciliation shares.
@@ -432,6 +434,7 @@ fn owner(topic: &Topic) -> Owner {
     }
 }
 
+/// Reconciles a Topic, and writes the result to the API server: the finalizer, then the status, then the events.
 async fn reconcile_topic<S: Storage, T: Storage>(
     latest: &mut LatestTopic,
     context: &Context<S>,
@@ -474,15 +477,7 @@ async fn reconcile_topic<S: Storage, T: Storage>(
     }
     context.limit_figures(&latest.topic, &mut reconciliation);
     if let Some(status) = reconciliation.status.take() {
-        let reported = status.reported();
-        context.record_writes.catch_up(&mut latest.topic.metadata);
-        if let Some(version) = writes::topic_status(&api, &latest.topic, &reported, &context.metrics).await? {
-            latest.written_at = Some(Instant::now());
-            latest.topic.metadata.resource_version = Some(version);
-            latest.topic.status = Some(status);
-            context.last_writes.remember(latest);
-        }
-        fail_point("reconcile::status-written");
+        write_status(&api, latest, status, context).await?;
     }
     // The watch may have been faster than the answer.
     if let Some(watched) = context.cached(&us) {
@@ -490,6 +485,24 @@ async fn reconcile_topic<S: Storage, T: Storage>(
     }
     publish(context, &latest.topic, &reconciliation.events).await;
     Ok((reconciliation.result, reconciliation.next))
+}
+
+async fn write_status<S: Storage>(
+    api: &Api<Bounded<Topic>>,
+    latest: &mut LatestTopic,
+    status: TopicStatus,
+    context: &Context<S>,
+) -> Result<(), kube::Error> {
+    let reported = status.reported();
+    context.record_writes.catch_up(&mut latest.topic.metadata);
+    if let Some(version) = writes::topic_status(api, &latest.topic, &reported, &context.metrics).await? {
+        latest.written_at = Some(Instant::now());
+        latest.topic.metadata.resource_version = Some(version);
+        latest.topic.status = Some(status);
+        context.last_writes.remember(latest);
+    }
+    fail_point("reconcile::status-written");
+    Ok(())
 }
 
 async fn publish<S: Storage>(context: &Context<S>, topic: &Topic, events: &[TopicEvent]) {
