@@ -148,6 +148,7 @@ impl Checker {
         }
     }
 
+    /// Projects each log under the proposal, compares the result with the readers, and has [`decide`] allow or block it.
     fn check_at(
         &self,
         now_ms: i64,
@@ -159,30 +160,11 @@ impl Checker {
             now_ms,
             headroom_ms: self.headroom_ms(policy),
         };
-        let mut projections: Vec<ProjectedPartition> = Vec::with_capacity(topic.partitions.len());
-        let mut proposed: Vec<(i32, Rules, Proposed)> = Vec::with_capacity(topic.partitions.len());
-        let mut unreadable = Vec::new();
-        for (partition, log) in (0..).zip(&topic.partitions) {
-            if !proposal.concerns(partition) {
-                continue;
-            }
-            let Some((in_force, change)) = proposal.on(topic.record.baseline(), partition) else {
-                unreadable.push(partition);
-                continue;
-            };
-            match log {
-                Ok(log) => {
-                    projections.push(
-                        log.with_guard_view(in_force, change, |view| ProjectedPartition::of(view, period)),
-                    );
-                    proposed.push((partition, in_force, change));
-                }
-                Err(_) if proposal.might_lower(topic.record.baseline(), partition) => {
-                    unreadable.push(partition)
-                }
-                Err(_) => {}
-            }
-        }
+        let ProjectedTopic {
+            projections,
+            proposed,
+            unreadable,
+        } = project(topic, proposal, period);
         let readers = self.readers.under(topic, policy, now_ms);
         let change = ProposedChange {
             record: &topic.record,
@@ -195,14 +177,7 @@ impl Checker {
             gaps: &|partition| topic.log(partition).map(|log| log.gaps()).unwrap_or_default(),
         };
         let (mut facts, was_compacted) = change.facts(projections);
-        let doubt = self.state_check.doubt(topic.record.id);
-        let doubt = doubt.filter(|_| proposal.might_lower_any(topic));
-        facts
-            .doubts
-            .extend(doubt.map(|why| Doubt::Because(Reason::ReaderUnknown, why)));
-        facts
-            .doubts
-            .extend((!unreadable.is_empty()).then_some(Doubt::Unreadable(unreadable)));
+        facts.doubts.extend(self.doubts(topic, proposal, unreadable));
         describe_readers(&self.readers, topic, &mut facts.readers, now_ms);
         if facts.readers.losses.decision == Decision::Apply {
             self.add_slowest(topic, &change, &proposed, &mut facts.readers);
@@ -225,6 +200,17 @@ impl Checker {
                 .map(|log| log.as_ref().map_or(i64::MAX, |log| log.log_end()))
                 .collect(),
         }
+    }
+
+    /// Returns what the check cannot know: positions that the state store may have lost, and unreadable partitions.
+    fn doubts(&self, topic: &TopicState, proposal: Proposal<'_>, unreadable: Vec<i32>) -> Vec<Doubt> {
+        let lost_state = self
+            .state_check
+            .doubt(topic.record.id)
+            .filter(|_| proposal.might_lower_any(topic))
+            .map(|why| Doubt::Because(Reason::ReaderUnknown, why));
+        let unreadable = (!unreadable.is_empty()).then_some(Doubt::Unreadable(unreadable));
+        lost_state.into_iter().chain(unreadable).collect()
     }
 
     /// Adds how close a lowering brings the slowest reader of each partition to a loss.
@@ -252,6 +238,44 @@ impl Checker {
             .iter()
             .filter_map(|slowest| slowest.unread_bytes(now_ms))
             .collect();
+    }
+}
+
+/// Where the logs of a topic would start under a proposal.
+struct ProjectedTopic {
+    projections: Vec<ProjectedPartition>,
+    /// Each projected partition with its rules in force and what is proposed for it.
+    proposed: Vec<(i32, Rules, Proposed)>,
+    /// The partitions that might lose records, and whose log or settings cannot be read.
+    unreadable: Vec<i32>,
+}
+
+fn project(topic: &TopicState, proposal: Proposal<'_>, period: CheckPeriod) -> ProjectedTopic {
+    let mut projections: Vec<ProjectedPartition> = Vec::with_capacity(topic.partitions.len());
+    let mut proposed: Vec<(i32, Rules, Proposed)> = Vec::with_capacity(topic.partitions.len());
+    let mut unreadable = Vec::new();
+    for (partition, log) in (0..).zip(&topic.partitions) {
+        if !proposal.concerns(partition) {
+            continue;
+        }
+        let Some((in_force, change)) = proposal.on(topic.record.baseline(), partition) else {
+            unreadable.push(partition);
+            continue;
+        };
+        match log {
+            Ok(log) => {
+                projections
+                    .push(log.with_guard_view(in_force, change, |view| ProjectedPartition::of(view, period)));
+                proposed.push((partition, in_force, change));
+            }
+            Err(_) if proposal.might_lower(topic.record.baseline(), partition) => unreadable.push(partition),
+            Err(_) => {}
+        }
+    }
+    ProjectedTopic {
+        projections,
+        proposed,
+        unreadable,
     }
 }
 

@@ -16,6 +16,7 @@
 //! through the control API are always checked.
 pub(crate) mod accepted_losses;
 pub(crate) mod checker;
+mod clients;
 pub(crate) mod compaction;
 pub(crate) mod declare;
 mod deletion;
@@ -29,6 +30,7 @@ mod movers;
 pub mod pending;
 pub(crate) mod pending_runner;
 pub(crate) mod planned;
+mod preview;
 mod records;
 pub(crate) mod slowest;
 pub(crate) mod transition;
@@ -40,28 +42,23 @@ pub(crate) use accepted_losses::LossLedger;
 use checker::{Checker, Proposal};
 use evaluation::Evaluation;
 use pending::{BeforeCheck, Pending, PendingChanges};
-use tidemark_broker::broker::ConfigChange;
 use tidemark_broker::groups::Groups;
 use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_core::contract::{
-    DesiredTopic, EventKind, NotApplied, OnLoss, Outcome, PlanQuery, ReadersPolicy, Verdict,
+    ChangeHistory, DesiredTopic, EventKind, NotApplied, Outcome, PlanQuery, ReadersPolicy, Verdict,
 };
 use tidemark_core::reason::Reason;
-use tidemark_core::spec_rules::{self, Review, SpecFacts};
+use tidemark_core::spec_rules::{self, Review};
 use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_core::telemetry::metrics::Metrics;
-use tidemark_log::delete::{DeleteRecordsError, HIGH_WATERMARK};
 use tidemark_log::store::{Batch, Table};
-use transition::{
-    Change, ChangeFacts, DeletedBy, PendingFacts, PendingUpdate, TopicChange, Transition, transition,
-};
+use transition::{Change, ChangeFacts, PendingFacts, PendingUpdate, TopicChange, Transition, transition};
 
 use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::readers::vanished::VanishedReaders;
 use crate::refusal::Refusal;
 use crate::state::format_mark;
-use crate::topics::alter;
 use crate::topics::catalog::TopicState;
 use crate::topics::registry::{TopicLock, TopicRegistry, partitions_of};
 
@@ -79,6 +76,35 @@ pub(crate) struct Guard {
     pub vanished: Arc<VanishedReaders>,
     pub events: Arc<Events>,
     pub metrics: Metrics,
+}
+
+/// What the check of a change has found.
+struct Checked {
+    evaluation: Evaluation,
+    /// See [`ChangeFacts::part_in_force`].
+    part_in_force: Option<Evaluation>,
+    before: BeforeCheck,
+    /// The change that was pending at the check.
+    pending: Option<Pending>,
+    history: ChangeHistory,
+    headroom_ms: i64,
+}
+
+impl Checked {
+    fn facts<'a>(&'a self, topic: &'a TopicState, now_ms: i64) -> ChangeFacts<'a> {
+        ChangeFacts {
+            record: &topic.record,
+            evaluation: &self.evaluation,
+            part_in_force: self.part_in_force.as_ref(),
+            pending: self.pending.as_ref().map(|pending| PendingFacts {
+                record: &pending.record,
+                reason: pending.verdict.reason,
+                movers: &pending.movers,
+            }),
+            now_ms,
+            headroom_ms: self.headroom_ms,
+        }
+    }
 }
 
 /// A change that is in force.
@@ -104,93 +130,6 @@ fn proposal(change: &Change) -> Proposal<'_> {
 }
 
 impl Guard {
-    /// Checks a change, decides, and commits all that follows. With `is_dry_run` it only answers.
-    ///
-    /// # Errors
-    /// The transition cannot be stored; nothing changed.
-    fn change(
-        &self,
-        lock: &TopicLock<'_>,
-        topic: &Arc<TopicState>,
-        change: Change,
-        is_dry_run: bool,
-    ) -> Result<Verdict, Refusal> {
-        self.change_or_plan(lock, topic, (change, None), is_dry_run.then(PlanQuery::default))
-    }
-
-    /// Only a plan can be checked at another time than now. `readers` count instead of the stored ones.
-    fn change_or_plan(
-        &self,
-        lock: &TopicLock<'_>,
-        topic: &Arc<TopicState>,
-        (change, readers): (Change, Option<&ReadersPolicy>),
-        plan: Option<PlanQuery>,
-    ) -> Result<Verdict, Refusal> {
-        let at_ms = plan.map_or(i64::MIN, |plan| plan.at_ms);
-        let (policy, is_paused): (&ReadersPolicy, bool) = match &change {
-            Change::Declare(declaration) => (&declaration.readers, declaration.paused),
-            _ => (readers.unwrap_or(&topic.record.readers), topic.record.paused),
-        };
-        let commit_lock = self.commit_lock.exclusive();
-        let pending = self.pending.get(&topic.record.name);
-        let pending_record = pending.as_ref().map(|pending| &pending.record);
-        let history = history::change_history(&change, pending_record);
-        let policy = &policy.with_history(history);
-        let before = BeforeCheck::capture(topic, self.checker.clock_guard.now_for_verdict());
-        let evaluation = self.checker.check_from(at_ms, topic, proposal(&change), policy);
-        fail_point("guard::checked");
-        let part_in_force = topic.record.before.as_ref().filter(|_| is_paused).map(|_| {
-            self.checker
-                .check(topic, Proposal::Settings(&topic.record.layers), policy)
-        });
-        let facts = ChangeFacts {
-            record: &topic.record,
-            evaluation: &evaluation,
-            part_in_force: part_in_force.as_ref(),
-            pending: pending.as_ref().map(|pending| PendingFacts {
-                record: &pending.record,
-                reason: pending.verdict.reason,
-                movers: &pending.movers,
-            }),
-            now_ms: self.config.clock.wall_ms(),
-            headroom_ms: self.checker.headroom_ms(policy),
-        };
-        let is_resumed = matches!(change, Change::Resume(_));
-        let mut transition = transition(change, &facts);
-        if plan.is_some() {
-            return Ok(transition.verdict);
-        }
-        if matches!(transition.verdict.verdict, Outcome::Refused | Outcome::Clamped) {
-            self.checker
-                .readers
-                .remember_blockers(topic, &evaluation.losses().losses);
-        }
-        history::note(&mut transition, history, pending_record);
-        // Where a client has removed them, the event names it already.
-        let is_explained = transition
-            .events
-            .iter()
-            .any(|(kind, _)| *kind == EventKind::Released);
-        if let (Some(pending), PendingUpdate::Drop) = (&pending, &transition.pending)
-            && (is_resumed || matches!(transition.topic, TopicChange::Delete))
-            && !is_explained
-        {
-            let released = records::of_release(&self.checker.readers, topic, &pending.verdict);
-            transition.events.extend(released);
-        }
-        let committed = self.commit(lock, topic, transition, Some((&evaluation, before)))?;
-        drop(commit_lock);
-        // What a clamp has raised is in force for good, so the verdict of the rest must stop naming it.
-        if !is_resumed
-            && let Some(stored) = self.topics.catalog.by_name(&topic.record.name)
-            && let Some(baseline) = &stored.record.before
-            && layers::might_lower_any(baseline, topic.record.baseline())
-        {
-            self.pending.wake(&topic.record.name);
-        }
-        Ok(self.report(topic, committed))
-    }
-
     /// Applies the whole desired state of a topic. Blocks.
     ///
     /// # Errors
@@ -200,68 +139,7 @@ impl Guard {
         self.declare(name, desired, None)
     }
 
-    /// All that an apply of this desired state would report; nothing changes.
-    ///
-    /// # Errors
-    /// The desired state is invalid, or storage cannot answer.
-    pub fn plan(&self, name: &str, desired: &DesiredTopic, query: PlanQuery) -> Result<Verdict, Refusal> {
-        let topics = self.topics.catalog.snapshot();
-        let record = topics.by_name(name).map(|topic| &topic.record);
-        let owned = desired.owner.iter().flat_map(|owner| topics.owned_by(owner));
-        let records = owned.map(|topic| &topic.record);
-        let on_disk = match record {
-            Some(_) => None,
-            None => self.topics.opener.directories().colliding(name, 0..1)?,
-        };
-        let facts = SpecFacts {
-            owned_instead: planned::owned_instead(records, record, desired.owner.as_ref()),
-            collides_with: record.map_or_else(|| topics.colliding(name).or(on_disk.as_deref()), |_| None),
-            ..planned::facts(name, record)
-        };
-        let (mut review, desired) = match facts.preview(desired) {
-            Ok(previewed) => previewed,
-            Err(rejection) => return planned::rejected(rejection),
-        };
-        let mut verdict = self.declare(name, &desired, Some(query))?;
-        self.plan_trim_and_max_age(name, &desired, query, &mut verdict)?;
-        if let Some(topic) = topics.by_name(name) {
-            let layers = declare::target(&desired)?.layers(&self.config.defaults);
-            verdict.changes = topic.record.layers.changes_to(&layers);
-            if review.partitions > topic.record.partitions {
-                let (readers, groups) = (self.groups.groups_on(name), self.groups.groups());
-                review.warnings.extend(spec_rules::stateful_streams_warning(
-                    readers.iter().map(|reader| &*reader.group),
-                    topics.iter().map(|topic| topic.record.name.as_str()),
-                    |name| groups.iter().any(|group| *group.id == *name),
-                ));
-            }
-            if !verdict.readers_at_risk.is_empty() {
-                let policy = ReadersPolicy {
-                    on_loss: OnLoss::Clamp,
-                    ..desired.readers
-                };
-                let clamp = self
-                    .checker
-                    .check_from(query.at_ms, topic, Proposal::Settings(&layers), &policy);
-                if clamp.decision.outcome() == Outcome::Clamped {
-                    let unread = clamp.losses().blocked.iter().filter_map(|blocked| {
-                        let log = topic.log(blocked.partition)?;
-                        Some((
-                            blocked.partition,
-                            log.with_pass_view(0, |view| view.bytes_from(blocked.slowest)),
-                        ))
-                    });
-                    verdict.lowest_safe = planned::lowest_safe(
-                        (topic.record.baseline(), &layers),
-                        clamp.clamped_rules(),
-                        &unread.collect(),
-                    );
-                }
-            }
-        }
-        Ok(review.planned(verdict))
-    }
-
+    /// Validates a desired state, creates the topic or adds partitions, and passes the rest on as a change.
     fn declare(&self, name: &str, spec: &DesiredTopic, plan: Option<PlanQuery>) -> Result<Verdict, Refusal> {
         let lock = self.topics.lock()?;
         let Some(topic) = self.topics.catalog.by_name(name) else {
@@ -283,6 +161,124 @@ impl Guard {
             (Change::Declare(Box::new(declaration)), None),
             plan,
         )
+    }
+
+    /// Checks a change, decides, and commits all that follows. With `is_dry_run` it only answers.
+    ///
+    /// # Errors
+    /// The transition cannot be stored; nothing changed.
+    fn change(
+        &self,
+        lock: &TopicLock<'_>,
+        topic: &Arc<TopicState>,
+        change: Change,
+        is_dry_run: bool,
+    ) -> Result<Verdict, Refusal> {
+        self.change_or_plan(lock, topic, (change, None), is_dry_run.then(PlanQuery::default))
+    }
+
+    /// Checks a change, works out what follows, and commits that, all under the commit lock. A blocked change is
+    /// committed too, as a pending change, unless it comes from a Kafka client.
+    ///
+    /// Only a plan can be checked at another time than now. `readers` count instead of the stored ones.
+    fn change_or_plan(
+        &self,
+        lock: &TopicLock<'_>,
+        topic: &Arc<TopicState>,
+        (change, readers): (Change, Option<&ReadersPolicy>),
+        plan: Option<PlanQuery>,
+    ) -> Result<Verdict, Refusal> {
+        let at_ms = plan.map_or(i64::MIN, |plan| plan.at_ms);
+        let is_resumed = matches!(change, Change::Resume(_));
+
+        let commit_lock = self.commit_lock.exclusive();
+        let checked = self.check(topic, &change, readers, at_ms);
+        let mut transition = transition(change, &checked.facts(topic, self.config.clock.wall_ms()));
+        if plan.is_some() {
+            return Ok(transition.verdict);
+        }
+        let (evaluation, pending) = (&checked.evaluation, checked.pending.as_ref());
+        if matches!(transition.verdict.verdict, Outcome::Refused | Outcome::Clamped) {
+            self.checker
+                .readers
+                .remember_blockers(topic, &evaluation.losses().losses);
+        }
+        let pending_record = pending.map(|pending| &pending.record);
+        history::note(&mut transition, checked.history, pending_record);
+        if let Some(pending) = pending {
+            self.explain_release(topic, pending, is_resumed, &mut transition);
+        }
+        let committed = self.commit(lock, topic, transition, Some((evaluation, checked.before)))?;
+        drop(commit_lock);
+
+        if !is_resumed {
+            self.recheck_after_raise(topic);
+        }
+        Ok(self.report(topic, committed))
+    }
+
+    /// Checks a change against the logs and the positions of readers. The caller holds the commit lock.
+    fn check(
+        &self,
+        topic: &TopicState,
+        change: &Change,
+        readers: Option<&ReadersPolicy>,
+        at_ms: i64,
+    ) -> Checked {
+        let (policy, is_paused): (&ReadersPolicy, bool) = match change {
+            Change::Declare(declaration) => (&declaration.readers, declaration.paused),
+            _ => (readers.unwrap_or(&topic.record.readers), topic.record.paused),
+        };
+        let pending = self.pending.get(&topic.record.name);
+        let pending_record = pending.as_ref().map(|pending| &pending.record);
+        let history = history::change_history(change, pending_record);
+        let policy = &policy.with_history(history);
+        let before = BeforeCheck::capture(topic, self.checker.clock_guard.now_for_verdict());
+        let evaluation = self.checker.check_from(at_ms, topic, proposal(change), policy);
+        fail_point("guard::checked");
+        let part_in_force = topic.record.before.as_ref().filter(|_| is_paused).map(|_| {
+            self.checker
+                .check(topic, Proposal::Settings(&topic.record.layers), policy)
+        });
+        Checked {
+            evaluation,
+            part_in_force,
+            before,
+            pending,
+            history,
+            headroom_ms: self.checker.headroom_ms(policy),
+        }
+    }
+
+    /// Adds an event if a pending change takes effect because the readers that blocked it are gone.
+    fn explain_release(
+        &self,
+        topic: &TopicState,
+        pending: &Pending,
+        is_resumed: bool,
+        transition: &mut Transition,
+    ) {
+        let takes_effect = matches!(transition.pending, PendingUpdate::Drop)
+            && (is_resumed || matches!(transition.topic, TopicChange::Delete));
+        // Where a client has removed the readers, an event names that client already.
+        let is_explained = transition
+            .events
+            .iter()
+            .any(|(kind, _)| *kind == EventKind::Released);
+        if takes_effect && !is_explained {
+            let released = records::of_release(&self.checker.readers, topic, &pending.verdict);
+            transition.events.extend(released);
+        }
+    }
+
+    /// What a clamp has raised is in force for good, so the verdict of the pending rest must stop naming it.
+    fn recheck_after_raise(&self, topic: &TopicState) {
+        if let Some(stored) = self.topics.catalog.by_name(&topic.record.name)
+            && let Some(baseline) = &stored.record.before
+            && layers::might_lower_any(baseline, topic.record.baseline())
+        {
+            self.pending.wake(&topic.record.name);
+        }
     }
 
     fn create(
@@ -460,93 +456,5 @@ impl Guard {
             self.events.emit(kind, &before.record.name, owner, message);
         }
         committed.verdict
-    }
-
-    /// `AlterConfigs` and `IncrementalAlterConfigs`. The client gets its answer at once: nothing becomes
-    /// pending. Blocks.
-    ///
-    /// # Errors
-    /// Invalid settings; a reader would lose records.
-    pub fn alter_by_client(&self, name: &str, change: &ConfigChange, dry_run: bool) -> Result<(), Refusal> {
-        let lock = self.topics.lock()?;
-        let topic = self.topics.catalog.known(name)?;
-        let mut layers = topic.record.baseline().clone();
-        layers.config = alter::apply(&layers.config, change)?;
-        if self.checker.is_guarded(&topic) {
-            let verdict = self.change(&lock, &topic, Change::Alter(layers), dry_run)?;
-            // The pending change was checked against other settings.
-            self.pending.wake(name);
-            return allowed(verdict);
-        }
-        if !dry_run && layers != topic.record.layers {
-            let transition = transition::alter_unguarded(&topic.record, layers, self.config.clock.wall_ms());
-            self.commit_unchecked(&lock, &topic, transition)?;
-        }
-        Ok(())
-    }
-
-    /// `DeleteTopics`. Blocks.
-    ///
-    /// # Errors
-    /// No such topic; a reader would lose records.
-    pub fn delete_by_client(&self, name: &str) -> Result<(), Refusal> {
-        let lock = self.topics.lock()?;
-        let topic = self.topics.catalog.known(name)?;
-        if self.checker.is_guarded(&topic) {
-            allowed(self.change(&lock, &topic, Change::Delete(DeletedBy::Client), false)?)?;
-            self.metrics.topics_deleted_outside.inc();
-            let message = format!("{name}: a Kafka client deleted the topic with all its records");
-            self.events.emit(
-                EventKind::DeletedOutside,
-                name,
-                topic.record.owner.as_ref(),
-                message,
-            );
-            return Ok(());
-        }
-        let transition = Transition::unchecked(TopicChange::Delete, PendingUpdate::Drop);
-        self.commit_unchecked(&lock, &topic, transition)?;
-        Ok(())
-    }
-
-    /// `DeleteRecords`; answers the new log start offset. Blocks.
-    ///
-    /// # Errors
-    /// No such partition; a topic that is only compacted; an offset that is not in the log; a reader would lose records.
-    pub fn delete_records_by_client(&self, name: &str, partition: i32, offset: i64) -> Result<i64, Refusal> {
-        let lock = self.topics.lock()?;
-        let topic = self.topics.catalog.known(name)?;
-        let log = topic.online(partition)?;
-        let policy = log.settings().cleanup_policy;
-        if policy.compact && !policy.delete {
-            return Err(DeleteRecordsError::CompactOnly.into());
-        }
-        let high_watermark = log.high_watermark();
-        if offset < HIGH_WATERMARK || offset > high_watermark {
-            return Err(Refusal::out_of_range(offset, high_watermark));
-        }
-        // The high watermark may rise between the check and the deletion.
-        let offset = if offset == HIGH_WATERMARK {
-            high_watermark
-        } else {
-            offset
-        };
-        if self.checker.is_guarded(&topic) {
-            let change = Change::DeleteRecords { partition, offset };
-            allowed(self.change(&lock, &topic, change, false)?)?;
-        } else {
-            let change = TopicChange::DeleteRecords { partition, offset };
-            self.commit_unchecked(&lock, &topic, Transition::unchecked(change, PendingUpdate::Keep))?;
-        }
-        self.pending.wake(name);
-        Ok(log.log_start())
-    }
-}
-
-/// The answer to a Kafka client, which cannot wait for a reader.
-fn allowed(verdict: Verdict) -> Result<(), Refusal> {
-    match verdict.verdict {
-        Outcome::Refused => Err(Refusal::Guarded(Box::new(verdict))),
-        Outcome::Applied | Outcome::Unchanged | Outcome::Clamped => Ok(()),
     }
 }

@@ -282,6 +282,8 @@ fn in_force_after(baseline: &Layers, proposed: &Layers, evaluation: &Evaluation)
     }
 }
 
+/// The owner and the policies of a declaration are always stored. Its settings are stored as far as [`settle`] lets
+/// them, and become the pending change otherwise.
 fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     let mut record = facts.record.clone();
     if declaration.owner.is_some() {
@@ -310,17 +312,7 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     if !is_pending && !is_applied {
         verdict.keep_settings(trim_changed.as_ref().or(access_changed.as_ref()));
     }
-    let pending = match (facts.pending, is_pending) {
-        (None, false) => PendingUpdate::Keep,
-        (Some(_), false) => PendingUpdate::Drop,
-        (Some(before), true) if before.record.target == declaration.target => PendingUpdate::Keep,
-        (_, true) => PendingUpdate::Put(PendingRecord {
-            target: declaration.target,
-            request_id: declaration.request_id.clone(),
-            since_ms: facts.now_ms,
-            awaits_reader: false,
-        }),
-    };
+    let pending = pending_update(is_pending, declaration.target, &declaration.request_id, facts);
     let newest = record.requests.back().map(|answered| answered.id.as_str());
     let is_known = declaration.request_id.is_empty() || newest == Some(&declaration.request_id);
     if is_known && record == *facts.record && matches!(pending, PendingUpdate::Keep) {
@@ -335,13 +327,7 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
         record.last_applied_ms = facts.now_ms;
     }
     let mut events = loss_accepted(&verdict, facts);
-    let kind = match verdict.verdict {
-        Outcome::Applied if is_applied => Some(EventKind::Applied),
-        Outcome::Clamped if is_applied => Some(EventKind::Clamped),
-        Outcome::Refused if matches!(pending, PendingUpdate::Put(_)) => Some(EventKind::Refused),
-        _ => None,
-    };
-    events.extend(kind.map(|kind| (kind, verdict.message.clone())));
+    events.extend(verdict_event(&verdict, is_applied, &pending));
     let changed = [access_changed, trim_changed].into_iter().flatten();
     events.extend(changed.map(|message| (EventKind::TopicChanged, message)));
     let accepted = match verdict.verdict {
@@ -355,6 +341,41 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
         events,
         ..Transition::unchanged(verdict)
     }
+}
+
+/// A change that is declared again stays pending as it is, with its time and its request.
+fn pending_update(
+    is_pending: bool,
+    target: PendingTarget,
+    request_id: &str,
+    facts: &ChangeFacts<'_>,
+) -> PendingUpdate {
+    match (facts.pending, is_pending) {
+        (None, false) => PendingUpdate::Keep,
+        (Some(_), false) => PendingUpdate::Drop,
+        (Some(before), true) if before.record.target == target => PendingUpdate::Keep,
+        (_, true) => PendingUpdate::Put(PendingRecord {
+            target,
+            request_id: request_id.to_owned(),
+            since_ms: facts.now_ms,
+            awaits_reader: false,
+        }),
+    }
+}
+
+/// A declaration has an event when it changes settings, and when it is first blocked.
+fn verdict_event(
+    verdict: &Verdict,
+    is_applied: bool,
+    pending: &PendingUpdate,
+) -> Option<(EventKind, String)> {
+    let kind = match verdict.verdict {
+        Outcome::Applied if is_applied => Some(EventKind::Applied),
+        Outcome::Clamped if is_applied => Some(EventKind::Clamped),
+        Outcome::Refused if matches!(pending, PendingUpdate::Put(_)) => Some(EventKind::Refused),
+        _ => None,
+    };
+    kind.map(|kind| (kind, verdict.message.clone()))
 }
 
 /// Notes what an applied change owes to readers. Nothing is owed where no reader was checked, or losses are
