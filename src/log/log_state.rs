@@ -28,6 +28,11 @@ pub struct OffsetBounds {
 }
 
 impl OffsetBounds {
+    /// Returns the first offset of the oldest open transaction, if it lies below the high watermark.
+    pub fn first_unstable_offset(&self) -> Option<i64> {
+        (self.last_stable_offset < self.high_watermark).then_some(self.last_stable_offset)
+    }
+
     /// The bounds for a reader at `offset` in the gap at the log end. A client knows that it has read everything
     /// only if the end is its own position.
     pub(crate) fn reaching(self, offset: i64) -> Self {

@@ -246,8 +246,7 @@ impl Observer {
             log_start: bounds.log_start,
             high_watermark: bounds.high_watermark,
             log_end: bounds.log_end,
-            last_stable_offset: Some(bounds.last_stable_offset)
-                .filter(|stable| *stable < bounds.high_watermark),
+            last_stable_offset: bounds.first_unstable_offset(),
             size_bytes: profile.total_bytes(),
             segments: i32::try_from(profile.len()).unwrap_or(i32::MAX),
             oldest_segment_ms: profile.get(0).map_or(-1, |segment| segment.largest_timestamp),

@@ -101,9 +101,8 @@ pub(crate) fn with_age(topic: &TopicState, mut on: PositionSurvey, now_ms: i64) 
 
 /// The transaction that is open at the next record of a reader at `position`, if one is.
 pub(crate) fn open_transaction_at(log: &PartitionLog, position: i64) -> Option<OpenTransaction> {
-    let bounds = log.bounds();
-    let stable = bounds.last_stable_offset;
-    if stable >= bounds.high_watermark || position > stable || log.has_unaborted_data(position..stable) {
+    let stable = log.bounds().first_unstable_offset()?;
+    if position > stable || log.has_unaborted_data(position..stable) {
         return None;
     }
     log.with_producers(|states| {

@@ -113,11 +113,7 @@ impl TrimSurvey<'_> {
             let least = least_position(self.readers, partition, &bounds).offset;
             let (finding, stall) = log.with_pass_view(self.now_ms, |view| {
                 // The last stable offset also stays behind a write that awaits its flush.
-                let has_open_transaction = bounds.last_stable_offset < bounds.high_watermark;
-                let stable_to = match has_open_transaction {
-                    true => bounds.last_stable_offset,
-                    false => view.log_end,
-                };
+                let stable_to = bounds.first_unstable_offset().unwrap_or(view.log_end);
                 let stall = least.and_then(|least| rule.stall(view, stable_to, least));
                 (rule.finding(view, partition, stable_to, self.readers), stall)
             });
