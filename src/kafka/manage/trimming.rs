@@ -39,7 +39,7 @@ impl TrimController<'_> {
             let writer = self.cluster.writer.as_ref();
             let is_altered = writer.is_some_and(|writer| writer.sent.lock().has_altered(&topic, start.at));
             let evidence = TrimEvidence {
-                declared: declared.declared(),
+                spec: declared.spec(),
                 state: &now.state,
                 polled_at: start.at,
                 excludes_changes: lock.is_ok(),
@@ -111,7 +111,7 @@ impl Authority for TrimController<'_> {
         let unobstructed = declared.filter(|declared| declared.obstacle.is_none());
         WriteConditions {
             observes: self.cluster.mode.why_unchanged(),
-            trim: unobstructed.map(|trim| trim.declared()),
+            trim: unobstructed.map(|trim| trim.spec()),
             ..WriteConditions::default()
         }
     }

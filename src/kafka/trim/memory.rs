@@ -67,9 +67,9 @@ pub struct PartitionMemory {
 }
 
 impl TrimMemory {
-    pub fn new(declared: &TrimmedTopic) -> Self {
+    pub fn new(trimmed: &TrimmedTopic) -> Self {
         Self {
-            basis: (declared.policy, declared.readers.clone()),
+            basis: (trimmed.policy, trimmed.readers.clone()),
             settings: None,
             partitions: BTreeMap::new(),
             arrivals: Arrivals::default(),
@@ -84,8 +84,8 @@ impl TrimMemory {
     }
 
     /// Whether it was observed under this declaration.
-    pub fn is_about(&self, declared: &TrimmedTopic) -> bool {
-        self.basis.0 == declared.policy && self.basis.1 == declared.readers
+    pub fn is_about(&self, trimmed: &TrimmedTopic) -> bool {
+        self.basis.0 == trimmed.policy && self.basis.1 == trimmed.readers
     }
 
     pub fn known_settings(&self) -> Option<&LifetimeSettings> {
@@ -134,7 +134,7 @@ impl TrimMemory {
     pub fn observe(&mut self, readers: &TrimReaders<'_>, now: TrimTime) {
         // While the headroom is unknown nothing expires.
         let settings = self.known_settings();
-        let headroom_ms = settings.map_or(i64::MAX, |settings| readers.declared.headroom_ms(settings));
+        let headroom_ms = settings.map_or(i64::MAX, |settings| readers.trimmed.headroom_ms(settings));
         let is_complete = readers.incomplete().is_none();
         let logs = readers.logs();
         let ends: Option<Vec<i64>> = logs
@@ -181,10 +181,10 @@ impl TrimMemory {
     }
 
     /// Begins a round, and sets the time of the next.
-    pub fn begin_round(&mut self, declared: &TrimmedTopic, is_obstructed: bool, now: TrimTime) {
+    pub fn begin_round(&mut self, trimmed: &TrimmedTopic, is_obstructed: bool, now: TrimTime) {
         let settings = self.known_settings();
         let interval_ms = settings.map_or(CHECK_INTERVAL_MS, LifetimeSettings::check_interval_ms);
-        let headroom_ms = settings.map_or(0, |settings| declared.headroom_ms(settings));
+        let headroom_ms = settings.map_or(0, |settings| trimmed.headroom_ms(settings));
         let windows = self.partitions.values().map(|partition| &partition.window);
         let wait_ms = windows
             .map(|window| window.wait_ms(now.monotonic_ms, headroom_ms))
@@ -239,8 +239,8 @@ impl TrimMemory {
 
     /// The condition `TrimActive`, apart from failures.
     pub fn state(&self, readers: &TrimReaders<'_>, obstacle: Option<&TrimObstacle>) -> ObservedTrim {
-        let declared = readers.declared;
-        let mut report = trim_state(declared.policy, obstacle, &self.findings(readers));
+        let trimmed = readers.trimmed;
+        let mut report = trim_state(trimmed.policy, obstacle, &self.findings(readers));
         report.sizes_unknown = self.lacks_sizes();
         for (partition, known) in &self.partitions {
             if let Some(stall) = known.examined.and_then(|examined| examined.stall) {
@@ -248,16 +248,16 @@ impl TrimMemory {
             }
         }
         if let Some(settings) = self.known_settings().filter(|_| self.waiting_until_ms.is_some()) {
-            report.waits_for(declared.headroom_ms(settings));
+            report.waits_for(trimmed.headroom_ms(settings));
         }
         report
     }
 
     /// The condition `TrimActive`.
     pub fn report(&self, readers: &TrimReaders<'_>, obstacle: Option<TrimObstacle>) -> ObservedTrim {
-        let declared = readers.declared;
+        let trimmed = readers.trimmed;
         let obstacle = obstacle.or_else(|| match &self.settings {
-            Some(settings) => declared.refused_by(settings.as_ref()),
+            Some(settings) => trimmed.refused_by(settings.as_ref()),
             None => Some(not_begun()),
         });
         let mut report = self.state(readers, obstacle.as_ref());

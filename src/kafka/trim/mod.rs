@@ -151,12 +151,12 @@ impl Trimmer {
     }
 
     /// Notes the positions of a poll that was just made, and decides on the topics that are due. It deletes
-    /// nothing, and forgets every topic that is not `declared`.
+    /// nothing, and forgets every topic that is not in `trimmed`.
     pub async fn prepare(
         &self,
         client: &impl ClusterClient,
         snapshot: &Snapshot,
-        declared: &TrimmedTopics,
+        trimmed: &TrimmedTopics,
         clock: &dyn Clock,
     ) -> TrimRound {
         let state = &*snapshot.state;
@@ -165,14 +165,14 @@ impl Trimmer {
         // The doubt may end during this round, whose time is still the wrong one.
         let is_time_doubted = self.clock.lock().trusted_period().is_none();
         self.topics.update_all(|topic, state| {
-            if !declared.contains_key(topic) {
+            if !trimmed.contains_key(topic) {
                 (state.observed.trim, state.trim_counters) = (None, None);
             }
         });
         let mut polled = Vec::new();
         let mut settings = BTreeMap::new();
-        for (topic, declared) in declared {
-            let readers = TrimReaders::new(state, topic, declared);
+        for (topic, trimmed) in trimmed {
+            let readers = TrimReaders::new(state, topic, trimmed);
             if self.is_due(&readers, now) {
                 settings.insert(
                     Arc::clone(topic),
@@ -192,10 +192,10 @@ impl Trimmer {
                 memory.observe(readers, now);
                 continue;
             };
-            let is_refused = readers.declared.refused_by(settings.as_ref()).is_some();
+            let is_refused = readers.trimmed.refused_by(settings.as_ref()).is_some();
             memory.settings = Some(settings);
             memory.observe(readers, now);
-            memory.begin_round(readers.declared, is_obstructed, now);
+            memory.begin_round(readers.trimmed, is_obstructed, now);
             let of_topic = add_candidates(&mut candidates, &mut memory, readers, now);
             if !is_obstructed && !is_refused {
                 round.0.insert(Arc::clone(readers.topic), of_topic);
@@ -209,9 +209,9 @@ impl Trimmer {
         for readers in &polled {
             if let (Some(round), Some(memory)) = (round.0.get_mut(readers.topic), self.memory(readers.topic))
             {
-                round.limit_to(readers.declared.confirmed.as_ref());
+                round.limit_to(readers.trimmed.confirmed.as_ref());
                 round.is_active = memory.state(readers, None).is_active();
-                round.older_than_ms = readers.declared.policy.older_than_ms;
+                round.older_than_ms = readers.trimmed.policy.older_than_ms;
                 let counted = readers.counted.iter().map(|counted| &counted.reader);
                 round.readers = counted
                     .map(|reader| (reader.kind, reader.name.to_string()))
@@ -260,8 +260,8 @@ impl Trimmer {
                 healthy_at_ms: now.wall_ms,
             });
             let known = &mut state.follow_id(metadata.id).trim;
-            known.take_if(|known| !known.is_about(readers.declared));
-            let known = known.get_or_insert_with(|| TrimMemory::new(readers.declared).into());
+            known.take_if(|known| !known.is_about(readers.trimmed));
+            let known = known.get_or_insert_with(|| TrimMemory::new(readers.trimmed).into());
             known.is_due(is_obstructed, now)
         })
     }
@@ -276,9 +276,9 @@ impl Trimmer {
                 .doubted_until_ms()
                 .map(|_| TrimObstacle::new(Reason::ClockInDoubt, cause))
         };
-        let declared = readers.declared.obstacle.clone();
-        declared
-            .or_else(|| readers.mistaken())
+        let of_manager = readers.trimmed.obstacle.clone();
+        of_manager
+            .or_else(|| readers.identity_obstacle())
             .or_else(clock)
             .or_else(|| readers.incomplete())
     }
@@ -416,13 +416,13 @@ impl Trimmer {
     }
 
     /// The condition `TrimActive` with its figures, by the positions of `state` and by the last round.
-    pub fn report(&self, state: &ClusterState, topic: &Arc<str>, declared: &TrimmedTopic) -> ObservedTrim {
-        let readers = TrimReaders::new(state, topic, declared);
+    pub fn report(&self, state: &ClusterState, topic: &Arc<str>, trimmed: &TrimmedTopic) -> ObservedTrim {
+        let readers = TrimReaders::new(state, topic, trimmed);
         let obstacle = self.obstacle(&readers);
         let memory = self.memory_in(state, topic);
-        match memory.filter(|memory| memory.is_about(declared)) {
+        match memory.filter(|memory| memory.is_about(trimmed)) {
             Some(memory) => memory.report(&readers, obstacle),
-            None => trim_state(declared.policy, Some(&obstacle.unwrap_or_else(not_begun)), &[]),
+            None => trim_state(trimmed.policy, Some(&obstacle.unwrap_or_else(not_begun)), &[]),
         }
     }
 
@@ -444,8 +444,8 @@ fn add_candidates(
     let Some(settings) = memory.known_settings() else {
         return round;
     };
-    let limits = readers.declared.limits(settings, now.wall_ms);
-    let headroom_ms = readers.declared.headroom_ms(settings);
+    let limits = readers.trimmed.limits(settings, now.wall_ms);
+    let headroom_ms = readers.trimmed.headroom_ms(settings);
     for (partition, log) in readers.logs() {
         let log = match log {
             Ok(log) if log.log_start < log.high_watermark => log,

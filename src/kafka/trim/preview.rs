@@ -73,32 +73,32 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             stored: Some(&managed.remembered),
             ..PolledTopic::at(topic, self.state, &desired.readers, self.now_ms)
         });
-        let mut declared = TrimmedTopic::new(policy, desired.readers.clone());
+        let mut trimmed = TrimmedTopic::new(policy, desired.readers.clone());
         if spec.trims_once {
             let margin_ms = desired
                 .readers
                 .headroom_ms
                 .or(known.map(|known| known.headroom_ms));
-            declared.arrived = memory.arrived(
+            trimmed.arrived = memory.arrived(
                 &desired.readers,
                 self.now_ms.saturating_add(margin_ms.unwrap_or(0)),
             );
         }
         if let Some(error) = self.lacking(ChangeRequest::DeleteRecords).await {
-            declared.obstacle = Some(TrimObstacle::new(Reason::Unsupported, error.to_string()));
+            trimmed.obstacle = Some(TrimObstacle::new(Reason::Unsupported, error.to_string()));
         }
-        let trim = match declared.refused_by(settings.as_ref()) {
+        let trim = match trimmed.refused_by(settings.as_ref()) {
             Some(refusal) if refusal.reason == Reason::Invalid && !is_blocked => {
                 verdict.refuse(Reason::Invalid, format!("{topic}: {}", refusal.cause));
                 return Ok(());
             }
             Some(refusal) => trim_state(policy, Some(&refusal), &[]),
-            None => Box::pin(self.first_trim(topic, &declared, settings.ok())).await,
+            None => Box::pin(self.first_trim(topic, &trimmed, settings.ok())).await,
         };
         let mut freed_bytes = None;
         if exists && managed.trim != desired.trim {
             let below = trim.partitions.iter().map(|one| (one.partition, one.start_after));
-            let mut facts = declared.facts(self.state, topic, &below.collect());
+            let mut facts = trimmed.facts(self.state, topic, &below.collect());
             facts.logs.retention_ms = retention_ms;
             freed_bytes = Box::pin(self.freed_by_trim(topic, &trim, &mut facts)).await;
             // The plan's own trim says what is in doubt.
@@ -119,17 +119,17 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
     async fn first_trim(
         &self,
         topic: &Arc<str>,
-        declared: &TrimmedTopic,
+        trimmed: &TrimmedTopic,
         settings: Option<LifetimeSettings>,
     ) -> ObservedTrim {
         let (Some(_), Some(settings)) = (self.state.metadata(topic), settings) else {
-            return trim_state(declared.policy, None, &[]);
+            return trim_state(trimmed.policy, None, &[]);
         };
         // The poll has the readers that were declared before this change, if any.
-        let wanted = [(Arc::clone(topic), declared.readers.declared.clone())].into();
+        let wanted = [(Arc::clone(topic), trimmed.readers.declared.clone())].into();
         let located = declared_readers(self.client, self.state, &wanted, self.now_ms).await;
-        let readers = TrimReaders::with_declared(self.state, topic, declared, located.get(topic));
-        let limits = declared.limits(&settings, self.now_ms);
+        let readers = TrimReaders::with_located(self.state, topic, trimmed, located.get(topic));
+        let limits = trimmed.limits(&settings, self.now_ms);
         let (mut candidates, mut failure) = (BTreeMap::new(), None);
         for (partition, log) in readers.logs() {
             match log {
@@ -146,7 +146,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 Err(error) => failure = Some((partition, error)),
             }
         }
-        let mut memory = TrimMemory::new(declared);
+        let mut memory = TrimMemory::new(trimmed);
         memory.settings = Some(Ok(settings));
         for (key, examined) in examine(self.client, self.state, &candidates).await {
             match examined {
@@ -157,7 +157,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         memory.failure = failure;
         // One failure is reported here: no second round follows.
         memory.failed_rounds = u32::MAX;
-        let obstacle = declared.obstacle.clone().or_else(|| readers.mistaken());
+        let obstacle = trimmed.obstacle.clone().or_else(|| readers.identity_obstacle());
         let obstacle = obstacle.or_else(|| readers.incomplete());
         let is_ruled_out = obstacle
             .as_ref()

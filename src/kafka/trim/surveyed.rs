@@ -8,7 +8,7 @@ use crate::observe::state::ClusterState;
 
 impl Trimmer {
     /// Completes a survey of `state`.
-    pub fn complete(&self, survey: &mut Survey, state: &ClusterState, declared: &TrimmedTopics) {
+    pub fn complete(&self, survey: &mut Survey, state: &ClusterState, trimmed: &TrimmedTopics) {
         let of_topic = |name: &str| self.memory_in(state, name);
         // Trim deletes only what was read, however long ago the survey before this one was.
         survey.losses.retain(|loss| {
@@ -17,12 +17,12 @@ impl Trimmer {
             loss.certain || trimmed.is_none_or(|to| to < loss.offsets.end)
         });
         for topic in &mut survey.topics {
-            let Some((name, declared)) = declared.get_key_value(topic.name.as_str()) else {
+            let Some((name, trimmed)) = trimmed.get_key_value(topic.name.as_str()) else {
                 continue;
             };
-            topic.trim_older_than_ms = Some(declared.policy.older_than_ms);
+            topic.trim_older_than_ms = Some(trimmed.policy.older_than_ms);
             if let Some(memory) = of_topic(name).filter(|memory| !memory.lacks_sizes()) {
-                add_kept_bytes(topic, &TrimReaders::new(state, name, declared), &memory);
+                add_kept_bytes(topic, &TrimReaders::new(state, name, trimmed), &memory);
             }
         }
     }

@@ -16,9 +16,9 @@ use super::examine::ExaminedPartition;
 use crate::ages::LifetimeSettings;
 use crate::client::{ClusterError, TopicPartition};
 use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
-use crate::write::permit::DeclaredTrim;
+use crate::write::permit::TrimSpec;
 
-/// What a resource declares, and what its manager knows.
+/// The spec of a topic with `trim`, and what its manager knows of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrimmedTopic {
     pub policy: TrimPolicy,
@@ -50,9 +50,9 @@ impl TrimmedTopic {
         }
     }
 
-    /// The part of it that its resource declares.
-    pub(crate) fn declared(&self) -> DeclaredTrim {
-        DeclaredTrim {
+    /// Returns the part that comes from the resource.
+    pub(crate) fn spec(&self) -> TrimSpec {
+        TrimSpec {
             policy: self.policy,
             readers: self.readers.clone(),
             recorded_id: self.recorded_id.clone(),
@@ -180,29 +180,29 @@ impl TrimmedTopic {
 pub(crate) struct TrimReaders<'a> {
     pub topic: &'a Arc<str>,
     pub state: &'a ClusterState,
-    pub declared: &'a TrimmedTopic,
+    pub trimmed: &'a TrimmedTopic,
     pub counted: Vec<CountedReader>,
     /// Why the declared readers are not among them.
     not_located: Option<&'a ClusterError>,
 }
 
 impl<'a> TrimReaders<'a> {
-    pub fn new(state: &'a ClusterState, topic: &'a Arc<str>, declared: &'a TrimmedTopic) -> Self {
-        Self::with_declared(state, topic, declared, state.declared.get(topic))
+    pub fn new(state: &'a ClusterState, topic: &'a Arc<str>, trimmed: &'a TrimmedTopic) -> Self {
+        Self::with_located(state, topic, trimmed, state.declared.get(topic))
     }
 
-    /// With declared readers that were `located` apart from the poll.
-    pub fn with_declared(
+    /// Takes the positions of the declared readers from `located` instead of the poll.
+    pub fn with_located(
         state: &'a ClusterState,
         topic: &'a Arc<str>,
-        declared: &'a TrimmedTopic,
+        trimmed: &'a TrimmedTopic,
         located: Option<&'a Result<Vec<Reader>, ClusterError>>,
     ) -> Self {
         Self {
             topic,
             state,
-            declared,
-            counted: counted_readers(declared.all_readers(state, topic, located), &declared.readers),
+            trimmed,
+            counted: counted_readers(trimmed.all_readers(state, topic, located), &trimmed.readers),
             not_located: located.and_then(|located| located.as_ref().err()),
         }
     }
@@ -233,7 +233,7 @@ impl<'a> TrimReaders<'a> {
     }
 
     /// Why the topic may be another one than the resource means.
-    pub fn mistaken(&self) -> Option<TrimObstacle> {
+    pub fn identity_obstacle(&self) -> Option<TrimObstacle> {
         let (reason, cause) = match self.state.topics.get(self.topic) {
             None => (
                 Reason::Progressing,
@@ -249,7 +249,7 @@ impl<'a> TrimReaders<'a> {
             }
             Some(Ok(metadata)) => {
                 let id = format_id(metadata.id);
-                let other_id = self.declared.recorded_id.as_ref().filter(|known| **known != id)?;
+                let other_id = self.trimmed.recorded_id.as_ref().filter(|known| **known != id)?;
                 let recorded = text::name(other_id);
                 let cause = format!("the topic has the id {id}, and its resource has recorded {recorded}");
                 (Reason::IdentityMismatch, cause)
@@ -264,7 +264,7 @@ impl<'a> TrimReaders<'a> {
         if let Some(why) = self.state.groups.incomplete.first() {
             return incomplete(format!("readers may be missing: {why}"));
         }
-        if let Some(mirror) = self.state.mirrors.unread(&self.declared.readers).next() {
+        if let Some(mirror) = self.state.mirrors.unread(&self.trimmed.readers).next() {
             return incomplete(mirror.to_string());
         }
         let is_located = |name: &str| {
@@ -272,7 +272,7 @@ impl<'a> TrimReaders<'a> {
             readers.any(|reader| reader.kind == ReaderKind::Declared && *reader.name == *name)
         };
         let missing = self
-            .declared
+            .trimmed
             .readers
             .declared
             .iter()

@@ -40,7 +40,7 @@ pub enum Write {
     AddPartitions(i32),
     Alter(AlterKind, Vec<ConfigEdit>),
     /// By partition, the offset below which records go; and the declaration that was followed.
-    Trim(BTreeMap<i32, i64>, Box<DeclaredTrim>),
+    Trim(BTreeMap<i32, i64>, Box<TrimSpec>),
     DeleteTopic,
 }
 
@@ -76,14 +76,14 @@ pub struct WriteConditions {
     /// Who else manages it.
     pub competitor: Option<CompetingWriter>,
     /// The trim that is validly declared, if nothing stands in its way.
-    pub trim: Option<DeclaredTrim>,
+    pub trim: Option<TrimSpec>,
     /// Why the check of a lowering no longer holds.
     pub against_lowering: Option<NotApplied>,
 }
 
 /// What a resource says about the trim of its topic. A round is not sent once any of it has changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DeclaredTrim {
+pub struct TrimSpec {
     pub policy: TrimPolicy,
     pub readers: ReadersPolicy,
     /// The id that the resource has recorded for its topic.
@@ -95,7 +95,7 @@ pub struct DeclaredTrim {
 /// What a round of trim rests on, beside its decision.
 #[derive(Debug)]
 pub struct TrimEvidence<'a> {
-    pub declared: DeclaredTrim,
+    pub spec: TrimSpec,
     pub state: &'a ClusterState,
     pub polled_at: Instant,
     /// Whether the lock of the topic is held. The proof of a lowering may rest on a record that trim deletes.
@@ -300,7 +300,7 @@ impl Permit {
             .metadata(&decision.facts().topic)
             .filter(|seen| !seen.id.is_nil());
         let seen = seen.ok_or_else(|| refusal(Reason::Unsupported, "the id of the topic is unknown"))?;
-        let write = Write::Trim(below.clone(), Box::new(evidence.declared.clone()));
+        let write = Write::Trim(below.clone(), Box::new(evidence.spec.clone()));
         let grounds = "the records are older than olderThan, and every counted reader has read them";
         Self::decided(decision, seen, (write, grounds), evidence.polled_at).ok_or_else(blocked)
     }

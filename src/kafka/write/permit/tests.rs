@@ -114,9 +114,9 @@ fn no_lowering_passes_for_a_raise_or_a_restoration() {
 
 #[test]
 fn what_is_so_at_the_last_moment_stops_the_writes_of_the_table() {
-    let declared = TrimmedTopic::new(TrimPolicy { older_than_ms: 1 }, ReadersPolicy::default()).declared();
+    let spec = TrimmedTopic::new(TrimPolicy { older_than_ms: 1 }, ReadersPolicy::default()).spec();
     let calm = WriteConditions {
-        trim: Some(declared.clone()),
+        trim: Some(spec.clone()),
         ..WriteConditions::default()
     };
     let calm_but = |edit: fn(&mut WriteConditions)| {
@@ -140,7 +140,7 @@ fn what_is_so_at_the_last_moment_stops_the_writes_of_the_table() {
         (Write::AddPartitions(2), "-+--++"),
         (Write::DeleteTopic, "---+++"),
         (alter(AlterKind::Lower), "----++"),
-        (Write::Trim(BTreeMap::new(), declared.into()), "-----+"),
+        (Write::Trim(BTreeMap::new(), spec.into()), "-----+"),
     ] {
         let permit = Permit::new(&"orders".into(), write, "", Instant::now());
         let mark = |conditions| permit.admit(conditions).map_or('-', |()| '+');
