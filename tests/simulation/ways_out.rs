@@ -111,6 +111,15 @@ fn retention_reaches_a_gone_group_with_advice_and_an_ended_throwaway_group_in_si
         skip(simulation, 21 * DAY_MS + 23 * HOUR_MS / 2).await;
         let warning = simulation.events(EventKind::HeadroomLow).pop().unwrap();
         assert!(warning.contains("it is gone, so bring it back"), "{warning}");
+        let page = simulation.metrics();
+        let headrooms = String::from_iter(
+            page.lines()
+                .filter(|line| line.starts_with("tidemark_reader_headroom_seconds")),
+        );
+        assert!(
+            headrooms.contains("slow") && !headrooms.contains("console-consumer-7"),
+            "{page}"
+        );
         skip(simulation, DAY_MS).await;
         simulation.world().purge(0, 3);
         settle(simulation).await;

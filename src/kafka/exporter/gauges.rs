@@ -31,7 +31,7 @@ const READER_GAUGES: [(&str, &str, ReaderFigure); 6] = [
         |_, one| one.is_age_bound.then_some(1.0),
     ),
     (
-        "tidemark_reader_headroom_seconds",
+        HEADROOM_SECONDS,
         "How long a reader may stop before retention.ms, or retention.bytes at the present rate, deletes its next record",
         |topic, one| match one.headroom_ms {
             _ if one.is_assumed() => None,
@@ -119,6 +119,9 @@ impl Default for SurveyGauges {
     }
 }
 
+/// An alert rests on this gauge, so a throw-away group that has ended does not have it.
+const HEADROOM_SECONDS: &str = "tidemark_reader_headroom_seconds";
+
 impl SurveyGauges {
     /// Adds the series of one cluster, those closest to a loss first: there may be more than fit.
     pub fn add(&mut self, cluster: &str, survey: &Survey) {
@@ -145,8 +148,9 @@ impl SurveyGauges {
                 ("kind", reader.kind.label().to_owned()),
             ]);
             let labels = Arc::new(labels);
-            for (series, (.., figure)) in self.readers.iter_mut().zip(READER_GAUGES) {
-                if let Some(value) = figure(topic, position) {
+            for (series, (name, _, figure)) in self.readers.iter_mut().zip(READER_GAUGES) {
+                let is_shown = name != HEADROOM_SECONDS || reader.is_reported();
+                if let Some(value) = figure(topic, position).filter(|_| is_shown) {
                     series.push_shared(Arc::clone(&labels), value);
                 }
             }
