@@ -159,7 +159,10 @@ impl<C: ClusterClient> Sender<'_, C> {
             Ok(found) => found,
             Err(error) => return vec![Err(error); permits.len()],
         };
-        let replaced = ReplacedValues::read(self.client, &cluster, &permits).await;
+        let replaced = match ReplacedValues::read(self.client, &cluster, &permits).await {
+            Ok(replaced) => replaced,
+            Err(error) => return vec![Err(error.into()); permits.len()],
+        };
         let mut edits = BTreeMap::new();
         let admit = |permit: &Permit| {
             find_seen(permit, &present)?;

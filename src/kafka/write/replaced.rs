@@ -6,17 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::stream::{FuturesUnordered, StreamExt};
 use tidemark_core::keys::effects::{is_deciding, keeps_as_long};
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource, ConfigSource};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 
 use super::permit::{AlterKind, Permit, Write};
-use crate::client::{ClusterClient, ClusterDescription, Setting};
+use crate::client::{ClusterClient, ClusterDescription, ClusterError, Setting};
 
 /// How long a broker may take to report the values. A raise or a rollback is most needed when brokers are in trouble,
-/// so it goes on without the word of a slower one.
+/// so it goes on without the word of a slower one, once any broker has responded.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the values count, from when they began to be read.
 const VALUES_LAST: Duration = Duration::from_secs(15);
@@ -32,7 +32,14 @@ pub(super) struct ReplacedValues {
 
 impl ReplacedValues {
     /// Asks every broker, with one request each.
-    pub async fn read(client: &impl ClusterClient, cluster: &ClusterDescription, permits: &[Permit]) -> Self {
+    ///
+    /// # Errors
+    /// When none responds. The values that a rollback expects can be of any age, so they are no substitute.
+    pub async fn read(
+        client: &impl ClusterClient,
+        cluster: &ClusterDescription,
+        permits: &[Permit],
+    ) -> Result<Self, ClusterError> {
         let (mut topics, mut keys) = (BTreeSet::new(), BTreeSet::new());
         for permit in permits.iter().filter(|permit| permit.replaces().is_some()) {
             for edit in permit.edits().iter().filter(|edit| is_deciding(&edit.name)) {
@@ -42,29 +49,35 @@ impl ReplacedValues {
         }
         let mut values = Self::default();
         if topics.is_empty() || Defence::LastRead.is_removed() {
-            return values;
+            return Ok(values);
         }
-        values.deadline = Some(Instant::now() + VALUES_LAST);
+        let began = Instant::now();
+        values.deadline = Some(began + VALUES_LAST);
         let keys = Vec::from_iter(keys);
         let resources = Vec::from_iter(
             topics
                 .iter()
                 .map(|topic| ConfigResource::Topic(topic.to_string())),
         );
-        let mut requests = Vec::new();
+        let mut requests = FuturesUnordered::new();
         for broker in &cluster.brokers {
-            requests.push(timeout(
-                READ_TIMEOUT,
-                client.settings(broker.id, &resources, &keys),
-            ));
+            requests.push(client.settings(broker.id, &resources, &keys));
         }
-        for response in join_all(requests).await.into_iter().flatten().flatten() {
+        let mut timeout = VALUES_LAST;
+        while let Ok(Some(response)) = timeout_at(began + timeout, requests.next()).await {
+            let Ok(response) = response else { continue };
+            timeout = READ_TIMEOUT;
             for (topic, settings) in topics.iter().zip(response) {
                 let known = values.settings.entry(Arc::clone(topic)).or_default();
                 known.extend(settings.into_iter().flatten());
             }
         }
-        values
+        match values.settings.is_empty() {
+            true => Err(ClusterError::NotSent(
+                "no broker has reported the settings that it would replace",
+            )),
+            false => Ok(values),
+        }
     }
 
     /// The edits to send for a permit; `None` if another client has changed a value so that it must be decided again.
