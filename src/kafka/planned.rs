@@ -243,6 +243,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         policy.history.awaits_reader |= known.managed.record().awaits_reader(&desired.config);
         let table = TableEdit {
             topic,
+            before: &before,
             edits: &edits,
             was_compacted: known.managed.remembered.was_compacted,
             trims: desired.trim.is_some(),

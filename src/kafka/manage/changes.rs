@@ -31,7 +31,7 @@ use crate::event_facts::{EventFacts, TopicEvent};
 use crate::topic::change::Wanted;
 use crate::topic::record::TopicRecord;
 use crate::topic::state::TopicState;
-use crate::trim::compacted::TableEdit;
+use crate::trim::compacted::{TableEdit, is_empty};
 use crate::write::Sender;
 use crate::write::permit::Permit;
 use crate::{CheckedChange, ClusterState, PlanError, check, lost_since};
@@ -217,7 +217,8 @@ impl Manager {
             decision.add_accepted_loss_to(&mut verdict);
         }
         if let (Some(table), Outcome::Applied | Outcome::Unchanged) = (table, verdict.verdict) {
-            managed.remembered.was_compacted = table == TableChange::Uncompacted;
+            managed.remembered.was_compacted = table == TableChange::Uncompacted
+                && !(verdict.verdict == Outcome::Applied && Box::pin(self.is_empty_now(topic)).await);
         }
         Box::pin(self.trim_controller().remember_blockers(topic, managed, &verdict)).await;
         let blocked = managed.change.pending().map(|pending| pending.verdict.clone());
@@ -262,6 +263,7 @@ impl Manager {
     ) -> Result<TableChange, StorageError> {
         let edit = TableEdit {
             topic,
+            before: &intent.before,
             edits: &edits(&intent.before, &intent.after),
             was_compacted: managed.remembered.was_compacted,
             trims: managed.trim.is_some(),
@@ -276,6 +278,12 @@ impl Manager {
             return Err(PlanError::Topic(topic.to_string(), error.clone()).into());
         }
         Ok(edit.effect(self.cluster.client(), &state).await?)
+    }
+
+    /// Only a poll after the end of compaction can show that no record was written under it.
+    async fn is_empty_now(&self, topic: &Arc<str>) -> bool {
+        let state = self.cluster.observer.fresh_state_with(topic).await;
+        state.is_ok_and(|state| is_empty(&state, topic))
     }
 
     async fn act(

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tidemark_core::retention::TableChange;
+use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::ConfigEdit;
 
 use crate::PlanError;
@@ -10,12 +11,13 @@ use crate::check::deciding::DecidingSettings;
 use crate::client::ClusterClient;
 use crate::observe::settings::ClusterSettings;
 use crate::observe::state::ClusterState;
-use crate::planned::partition_count;
 
 /// A change of a topic that may be a table.
 #[derive(Debug, Clone, Copy)]
 pub struct TableEdit<'a> {
     pub topic: &'a Arc<str>,
+    /// The overrides that the edits apply to. A broker that lags reports former ones.
+    pub before: &'a Overrides,
     pub edits: &'a [ConfigEdit],
     /// Whether it was compacted and has had no limit since.
     pub was_compacted: bool,
@@ -29,8 +31,8 @@ impl TableEdit<'_> {
         self.was_compacted || self.edits.iter().any(|edit| edit.name == "cleanup.policy")
     }
 
-    /// What it does to a topic that may have records. The first limit of one that is still compacted is left to the
-    /// check of the lowering.
+    /// Returns what the edit does to the topic. The first limit of one that is still compacted is left to the check of
+    /// the lowering. An empty topic may get any limit, but it is `Uncompacted` too: records can come before the write.
     ///
     /// # Errors
     /// When no broker returns its settings.
@@ -39,22 +41,22 @@ impl TableEdit<'_> {
         client: &impl ClusterClient,
         state: &ClusterState,
     ) -> Result<TableChange, PlanError> {
-        let logs = state.logs_of(self.topic);
-        let empty = logs.iter().filter(|(_, log)| log.log_start >= log.high_watermark);
-        if !self.may_matter() || empty.count() == partition_count(state, self.topic) {
+        let has_records = !is_empty(state, self.topic);
+        let (was_compacted, trims) = (self.was_compacted && has_records, self.trims && has_records);
+        if !self.may_matter() {
             return Ok(TableChange::None);
         }
         let settings = ClusterSettings::read_one(client, state, self.topic).await;
         let settings = settings.map_err(|error| PlanError::Topic(self.topic.to_string(), error))?;
         let mut found = TableChange::None;
-        for broker in &settings.brokers {
+        for broker in &settings.with_overrides(&Arc::new(self.before.clone())).brokers {
             let before = DecidingSettings::parse(&broker.values())?;
             let after = DecidingSettings::parse(&broker.edited(self.edits).values())?.replacing(&before);
             let (before, after) = (before.key_retention(), after.key_retention());
             if TableChange::between(before, false, after, false) == TableChange::FirstLimit {
                 continue;
             }
-            match TableChange::between(before, self.was_compacted, after, self.trims) {
+            match TableChange::between(before, was_compacted, after, trims) {
                 TableChange::FirstLimit => return Ok(TableChange::FirstLimit),
                 TableChange::Uncompacted => found = TableChange::Uncompacted,
                 TableChange::None => {}
@@ -62,4 +64,13 @@ impl TableEdit<'_> {
         }
         Ok(found)
     }
+}
+
+/// Returns whether `state` shows every partition of the topic, and no record in any.
+pub fn is_empty(state: &ClusterState, topic: &Arc<str>) -> bool {
+    let logs = state.logs_of(topic);
+    let empty = logs.iter().filter(|(_, log)| log.log_start >= log.high_watermark);
+    state
+        .metadata(topic)
+        .is_some_and(|found| empty.count() == found.partitions.len())
 }
