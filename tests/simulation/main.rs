@@ -28,6 +28,7 @@ mod lagging;
 mod moved;
 mod once;
 mod outages;
+mod outdated_reads;
 mod outside;
 mod power_loss;
 mod purges;
