@@ -337,7 +337,16 @@ fn written(watch: &rustix::fd::OwnedFd) -> Vec<String> {
 
 #[test]
 fn nothing_is_opened_for_writing() {
-    let bench = orders();
+    // A child of another test can inherit the files that this process wrote, and close them during the watch.
+    let (bench, copy) = (orders(), tempfile::tempdir().unwrap());
+    let mut cp = std::process::Command::new("cp");
+    assert!(
+        cp.arg("-aT")
+            .args([bench.path(), copy.path()])
+            .status()
+            .unwrap()
+            .success()
+    );
     let watch = inotify::init(CreateFlags::NONBLOCK | CreateFlags::CLOEXEC).unwrap();
     let changes = WatchFlags::CLOSE_WRITE
         | WatchFlags::MODIFY
@@ -346,7 +355,7 @@ fn nothing_is_opened_for_writing() {
         | WatchFlags::DELETE
         | WatchFlags::MOVED_FROM
         | WatchFlags::MOVED_TO;
-    for directory in [bench.path().to_owned(), bench.file("orders-3")] {
+    for directory in [copy.path().to_owned(), copy.path().join("orders-3")] {
         inotify::add_watch(&watch, directory, changes).unwrap();
     }
     let all = [
@@ -358,10 +367,10 @@ fn nothing_is_opened_for_writing() {
         "-o",
         "json",
     ];
-    printed(&inspect(bench.path(), &[&["."], &all[..]].concat()));
+    printed(&inspect(copy.path(), &[&["."], &all[..]].concat()));
     assert_eq!(written(&watch), Vec::<String>::new());
     // The watch would have seen it.
-    let log = bench.file("orders-3/00000000000000000000.log");
+    let log = copy.path().join("orders-3/00000000000000000000.log");
     drop(std::fs::File::options().append(true).open(log).unwrap());
     assert_eq!(written(&watch).len(), 1);
 }
