@@ -829,7 +829,7 @@ spec:
                         description: The times that are known of one group.
                         properties:
                           committedAfterMs:
-                            description: A time before its newest commit, in ms since 1970. Offsets that go soon after it were deleted.
+                            description: A time before its newest commit, in ms since 1970. Only release 0.6.0 writes it.
                             format: int64
                             nullable: true
                             type: integer
@@ -841,6 +841,11 @@ spec:
                           name:
                             description: The id of the group.
                             type: string
+                          renewedAfterMs:
+                            description: The same of a commit that has renewed its offsets. Offsets that go soon after it were deleted.
+                            format: int64
+                            nullable: true
+                            type: integer
                         required:
                         - name
                         type: object
@@ -1032,7 +1037,7 @@ spec:
                       description: Whether the topic was compacted and has had no limit since.
                       type: boolean
                   type: object
-                description: By topic, the positions of stopped and expired groups, which its next Topic takes over.
+                description: By topic, the positions of stopped and expired groups, which its next Topic or KafkaTopic takes over.
                 type: object
                 x-kubernetes-map-type: atomic
             type: object

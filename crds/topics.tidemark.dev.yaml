@@ -1970,7 +1970,7 @@ spec:
                       description: The times that are known of one group.
                       properties:
                         committedAfterMs:
-                          description: A time before its newest commit, in ms since 1970. Offsets that go soon after it were deleted.
+                          description: A time before its newest commit, in ms since 1970. Only release 0.6.0 writes it.
                           format: int64
                           nullable: true
                           type: integer
@@ -1982,6 +1982,11 @@ spec:
                         name:
                           description: The id of the group.
                           type: string
+                        renewedAfterMs:
+                          description: The same of a commit that has renewed its offsets. Offsets that go soon after it were deleted.
+                          format: int64
+                          nullable: true
+                          type: integer
                       required:
                       - name
                       type: object

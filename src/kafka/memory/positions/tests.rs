@@ -99,11 +99,11 @@ fn only_a_commit_that_is_too_young_to_expire_was_deleted() {
 }
 
 #[test]
-fn a_group_that_had_read_everything_goes_unnoticed() {
+fn a_group_that_had_read_everything_counts_without_an_event() {
     let mut known = LastPositions::default();
     poll(&mut known, 0, Some(10), 0..10);
     assert_eq!(poll(&mut known, 8, None, 0..10), PositionNews::default());
-    assert_eq!(correction(&known), None);
+    assert_eq!(correction(&known), Some(PositionState::Gone(10)));
 }
 
 #[test]
@@ -482,7 +482,7 @@ fn a_group_that_trim_waits_for_also_keeps_what_comes_later_on_other_partitions()
 }
 
 #[test]
-fn a_partition_that_was_read_to_its_end_is_forgotten_with_its_group() {
+fn a_partition_that_was_read_to_its_end_is_forgotten_with_its_next_record() {
     let groups = [Reader::group(
         "billing",
         [PositionState::At(10), PositionState::At(4)],
@@ -491,6 +491,11 @@ fn a_partition_that_was_read_to_its_end_is_forgotten_with_its_group() {
     poll_wide(&mut known, &groups, 2, 0..10);
     poll_wide(&mut known, &[], 2, 0..10);
     poll_wide(&mut known, &[], 2, 10..10);
+    assert_eq!(
+        corrections(&known),
+        [(("billing", 0), PositionState::Gone(10))].into()
+    );
+    poll_wide(&mut known, &[], 2, 11..11);
     assert_eq!(stored(&known), Remembered::default());
 }
 
@@ -505,6 +510,19 @@ fn a_stored_commit_time_shows_a_deletion_only_of_a_group_that_this_process_has_s
         poll(&mut known, 2, None, 0..10);
         assert_eq!(held_at(&known), held);
     }
+}
+
+#[test]
+fn a_commit_time_of_release_0_6_0_shows_no_deletion_because_it_may_be_that_of_a_reset() {
+    let (mut before, mut known) = (LastPositions::default(), LastPositions::default());
+    poll(&mut before, 0, Some(2), 0..10);
+    poll(&mut before, 1, Some(3), 0..10);
+    let mut stored = stored(&before);
+    stored.group_times[0].committed_after_ms = stored.group_times[0].renewed_after_ms.take();
+    known.recall(&stored, &ReadersPolicy::default());
+    poll(&mut known, 1, Some(3), 0..10);
+    poll(&mut known, 2, None, 0..10);
+    assert_eq!(held_at(&known), Some(3));
 }
 
 #[test]
