@@ -124,6 +124,12 @@ impl<B: BackEnd> Play<'_, B> {
         self.back_end.wait_days(days, self.history.kind.name()).await;
     }
 
+    /// The healthy group commits half way.
+    async fn wait_for_expiry(&mut self) {
+        self.wait_days(4).await;
+        self.wait_days(4).await;
+    }
+
     async fn end(&mut self) {
         let (name, end) = (self.history.kind.name(), self.history.end);
         if end != End::Runs {
@@ -142,9 +148,13 @@ impl<B: BackEnd> Play<'_, B> {
                 self.wait_days(2).await;
                 self.wait_days(6).await;
             }
-            End::Expires | End::IsIgnoredForAWhile => {
-                self.wait_days(4).await;
-                self.wait_days(4).await;
+            End::Expires | End::IsIgnoredForAWhile => self.wait_for_expiry().await,
+            End::ExpiresTwice => {
+                self.wait_for_expiry().await;
+                self.back_end.join(name, self.history.kind.membership()).await;
+                self.back_end.glance().await;
+                self.back_end.leave(name).await;
+                self.wait_for_expiry().await;
             }
         }
         self.back_end.glance().await;

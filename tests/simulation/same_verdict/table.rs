@@ -19,8 +19,10 @@ pub enum End {
     Expires,
     /// Its offsets are reset for a replay on the fifth day after it has stopped.
     IsResetAndExpires,
+    /// It expires, joins without a commit, and expires again.
+    ExpiresTwice,
     IsDeleted,
-    /// It is deleted on that day.
+    /// It is deleted five days after it has stopped.
     IsDeletedLate,
     /// It expires and is ignored, and its entry is removed again.
     IsIgnoredForAWhile,
@@ -62,6 +64,7 @@ const EVERY_END: &[End] = {
         Stops,
         Expires,
         IsResetAndExpires,
+        ExpiresTwice,
         IsDeleted,
         IsDeletedLate,
         IsIgnoredForAWhile,
@@ -146,7 +149,7 @@ impl History {
         match (self.kind, self.end) {
             (Kind::Required, _)
             | (_, End::Runs)
-            | (Kind::Group(_), End::Stops | End::Expires | End::IsResetAndExpires)
+            | (Kind::Group(_), End::Stops | End::Expires | End::ExpiresTwice | End::IsResetAndExpires)
             | (Kind::Throwaway | Kind::WithoutCommits, End::Stops) => true,
             (Kind::WithoutGroup, End::Stops) => self.unread == Unread::Blocking,
             _ => false,

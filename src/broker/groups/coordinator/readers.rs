@@ -261,26 +261,36 @@ impl Coordinator {
         };
         let not_begun = (0..image.partitions)
             .filter(|partition| reader.position(image.id, *partition).state == PositionState::Assigned);
-        let retired = not_begun.filter_map(|partition| {
-            let last = CommittedOffset {
-                offset: log_start(topic, partition)?,
-                leader_epoch: -1,
-                metadata: Arc::default(),
-                beyond_end: false,
-                ..commit.clone()
-            };
-            let key = PositionKey {
-                group: Arc::clone(group),
-                topic: Arc::clone(topic),
-                partition,
-            };
-            Some(CoordinatorRecord::retire(
-                key,
-                &last,
-                now_ms,
-                RemovalReason::Expired,
-            ))
-        });
+        // A group that has come back and committed nothing is where it was when it expired.
+        let has_not_moved = |partition: &i32| {
+            reader.committed.is_empty()
+                && reader
+                    .former
+                    .get(partition)
+                    .is_some_and(|former| former.last.is_on(image.id))
+        };
+        let retired = not_begun
+            .filter(|partition| !has_not_moved(partition))
+            .filter_map(|partition| {
+                let last = CommittedOffset {
+                    offset: log_start(topic, partition)?,
+                    leader_epoch: -1,
+                    metadata: Arc::default(),
+                    beyond_end: false,
+                    ..commit.clone()
+                };
+                let key = PositionKey {
+                    group: Arc::clone(group),
+                    topic: Arc::clone(topic),
+                    partition,
+                };
+                Some(CoordinatorRecord::retire(
+                    key,
+                    &last,
+                    now_ms,
+                    RemovalReason::Expired,
+                ))
+            });
         retired.collect()
     }
 
