@@ -11,7 +11,7 @@ pub fn meant<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option
     let asked = plain(name);
     known
         .into_iter()
-        .map(|other| (strsim::levenshtein(&asked, &plain(other)), other))
+        .map(|other| (strsim::osa_distance(&asked, &plain(other)), other))
         .min()
         .filter(|(distance, other)| *distance <= 2 && *distance < other.len() / 2)
         .map(|(_, other)| other)

@@ -339,7 +339,7 @@ fn written(watch: &rustix::fd::OwnedFd) -> Vec<String> {
 fn nothing_is_opened_for_writing() {
     // A child of another test can inherit the files that this process wrote, and close them during the watch.
     let (bench, copy) = (orders(), tempfile::tempdir().unwrap());
-    let mut cp = std::process::Command::new("cp");
+    let mut cp = Command::new("cp");
     assert!(
         cp.arg("-aT")
             .args([bench.path(), copy.path()])

@@ -39,6 +39,7 @@ fn assert_blocked_by_gone(simulation: &Simulation, reader: &str) {
         message.contains("gone, last seen 2027-") && message.contains(&way_out),
         "{message}"
     );
+    assert!(!message.contains("Waiting helps"), "{message}");
     let warns = message.contains("Restore its offsets before you start it");
     assert_eq!(warns, reader.starts_with("group"), "{message}");
     assert_eq!(simulation.retention_days(), Some(30));

@@ -66,7 +66,7 @@ fn several_gone_groups_are_counted_and_go_with_one_pattern() {
 #[test]
 fn a_misspelt_group_gets_the_nearest_name() {
     play(2, async |simulation| {
-        let typo = Some("biling");
+        let typo = Some("ibllign");
         declare(
             simulation,
             Spec {
@@ -77,7 +77,7 @@ fn a_misspelt_group_gets_the_nearest_name() {
         .await;
         assert_says(
             simulation,
-            "required name biling matches no reader; the nearest name is billing",
+            "required name ibllign matches no reader; the nearest name is billing",
         );
         declare(
             simulation,
@@ -89,7 +89,7 @@ fn a_misspelt_group_gets_the_nearest_name() {
         .await;
         assert_says(
             simulation,
-            "ignored name biling matches no reader; the nearest name is billing",
+            "ignored name ibllign matches no reader; the nearest name is billing",
         );
         declare(
             simulation,

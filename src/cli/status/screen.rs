@@ -3,6 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context;
 use serde_json::json;
+use tidemark_core::trim::is_kept_for_gone_reader;
 use tidemark_core::units::about_bytes;
 use tidemark_operator::resource::columns;
 use tidemark_operator::resource::columns::Column;
@@ -341,7 +342,15 @@ fn trimmed(status: &TopicStatus) -> Option<String> {
     });
     let more = (trim.kept_for_omitted > 0).then(|| format!("less for {} more", trim.kept_for_omitted));
     let limits = format!("trim after {}, retention {ceiling}", trim.older_than);
-    let parts: Vec<String> = std::iter::once(limits).chain(kept).chain(more).collect();
+    let message = status
+        .condition(TRIM_ACTIVE)
+        .map(|condition| condition.message.clone());
+    let way_out = message.filter(|message| is_kept_for_gone_reader(message));
+    let parts: Vec<String> = std::iter::once(limits)
+        .chain(kept)
+        .chain(more)
+        .chain(way_out)
+        .collect();
     Some(parts.join("; "))
 }
 

@@ -193,6 +193,7 @@ fn screen(directories: &[DirectorySurvey], typed: &str, columns: Option<usize>, 
         .any(|shared| shared.step.trim_older_than_ms.is_some());
     let has_volume = directories.iter().any(|one| one.volume.is_some());
     let notes = [
+        (!steps.is_empty()).then(|| "Not checked: readers without commits, and expired groups.".to_owned()),
         has_trim.then(FreeingStep::short_margin),
         (!steps.is_empty()).then(|| {
             "A deleted segment stays on disk for a minute (file.delete.delay.ms) but is no longer listed here, so wait that \

@@ -403,6 +403,7 @@ fn headroom(topic: &TopicSurvey) -> String {
     let limits = limits.into_iter().flatten().collect::<Vec<_>>().join(" or ");
     match topic
         .counted()
+        .filter(|reader| reader.is_reported())
         .map(ReaderSurvey::lost)
         .fold(0, i64::saturating_add)
     {

@@ -256,7 +256,12 @@ fn headroom(topic: &TopicSurvey) -> Markup {
 }
 
 fn headroom_of(readers: &[&ReaderSurvey], ms: Option<i64>, bytes: Option<i64>) -> Markup {
-    let lost = readers.iter().map(|reader| reader.lost()).max().unwrap_or(0);
+    let lost = readers
+        .iter()
+        .filter(|reader| reader.is_reported())
+        .map(|reader| reader.lost())
+        .max()
+        .unwrap_or(0);
     html! {
         @if lost > 0 { (Tone::Bad.mark(&format!("lost {}", plural(lost, "record")))) }
         @else if ms == Some(0) { (Tone::Bad.mark("at risk")) }

@@ -268,6 +268,14 @@ fn next_steps(view: &TopicView) -> Markup {
     if !needs_manifest && !view.has_manifest && view.topic.owner.is_none() {
         texts.push(("apply", command("apply")));
     }
+    // A command that asks the brokers knows no gone reader, and would call the change safe.
+    if !view.is_exact
+        && view
+            .verdict()
+            .is_some_and(|verdict| verdict.is_blocked_by_gone_reader())
+    {
+        texts.truncate(1);
+    }
     html! {
         div #copies .columns { @for (what, text) in texts {
             div.copy { pre { (figures::breakable(&text)) } button.scripted type="button" data-copy { "Copy " (what) } }

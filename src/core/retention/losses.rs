@@ -109,6 +109,10 @@ impl Losses {
         self.pairs.is_empty()
     }
 
+    pub fn has_gone_reader(&self) -> bool {
+        !self.gone.is_empty()
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = Loss<'_>> {
         self.pairs.iter().filter_map(|pair| {
             let place = (pair.reader as usize, pair.partition as usize);

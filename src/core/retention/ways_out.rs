@@ -5,6 +5,7 @@ use super::guard::{Decision, GuardVerdict};
 use super::losses::Losses;
 use super::projected_partition::Proposed;
 use super::readers::{Counted, Reader, has_known_reader, matches};
+use super::throwaway::is_throwaway;
 use crate::contract::{ReaderKind, ReadersPolicy, Verdict, WhenNone};
 use crate::reason::Reason;
 use crate::suggestions::meant;
@@ -20,7 +21,7 @@ const STILL_COUNT: &str = "gone and still count";
 pub(super) struct WaysOut {
     /// Whether `whenNone` blocks the change once the readers that are gone are ignored, or else all that block it.
     leaves_no_reader: bool,
-    /// A sentence for each name in the policy that looks misspelt.
+    /// A sentence for each name in the policy that looks misspelt, and for a consumer that only time releases.
     hints: Vec<String>,
 }
 
@@ -60,10 +61,22 @@ impl WaysOut {
                 unlisted.iter().copied().filter(|name| blockers.contains(name)),
             )
         });
+        let in_view = counted.all().map(|(reader, _)| reader).find(|reader| {
+            reader.kind == ReaderKind::Fetcher
+                && blockers.contains(&*reader.name)
+                && !losses.gone.contains_key(&reader.name)
+                && (is_throwaway(reader.kind, &reader.name) || policy.ignores(&reader.name))
+        });
+        let in_view = in_view.map(|consumer| {
+            format!(
+                "Ignored or not, {} counts until ten minutes after its last fetch or the engine's start",
+                text::name(&consumer.name)
+            )
+        });
         Self {
             leaves_no_reader: policy.when_none == WhenNone::Refuse
                 && !has_known_reader(counted.all().filter(stays), policy),
-            hints: required.chain(ignored).collect(),
+            hints: required.chain(ignored).chain(in_view).collect(),
         }
     }
 }

@@ -10,6 +10,7 @@ use crate::reason::Reason;
 use crate::settings::Overrides;
 use crate::telemetry::short_names::ShortNames;
 use crate::telemetry::text;
+use crate::trim::is_kept_for_gone_reader;
 use crate::units::{HOUR_MS, about_bytes, show_duration_ms};
 
 /// Readers that a sentence names.
@@ -159,7 +160,8 @@ pub fn trim_summary(trim: &ObservedTrim) -> Vec<String> {
         format!("worst-case size {}{copies}", about_bytes(bytes))
     });
     let second: Vec<String> = [readers, age, worst_case].into_iter().flatten().collect();
-    let obstacle = (!trim.is_active()).then(|| format!("{} ({})", trim.message, trim.reason));
+    let obstacle = (!trim.is_active() || is_kept_for_gone_reader(&trim.message))
+        .then(|| format!("{} ({})", trim.message, trim.reason));
     let sentences = [first, second.join("; ")].into_iter().chain(obstacle);
     sentences.filter(|sentence| !sentence.is_empty()).collect()
 }

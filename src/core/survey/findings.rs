@@ -246,7 +246,12 @@ impl TopicSurvey {
             }
             false => "",
         };
-        let next_step = format!("{restore}start its consumers{raise}; if it is abandoned, {ignore}");
+        let next_step = match reader.is_reported() {
+            true => format!("{restore}start its consumers{raise}; if it is abandoned, {ignore}"),
+            false => format!(
+                "it is a throw-away group, which counts until its offsets expire; delete it, or {ignore}"
+            ),
+        };
         let kind = if lost > 0 || behind_ms >= ABANDONED_AFTER_MS {
             FindingKind::AbandonedGroup
         } else {

@@ -7,6 +7,8 @@ use crate::suggestions::meant;
 use crate::telemetry::text;
 use crate::units::show_duration_ms;
 
+const UNDER_IGNORED: &str = "under readers.ignored";
+
 /// Why nothing of a topic is trimmed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrimObstacle {
@@ -162,10 +164,15 @@ fn note_on_gone(slowest: &KeptBytes, partitions: &[PartitionFinding]) -> String 
     let gone = BTreeSet::from_iter(gone.map(|reader| &reader.name));
     match gone.len() {
         _ if !gone.contains(&slowest.name) => String::new(),
-        1 => ", which is gone: if it will not return, list it under readers.ignored".to_owned(),
+        1 => format!(", which is gone: if it will not return, list it {UNDER_IGNORED}"),
         count => format!(
-            ", one of {count} readers that are gone: list those that will not return under readers.ignored, which \
+            ", one of {count} readers that are gone: list those that will not return {UNDER_IGNORED}, which \
              takes patterns with *"
         ),
     }
+}
+
+/// Whether the message of `TrimActive` is about a reader that is gone. The released status has no field for that.
+pub fn is_kept_for_gone_reader(message: &str) -> bool {
+    message.contains(UNDER_IGNORED)
 }

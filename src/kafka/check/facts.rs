@@ -499,6 +499,8 @@ fn add_missing_proofs(
         }
         let sentence = format!("No proof for partition {partition}: {missing}");
         match missing {
+            // Each sentence says when waiting helps, which it does not for such a reader.
+            _ if facts.losses.losses.has_gone_reader() => {}
             // The reader is simply behind, which its loss shows.
             MissingProof::NextIsOld(RETENTION_MS) | MissingProof::TooManyBytes => {
                 remarks.details.push(sentence);

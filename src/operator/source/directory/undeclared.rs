@@ -18,7 +18,8 @@ use crate::resource::topic::Topic;
 use crate::status;
 
 const MESSAGE: &str = "nothing is trimmed or lowered: its manifest has been missing since `tidemark run` started, so \
-                       the figures in this status are from an earlier run. Restore the manifest";
+                       the figures in this status are from an earlier run. Restore the manifest; to retire the topic, \
+                       then remove it again";
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// The stored Topics that this run has neither found nor paused yet.
