@@ -143,10 +143,11 @@ impl<B: BackEnd> Play<'_, B> {
                 self.back_end.delete_group(name).await;
             }
             End::IsResetAndExpires => {
-                self.wait_days(5).await;
-                self.back_end.commit(name, 1).await;
-                self.wait_days(2).await;
                 self.wait_days(6).await;
+                self.back_end.commit(name, 1).await;
+                // A classic group on Kafka expires after this day, and every other a week later.
+                self.wait_days(1).await;
+                self.wait_for_expiry().await;
             }
             End::Expires | End::IsIgnoredForAWhile => self.wait_for_expiry().await,
             End::ExpiresTwice => {

@@ -17,7 +17,7 @@ pub enum End {
     Runs,
     Stops,
     Expires,
-    /// Its offsets are reset for a replay on the fifth day after it has stopped.
+    /// Its offsets are reset for a replay on the sixth day after it has stopped.
     IsResetAndExpires,
     /// It expires, joins without a commit, and expires again.
     ExpiresTwice,
