@@ -282,3 +282,21 @@ fn a_restart_puts_off_the_idle_roll_that_a_verdict_expects() {
     let totals = outcome.totals;
     assert_eq!((totals.blocked, totals.intended_differences), (1, 1));
 }
+
+#[test]
+fn a_gone_group_counts_on_a_partition_that_is_added() {
+    let mut topic = Manifest::new(1);
+    let first = declare(&topic);
+    topic.partitions = 2;
+    let outcome = scene(&[
+        first,
+        produce(0, &[0]),
+        Step::CommitAll("audit", 100),
+        Step::Wait(8 * DAY_MS),
+        declare(&topic),
+        produce(1, &[9, 0]),
+        Step::CommitAll("billing", 100),
+        set(&mut topic, &[(1, RETENTION_MS, DAY_MS)]),
+    ]);
+    assert_eq!((outcome.totals.blocked, outcome.totals.lowered), (1, 0));
+}

@@ -251,6 +251,15 @@ impl Groups {
         step.0
     }
 
+    /// A topic is about to have so many partitions. Has an expired group count on the new ones.
+    pub fn extend_expired(&self, group: &Arc<str>, topic: &str, partitions: i32) {
+        self.runtime.step(|coordinator, step| {
+            if let Some(topic) = coordinator.topics().by_name(topic).cloned() {
+                coordinator.extend_expired(group, &topic, partitions, step);
+            }
+        });
+    }
+
     /// Does what is due. The timer does so by itself; for tests that set the clock.
     pub fn run_due(&self) {
         self.runtime.run_due();

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::gone::{counted_at, outlasts_its_offsets};
 use crate::contract::{ReaderKind, ReadersPolicy};
-use crate::retention::{Position, PositionState, Reader};
+use crate::retention::{Position, PositionState, Reader, is_throwaway};
 
 /// The most readers that are remembered of one topic.
 const MAX_READERS: usize = 100;
@@ -74,7 +74,9 @@ impl UncommittedReaders {
         self.0.retain_mut(|known| {
             let reader = shown.iter().find(|reader| known.is(reader.kind, &reader.name));
             reader.inspect(|reader| known.follow(reader, now_ms));
-            !reader.is_some_and(has_commit)
+            // Release 0.6.0 has stored web UIs too.
+            let is_ui = known.kind == ReaderKind::Fetcher && is_throwaway(known.kind, &known.name);
+            !is_ui && !reader.is_some_and(has_commit)
         });
     }
 

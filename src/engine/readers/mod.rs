@@ -150,6 +150,25 @@ impl TopicReaders {
     }
 }
 
+/// A topic is about to have so many partitions. The groups that are gone will want the new ones too.
+pub(crate) fn extend_gone_groups(groups: &Groups, topic: &TopicState, partitions: i32) {
+    let record = &topic.record;
+    // Which groups are required or ignored can change afterwards.
+    let policy = ReadersPolicy {
+        commit_last_read: record.readers.commit_last_read.clone(),
+        ..ReadersPolicy::default()
+    };
+    let mut readers = groups.readers(&record.name, record.id, record.partitions);
+    cross_gaps(&mut readers, topic, &policy);
+    recall_expired(&mut readers, &policy, |partition| offsets(topic, partition));
+    for reader in readers
+        .iter()
+        .filter(|reader| reader.positions.iter().any(|position| position.is_gone()))
+    {
+        groups.extend_expired(&reader.name, &record.name, partitions);
+    }
+}
+
 /// Moves each position in a gap to where its reader reads on.
 fn cross_gaps(readers: &mut [Reader], topic: &TopicState, policy: &ReadersPolicy) {
     for (partition, log) in topic.logs() {

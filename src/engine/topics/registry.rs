@@ -30,6 +30,7 @@ use uuid::Uuid;
 
 use crate::config::EngineConfig;
 use crate::events::Events;
+use crate::readers::extend_gone_groups;
 use crate::refusal::Refusal;
 use crate::state::data_directory::DataDirectory;
 use crate::state::format_mark;
@@ -258,6 +259,7 @@ impl TopicRegistry {
                 .topic(record, topic.partitions.clone(), Term::Continues);
             return Ok(Arc::new(state));
         }
+        extend_gone_groups(&self.groups, topic, count);
         self.store_record(&record)?;
         fail_point("topics::growth-recorded");
         match self.create_directories(record, topic.partitions.clone()) {

@@ -18,6 +18,7 @@ use crate::groups::record::{
     CommittedOffset, CoordinatorRecord, FormerPosition, Interest, PositionKey, RemovalReason,
 };
 use crate::groups::step::CoordinatorStep;
+use crate::groups::topics::TopicImage;
 
 /// The most patterns and names of absent topics that a group keeps after it has unsubscribed from them. A
 /// client can invent others with every heartbeat.
@@ -210,6 +211,28 @@ impl Coordinator {
         groups
     }
 
+    /// Gives an expired group a position at the start of each partition that a topic is about to get, at once.
+    pub(crate) fn extend_expired(
+        &mut self,
+        group: &Arc<str>,
+        topic: &TopicImage,
+        partitions: i32,
+        step: &mut CoordinatorStep,
+    ) {
+        let reader = self.reader(group, &topic.name);
+        let former = reader.former.values().find(|former| former.last.is_on(topic.id));
+        // While a group has a commit on the topic, it counts on new partitions anyway.
+        let Some(former) = former.filter(|_| reader.partitions_at_first.is_none()) else {
+            return;
+        };
+        let records = Vec::from_iter((topic.partitions..partitions).map(|partition| {
+            let key = position_key(group, TopicRef(&topic.name), partition);
+            retire_at(key, 0, &former.last, step.now.wall_ms)
+        }));
+        self.written(&records, true);
+        step.records.extend(records);
+    }
+
     /// Completes the `records` of an expiry. Where a group had not begun a partition, or its commit lay beyond the end,
     /// its former position is the log start, so that trim waits for it.
     pub(super) fn with_unknown_positions(
@@ -272,24 +295,8 @@ impl Coordinator {
         let retired = not_begun
             .filter(|partition| !has_not_moved(partition))
             .filter_map(|partition| {
-                let last = CommittedOffset {
-                    offset: log_start(topic, partition)?,
-                    leader_epoch: -1,
-                    metadata: Arc::default(),
-                    beyond_end: false,
-                    ..commit.clone()
-                };
-                let key = PositionKey {
-                    group: Arc::clone(group),
-                    topic: Arc::clone(topic),
-                    partition,
-                };
-                Some(CoordinatorRecord::retire(
-                    key,
-                    &last,
-                    now_ms,
-                    RemovalReason::Expired,
-                ))
+                let key = position_key(group, TopicRef(topic), partition);
+                Some(retire_at(key, log_start(topic, partition)?, commit, now_ms))
             });
         retired.collect()
     }
@@ -373,6 +380,18 @@ impl Coordinator {
             .map(|(id, client)| (Arc::clone(id), Arc::clone(client)))
             .collect()
     }
+}
+
+/// An expired position on a partition that a group had not begun, with the time and the topic of its `commit` elsewhere.
+fn retire_at(key: PositionKey, log_start: i64, commit: &CommittedOffset, now_ms: i64) -> CoordinatorRecord {
+    let last = CommittedOffset {
+        offset: log_start,
+        leader_epoch: -1,
+        metadata: Arc::default(),
+        beyond_end: false,
+        ..commit.clone()
+    };
+    CoordinatorRecord::retire(key, &last, now_ms, RemovalReason::Expired)
 }
 
 #[cfg(test)]

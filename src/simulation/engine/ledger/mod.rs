@@ -149,6 +149,13 @@ impl Ledger {
     ) -> Result<bool, Violation> {
         let resource = resource.filter(|_| actor == Actor::Operator);
         self.note_deletion_of(resource);
+        if let (Some(topic), Some(found)) = (&self.topic, &found) {
+            self.readers.grow(
+                &topic.logs,
+                &topic.observed.readers_policy,
+                found.partitions.len(),
+            );
+        }
         let has_changed = match (found, self.topic.is_some()) {
             (None, false) => false,
             (None, true) => self.delete_topic(actor, resource).map(|()| true)?,

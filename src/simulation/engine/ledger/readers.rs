@@ -205,6 +205,35 @@ impl Readers {
         }
     }
 
+    /// The topic with these `logs` gets so many partitions. A group that is gone reads the new ones from their start.
+    pub fn grow(&mut self, logs: &[Log], policy: &ReadersPolicy, partitions: usize) {
+        let policy = ReadersPolicy {
+            commit_last_read: policy.commit_last_read.clone(),
+            ..ReadersPolicy::default()
+        };
+        for name in GROUPS {
+            let is_gone = logs.iter().enumerate().any(|log| {
+                self.count_group(name, log, &policy)
+                    .is_some_and(|one| one.has_expired)
+            });
+            let Some(group) = self
+                .groups
+                .get_mut(name)
+                .filter(|group| is_gone && group.first_partitions.is_none())
+            else {
+                continue;
+            };
+            for partition in logs.len()..partitions {
+                group.positions[partition] = Position::Expired(Some(0));
+                self.vanished.push(Vanished {
+                    group: name,
+                    partition,
+                    unread: 0..0,
+                });
+            }
+        }
+    }
+
     /// Ignoring ends the positions of a reader that is gone.
     pub fn forget_ignored(&mut self, policy: &ReadersPolicy, now_ms: i64) {
         if is_ignored(policy, JOB) && self.fetches(now_ms).next().is_none() {
