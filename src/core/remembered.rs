@@ -73,7 +73,7 @@ impl Remembered {
         !self.positions.is_empty() || !self.position_bounds.is_empty()
     }
 
-    /// Takes the positions of groups from `other`. They belong to a topic, and not to the resource that declares it.
+    /// Takes the positions of readers from `other`. They belong to a topic, and not to the resource that declares it.
     #[must_use]
     pub fn with_positions_of(self, other: Self) -> Self {
         Self {
@@ -83,17 +83,32 @@ impl Remembered {
             partitions: other.partitions,
             leader_epochs: other.leader_epochs,
             group_times: other.group_times,
+            uncommitted: other.uncommitted,
             ..self
         }
     }
 
-    /// A resource that has stored nothing about its readers takes the positions from the `former` one.
+    /// Adds the positions that were stored elsewhere of the same topic. Of two, the lower one keeps more.
     #[must_use]
-    pub fn or_positions_of(self, former: Self) -> Self {
-        match self.topic_id {
-            Some(_) => self,
-            None => self.with_positions_of(former),
+    pub fn and_positions_of(mut self, other: Self) -> Self {
+        if self.topic_id.is_none() {
+            return self.with_positions_of(other);
         }
+        if self.topic_id == other.topic_id {
+            self.positions.extend(other.positions);
+            self.positions
+                .sort_by_cached_key(|one| (one.group.clone(), one.partition, one.offset));
+            self.positions
+                .dedup_by(|one, other| (&one.group, one.partition) == (&other.group, other.partition));
+            let further = Vec::from_iter(
+                other
+                    .position_bounds
+                    .into_iter()
+                    .filter(|bounds| !self.position_bounds.contains(bounds)),
+            );
+            self.position_bounds.extend(further);
+        }
+        self
     }
 
     /// Keeps the positions whose commit is in a state that `is_kept`.

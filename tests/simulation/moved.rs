@@ -62,3 +62,20 @@ fn a_new_kafka_topic_takes_over_a_group_that_expired_before_or_during_the_move()
         });
     }
 }
+
+#[test]
+fn an_old_annotation_hides_no_group_that_has_expired_since() {
+    Simulation::scene(async |simulation| {
+        simulation.world().create_topic(ORDERS, MONTH.config());
+        fill(simulation, 0, 5);
+        let exported = watch(simulation, Some(Remembered::default())).await;
+        assert!(exported.as_ref().unwrap().has_positions());
+        commit(simulation, "slow", 2);
+        watch(simulation, None).await;
+        simulation.world().remove_groups(&["slow".into()], true);
+        settle(simulation).await;
+        simulation.restart();
+        let stored = watch(simulation, exported).await.unwrap();
+        assert_eq!(stored.vanished_groups(), ["slow"].into());
+    });
+}

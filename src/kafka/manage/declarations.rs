@@ -54,7 +54,7 @@ impl WatchedTopics {
         managed.readers = readers.clone();
         managed.remembered = self
             .stored(topic)
-            .or_positions_of(std::mem::take(&mut managed.remembered));
+            .and_positions_of(std::mem::take(&mut managed.remembered));
         true
     }
 
@@ -141,7 +141,7 @@ impl DeclaredTopics {
             if !topics.readers.contains_key(topic) {
                 let copied = self.managed.record(topic).remembered;
                 self.managed
-                    .keep_positions(topic, policy, watched.stored(topic).or_positions_of(copied));
+                    .keep_positions(topic, policy, watched.stored(topic).and_positions_of(copied));
             }
         }
         *watched = topics;

@@ -143,7 +143,7 @@ impl TrimController<'_> {
             topics.keep_positions(topic, &managed.readers, due.clone());
         } else if topics
             .find(topic)
-            .is_some_and(|record| record.remembered.has_positions())
+            .is_some_and(|record| record.remembered.topic_id.is_some())
         {
             topics.keep_positions(topic, &managed.readers, Remembered::default());
         }

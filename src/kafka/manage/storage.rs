@@ -207,7 +207,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     pub fn recall(&self, state: &mut ClusterState, topic: &str, policy: &ReadersPolicy, stored: &Remembered) {
         let stored = stored
             .clone()
-            .or_positions_of(self.topics().record(topic).remembered);
+            .and_positions_of(self.topics().record(topic).remembered);
         let noted = self.topics().states.read(topic, |known| {
             known.with_readers(&stored, policy, |readers| readers.noted(policy))
         });
@@ -235,6 +235,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// What the last poll found of the trim and `maxAge` of a topic, in brief.
     pub fn lifetime_report(&self, topic: &str) -> LifetimeReport {
         self.cluster().lifetime_report(topic)
+    }
+
+    /// Whether the resource of another operator declares a topic.
+    pub fn is_watched(&self, topic: &str) -> bool {
+        self.cluster().declared().is_watched(topic)
     }
 
     /// What is to be stored of a watched topic now, if that differs from what is stored.

@@ -204,14 +204,14 @@ impl ServedCluster {
                        }| {
             let is_in_topic = owner.is_some() && remembered.declared_topic_id.is_some();
             let is_needed = !is_in_topic || !remembered.vanished_groups().is_empty();
-            (is_needed && deletion_due_ms.is_none() && remembered.has_positions())
-                .then(|| json!(positions(remembered)))
+            let has_readers = remembered.has_positions() || !remembered.uncommitted.is_empty();
+            (is_needed && deletion_due_ms.is_none() && has_readers).then(|| json!(positions(remembered)))
         };
         let size = |value: &Value| value.to_string().len();
         self.fitting("topicReaders", MAX_READER_BYTES, readers, size)
     }
 
-    /// A value of each topic that has one. Where not all fit, the topics whose Topic is gone come first.
+    /// A value of each topic that has one. Where not all fit, the topics whose resource is gone come first.
     fn fitting<T>(
         &self,
         field: &'static str,
@@ -219,10 +219,14 @@ impl ServedCluster {
         value: fn(ManagedTopic) -> Option<T>,
         size: fn(&T) -> usize,
     ) -> BTreeMap<String, T> {
-        let topics = self.reconciler.storage().topics().each();
-        let mut entries = Vec::from_iter(
-            topics.filter_map(|(topic, managed)| Some((managed.owner.is_some(), (topic, value(managed)?)))),
-        );
+        let storage = self.reconciler.storage();
+        let topics = storage.topics().each();
+        let mut entries = Vec::from_iter(topics.filter_map(|(topic, managed)| {
+            Some((
+                managed.owner.is_some() || storage.is_watched(&topic),
+                (topic, value(managed)?),
+            ))
+        }));
         entries.sort_by_key(|(is_owned, _)| *is_owned);
         let (entries, mut bytes) = (entries.into_iter().map(|(_, entry)| entry), 0);
         let (fitting, left_out): (BTreeMap<_, _>, _) = entries.partition(|(topic, value)| {
