@@ -300,3 +300,22 @@ fn a_gone_group_counts_on_a_partition_that_is_added() {
     ]);
     assert_eq!((outcome.totals.blocked, outcome.totals.lowered), (1, 0));
 }
+
+/// No time passes between the three edits, so the time of the last one does not tell it from the first.
+#[test]
+fn a_trim_that_is_declared_again_does_not_go_by_the_positions_of_the_former() {
+    let mut topic = Manifest::new(1);
+    topic.readers.headroom_ms = Some(DAY_MS / 12);
+    let untrimmed = declare(&topic);
+    topic.older_than_ms = Some(2 * DAY_MS);
+    let outcome = scene(&[
+        declare(&topic),
+        produce(0, &[9, 0]),
+        Step::CommitAll("billing", 100),
+        untrimmed,
+        declare(&topic),
+        Step::Wait(30_000),
+        Step::Wait(DAY_MS),
+    ]);
+    assert_eq!(outcome.totals.trimmed, 2);
+}

@@ -146,6 +146,7 @@ impl RetentionPasses {
             return;
         };
         let topics = self.catalog.snapshot();
+        self.state.trims.retain(&topics);
         for topic in topics.iter().filter(|topic| topic.record.trim.is_some()) {
             let progress = self.state.trims.get(topic);
             if progress.is_none_or(|progress| !progress.lock().is_of(topic)) {
