@@ -188,7 +188,7 @@ fn records_that_only_memory_keeps_are_named(strimzi: &Strimzi) {
 
 /// Moves the KafkaTopic as Strimzi's manual says. Its successor has no annotation of ours.
 fn move_with_a_restart(strimzi: &Strimzi, operator: &mut Operator, trimming: &Value) {
-    until_cluster(strimzi, "True", &format!("\"{TOPIC}\":{{"));
+    until_cluster(strimzi, "", &format!("\"{TOPIC}\":{{"));
     apply(
         strimzi,
         &annotated(trimming.clone(), "strimzi.io/managed", "false"),
