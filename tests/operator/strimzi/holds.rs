@@ -14,6 +14,9 @@ use crate::support::ports::free_port;
 use crate::support::tidemark::{binary, request};
 use crate::support::wait::{eventually, until};
 
+const LAG: &str =
+    r#"tidemark_reader_lag_records{cluster="tidemark/prod",topic="orders",partition="0",reader="billing""#;
+
 #[test]
 fn a_change_waits_for_its_reader_and_a_deletion_is_denied() {
     let strimzi = &Strimzi::start();
@@ -31,6 +34,11 @@ fn a_change_waits_for_its_reader_and_a_deletion_is_denied() {
     passes(strimzi, &retaining("orders", 20 * DAY));
     strimzi.reconcile();
     assert_eq!(strimzi.settings("orders"), Some(retention(20 * DAY)));
+    // A hold replaces the admitted spec, so a whole poll has to see that first.
+    for offset in [2, 3] {
+        strimzi.commit("billing", "orders", offset);
+        until("a poll", TIMEOUT, || operator.metric(LAG) == (10 - offset) as f64);
+    }
 
     let shown = stderr(&strimzi.shell(&dry_run_of_a_lowering).output());
     assert!(shown.contains("billing") && shown.contains("held: "), "{shown}");
@@ -130,8 +138,7 @@ fn a_lowering_is_held(strimzi: &Strimzi, status: &str) {
 }
 
 fn the_topic_is_reported(operator: &Operator, api: &str) {
-    let lag = r#"tidemark_reader_lag_records{cluster="tidemark/prod",topic="orders",partition="0",reader="billing""#;
-    until("the lag in the metrics", TIMEOUT, || operator.metric(lag) == 7.0);
+    until("the lag in the metrics", TIMEOUT, || operator.metric(LAG) == 7.0);
     let held =
         r#"tidemark_kafka_topic_held{cluster="tidemark/prod",topic="orders",kafka_topic="kafka/orders""#;
     until("the hold in the metrics", TIMEOUT, || {
