@@ -370,6 +370,11 @@ fn every_panel_has_data(strimzi: &Strimzi, operator: &Operator) {
     behind(strimzi, "visits");
     let spec = "{clusterRef: {name: prod}, config: {retention.ms: 1d}}";
     crate::running::apply(&strimzi.kube, "visits", spec);
+    // The counter of trimmed records begins anew with each process.
+    for group in ["billing", "nightly"] {
+        strimzi.commit(group, "ledger", 5);
+    }
+    until("a further trim", TIMEOUT, || strimzi.log_start("ledger") == 5);
     // Below what trim has deleted.
     strimzi.commit("late", "ledger", 1);
     until("the series", TIMEOUT, || {
