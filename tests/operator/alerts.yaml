@@ -128,7 +128,7 @@ tests:
           - exp_labels: {severity: critical, namespace: n}
             exp_annotations:
               summary: The operator cannot reach its engine
-              description: "Check the container `engine` of the pod: `kubectl logs POD -c engine`."
+              description: "Check the container `engine` of the pod: `kubectl -n n logs POD -c engine`."
               runbook_url: docs/reasons/EngineUnreachable.md
       - eval_time: 70m
         alertname: TidemarkStorageUnhealthy

@@ -62,7 +62,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: The operator cannot reach its engine
-            description: "Check the container `engine` of the pod: `kubectl logs POD -c engine`."
+            description: "Check the container `engine` of the pod: `kubectl -n {{ $labels.namespace }} logs POD -c engine`."
             runbook_url: docs/reasons/EngineUnreachable.md
         - alert: TidemarkStorageUnhealthy
           expr: max by (namespace, reason) (tidemark_storage_healthy == 0)
