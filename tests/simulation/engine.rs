@@ -1,7 +1,9 @@
 //! Histories on the real engine: random ones on fixed seeds, and the faults that such histories have found.
 use tidemark_core::contract::{DeletionPolicy, IgnoredReader, OnLoss, WhenNone};
 use tidemark_simulation::engine::{Manifest, Place, Step, play, scene};
-use tidemark_simulation::log::{CLEANUP_POLICY, DAY_MS, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS};
+use tidemark_simulation::log::{
+    CLEANUP_POLICY, DAY_MS, MAX_COMPACTION_LAG_MS, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS,
+};
 use tidemark_simulation::search::search;
 use tidemark_simulation::{Setup, Totals};
 use tidemark_testkit::random::rounds;
@@ -94,6 +96,59 @@ fn what_a_clamp_has_raised_is_not_lowered_again_without_a_check() {
         Step::Wait(0),
     ]);
     assert_eq!((outcome.totals.blocked, outcome.totals.losses_reported), (1, 0));
+}
+
+/// The log has segments of 320, 160, 320 and 480 bytes, and grows by 300 within the headroom. With those, the former limit
+/// would delete two segments too. Without them it deletes none.
+#[test]
+fn a_clamp_of_the_size_of_a_growing_log_settles() {
+    let mut topic = Manifest::new(1);
+    topic.readers.on_loss = OnLoss::Clamp;
+    let outcome = scene(&[
+        set(&mut topic, &[(0, RETENTION_BYTES, 1_000)]),
+        produce(0, &[9, 9, 6, 3, 3]),
+        Step::Wait(2 * DAY_MS),
+        produce(0, &[0, 0, 0]),
+        Step::CommitAll("billing", 0),
+        Step::Wait(360_000),
+        set(&mut topic, &[(0, RETENTION_BYTES, 640)]),
+    ]);
+    assert_eq!((outcome.totals.clamped, outcome.totals.losses_reported), (1, 0));
+}
+
+/// Without compaction, `max.compaction.lag.ms` no longer closes segments. That stays so when the clamp ends.
+#[test]
+fn a_table_whose_compaction_a_clamp_has_ended_gets_no_limit() {
+    let mut topic = Manifest::new(2);
+    topic.readers.on_loss = OnLoss::Clamp;
+    topic
+        .config
+        .set(Some(0), CLEANUP_POLICY, Some("compact".to_owned()));
+    let table = set(
+        &mut topic,
+        &[
+            (0, MAX_COMPACTION_LAG_MS, 4 * DAY_MS),
+            (0, SEGMENT_MS, 30 * DAY_MS),
+        ],
+    );
+    topic.config.set(Some(0), CLEANUP_POLICY, None);
+    let outcome = scene(&[
+        table,
+        produce(0, &[9, 0]),
+        produce(1, &[9]),
+        Step::CommitAll("billing", 0),
+        set(
+            &mut topic,
+            &[
+                (0, RETENTION_MS, -1),
+                (0, SEGMENT_MS, DAY_MS),
+                (1, RETENTION_MS, DAY_MS),
+            ],
+        ),
+        set(&mut topic, &[(0, RETENTION_MS, DAY_MS)]),
+    ]);
+    let totals = outcome.totals;
+    assert_eq!((totals.blocked, totals.clamped, totals.lowered), (1, 1, 0));
 }
 
 #[test]

@@ -4,7 +4,6 @@ use std::ops::Range;
 use super::guard::LastData;
 use super::projected_partition::{CheckPeriod, PartitionView, Proposed, last_append_kept_apart, taken};
 use super::rules::Rules;
-use crate::newtypes::{Millis, Offset};
 
 /// The safe part of a change on one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,24 +34,20 @@ pub fn clamp(
     let Proposed::Rules(asked) = view.proposed else {
         return None;
     };
-    let mut asked_before: Vec<(Range<i64>, bool)> = Vec::new();
+    let mut asked_before: Vec<(Range<i64>, Option<i64>)> = Vec::new();
     let mut loses = |rules: Rules, last_data: &mut LastData<'_>| {
-        let view = PartitionView {
-            proposed: Proposed::Rules(rules),
-            ..*view
+        let mut cached = |partition: i32, unread: Range<i64>| {
+            if let Some((_, last)) = asked_before.iter().find(|(range, _)| *range == unread) {
+                return *last;
+            }
+            let last = last_data(partition, unread.clone());
+            asked_before.push((unread, last));
+            last
         };
-        taken(&view, period).into_iter().any(|taken| {
-            let unread = slowest.max(taken.start)..taken.end;
-            if unread.is_empty() {
-                return false;
-            }
-            if let Some((_, holds_data)) = asked_before.iter().find(|(range, _)| *range == unread) {
-                return *holds_data;
-            }
-            let holds_data = last_data(view.partition, unread.clone()).is_some();
-            asked_before.push((unread, holds_data));
-            holds_data
-        })
+        // The expected records may not come, and without them the settings in force keep more.
+        [period, period.beginning()]
+            .into_iter()
+            .any(|period| loses_within(view, &rules, slowest, period, &mut cached))
     };
 
     let in_force = &view.in_force;
@@ -123,7 +118,7 @@ pub fn step(
     };
     let (now, found) = (&earlier.rules, clamp(view, slowest, period, last_data)?);
     if !lies_above(now, &asked, &found.rules)
-        || loses_now(view, now, Offset(slowest), Millis(period.now_ms), last_data)
+        || loses_within(view, now, slowest, period.beginning(), last_data)
     {
         let longer = CheckPeriod {
             headroom_ms: period.headroom_ms.max(0).saturating_add(earlier.margin_ms),
@@ -139,21 +134,17 @@ pub fn step(
     }
 }
 
-/// Whether a pass under `rules` takes something unread now that the settings in force keep.
-fn loses_now(
+/// Whether a pass under `rules` takes something unread within `period` that the settings in force keep.
+fn loses_within(
     view: &PartitionView<'_>,
     rules: &Rules,
-    Offset(slowest): Offset,
-    Millis(now_ms): Millis,
+    slowest: i64,
+    period: CheckPeriod,
     last_data: &mut LastData<'_>,
 ) -> bool {
     let view = PartitionView {
         proposed: Proposed::Rules(*rules),
         ..*view
-    };
-    let period = CheckPeriod {
-        now_ms,
-        headroom_ms: 0,
     };
     taken(&view, period).into_iter().any(|taken| {
         let unread = slowest.max(taken.start)..taken.end;

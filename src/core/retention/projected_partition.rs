@@ -53,6 +53,14 @@ pub struct CheckPeriod {
 }
 
 impl CheckPeriod {
+    /// The moment of the check alone.
+    pub(super) fn beginning(self) -> Self {
+        Self {
+            headroom_ms: 0,
+            ..self
+        }
+    }
+
     pub(super) fn end_ms(self) -> i64 {
         self.now_ms.saturating_add(self.headroom_ms.max(0))
     }

@@ -11,7 +11,7 @@ use super::objections::Change;
 use super::topic::{Promise, margin_ms, pending_config};
 use super::{Actor, Ledger, ensure};
 use crate::engine::clients::JOB;
-use crate::engine::limits::{Config, TopicLimits};
+use crate::engine::limits::{Config, Limits, TopicLimits};
 use crate::engine::operator::Resource;
 use crate::ledger::{Breach, Checked, Violation};
 use crate::log::CLEANUP_POLICY;
@@ -41,6 +41,22 @@ pub(super) fn older_than_ms(topic: &ObservedTopic) -> Option<i64> {
 /// The pending settings, or `None` for a deletion, with the time at which they were first blocked.
 fn pending(topic: &ObservedTopic) -> Option<(Option<Config>, i64)> {
     Some((pending_config(topic), topic.pending.as_ref()?.since_ms))
+}
+
+/// A clamp that lifts `max.compaction.lag.ms` lets the former `segment.ms` count again, which shows only when that
+/// clamp ends. Segments that are closed later delete nothing sooner.
+fn accept_later_rolls(former: &mut TopicLimits, in_force: &TopicLimits) {
+    for (former, in_force) in former.iter_mut().zip(in_force) {
+        let segment_ms = former.segment_ms.max(in_force.segment_ms);
+        if *in_force
+            == (Limits {
+                segment_ms,
+                ..*former
+            })
+        {
+            *former = *in_force;
+        }
+    }
 }
 
 impl Ledger {
@@ -92,6 +108,9 @@ impl Ledger {
         let limits = |config: Option<Config>| config.map(Config::without_harmless);
         if asked.is_some() && limits(asked) != limits(pending_config(&before)) {
             topic.awaits_reader = None;
+        }
+        if was_pending.is_some() && is_pending.is_some() && topic.was_compacted {
+            accept_later_rolls(&mut topic.former, &in_force);
         }
         match pending_config(found).filter(|_| actor != Actor::Client) {
             _ if in_force == topic.former => {}
