@@ -233,7 +233,12 @@ impl AtRest {
         }
         let cross_gaps = |mut readers: Vec<Reader>| {
             for ((partition, report), gaps) in reports.iter().zip(gaps.values()) {
-                gaps.move_readers(&mut readers, &desired.readers, *partition, report.log_end);
+                gaps.move_readers(
+                    &mut readers,
+                    &desired.readers,
+                    *partition,
+                    report.log_start..report.log_end,
+                );
             }
             readers
         };

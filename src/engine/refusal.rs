@@ -1,5 +1,6 @@
 //! Why the engine rejects a request, in one list: each becomes a Kafka error code for a client and a problem
 //! document for the control API, in exhaustive matches, so that a new reason cannot go unmapped.
+use tidemark_broker::groups::PositionsError;
 use tidemark_core::contract::{Owner, Problem, ProblemCode, Verdict};
 use tidemark_core::keys::InvalidValue;
 use tidemark_core::reason::Reason;
@@ -163,6 +164,15 @@ impl From<LogError> for Refusal {
     fn from(error: LogError) -> Self {
         Self::Storage {
             reason: error.reason(),
+            message: error.to_string(),
+        }
+    }
+}
+
+impl From<PositionsError> for Refusal {
+    fn from(error: PositionsError) -> Self {
+        Self::Storage {
+            reason: Reason::Corrupt,
             message: error.to_string(),
         }
     }

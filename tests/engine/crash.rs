@@ -369,3 +369,28 @@ fn a_change_that_waits_is_neither_lost_nor_let_through() {
         );
     }
 }
+
+#[test]
+fn a_gone_group_counts_on_a_partition_whose_addition_is_cut_short() {
+    let home = TempDir::new("crash-grow");
+    let mut engine = Tidemark::engine(home.path(), &["--offsets-retention", "1s"]);
+    let declare = |engine: &Tidemark, partitions| {
+        let body = desired(partitions, 30 * DAY).to_string();
+        engine.http("PUT", "/v1/topics/t", Some(&body)).json(200);
+    };
+    declare(&engine, 1);
+    fill(&engine, "t");
+    commit(&engine, 25);
+    eventually("the offsets of g to expire", TIMEOUT, || {
+        let events = engine.get("/v1/events/history").to_string();
+        events.contains("ReaderVanished").then_some(()).ok_or(events)
+    });
+    arm(&engine, "topics::growth-recorded", 1);
+    ask_and_die(&mut engine, "PUT", "/v1/topics/t", Some(&desired(2, 30 * DAY)));
+    engine.start_again();
+    declare(&engine, 2);
+    let readers = engine.get("/v1/topics/t/readers");
+    let positions = readers["readers"][0]["positions"].as_array().unwrap();
+    let offsets = Vec::from_iter(positions.iter().map(|one| one["position"].as_i64()));
+    assert_eq!(offsets, [Some(25), Some(0)], "{readers}");
+}

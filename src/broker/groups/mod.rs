@@ -63,7 +63,7 @@ use kafka_protocol::messages::{
 use parking_lot::Mutex;
 use tidemark_core::retention::Reader;
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_log::store::Store;
+use tidemark_log::store::{Batch, Store};
 use tidemark_net::principal::Principal;
 use tidemark_protocol::error_code;
 use tidemark_protocol::error_code::ErrorCode;
@@ -251,13 +251,25 @@ impl Groups {
         step.0
     }
 
-    /// A topic is about to have so many partitions. Has an expired group count on the new ones.
-    pub fn extend_expired(&self, group: &Arc<str>, topic: &str, partitions: i32) {
-        self.runtime.step(|coordinator, step| {
-            if let Some(topic) = coordinator.topics().by_name(topic).cloned() {
-                coordinator.extend_expired(group, &topic, partitions, step);
-            }
-        });
+    /// Has those of these groups whose commits have expired count on the partitions that a topic is about to get.
+    /// `store` writes their positions together with the growth. They take effect if it succeeds.
+    ///
+    /// # Errors
+    /// The positions cannot be encoded, or `store` fails.
+    pub fn extend_expired<E: From<PositionsError>>(
+        &self,
+        groups: &[Arc<str>],
+        (topic, partitions): (&str, i32),
+        store: impl FnOnce(Batch) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let now_ms = self.runtime.now().wall_ms;
+        let records = Vec::from_iter(groups.iter().flat_map(|group| {
+            let coordinator = self.runtime.coordinator();
+            coordinator.positions_on_new_partitions(group, topic, partitions, now_ms)
+        }));
+        store(codec::batch(records.iter()).map_err(PositionsError::from)?)?;
+        self.runtime.coordinator().written(&records, true);
+        Ok(())
     }
 
     /// Does what is due. The timer does so by itself; for tests that set the clock.
@@ -331,6 +343,11 @@ impl Groups {
     /// Every group that reads a topic.
     pub fn groups_on(&self, topic: &str) -> Vec<GroupReader> {
         self.runtime.coordinator().readers_of(topic)
+    }
+
+    /// Whether a group reads a topic and has members.
+    pub fn is_live_on(&self, group: &str, topic: &str) -> bool {
+        self.runtime.coordinator().is_live_on(&Arc::from(group), topic)
     }
 
     /// TxnOffsetCommit of a producer whose transaction has the group.

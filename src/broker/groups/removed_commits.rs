@@ -32,9 +32,7 @@ impl RemovedCommits {
                 };
                 if let Some(last) = offsets.get(&key.group, TopicRef(&key.topic), key.partition) {
                     self.push(key.clone(), last, cause);
-                } else if let Some(former) = former
-                    && offsets.former(&key.group, TopicRef(&key.topic), key.partition) != Some(former)
-                {
+                } else if let Some(former) = former {
                     // The group had not begun this partition, so its offset is no commit.
                     let unknown = CommittedOffset {
                         beyond_end: true,

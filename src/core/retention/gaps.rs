@@ -75,8 +75,15 @@ impl Gaps {
         }
     }
 
-    /// Moves each position that `readers` have in a gap of this partition to where its reader reads on.
-    pub fn move_readers(&self, readers: &mut [Reader], policy: &ReadersPolicy, partition: i32, log_end: i64) {
+    /// Moves each position that `readers` have in a gap of this partition, whose `log` has these offsets, to where its
+    /// reader reads on.
+    pub fn move_readers(
+        &self,
+        readers: &mut [Reader],
+        policy: &ReadersPolicy,
+        partition: i32,
+        log: Range<i64>,
+    ) {
         let Some(index) = usize::try_from(partition).ok().filter(|_| !self.0.is_empty()) else {
             return;
         };
@@ -87,10 +94,13 @@ impl Gaps {
                 .get_mut(index)
                 .map(|position| &mut position.state)
             {
+                // The log start stands for the commit of a group that had not begun, so its record may be unread.
+                Some(PositionState::Expired(Some(offset)))
+                    if *offset == log.start && self.skip(*offset) == *offset => {}
                 Some(PositionState::At(offset) | PositionState::Expired(Some(offset))) => {
-                    *offset = self.cross_commit(reading, *offset, log_end);
+                    *offset = self.cross_commit(reading, *offset, log.end);
                 }
-                Some(PositionState::Gone(next)) => *next = self.cross(*next, log_end),
+                Some(PositionState::Gone(next)) => *next = self.cross(*next, log.end),
                 _ => {}
             }
         }
@@ -144,6 +154,8 @@ impl FromIterator<Range<i64>> for Gaps {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::contract::ReaderKind;
+    use crate::positions::recall_expired;
 
     #[test]
     fn gaps_that_touch_become_one() {
@@ -156,6 +168,22 @@ mod tests {
             [0, 10, 11, 35].map(|count| gaps.start_of_last(count, 5..80)),
             [80, 70, 49, 5]
         );
+    }
+
+    #[test]
+    fn an_expired_group_that_had_not_begun_keeps_a_single_record_before_a_gap() {
+        let policy = ReadersPolicy {
+            commit_last_read: vec!["billing".to_owned()],
+            ..ReadersPolicy::default()
+        };
+        let mut readers = [Reader::with_kind(
+            ReaderKind::Group,
+            "billing",
+            [PositionState::Expired(Some(5))],
+        )];
+        Gaps::from_iter([6..20, 40..50]).move_readers(&mut readers, &policy, 0, 5..30);
+        recall_expired(&mut readers, &policy, |_| Some(5..30));
+        assert_eq!(readers[0].position(0).state, PositionState::Gone(5));
     }
 
     #[test]

@@ -1,10 +1,9 @@
 //! Ends the positions of readers that are gone and ignored. Their entries can then be removed, so that a reader which
 //! returns is guarded again.
 use tidemark_core::contract::EventKind;
-use tidemark_core::positions::recall_expired;
 use tidemark_core::retention::released_by_ignoring;
 
-use super::offsets;
+use super::as_counted;
 use super::watch::ReaderWatch;
 
 impl ReaderWatch {
@@ -20,12 +19,7 @@ impl ReaderWatch {
                 .readers
                 .groups
                 .forget_expired(&record.name, |group| policy.ignores(group));
-            let mut groups = Vec::from_iter(
-                groups
-                    .iter()
-                    .map(|group| group.reader(record.id, record.partitions)),
-            );
-            recall_expired(&mut groups, policy, |partition| offsets(topic, partition));
+            let mut groups = as_counted(&groups, topic, policy);
             groups.retain(|group| group.positions.iter().any(|position| position.is_gone()));
             let consumers = self.readers.forget_ignored_consumers(topic);
             let consumers = consumers.iter().map(|consumer| (consumer.kind, &*consumer.name));

@@ -11,12 +11,13 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemark_broker::groups::coordinator::readers::GroupReader;
 use tidemark_broker::groups::{Groups, fetchers};
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::{
-    CommitMoves, CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Role, Rules,
-    counted_readers, is_throwaway,
+    CommitMoves, CountedPosition, CountedReader, Headroom, HeadroomLeft, Position, PositionState, Reader,
+    Role, Rules, counted_readers, is_throwaway,
 };
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::headroom_until_expiry;
@@ -105,13 +106,8 @@ impl TopicReaders {
 
     /// Whether a group has members, or commits that keep advancing; `None` for a reader that is no group.
     pub fn is_live(&self, topic: &TopicState, kind: ReaderKind, name: &str) -> Option<bool> {
-        kind.is_group().then(|| {
-            let groups = self.groups.groups_on(&topic.record.name);
-            groups
-                .iter()
-                .any(|group| *group.group == *name && group.is_live())
-                || self.is_moving(topic, name)
-        })
+        kind.is_group()
+            .then(|| self.groups.is_live_on(name, &topic.record.name) || self.is_moving(topic, name))
     }
 
     /// Whether events and alerts are about a reader. They leave out a throw-away reader, unless it is a group that runs.
@@ -150,23 +146,31 @@ impl TopicReaders {
     }
 }
 
-/// A topic is about to have so many partitions. The groups that are gone will want the new ones too.
-pub(crate) fn extend_gone_groups(groups: &Groups, topic: &TopicState, partitions: i32) {
+/// The groups that count on a topic by a commit, present or expired. They will want new partitions too.
+pub(crate) fn groups_with_positions(groups: &Groups, topic: &TopicState) -> Vec<Arc<str>> {
     let record = &topic.record;
     // Which groups are required or ignored can change afterwards.
     let policy = ReadersPolicy {
         commit_last_read: record.readers.commit_last_read.clone(),
         ..ReadersPolicy::default()
     };
-    let mut readers = groups.readers(&record.name, record.id, record.partitions);
-    cross_gaps(&mut readers, topic, &policy);
-    recall_expired(&mut readers, &policy, |partition| offsets(topic, partition));
-    for reader in readers
-        .iter()
-        .filter(|reader| reader.positions.iter().any(|position| position.is_gone()))
-    {
-        groups.extend_expired(&reader.name, &record.name, partitions);
-    }
+    let readers = as_counted(&groups.groups_on(&record.name), topic, &policy).into_iter();
+    let counts = |position: &Position| position.is_gone() || matches!(position.state, PositionState::At(_));
+    let counted = readers.filter(|reader| reader.positions.iter().any(counts));
+    counted.map(|reader| reader.name).collect()
+}
+
+/// These groups of a topic where `policy` has them count, also at their expired positions.
+fn as_counted(groups: &[GroupReader], topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
+    let record = &topic.record;
+    let mut readers = Vec::from_iter(
+        groups
+            .iter()
+            .map(|group| group.reader(record.id, record.partitions)),
+    );
+    cross_gaps(&mut readers, topic, policy);
+    recall_expired(&mut readers, policy, |partition| offsets(topic, partition));
+    readers
 }
 
 /// Moves each position in a gap to where its reader reads on.
@@ -175,7 +179,7 @@ fn cross_gaps(readers: &mut [Reader], topic: &TopicState, policy: &ReadersPolicy
         log.with_profile(|profile, bounds| {
             profile
                 .gaps
-                .move_readers(readers, policy, partition, bounds.log_end)
+                .move_readers(readers, policy, partition, bounds.log_start..bounds.log_end)
         });
     }
 }

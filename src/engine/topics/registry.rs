@@ -30,7 +30,7 @@ use uuid::Uuid;
 
 use crate::config::EngineConfig;
 use crate::events::Events;
-use crate::readers::extend_gone_groups;
+use crate::readers::groups_with_positions;
 use crate::refusal::Refusal;
 use crate::state::data_directory::DataDirectory;
 use crate::state::format_mark;
@@ -259,8 +259,11 @@ impl TopicRegistry {
                 .topic(record, topic.partitions.clone(), Term::Continues);
             return Ok(Arc::new(state));
         }
-        extend_gone_groups(&self.groups, topic, count);
-        self.store_record(&record)?;
+        let groups = groups_with_positions(&self.groups, topic);
+        self.groups
+            .extend_expired(&groups, (&record.name, count), |positions| {
+                self.store_record_with(&record, positions)
+            })?;
         fail_point("topics::growth-recorded");
         match self.create_directories(record, topic.partitions.clone()) {
             Ok(state) => {
@@ -280,7 +283,10 @@ impl TopicRegistry {
     }
 
     fn store_record(&self, record: &TopicRecord) -> Result<(), Refusal> {
-        let mut batch = Batch::new();
+        self.store_record_with(record, Batch::new())
+    }
+
+    fn store_record_with(&self, record: &TopicRecord, mut batch: Batch) -> Result<(), Refusal> {
         batch.put_json(Table::Topics, record.name.as_str(), record);
         Ok(self.store.write_blocking(batch)?)
     }

@@ -269,7 +269,10 @@ impl Housekeeping {
             let groups = topic.record.readers.required.iter();
             groups.map(|group| (topic.record.name.clone(), group.clone()))
         });
-        self.groups.expire(&required.collect::<HashSet<_>>());
+        // A group that expires while a topic grows would get no position on the new partitions.
+        if let Ok(_no_growth) = self.topics.lock() {
+            self.groups.expire(&required.collect::<HashSet<_>>());
+        }
         self.passes.readers.expire_consumers();
         let expiration_ms = millis(self.config.producer_id_expiration);
         let idle_since_ms = self.config.clock.wall_ms().saturating_sub(expiration_ms);

@@ -18,7 +18,6 @@ use crate::groups::record::{
     CommittedOffset, CoordinatorRecord, FormerPosition, Interest, PositionKey, RemovalReason,
 };
 use crate::groups::step::CoordinatorStep;
-use crate::groups::topics::TopicImage;
 
 /// The most patterns and names of absent topics that a group keeps after it has unsubscribed from them. A
 /// client can invent others with every heartbeat.
@@ -96,6 +95,15 @@ impl GroupReader {
         Position { state, updated_ms }
     }
 
+    /// A present or former commit on the topic with this id.
+    fn any_commit_on(&self, id: Uuid) -> Option<&CommittedOffset> {
+        let former = self.former.values().map(|former| &former.last);
+        self.committed
+            .values()
+            .chain(former)
+            .find(|commit| commit.is_on(id))
+    }
+
     /// Whether it counts as a reader. An interest alone does not: it is recorded before the first commit is
     /// durable.
     fn is_reader(&self) -> bool {
@@ -147,6 +155,12 @@ impl Coordinator {
         let ids: BTreeSet<_> = committed.chain(former).chain(groups.map(|(id, _)| id)).collect();
         let readers = ids.into_iter().map(|id| self.reader(id, topic));
         readers.filter(GroupReader::is_reader).collect()
+    }
+
+    /// Whether a group reads the topic and has members.
+    pub(crate) fn is_live_on(&self, group: &Arc<str>, topic: &str) -> bool {
+        let reader = self.reader(group, topic);
+        reader.is_reader() && reader.is_live()
     }
 
     /// By partition, the highest offset that a group has committed on a topic while the log had it.
@@ -211,26 +225,26 @@ impl Coordinator {
         groups
     }
 
-    /// Gives an expired group a position at the start of each partition that a topic is about to get, at once.
-    pub(crate) fn extend_expired(
-        &mut self,
+    /// The records that give a group an expired position at the start of each partition that a topic is about to get.
+    /// There are none while it has an interest in the topic, which makes it count there anyway. The interest ends as
+    /// soon as its commits are due to expire.
+    pub(crate) fn positions_on_new_partitions(
+        &self,
         group: &Arc<str>,
-        topic: &TopicImage,
+        topic: &str,
         partitions: i32,
-        step: &mut CoordinatorStep,
-    ) {
-        let reader = self.reader(group, &topic.name);
-        let former = reader.former.values().find(|former| former.last.is_on(topic.id));
-        // While a group has a commit on the topic, it counts on new partitions anyway.
-        let Some(former) = former.filter(|_| reader.partitions_at_first.is_none()) else {
-            return;
+        now_ms: i64,
+    ) -> Vec<CoordinatorRecord> {
+        let reader = self.reader(group, topic);
+        let image = self.topics.by_name(topic);
+        let Some((image, commit)) = image
+            .filter(|_| reader.partitions_at_first.is_none())
+            .and_then(|image| Some((image, reader.any_commit_on(image.id)?)))
+        else {
+            return Vec::new();
         };
-        let records = Vec::from_iter((topic.partitions..partitions).map(|partition| {
-            let key = position_key(group, TopicRef(&topic.name), partition);
-            retire_at(key, 0, &former.last, step.now.wall_ms)
-        }));
-        self.written(&records, true);
-        step.records.extend(records);
+        let keys = (image.partitions..partitions).map(|new| position_key(group, TopicRef(&image.name), new));
+        keys.map(|key| retire_at(key, 0, commit, now_ms)).collect()
     }
 
     /// Completes the `records` of an expiry. Where a group had not begun a partition, or its commit lay beyond the end,
@@ -275,10 +289,7 @@ impl Coordinator {
         now_ms: i64,
     ) -> Vec<CoordinatorRecord> {
         let (reader, image) = (self.reader(group, topic), self.topics.by_name(topic));
-        let former = reader.former.values().map(|former| &former.last);
-        let mut commits = reader.committed.values().chain(former);
-        let Some((image, commit)) =
-            image.and_then(|image| Some((image, commits.find(|commit| commit.is_on(image.id))?)))
+        let Some((image, commit)) = image.and_then(|image| Some((image, reader.any_commit_on(image.id)?)))
         else {
             return Vec::new();
         };

@@ -252,3 +252,23 @@ fn a_mark_follows_the_commit_that_is_being_written() {
         assert_eq!(step.records.iter().filter(is_mark).count(), marks);
     }
 }
+
+#[test]
+fn a_group_gets_positions_on_new_partitions_as_soon_as_its_expiry_is_being_written() {
+    let mut harness = Harness::default();
+    assert_eq!(harness.commit(commit_request("g", "orders", 0, 5)), None);
+    let partitions = harness.coordinator.topics.by_name("orders").unwrap().partitions + 2;
+    let positions = |harness: &Harness| {
+        let coordinator = &harness.coordinator;
+        coordinator
+            .positions_on_new_partitions(&"g".into(), "orders", partitions, 0)
+            .len()
+    };
+    harness.advance(8 * DAY_MS);
+    assert_eq!(positions(&harness), 0);
+    harness.hold = true;
+    harness.expire();
+    assert_eq!(positions(&harness), 2);
+    harness.settle(true);
+    assert_eq!(positions(&harness), 2);
+}
