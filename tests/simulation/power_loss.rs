@@ -48,6 +48,26 @@ fn a_group_that_had_read_everything_blocks_nothing_after_a_loss() {
     assert!(totals.iter().all(|one| (one.blocked, one.lowered) == (0, 1)));
 }
 
+/// The log starts in a gap, and the group commits the first record after it as the last one that it has read.
+#[test]
+fn a_gone_group_has_read_the_first_record_after_a_gap_at_the_log_start() {
+    with_losses(|power_loss| {
+        let mut topic = Manifest::new(1);
+        topic.readers.commit_last_read = vec!["billing".to_owned()];
+        vec![
+            declare(&topic),
+            produce(0, &[29]),
+            Step::RestartEngine(Stop::Clean),
+            produce(0, &[0]),
+            power_loss,
+            produce(0, &[0]),
+            Step::CommitAll("billing", 90),
+            Step::Wait(8 * DAY_MS),
+            set(&mut topic, &[(0, RETENTION_MS, DAY_MS)]),
+        ]
+    });
+}
+
 #[test]
 fn readers_pass_what_closed_segments_have_lost_also_after_further_stops() {
     with_losses(|power_loss| {

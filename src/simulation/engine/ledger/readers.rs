@@ -340,7 +340,12 @@ impl Readers {
             Position::EarlierTopic(_) => (log.start, false),
             _ if is_required || group?.has_not_begun(partition) => (log.start, false),
             _ if is_throw_away => return None,
-            Position::Expired(Some(offset)) if log.place(offset) == Some(log.start) => (log.start, true),
+            // The log start stands for the commit of a group that had not begun. A record after a gap there does not.
+            Position::Expired(Some(offset))
+                if log.place(offset) == Some(log.start) && offset <= log.observed.start =>
+            {
+                (log.start, true)
+            }
             Position::Expired(Some(offset)) if !is_overtaken(log, offset + lag) => {
                 (within(log, offset + lag), true)
             }
