@@ -94,19 +94,30 @@ impl Remembered {
         if self.topic_id.is_none() {
             return self.with_positions_of(other);
         }
-        if self.topic_id == other.topic_id {
-            self.positions.extend(other.positions);
-            self.positions
-                .sort_by_cached_key(|one| (one.group.clone(), one.partition, one.offset));
-            self.positions
-                .dedup_by(|one, other| (&one.group, one.partition) == (&other.group, other.partition));
-            let further = Vec::from_iter(
-                other
-                    .position_bounds
-                    .into_iter()
-                    .filter(|bounds| !self.position_bounds.contains(bounds)),
-            );
-            self.position_bounds.extend(further);
+        if self.topic_id != other.topic_id {
+            return self;
+        }
+        self.positions.extend(other.positions);
+        self.positions.sort_by_cached_key(|one| {
+            let is_released = one.standing == CommitState::Released;
+            (one.group.clone(), one.partition, is_released, one.offset)
+        });
+        self.positions
+            .dedup_by(|one, other| (&one.group, one.partition) == (&other.group, other.partition));
+        add_missing(&mut self.position_bounds, other.position_bounds, PartialEq::eq);
+        add_missing(&mut self.group_times, other.group_times, |one, other| {
+            one.name == other.name
+        });
+        add_missing(&mut self.uncommitted, other.uncommitted, |one, other| {
+            (one.kind, &one.name) == (other.kind, &other.name)
+        });
+        self.partitions = self.partitions.into_iter().chain(other.partitions).min();
+        let partitions = self.leader_epochs.len().max(other.leader_epochs.len());
+        self.leader_epochs.resize(partitions, -1);
+        for (epoch, other) in self.leader_epochs.iter_mut().zip(other.leader_epochs) {
+            if *epoch < 0 || (0..*epoch).contains(&other) {
+                *epoch = other;
+            }
         }
         self
     }
@@ -131,6 +142,11 @@ impl Remembered {
             .map(String::as_str)
             .collect()
     }
+}
+
+fn add_missing<T>(known: &mut Vec<T>, mut others: Vec<T>, is_same: impl Fn(&T, &T) -> bool) {
+    others.retain(|other| !known.iter().any(|one| is_same(one, other)));
+    known.append(&mut others);
 }
 
 /// The times that are known of one group.

@@ -90,6 +90,28 @@ fn a_group_that_expires_while_tidemark_is_down_blocks_a_later_edit() {
     });
 }
 
+/// Like a job of Spark or Flink, it commits without members, so nothing shows that it has ended.
+#[test]
+fn a_job_that_had_read_everything_counts_although_it_expires_while_tidemark_is_down() {
+    play(10, async |simulation| {
+        commit(simulation, "monthly", 10);
+        settle(simulation).await;
+        let stored = simulation.world().stored[ORDERS].clone();
+        skip(simulation, 2 * DAY_MS).await;
+        simulation.restart();
+        settle(simulation).await;
+        assert_eq!(simulation.world().stored[ORDERS], stored, "one write is enough");
+        simulation.kill();
+        expire(simulation, "monthly");
+        simulation.world().produce(0, 2, 5);
+        commit(simulation, "billing", 12);
+        simulation.start();
+        declare(simulation, LOWERED).await;
+        assert_ready(simulation, "SlowReader");
+        assert_eq!(simulation.retention_days(), Some(30));
+    });
+}
+
 #[test]
 fn a_reader_is_stored_with_the_block_although_no_poll_has_seen_it() {
     play(10, async |simulation| {
@@ -444,16 +466,22 @@ fn a_silent_mirror_is_released_by_retention_and_not_by_a_purge() {
 fn a_group_is_stored_only_while_it_has_stopped() {
     play(10, async |simulation| {
         let stored = || simulation.world().stored[ORDERS].clone().unwrap().remembered;
-        let healthy = stored();
-        for offset in 10..30 {
+        let read_on = async |offset| {
             simulation.world().produce(0, 1, 0);
             commit(simulation, "billing", offset);
             simulation.wait(7).await;
+        };
+        read_on(11).await;
+        read_on(12).await;
+        let healthy = stored();
+        assert!(!healthy.has_positions());
+        for offset in 12..32 {
+            read_on(offset).await;
             assert_eq!(stored(), healthy);
         }
         settle(simulation).await;
         assert!(stored().has_positions());
-        commit(simulation, "billing", 30);
+        commit(simulation, "billing", 32);
         simulation.wait(11).await;
         assert_eq!(stored(), healthy);
     });

@@ -57,7 +57,13 @@ fn a_new_kafka_topic_takes_over_a_group_that_expired_before_or_during_the_move()
             assert_eq!(stored.vanished_groups(), ["slow"].into());
 
             commit(simulation, "slow", 10);
-            assert!(!watch(simulation, Some(stored)).await.unwrap().has_positions());
+            assert!(
+                watch(simulation, Some(stored))
+                    .await
+                    .unwrap()
+                    .vanished_groups()
+                    .is_empty()
+            );
             assert!(!storage.topics().get("orders").remembered.has_positions());
         });
     }
@@ -78,4 +84,24 @@ fn an_old_annotation_hides_no_group_that_has_expired_since() {
         let stored = watch(simulation, exported).await.unwrap();
         assert_eq!(stored.vanished_groups(), ["slow"].into());
     });
+}
+
+#[test]
+fn two_copies_of_the_positions_are_joined_so_that_every_reader_of_either_counts() {
+    let on_topic = |json: &str| -> Remembered {
+        let mut remembered: Remembered = serde_json::from_str(json).unwrap();
+        remembered.topic_id = Some("id".to_owned());
+        remembered
+    };
+    let annotation = on_topic(
+        r#"{"partitions": 2, "leaderEpochs": [7, -1],
+            "positions": [{"group": "slow", "partition": 0, "offset": 1, "end": 3, "standing": "Released"}]}"#,
+    );
+    let copy = on_topic(
+        r#"{"partitions": 1, "leaderEpochs": [5, 4, 3], "groupTimes": [{"name": "slow", "lastSeenMs": 9}],
+            "positions": [{"group": "slow", "partition": 0, "offset": 4, "end": 8, "standing": "Vanished"}],
+            "uncommitted": [{"kind": "Group", "name": "tail", "positions": [{"partition": 0, "lastSeenMs": 9}]}]}"#,
+    );
+    assert_eq!(annotation.clone().and_positions_of(copy.clone()), copy);
+    assert_eq!(copy.clone().and_positions_of(annotation), copy);
 }

@@ -46,6 +46,12 @@ fn stopped_after_ms(offsets_retention_ms: Option<i64>) -> i64 {
     well_before_expiry(COMMIT_EXPECTED_MS, offsets_retention_ms)
 }
 
+/// How long the commits of a group without members stand at the log end before they are stored, ms. It may be healthy, so
+/// this bounds its writes to two a day.
+fn idle_after_ms(offsets_retention_ms: Option<i64>) -> i64 {
+    well_before_expiry(DAY_MS, offsets_retention_ms)
+}
+
 fn well_before_expiry(ms: i64, offsets_retention_ms: Option<i64>) -> i64 {
     offsets_retention_ms.map_or(ms, |kept_ms| ms.min(kept_ms / STORES_UNTIL_EXPIRY))
 }

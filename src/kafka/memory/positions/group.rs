@@ -13,7 +13,7 @@ use tidemark_core::positions::{
 use tidemark_core::retention::{LastPosition, PositionState, Reader, Reading, VanishCause};
 
 use super::{PolledPositions, PositionNews};
-use crate::memory::stopped_after_ms;
+use crate::memory::{idle_after_ms, stopped_after_ms};
 
 /// Where the positions of a group are known from.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -34,6 +34,10 @@ pub(super) enum Activity {
     Reading,
     StandingSince(i64),
     Stopped,
+    /// It never had members and has read everything, so it may have ended or be waiting for records.
+    IdleSince(i64),
+    /// It has been so for long enough to be stored.
+    Idle,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -243,15 +247,28 @@ impl GroupMemory {
             ..
         } = poll.topic;
         let has_unread = self.has_unread(poll);
-        let is_left = !groups.is_subscribed(poll.name, topic) && !groups.only_commits(poll.name);
+        let (is_subscribed, only_commits) = (
+            groups.is_subscribed(poll.name, topic),
+            groups.only_commits(poll.name),
+        );
+        if only_commits && !is_subscribed && !has_unread {
+            let wait_ms = idle_after_ms(poll.topic.offsets_retention_ms);
+            return match self.activity {
+                _ if has_moved => Activity::IdleSince(now_ms),
+                Activity::Reading | Activity::StandingSince(_) => Activity::IdleSince(now_ms),
+                Activity::IdleSince(since_ms) if (0..wait_ms).contains(&(now_ms - since_ms)) => self.activity,
+                Activity::IdleSince(_) | Activity::Idle | Activity::Stopped => Activity::Idle,
+            };
+        }
+        let is_left = !is_subscribed && !only_commits;
         let wait_ms = stopped_after_ms(poll.topic.offsets_retention_ms);
         match self.activity {
             _ if has_unread && is_left => Activity::Stopped,
             _ if !has_unread && !is_left => Activity::Reading,
             _ if has_moved => Activity::StandingSince(now_ms),
-            Activity::Reading => Activity::StandingSince(now_ms),
+            Activity::Reading | Activity::IdleSince(_) => Activity::StandingSince(now_ms),
             Activity::StandingSince(since_ms) if (0..wait_ms).contains(&(now_ms - since_ms)) => self.activity,
-            Activity::StandingSince(_) | Activity::Stopped => Activity::Stopped,
+            Activity::StandingSince(_) | Activity::Stopped | Activity::Idle => Activity::Stopped,
         }
     }
 

@@ -154,7 +154,7 @@ impl LastPositions {
     pub fn to_store(&self, policy: &ReadersPolicy, is_wanted: impl Fn(&str) -> bool) -> StoredPositions {
         let (mut needed, mut released, mut times) = (Vec::new(), Vec::new(), Vec::new());
         for (name, group) in self.groups.iter().filter(|(name, _)| counts(name, policy)) {
-            let has_stopped = group.activity == Activity::Stopped;
+            let has_stopped = matches!(group.activity, Activity::Stopped | Activity::Idle);
             let is_stored =
                 (has_stopped || is_wanted(name)) && outlasts_its_offsets(ReaderKind::Group, name, policy);
             let (reading, count) = (reading(name, policy), needed.len());
