@@ -100,6 +100,16 @@ fn a_misspelt_group_gets_the_nearest_name() {
         )
         .await;
         assert_trim(simulation, Reason::ReaderUnknown, "the nearest name is billing").await;
+        let ignored = typo;
+        declare(
+            simulation,
+            Spec {
+                ignored,
+                ..TRIMMED_MONTH
+            },
+        )
+        .await;
+        assert_trim(simulation, Reason::KeptForReader, "the nearest name is billing").await;
     });
 }
 

@@ -32,6 +32,8 @@ pub struct ReaderTotal {
 impl ReaderTotal {
     /// Partitions of a reader whose next record is read for `behind_ms`.
     pub const MAX_AGED_PARTITIONS: usize = 64;
+    /// Begins the `detail` of a reader that is gone. The released type has no field for that.
+    pub(crate) const GONE: &str = "gone";
 
     /// `350`, `22044 to 25956`, `up to 7`.
     pub fn shown_records(&self) -> String {
@@ -42,9 +44,14 @@ impl ReaderTotal {
         }
     }
 
-    /// `live`, `stopped`, or the kind of a reader that is no group.
+    /// `live`, `stopped`, `gone`, or the kind of a reader that is no group.
     pub fn state(&self) -> &'static str {
+        let is_gone = self
+            .detail
+            .as_ref()
+            .is_some_and(|detail| detail.starts_with(Self::GONE));
         match self.live {
+            Some(false) if is_gone => Self::GONE,
             Some(true) => "live",
             Some(false) => "stopped",
             None => self.kind.noun(),

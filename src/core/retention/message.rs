@@ -48,9 +48,10 @@ impl fmt::Display for Unknown {
 
 impl fmt::Display for LastSeen {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}, last seen ", ReaderTotal::GONE)?;
         match jiff::Timestamp::from_second(self.0 / 1_000) {
-            Ok(time) if self.0 >= 0 => write!(formatter, "gone, last seen {time}"),
-            _ => formatter.write_str("gone, last seen before Tidemark restarted"),
+            Ok(time) if self.0 >= 0 => write!(formatter, "{time}"),
+            _ => formatter.write_str("before Tidemark restarted"),
         }
     }
 }

@@ -6,7 +6,7 @@ use super::losses::Losses;
 use super::projected_partition::Proposed;
 use super::readers::{Counted, Reader, has_known_reader, matches};
 use super::throwaway::is_throwaway;
-use crate::contract::{ReaderKind, ReadersPolicy, Verdict, WhenNone};
+use crate::contract::{ObservedTrim, ReaderKind, ReadersPolicy, Verdict, WhenNone};
 use crate::reason::Reason;
 use crate::suggestions::meant;
 use crate::telemetry::text;
@@ -42,25 +42,9 @@ impl WaysOut {
         let required = counted.missing.iter().take(MAX_HINTS);
         let required =
             required.filter_map(|missing| hint("required", &missing.name, unlisted.iter().copied()));
-        let is_unmatched = |pattern: &&String| {
-            !counted
-                .ignored
-                .iter()
-                .any(|(reader, _)| matches(pattern, &reader.name))
-        };
-        let ignored = policy
-            .ignored
-            .iter()
-            .map(|entry| &entry.group)
-            .filter(is_unmatched)
-            .take(MAX_HINTS);
-        let ignored = ignored.filter_map(|name| {
-            hint(
-                "ignored",
-                name,
-                unlisted.iter().copied().filter(|name| blockers.contains(name)),
-            )
-        });
+        let blocking = Vec::from_iter(unlisted.iter().copied().filter(|name| blockers.contains(name)));
+        let matched = Vec::from_iter(counted.ignored.iter().map(|(reader, _)| &*reader.name));
+        let ignored = hints_on_ignored(policy, &matched, &blocking);
         let in_view = counted.all().map(|(reader, _)| reader).find(|reader| {
             reader.kind == ReaderKind::Fetcher
                 && blockers.contains(&*reader.name)
@@ -77,6 +61,32 @@ impl WaysOut {
             leaves_no_reader: policy.when_none == WhenNone::Refuse
                 && !has_known_reader(counted.all().filter(stays), policy),
             hints: required.chain(ignored).chain(in_view).collect(),
+        }
+    }
+}
+
+/// A sentence for each entry of `ignored` that matches none of the `readers`, and is near one of the `blockers`.
+fn hints_on_ignored(policy: &ReadersPolicy, readers: &[&str], blockers: &[&str]) -> Vec<String> {
+    let patterns = policy.ignored.iter().map(|entry| &entry.group);
+    let unmatched = patterns.filter(|pattern| !readers.iter().any(|reader| matches(pattern, reader)));
+    let hint = |name: &String| hint("ignored", name, blockers.iter().copied());
+    unmatched.take(MAX_HINTS).filter_map(hint).collect()
+}
+
+impl ObservedTrim {
+    /// Names the entries of `ignored` that look like a misspelling of the reader for which records are kept. `readers`
+    /// lists those of the topic, also the ignored ones.
+    pub fn hint_at_misspellings(&mut self, policy: &ReadersPolicy, readers: impl FnOnce() -> Vec<Reader>) {
+        let slowest = self.slowest().filter(|slowest| slowest.kind.can_be_listed());
+        let Some(slowest) =
+            slowest.filter(|_| self.reason == Reason::KeptForReader && !policy.ignored.is_empty())
+        else {
+            return;
+        };
+        let readers = readers();
+        let names = Vec::from_iter(readers.iter().map(|reader| &*reader.name));
+        for hint in hints_on_ignored(policy, &names, &[&slowest.name]) {
+            self.message = format!("{}. {hint}", self.message);
         }
     }
 }

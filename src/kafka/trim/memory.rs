@@ -241,6 +241,11 @@ impl TrimMemory {
     pub fn state(&self, readers: &TrimReaders<'_>, obstacle: Option<&TrimObstacle>) -> ObservedTrim {
         let trimmed = readers.trimmed;
         let mut report = trim_state(trimmed.policy, obstacle, &self.findings(readers));
+        report.hint_at_misspellings(&trimmed.readers, || {
+            readers
+                .state
+                .discovered_readers_under(readers.topic, &trimmed.readers)
+        });
         report.sizes_unknown = self.lacks_sizes();
         for (partition, known) in &self.partitions {
             if let Some(stall) = known.examined.and_then(|examined| examined.stall) {

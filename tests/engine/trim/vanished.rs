@@ -114,7 +114,9 @@ async fn an_expired_group_blocks_a_lowering_and_trim_until_it_is_ignored() {
         .await;
     expire_billing(&mut scene).await;
     scene.restart(|_| {}).await;
-    let message = scene.observe("t").await.pending.unwrap().verdict.message;
+    let verdict = scene.observe("t").await.pending.unwrap().verdict;
+    assert_eq!(verdict.readers[0].state(), "gone");
+    let message = verdict.message;
     for words in [
         "next offset 25 (gone, last seen 20",
         "list it under spec.readers.ignored",
@@ -122,14 +124,17 @@ async fn an_expired_group_blocks_a_lowering_and_trim_until_it_is_ignored() {
         assert!(message.contains(words), "{message}");
     }
 
-    let ignoring = lower.readers(|readers| {
-        readers.ignored = vec![IgnoredReader {
-            group: "billing".to_owned(),
-            reason: String::new(),
-        }];
-    });
+    let ignoring = |group: &str| {
+        let (group, reason) = (group.to_owned(), String::new());
+        let ignored = vec![IgnoredReader { group, reason }];
+        lower.clone().readers(|readers| readers.ignored = ignored)
+    };
+    scene.apply("t", &ignoring("biling")).await;
+    assert_eq!(after_pass(&scene).await, (20, Reason::KeptForReader));
+    let message = scene.observe("t").await.trim.unwrap().message;
+    assert!(message.ends_with("the nearest name is billing"), "{message}");
     scene
-        .apply_expecting("t", &ignoring, Outcome::Applied, "Applied")
+        .apply_expecting("t", &ignoring("billing"), Outcome::Applied, "Applied")
         .await;
     assert_eq!(after_pass(&scene).await, (100, Reason::Trimming));
     assert_eq!(history(&scene, EventKind::RecordsLost).await, [""; 0]);

@@ -287,7 +287,9 @@ impl RetentionPasses {
             obstacle: self.obstacle(topic),
             now_ms: self.clock_guard.now_for_verdict(),
         };
-        Some(survey.observe_topic(topic, |_, log| Rules::from(&*log.settings())))
+        let mut trim = survey.observe_topic(topic, |_, log| Rules::from(&*log.settings()));
+        trim.hint_at_misspellings(&topic.record.readers, || self.readers.all(topic));
+        Some(trim)
     }
 
     /// Notes the least position on each partition. With `now_ms`, it also finds where a segment may go.
