@@ -46,7 +46,7 @@ pub async fn of_the_readme(bootstrap: &str) {
     let unseen = "readers without commits, or reset meanwhile; with --kafka, expired groups";
     until_printed(&typed(&plan), 0, unseen);
     until_printed(&typed(&plan.replace("retention.ms", "trim.olderThan")), 0, unseen);
-    for flags in ["-v", "-o markdown"] {
+    for flags in ["-v", "-o markdown", "-o json"] {
         let unseen = "groups whose offsets have expired are not checked";
         until_printed(&typed(&format!("{plan} {flags}")), 0, unseen);
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use futures::future::join_all;
 use tidemark_core::contract::{DesiredTopic, Outcome, Verdict};
+use tidemark_core::decision::WITHOUT_COMMITS;
 use tidemark_core::keys::TopicKey;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
@@ -25,6 +26,9 @@ use super::settings::SettingsPlanner;
 use super::terraform;
 use crate::plan::declared::{Declared, EarlierVersion, Origin, TopicPresence};
 use crate::plan::question::{Question, Subject};
+
+/// The check itself does not say this, because it counts such groups where a process remembers them.
+pub const EXPIRED_GROUPS: &str = "With --kafka, groups whose offsets have expired are not checked";
 
 /// One poll of a cluster.
 pub struct ClusterPlanner<'a, C> {
@@ -82,6 +86,14 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
     }
 }
 
+/// Adds to a verdict that rests on the readers of a single poll what that cannot show.
+fn of_single_poll(mut verdict: Verdict) -> Verdict {
+    if verdict.not_checked.iter().any(|what| what == WITHOUT_COMMITS) {
+        verdict.add_caveat(EXPIRED_GROUPS);
+    }
+    verdict
+}
+
 fn version(manifest: &Declared) -> ManifestVersion<'_> {
     ManifestVersion {
         topic: &manifest.topic,
@@ -111,15 +123,15 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
             Origin::Topic | Origin::KafkaTopic => manifests::declared(&self.planner(), manifest).await?,
         };
         self.check_replicas(&declared, &mut verdict);
-        Ok(verdict)
+        Ok(of_single_poll(verdict))
     }
 
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
-        Ok(match &deleted.origin {
+        Ok(of_single_poll(match &deleted.origin {
             Origin::Topic => manifests::deleted(&self.planner(), version(deleted)).await?,
             Origin::KafkaTopic => manifests::deleted_kafka_topic(&self.planner(), version(deleted)).await?,
             Origin::Terraform(facts) => terraform::deleted(&self.planner(), deleted, facts).await?,
-        })
+        }))
     }
 
     fn cannot_plan(&self, question: &Question) -> Option<String> {
@@ -223,7 +235,9 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
         let is_asked = |key: &String, value: &String| known.removes_others || former.get(key) != Some(value);
         desired.config.retain(|key, value| is_asked(key, value));
         let topic = Arc::from(topic);
-        Ok(self.planner().plan_known(&topic, known, &desired).await?)
+        Ok(of_single_poll(
+            self.planner().plan_known(&topic, known, &desired).await?,
+        ))
     }
 }
 

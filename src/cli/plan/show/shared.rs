@@ -5,14 +5,13 @@ use tidemark_core::contract::Attention;
 use tidemark_core::decision::{NOT_ATOMIC, WITHOUT_COMMITS};
 
 use super::trim;
+use crate::plan::ask::kafka::EXPIRED_GROUPS;
 use crate::plan::planned::Planned;
 
 /// Topics that are named before a sentence.
 const MAX_NAMED: usize = 3;
 /// A warning that fewer topics have stays with each.
 const MIN_SHARING: usize = 3;
-/// No verdict says this, because the same check counts such groups where a process remembers them.
-const EXPIRED_GROUPS: &str = "With --kafka, groups whose offsets have expired are not checked";
 
 #[derive(Debug, Default)]
 pub struct SharedSentences {
@@ -30,10 +29,7 @@ impl SharedSentences {
         let standing = standing_caveats();
         let caveats = caveats
             .filter(|(caveat, names)| names.len() > 1 || listed.len() == 1 || standing.contains(caveat));
-        let mut caveats: Vec<String> = caveats.map(|(caveat, _)| caveat).collect();
-        if caveats.iter().any(|caveat| standing.contains(caveat)) {
-            caveats.push(EXPIRED_GROUPS.to_owned());
-        }
+        let caveats = caveats.map(|(caveat, _)| caveat).collect();
         let mut of_trims = grouped(listed, of_trim);
         of_trims.retain(|(_, names)| names.len() >= MIN_SHARING && !is_verbose);
         Self { caveats, of_trims }
