@@ -1,6 +1,6 @@
 //! A history on the real engine, with real requests.
 use kafka_protocol::messages::{DeleteGroupsRequest, GroupId};
-use tidemark_core::contract::{DeletionPolicy, EngineEvent, IgnoredReader, WhenNone};
+use tidemark_core::contract::{DeclaredReader, DeletionPolicy, EngineEvent, IgnoredReader, WhenNone};
 use tidemark_operator::resource::topic::Topic;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tidemark_simulation::engine::{Manifest, Pod};
@@ -8,7 +8,7 @@ use tidemark_simulation::log::DAY_MS;
 use tidemark_simulation::{Membership, Spec};
 use tidemark_testkit::member::Member;
 
-use super::table::{Change, History};
+use super::table::{Change, History, Kind};
 use super::{AGE_DAYS, BATCH, BackEnd, FIRST, Play};
 
 const TOPIC: &str = "orders";
@@ -41,6 +41,12 @@ fn manifest(spec: Spec) -> Manifest {
         WhenNone::Allow
     };
     readers.required.extend(spec.required.map(str::to_owned));
+    readers
+        .declared
+        .extend(spec.behind_at_most_ms.map(|behind_at_most_ms| DeclaredReader {
+            name: Kind::Declared.name().to_owned(),
+            behind_at_most_ms,
+        }));
     readers.ignored.extend(spec.ignored.map(|group| IgnoredReader {
         group: group.to_owned(),
         reason: "it is retired".to_owned(),

@@ -5,6 +5,7 @@ mod table;
 
 use tidemark_core::contract::{EngineEvent, EventKind};
 use tidemark_operator::resource::topic::Topic;
+use tidemark_simulation::log::DAY_MS;
 use tidemark_simulation::{Membership, Spec};
 
 use self::table::{Change, End, History, Kind, Unread, histories};
@@ -51,10 +52,15 @@ struct Play<'a, B> {
 impl<B: BackEnd> Play<'_, B> {
     async fn run(back_end: &mut B, history: History, expected: Option<&str>) {
         let required = (history.kind == Kind::Required).then_some(history.kind.name());
+        let behind_at_most_ms = (history.kind == Kind::Declared).then_some(2 * AGE_DAYS * DAY_MS);
         let mut play = Play {
             back_end,
             history,
-            spec: Spec { required, ..FIRST },
+            spec: Spec {
+                required,
+                behind_at_most_ms,
+                ..FIRST
+            },
             log_end: 0,
         };
         play.back_end.declare(play.spec).await;
@@ -207,7 +213,9 @@ impl<B: BackEnd> Play<'_, B> {
             true => message.to_owned(),
             false => std::fs::read_to_string(format!("docs/reasons/{reason}.md")).unwrap(),
         };
-        if advice.contains("readers.ignored") && message.contains(name) {
+        if advice.contains("spec.readers.declared") && message.contains("declared reader") {
+            self.spec.behind_at_most_ms = None;
+        } else if advice.contains("readers.ignored") && message.contains(name) {
             (self.spec.required, self.spec.ignored) = (None, Some(name));
         }
         self.spec.needs_reader = !message.contains("spec.readers.whenNone: Allow");

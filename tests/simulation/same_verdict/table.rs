@@ -5,6 +5,8 @@ use tidemark_simulation::Membership;
 pub enum Kind {
     Group(Membership),
     Required,
+    /// It keeps its position elsewhere, and may be further behind than any record is old.
+    Declared,
     Throwaway,
     WithoutCommits,
     ThrowawayWithoutCommits,
@@ -71,11 +73,12 @@ const EVERY_END: &[End] = {
     ]
 };
 
-const ENDS: [(Kind, &[End]); 9] = [
+const ENDS: [(Kind, &[End]); 10] = [
     (Kind::Group(Membership::Classic), EVERY_END),
     (Kind::Group(Membership::Consumer), EVERY_END),
     (Kind::Group(Membership::None), EVERY_END),
     (Kind::Required, &[End::Stops, End::Expires, End::IsDeleted]),
+    (Kind::Declared, &[End::Stops, End::Expires]),
     (
         Kind::Throwaway,
         &[End::Runs, End::Stops, End::Expires, End::IsDeleted],
@@ -121,6 +124,7 @@ impl Kind {
         match self {
             Self::Group(_) | Self::Required | Self::WithoutCommits => "audit",
             Self::Throwaway | Self::ThrowawayWithoutCommits => "console-consumer-7",
+            Self::Declared => "spark",
             Self::WithoutGroup => "rdkafka@127.0.0.1",
             Self::WebUi => "redpanda-console@127.0.0.1",
         }
@@ -129,7 +133,7 @@ impl Kind {
     pub fn membership(self) -> Membership {
         match self {
             Self::Group(membership) => membership,
-            Self::WithoutGroup | Self::WebUi => Membership::None,
+            Self::Declared | Self::WithoutGroup | Self::WebUi => Membership::None,
             _ => Membership::Classic,
         }
     }
@@ -147,7 +151,7 @@ impl History {
     /// Whether the reader counts at the end, for a back end that sees everything.
     pub fn counts(self) -> bool {
         match (self.kind, self.end) {
-            (Kind::Required, _)
+            (Kind::Required | Kind::Declared, _)
             | (_, End::Runs)
             | (Kind::Group(_), End::Stops | End::Expires | End::ExpiresTwice | End::IsResetAndExpires)
             | (Kind::Throwaway | Kind::WithoutCommits, End::Stops) => true,
