@@ -170,10 +170,8 @@ pub(super) fn details(layout: Layout, verdict: &Verdict) -> String {
 }
 
 fn partitions(layout: Layout, verdict: &Verdict) -> String {
-    let moved = verdict
-        .partitions
-        .iter()
-        .map(|one| partition(one, has_gaps(verdict)));
+    let has_gaps = has_gaps(verdict) || skips_offsets(verdict);
+    let moved = verdict.partitions.iter().map(|one| partition(one, has_gaps));
     let headers = [
         "PARTITION",
         "START NOW",
@@ -216,6 +214,17 @@ fn partitions(layout: Layout, verdict: &Verdict) -> String {
         .filter(|block| !block.is_empty())
         .map(|block| format!("\n{block}"))
         .collect()
+}
+
+/// Whether fewer records go than offsets, because a log has skipped some after a loss of power.
+fn skips_offsets(verdict: &Verdict) -> bool {
+    let partitions = verdict.partitions.iter();
+    let offsets = partitions.map(|one| one.would_be_start.saturating_sub(one.log_start).max(0));
+    let offsets = offsets.fold(0, i64::saturating_add);
+    verdict
+        .lowering
+        .as_ref()
+        .is_some_and(|effect| effect.records < offsets)
 }
 
 fn partition(partition: &PartitionVerdict, has_gaps: bool) -> [String; 5] {
@@ -337,6 +346,14 @@ mod tests {
         assert!(plain(&applied).starts_with("✓ orders applies safely\n"));
         applied.changes[0].key = "vendor.expiry.ms".to_owned();
         assert!(plain(&applied).starts_with("! orders applies, but a setting was not checked\n"));
+    }
+
+    #[test]
+    fn skipped_offsets_are_not_called_records() {
+        let mut refused = refused();
+        let effect = r#"{"records": 5, "ofRecords": 9, "bytes": 111, "exact": true}"#;
+        refused.lowering = serde_json::from_str(effect).unwrap();
+        assert!(plain(&refused).contains("at most 600"), "{}", plain(&refused));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! A whole plan for a terminal or the log of a job: what needs attention first, and the rest in a line.
-use tidemark_core::contract::{Attention, Outcome};
+use tidemark_core::contract::{Attention, Outcome, Verdict};
+use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_bytes;
 
@@ -60,18 +61,19 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
     sections.join("\n")
 }
 
-/// The caveats of a run. The standing ones are said briefly, and only where something
-/// is allowed.
+/// The caveats of a run. The standing ones are said briefly, and only where something is allowed, or is blocked for
+/// lack of a reader that may be among those.
 fn caveat_line(output: &PlanOutput, caveats: &[String], layout: Layout) -> Option<String> {
     let standing = standing_caveats();
     let mut caveats = caveats.to_vec();
     if !layout.is_verbose && standing.iter().any(|caveat| caveats.contains(caveat)) {
         caveats.retain(|caveat| !standing.contains(caveat));
-        if output
-            .planned
-            .iter()
-            .any(|one| one.verdict.verdict != Outcome::Refused || one.verdict.applies_the_rest())
-        {
+        let may_delete = |verdict: &Verdict| {
+            verdict.verdict != Outcome::Refused
+                || verdict.applies_the_rest()
+                || verdict.reason == Reason::NoReadersKnown
+        };
+        if output.planned.iter().any(|one| may_delete(&one.verdict)) {
             let unseen = "readers without commits, or reset meanwhile; with --kafka, expired groups";
             caveats.push(format!("Not checked: {unseen}"));
         }
