@@ -176,11 +176,11 @@ mod tests {
             commit_last_read: vec!["billing".to_owned()],
             ..ReadersPolicy::default()
         };
-        let mut readers = [Reader::with_kind(
-            ReaderKind::Group,
-            "billing",
-            [PositionState::Expired(Some(5))],
-        )];
+        let mut readers = [Reader {
+            kind: ReaderKind::Group,
+            name: "billing".into(),
+            positions: vec![PositionState::Expired(Some(5)).into()],
+        }];
         Gaps::from_iter([6..20, 40..50]).move_readers(&mut readers, &policy, 0, 5..30);
         recall_expired(&mut readers, &policy, |_| Some(5..30));
         assert_eq!(readers[0].position(0).state, PositionState::Gone(5));
