@@ -279,7 +279,14 @@ fn kafka_topics(strimzi: &Strimzi, storage: &Storage) -> Failures {
                 &Value::Null,
                 true,
             ),
-            _ => apply(&case.kafka_topic(true)),
+            _ => {
+                // A write whose check has timed out may be stored all the same, and its repetition is not checked.
+                let edited = case.kafka_topic(true);
+                let dry_run = ["apply", "--server-side", "--dry-run=server", "-f", "-"];
+                let output = answered(strimzi, &dry_run, &edited, true);
+                apply(&edited);
+                output
+            }
         };
         let text = printed(&output);
         let is_blocked = !output.status.success()
