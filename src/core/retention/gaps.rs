@@ -154,7 +154,6 @@ impl FromIterator<Range<i64>> for Gaps {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::contract::ReaderKind;
     use crate::positions::recall_expired;
 
     #[test]
@@ -176,11 +175,7 @@ mod tests {
             commit_last_read: vec!["billing".to_owned()],
             ..ReadersPolicy::default()
         };
-        let mut readers = [Reader {
-            kind: ReaderKind::Group,
-            name: "billing".into(),
-            positions: vec![PositionState::Expired(Some(5)).into()],
-        }];
+        let mut readers = [Reader::group("billing", [PositionState::Expired(Some(5))])];
         Gaps::from_iter([6..20, 40..50]).move_readers(&mut readers, &policy, 0, 5..30);
         recall_expired(&mut readers, &policy, |_| Some(5..30));
         assert_eq!(readers[0].position(0).state, PositionState::Gone(5));
