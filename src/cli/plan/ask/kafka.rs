@@ -87,7 +87,7 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
 }
 
 /// Adds to a verdict that rests on the readers of a single poll what that cannot show.
-fn of_single_poll(mut verdict: Verdict) -> Verdict {
+fn with_expiry_caveat(mut verdict: Verdict) -> Verdict {
     if verdict.not_checked.iter().any(|what| what == WITHOUT_COMMITS) {
         verdict.add_caveat(EXPIRED_GROUPS);
     }
@@ -123,11 +123,11 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
             Origin::Topic | Origin::KafkaTopic => manifests::declared(&self.planner(), manifest).await?,
         };
         self.check_replicas(&declared, &mut verdict);
-        Ok(of_single_poll(verdict))
+        Ok(with_expiry_caveat(verdict))
     }
 
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
-        Ok(of_single_poll(match &deleted.origin {
+        Ok(with_expiry_caveat(match &deleted.origin {
             Origin::Topic => manifests::deleted(&self.planner(), version(deleted)).await?,
             Origin::KafkaTopic => manifests::deleted_kafka_topic(&self.planner(), version(deleted)).await?,
             Origin::Terraform(facts) => terraform::deleted(&self.planner(), deleted, facts).await?,
@@ -235,7 +235,7 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
         let is_asked = |key: &String, value: &String| known.removes_others || former.get(key) != Some(value);
         desired.config.retain(|key, value| is_asked(key, value));
         let topic = Arc::from(topic);
-        Ok(of_single_poll(
+        Ok(with_expiry_caveat(
             self.planner().plan_known(&topic, known, &desired).await?,
         ))
     }
