@@ -518,10 +518,13 @@ pub fn tool(class: &str) -> Start {
     java_of(Release::Newest, name, "tools.jsa", None, class).args(patience(class).iter().copied())
 }
 
-/// The arguments that make a tool wait for a busy machine. The tools for groups give up after 5 s by default.
+/// The arguments that make a tool wait for a busy machine. By default, the tools for groups give up after 5 s,
+/// and the producer after three requests of 1.5 s or a minute without metadata.
 pub fn patience(class: &str) -> &'static [&'static str] {
     if class.ends_with("GroupCommand") {
         &["--timeout", "200000"]
+    } else if class.ends_with("ConsoleProducer") {
+        &["--request-timeout-ms", "200000", "--max-block-ms", "200000"]
     } else {
         &[]
     }

@@ -265,8 +265,6 @@ fn console_producer_and_consumer() {
     ];
     tool_on(broker.bootstrap(), CONSOLE_PRODUCER)
         .args(args)
-        // By itself it gives up after three times 1.5 s.
-        .args(["--request-timeout-ms", "240000"])
         .run_with(keyed.as_bytes());
     for protocol in ["classic", "consumer"] {
         let property = format!("group.protocol={protocol}");

@@ -6,6 +6,12 @@ use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout};
 
+/// The resources of a client's container. All nodes on a machine share one control group, in which a container without
+/// a request gets a fiftieth of the processor time that another node's engine does.
+pub fn resources() -> Value {
+    json!({"requests": {"cpu": "300m"}})
+}
+
 pub struct Client {
     exec: Start,
     kubectl: Child,
@@ -36,7 +42,8 @@ impl Client {
             .run();
         let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "client"}, "spec": {
             "hostAliases": [{"ip": address, "hostnames": [host]}],
-            "containers": [{"name": "client", "image": "client:1", "imagePullPolicy": "Never"}],
+            "containers": [{"name": "client", "image": "client:1", "imagePullPolicy": "Never",
+                "resources": resources()}],
         }});
         node.apply(&pod.to_string());
         node.kubectl(["wait", "--for=condition=Ready", "pod/client", "--timeout=180s"])

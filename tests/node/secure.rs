@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::client::Client;
+use crate::client::{self, Client};
 use crate::slow_reader::HeldEdit;
 use crate::support::authority::Authority;
 use crate::support::documentation::{blocks, overlay, script};
@@ -205,6 +205,7 @@ impl<'a> Checkout<'a> {
         spec["hostAliases"] = alias(node, "tidemark", "tidemark");
         spec["securityContext"] = json!({"runAsUser": 0});
         spec["containers"][0]["image"] = "client:1".into();
+        spec["containers"][0]["resources"] = client::resources();
         for (number, path) in folders.iter().filter(|path| path.exists()).enumerate() {
             let name = format!("host-{number}");
             spec["volumes"]
