@@ -82,12 +82,18 @@ spec:
             summary: "Records past their limit are not deleted: {{ $labels.reason }}"
             description: "The volume may fill up. The condition StorageHealthy of the Topic names the partition and what to do."
             runbook_url: docs/how-to/monitoring.md#tidemarkretentionblocked
-        # Retention frees whole segments, so free space falls and rises. A trend counts only once half of the volume is taken.
+        # Retention frees whole segments, so free space falls and rises. While a fifth is free, a trend counts only if it is fast, and not if
+        # the volume was about as full in the last week, or if the partitions that grow reach their size limits before it is full.
         - alert: TidemarkVolumeFilling
           expr: >-
             min by (namespace) (tidemark_volume_free_bytes / tidemark_volume_size_bytes < 0.1
-            or (tidemark_volume_free_bytes / tidemark_volume_size_bytes < 0.5 and (
-            predict_linear(tidemark_volume_free_bytes[6h], 24 * 3600) < 0 or predict_linear(tidemark_volume_free_bytes[30m], 2 * 3600) < 0)))
+            or (tidemark_volume_free_bytes / tidemark_volume_size_bytes < 0.2 and predict_linear(tidemark_volume_free_bytes[6h], 24 * 3600) < 0)
+            or (tidemark_volume_free_bytes / tidemark_volume_size_bytes < 0.5 and predict_linear(tidemark_volume_free_bytes[30m], 4 * 3600) < 0
+            unless on (namespace, job) (min by (namespace, job) (tidemark_volume_free_bytes + tidemark_volume_size_bytes / 20)
+            > min by (namespace, job) (min_over_time(tidemark_volume_free_bytes[6d20h] offset 6h)))
+            unless (predict_linear(tidemark_volume_free_bytes[30m], 4 * 3600) + sum without (topic, partition) (
+            predict_linear(tidemark_log_size_bytes[30m], 4 * 3600) - (tidemark_log_size_bytes > tidemark_retention_limit_bytes or tidemark_retention_limit_bytes)) > 0
+            unless on (namespace) tidemark_operator_topics_over_capacity > 0)))
           for: 5m
           keep_firing_for: 10m
           labels: {severity: warning}
@@ -122,16 +128,20 @@ spec:
             summary: "The offsets of {{ $value }} stopped groups with unread records will expire (offsets.retention.minutes)"
             description: "The events of the Topics say which. Start their consumers, or list them under spec.readers.required."
             runbook_url: docs/how-to/monitoring.md#tidemarkoffsetsexpiring
-        # The second part is for losses before the first scrape of a reader, as of an engine that was off for long.
+        # A process counts what a machine failure has lost before its first scrape, so Prometheus sees no increase. The second part therefore
+        # takes each count that the same process did not have 15 minutes ago, unless that process is old and only Prometheus is new.
         - alert: TidemarkRecordsLost
           expr: >-
-            sum by (namespace, topic, reader) (increase(tidemark_reader_lost_records_total[15m]) > 0 or tidemark_reader_lost_records_total > 0
-            unless tidemark_reader_lost_records_total offset 15m) > 0
+            sum by (namespace, topic, reader) (increase(tidemark_reader_lost_records_total[15m]) > 0 or (tidemark_reader_lost_records_total > 0
+            unless (tidemark_reader_lost_records_total == last_over_time(tidemark_reader_lost_records_total[1h] offset 15m)
+            unless on (namespace, job, instance) process_start_time_seconds != last_over_time(process_start_time_seconds[1h] offset 15m))
+            unless on (namespace, job, instance) (time() - process_start_time_seconds > 3600
+            unless last_over_time(process_start_time_seconds[1h] offset 15m)))) > 0
           keep_firing_for: 10m
           labels: {severity: warning}
           annotations:
-            summary: "Retention deleted records of {{ $labels.topic }} that {{ $labels.reader }} had not read"
-            description: "tidemark_reader_lost_records_total and the events of the Topic say how many."
+            summary: "Records of {{ $labels.topic }} are lost{{ with $labels.reader }} for {{ . }}{{ end }}"
+            description: "Retention deleted them unread, or a machine failure took them. The events of the Topic say which, and how many."
             runbook_url: docs/how-to/monitoring.md#tidemarkrecordslost
         - alert: TidemarkRecordsPossiblyLost
           expr: sum by (namespace, cluster, topic, reader) (increase(tidemark_reader_possibly_lost_records_total[15m])) > 0

@@ -35,8 +35,8 @@ tests:
       # Full after 100 minutes, but enlarged after 80.
       - {series: 'tidemark_volume_free_bytes{namespace="fast", job="e", instance="i"}', values: 10000-100x80 22000+0x320}
       - {series: 'tidemark_volume_size_bytes{namespace="fast", job="e", instance="i"}', values: 10000+0x80 30000+0x320}
-      # Full after 30 hours.
-      - {series: 'tidemark_volume_free_bytes{namespace="slow", job="e", instance="i"}', values: 3600-2x400}
+      # Full after 20 hours.
+      - {series: 'tidemark_volume_free_bytes{namespace="slow", job="e", instance="i"}', values: 2400-2x400}
       - {series: 'tidemark_volume_size_bytes{namespace="slow", job="e", instance="i"}', values: 10000+0x400}
       - {series: 'tidemark_volume_free_bytes{namespace="steady", job="e", instance="i"}', values: 2000+0x380 500+0x20}
       - {series: 'tidemark_volume_size_bytes{namespace="steady", job="e", instance="i"}', values: 10000+0x400}
@@ -56,7 +56,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: slow}
             exp_annotations:
-              summary: "The engine's volume is filling up: 28% of it is free"
+              summary: "The engine's volume is filling up: 16% of it is free"
               description: *filling
               runbook_url: docs/reasons/DiskFull.md
           - exp_labels: {severity: warning, namespace: steady}
@@ -76,8 +76,8 @@ tests:
         exp_alerts: &lost
           - exp_labels: {severity: warning, namespace: n, topic: t, reader: g}
             exp_annotations:
-              summary: Retention deleted records of t that g had not read
-              description: tidemark_reader_lost_records_total and the events of the Topic say how many.
+              summary: Records of t are lost for g
+              description: Retention deleted them unread, or a machine failure took them. The events of the Topic say which, and how many.
               runbook_url: docs/how-to/monitoring.md#tidemarkrecordslost
       - {eval_time: 55m, alertname: TidemarkRecordsLost}
 
@@ -100,6 +100,62 @@ tests:
       - {eval_time: 62m, alertname: TidemarkRecordsLost}
       - {eval_time: 90m, alertname: TidemarkRecordsLost}
       - {eval_time: 123m, alertname: TidemarkRecordsLost, exp_alerts: *lost}
+
+  # The old processes have run for days. Each new one starts after 100 minutes, and has counted before its first scrape.
+  - name: a machine failure with a loss alerts once, and no other start of a process or of Prometheus does
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_reader_lost_records_total{namespace="same-address", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 0+0x79 stale _x21 50+0x138}
+      - {series: 'process_start_time_seconds{namespace="same-address", job="e", instance="i"}', values: -500000+0x79 stale _x21 6000+0x138}
+      - {series: 'tidemark_reader_lost_records_total{namespace="new-address", job="e", instance="old", topic="t", reader="g", kind="group"}', values: 0+0x94 stale}
+      - {series: 'process_start_time_seconds{namespace="new-address", job="e", instance="old"}', values: -500000+0x94 stale}
+      - {series: 'tidemark_reader_lost_records_total{namespace="new-address", job="e", instance="new", topic="t", reader="g", kind="group"}', values: _x102 50+0x138}
+      - {series: 'process_start_time_seconds{namespace="new-address", job="e", instance="new"}', values: _x102 6000+0x138}
+      # The old process had lost as many, long ago.
+      - {series: 'tidemark_reader_lost_records_total{namespace="same-count", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 50+0x94 stale _x6 50+0x138}
+      - {series: 'process_start_time_seconds{namespace="same-count", job="e", instance="i"}', values: -500000+0x94 stale _x6 6000+0x138}
+      # Likewise, and no scrape fails.
+      - {series: 'tidemark_reader_lost_records_total{namespace="at-once", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 50+0x240}
+      - {series: 'process_start_time_seconds{namespace="at-once", job="e", instance="i"}', values: -500000+0x101 6000+0x138}
+      # The first scrape comes 40 minutes after the start.
+      - {series: 'tidemark_reader_lost_records_total{namespace="late", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 0+0x94 stale _x44 50+0x100}
+      - {series: 'process_start_time_seconds{namespace="late", job="e", instance="i"}', values: -500000+0x94 stale _x44 6000+0x100}
+      # Prometheus has lost its data with the machine, and restarts again half an hour later.
+      - {series: 'tidemark_reader_lost_records_total{namespace="new-prometheus", job="e", instance="i", topic="t", reader="g", kind="group"}', values: _x102 50+0x27 _x10 50+0x100}
+      - {series: 'process_start_time_seconds{namespace="new-prometheus", job="e", instance="i"}', values: _x102 6000+0x27 _x10 6000+0x100}
+      # A further restart follows.
+      - {series: 'tidemark_reader_lost_records_total{namespace="restarted", job="e", instance="i", topic="t", reader="g", kind="group"}', values: _x102 50+0x3 0+0x134}
+      - {series: 'process_start_time_seconds{namespace="restarted", job="e", instance="i"}', values: _x102 6000+0x3 6300+0x134}
+      # Retention deletes unread records while Prometheus is down.
+      - {series: 'tidemark_reader_lost_records_total{namespace="unwatched", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x69 _x32 9+0x138}
+      - {series: 'process_start_time_seconds{namespace="unwatched", job="e", instance="i"}', values: -500000+0x69 _x32 -500000+0x138}
+      # None of the following alerts.
+      - {series: 'tidemark_reader_lost_records_total{namespace="killed", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 50+0x94 stale _x6 0+0x138}
+      - {series: 'process_start_time_seconds{namespace="killed", job="e", instance="i"}', values: -500000+0x94 stale _x6 6000+0x138}
+      - {series: 'tidemark_reader_lost_records_total{namespace="prometheus-restarted", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 50+0x69 _x32 50+0x138}
+      - {series: 'process_start_time_seconds{namespace="prometheus-restarted", job="e", instance="i"}', values: -500000+0x69 _x32 -500000+0x138}
+      - {series: 'tidemark_reader_lost_records_total{namespace="prometheus-down-for-long", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 50+0x9 _x92 50+0x138}
+      - {series: 'process_start_time_seconds{namespace="prometheus-down-for-long", job="e", instance="i"}', values: -500000+0x9 _x92 -500000+0x138}
+      - {series: 'tidemark_reader_lost_records_total{namespace="prometheus-installed", job="e", instance="i", topic="t", reader="g", kind="group"}', values: _x102 50+0x138}
+      - {series: 'process_start_time_seconds{namespace="prometheus-installed", job="e", instance="i"}', values: _x102 -500000+0x138}
+    alert_rule_test:
+      - {eval_time: 100m, alertname: TidemarkRecordsLost}
+      - {eval_time: 4h, alertname: TidemarkRecordsLost}
+    promql_expr_test:
+      # How often each alert began.
+      - expr: >-
+          count_over_time((count by (namespace) (ALERTS{alertname="TidemarkRecordsLost"}
+          unless ALERTS{alertname="TidemarkRecordsLost"} offset 1m))[4h:1m])
+        eval_time: 4h
+        exp_samples:
+          - {labels: '{namespace="same-address"}', value: 1}
+          - {labels: '{namespace="new-address"}', value: 1}
+          - {labels: '{namespace="same-count"}', value: 1}
+          - {labels: '{namespace="at-once"}', value: 1}
+          - {labels: '{namespace="late"}', value: 1}
+          - {labels: '{namespace="new-prometheus"}', value: 1}
+          - {labels: '{namespace="restarted"}', value: 1}
+          - {labels: '{namespace="unwatched"}', value: 1}
 
   - name: whatever is wrong
     interval: 1m

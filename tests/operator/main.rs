@@ -54,6 +54,7 @@ mod uninstall;
 mod unreadable;
 mod views;
 mod volume;
+mod volume_alert;
 mod with_engine;
 mod without_engine;
 
