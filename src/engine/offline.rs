@@ -18,10 +18,10 @@ use tidemark_broker::groups::Groups;
 use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_broker::groups::config::GroupConfig;
 use tidemark_broker::groups::topics::TopicImage;
-use tidemark_core::contract::{DesiredTopic, PartitionConfig, Verdict};
+use tidemark_core::contract::{DesiredTopic, PartitionConfig, ReadersPolicy, Verdict};
 use tidemark_core::decision::{Doubt, decide};
 use tidemark_core::names::collide;
-use tidemark_core::positions::{add_gone, recall_expired};
+use tidemark_core::positions::{add_gone, forgotten_by_ignoring, recall_expired};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CheckPeriod, Gaps, PositionState, Reader};
 use tidemark_core::spec_rules::SpecFacts;
@@ -252,6 +252,13 @@ impl AtRest {
         let with_gaps = |partition| Some(gaps.get(&partition)?.around(log(partition)?));
         let gone = self.consumers.as_gone(record, &desired.readers, with_gaps);
         add_gone(&mut readers, &cross_gaps(gone));
+        let mut with_ignored = readers.clone();
+        add_gone(
+            &mut with_ignored,
+            &self
+                .consumers
+                .as_gone(record, &ReadersPolicy::default(), with_gaps),
+        );
         readers.extend(desired.readers.declared.iter().map(|declared| {
             let since_ms = declared.unread_since_ms(now_ms).unwrap_or(i64::MIN);
             let positions = reports.values().map(|report| first_unread(report, since_ms));
@@ -280,6 +287,9 @@ impl AtRest {
         }
         let mut verdict = decide(facts).verdict();
         record.describe(&mut verdict);
+        if let Some(warning) = forgotten_by_ignoring(&with_ignored, &desired.readers) {
+            verdict.add_warning(warning);
+        }
         verdict.changes = record.layers.changes_to(proposed);
         verdict.trim = first_trim::for_existing_topic(desired, proposed, &reports, &readers, period);
         let log_end = |partition| Some(reports.get(&partition)?.log_end);

@@ -89,9 +89,7 @@ pub(crate) fn findings(
             let note = status
                 .and_then(|status| status.remembered.as_ref())
                 .filter(|_| trim.is_active())
-                .and_then(|remembered| {
-                    memory_note(remembered, required.unwrap_or_default(), "spec.readers.required")
-                });
+                .and_then(|remembered| memory_note(remembered, required.unwrap_or_default()));
             let message = format!(
                 "{}{}",
                 topic.without_name(&trim.message),
@@ -125,9 +123,8 @@ pub(crate) fn findings(
     trim.into_iter().chain(max_age).collect()
 }
 
-/// What to add to the message of `TrimActive` where nothing but `remembered` keeps the records of a group. `field` is
-/// where this user lists the `required` ones.
-pub(crate) fn memory_note(remembered: &Remembered, required: &[String], field: &str) -> Option<String> {
+/// What to add to the message of `TrimActive` where nothing but `remembered` keeps the records of a group.
+pub(crate) fn memory_note(remembered: &Remembered, required: &[String]) -> Option<String> {
     let mut groups = remembered.vanished_groups();
     groups.retain(|group| !required.iter().any(|name| name == group));
     let first = text::name(groups.first()?);
@@ -137,7 +134,7 @@ pub(crate) fn memory_note(remembered: &Remembered, required: &[String], field: &
     };
     Some(format!(
         "; the offsets of group {first}{more} are gone, and only this resource remembers them, which a restore from \
-         Git does not bring back: to keep the records, list the group under {field}"
+         Git does not bring back: to keep the records, restore its offsets (tidemark explain ReaderVanished)"
     ))
 }
 

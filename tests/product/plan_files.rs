@@ -190,7 +190,7 @@ fn without_a_renderer_only_a_list_of_files_is_planned() {
         &both,
         &with("resources: [orders.yaml]"),
         0,
-        "topic clicks keeps its data",
+        "topic clicks keeps its data (deletionPolicy: Retain)",
     );
     repository.prints(&with("resources: [orders.yaml]"), &both, 0, "would be created");
     for kustomization in [

@@ -134,6 +134,8 @@ pub struct ReaderFacts {
     pub is_log_unknown: bool,
     /// The limits that would lose nothing instead.
     pub lowest_safe: Vec<SafeLimit>,
+    /// `offsets.retention.minutes` of a Kafka cluster in ms, where it is known.
+    pub offsets_retention_ms: Option<i64>,
     /// What only this storage can say about the readers, such as a missing proof or an open transaction.
     pub remarks: Explanation,
     /// The warnings that only this storage can give, such as offsets that will expire.
@@ -192,6 +194,7 @@ impl Facts {
                 restores_table: false,
                 is_log_unknown: false,
                 lowest_safe: Vec::new(),
+                offsets_retention_ms: None,
                 remarks: Explanation::default(),
                 warnings: Vec::new(),
             },

@@ -106,7 +106,8 @@ fn recall_unsynced(mirror: &mut Reader, log: impl Fn(i32) -> Option<Range<i64>>)
     }
 }
 
-/// Adds the positions of the readers that are `gone`, wherever the storage shows none that counts.
+/// Adds the remembered positions of the readers that are `gone`, or have not begun a partition, wherever the
+/// storage shows none that counts.
 pub fn add_gone(readers: &mut Vec<Reader>, gone: &[Reader]) {
     if gone.is_empty() {
         return;
@@ -120,7 +121,8 @@ pub fn add_gone(readers: &mut Vec<Reader>, gone: &[Reader]) {
         });
         for (shown, last) in readers[place].positions.iter_mut().zip(&remembered.positions) {
             match (shown.state, last.state) {
-                (PositionState::Absent | PositionState::Expired(_), PositionState::Gone(_)) => *shown = *last,
+                (PositionState::Absent | PositionState::Expired(_), PositionState::Gone(_))
+                | (PositionState::Absent, PositionState::Assigned) => *shown = *last,
                 (PositionState::Gone(next), PositionState::Gone(earlier)) if earlier < next => *shown = *last,
                 _ => {}
             }

@@ -4,11 +4,13 @@
 //! group, or its next record is deleted. [`step`] is that rule, for the engine and for a Kafka cluster. [`UncommittedReaders`]
 //! has the readers that leave no commit behind.
 mod gone;
+mod ignored;
 mod uncommitted;
 
 use std::ops::{Range, RangeInclusive};
 
 pub use self::gone::{NextExpiries, add_gone, is_followed, outlasts_its_offsets, recall_expired};
+pub use self::ignored::{forgotten_by_ignoring, released_with_positions};
 pub use self::uncommitted::{UncommittedPosition, UncommittedReader, UncommittedReaders};
 use crate::retention::{Position, PositionState, Reading};
 

@@ -138,6 +138,14 @@ impl UncommittedReader {
         self.kind == kind && self.name == name
     }
 
+    /// By partition, the first offset that it had not read, where it had begun.
+    pub fn next_offsets(&self) -> Vec<(i32, i64)> {
+        let positions = self.positions.iter();
+        positions
+            .filter_map(|last| Some((last.partition, last.next?)))
+            .collect()
+    }
+
     /// `ignored` names no consumer without a group while that fetches. Once it is gone, there is no other way out.
     fn is_ignored(&self, policy: &ReadersPolicy) -> bool {
         policy.ignores(&self.name)

@@ -15,13 +15,14 @@ use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::blockers::{Blockers, find_blockers};
 use super::effect::effect;
-use super::losses::{AtRisk, LastSeen, Losses, Worst};
+use super::losses::{AtRisk, Losses};
 use super::projected_partition::{ProjectedPartition, Proposed, ReleaseConditions, ShortStop};
-use super::readers::{Counted, CountedPosition, PositionState, Reader, Reading, Unknown, has_known_reader};
+use super::readers::{Counted, CountedPosition, PositionState, Reader};
 use super::rules::Rules;
 use super::ways_out::WaysOut;
-use crate::contract::{IgnoredReader, LoweringEffect, PartitionVerdict, ReaderKind, ReadersPolicy, WhenNone};
+use crate::contract::{IgnoredReader, LoweringEffect, PartitionVerdict, ReaderKind, ReadersPolicy};
 use crate::reason::Reason;
 
 /// Answers, for a partition, the offset of the last data record within a range of offsets that is not empty;
@@ -127,10 +128,12 @@ pub fn check_readers(
         any_unknown,
         without_readers,
         can_clamp,
+        ..
     } = find_blockers(projections, &slowest, &counted, policy, last_data);
     let (decision, reason) =
         crate::decision::rule_on_losses(policy, &losses, any_unknown, without_readers, can_clamp);
     losses.ways_out = WaysOut::find(&losses, &counted, policy);
+    losses.are_all_gone = counted.are_all_gone();
     let worst = worst.into_list();
     let deciding = worst.first().map(|risk| risk.partition);
     let change = projections
@@ -248,131 +251,6 @@ fn partitions_without_reader(
         .collect()
 }
 
-/// The partitions and readers that block a change.
-struct Blockers {
-    blocked: Vec<BlockedPartition>,
-    losses: Losses,
-    worst: Worst,
-    any_unknown: bool,
-    /// Whether the change deletes data of a topic on which no reader counts.
-    without_readers: bool,
-    can_clamp: bool,
-}
-
-fn find_blockers(
-    projections: &[ProjectedPartition],
-    slowest: &[Option<i64>],
-    counted: &Counted<'_>,
-    policy: &ReadersPolicy,
-    last_data: &mut LastData<'_>,
-) -> Blockers {
-    let no_readers = !has_known_reader(counted.all(), policy);
-    let refuses_none = policy.when_none == WhenNone::Refuse;
-    let mut takes_data = false;
-    let mut can_clamp = policy.readers_from_start().next().is_none();
-    let mut blocked = Vec::new();
-    let readings: Vec<Reading> = counted
-        .all()
-        .map(|(reader, _)| Reading::named(reader.kind, &reader.name, policy))
-        .collect();
-    let names = counted.all().map(|(reader, _)| Arc::clone(&reader.name));
-    let mut losses = Losses::for_readers(names.zip(readings.iter().copied()).collect());
-    let mut worst = Worst::default();
-    let mut any_unknown = false;
-    for (projection, slowest) in projections.iter().zip(slowest) {
-        let Some(first_taken) = projection.taken.first() else {
-            continue;
-        };
-        // Without any reader, whether records go still decides between `Applied` and `NoReadersKnown`; and
-        // where that refuses, the change waits for the same things as with a reader at the start of what
-        // would go.
-        let asks_anyway = no_readers && (refuses_none || !takes_data);
-        let Some(from) = asks_anyway.then_some(first_taken.start).or(*slowest) else {
-            continue;
-        };
-        let last = projection.taken.iter().rev().find_map(|taken| {
-            let unread = from.max(taken.start)..taken.end;
-            (!unread.is_empty())
-                .then(|| last_data(projection.partition, unread))
-                .flatten()
-        });
-        let Some(last) = last else { continue };
-        takes_data = true;
-        let slowest = match *slowest {
-            _ if no_readers && refuses_none => from,
-            Some(slowest) if slowest <= last => slowest,
-            _ => continue,
-        };
-        can_clamp &= projection.can_clamp;
-        let safe_at = last.saturating_add(1);
-        losses.on(projection.partition);
-        let mut beyond_end = None;
-        for (number, (reader, required)) in counted.all().enumerate() {
-            let Some(risk) = at_risk(projection, safe_at, reader, required, readings[number]) else {
-                continue;
-            };
-            any_unknown |= risk.counted_position.is_unknown();
-            if let CountedPosition::Unknown(Unknown::BeyondEnd(position)) = risk.counted_position {
-                beyond_end = Some(beyond_end.map_or(position, |least: i64| least.min(position)));
-            }
-            losses.push(number, &risk);
-            worst.offer(risk);
-        }
-        blocked.push(BlockedPartition {
-            partition: projection.partition,
-            slowest,
-            safe_at,
-            release: projection.release,
-            beyond_end,
-        });
-    }
-    // A reader from the start is among the losses of every partition that loses data within the headroom.
-    if blocked.is_empty()
-        && let Some(projection) = projections
-            .iter()
-            .find(|projection| projection.is_ever_lowering())
-    {
-        let readers = counted.all().enumerate();
-        let from_start = readers.filter(|(number, _)| readings[*number] == Reading::FromStart);
-        for (number, (reader, _)) in from_start {
-            let risk = at_risk_later(projection, reader);
-            losses.on(projection.partition);
-            losses.push(number, &risk);
-            worst.offer(risk);
-        }
-    }
-    let mut limited = projections.iter();
-    Blockers {
-        blocked,
-        losses,
-        worst,
-        any_unknown,
-        without_readers: no_readers
-            && (takes_data || limited.any(ProjectedPartition::limits_records_kept_for_ever)),
-        can_clamp,
-    }
-}
-
-/// A reader from the start on a partition that loses nothing within the headroom.
-fn at_risk_later(projection: &ProjectedPartition, reader: &Reader) -> AtRisk {
-    AtRisk {
-        kind: reader.kind,
-        name: Arc::clone(&reader.name),
-        partition: projection.partition,
-        counted_position: CountedPosition::FromStart,
-        lost: projection.log_start..projection.log_start,
-        unread: 0,
-        certain_to: None,
-        reading: Reading::FromStart,
-        gone: None,
-        safe_at: i64::MAX,
-        log_start: projection.log_start,
-        start: projection.start_proposed,
-        certain: true,
-        blocked_by_transaction: false,
-    }
-}
-
 fn ignored_readers(counted: &Counted<'_>, policy: &ReadersPolicy) -> Vec<IgnoredReader> {
     counted
         .ignored
@@ -424,46 +302,6 @@ fn partition_verdicts(projections: &[ProjectedPartition]) -> Vec<PartitionVerdic
             exact: projection.certain_to.is_none(),
         })
         .collect()
-}
-
-fn at_risk(
-    projection: &ProjectedPartition,
-    safe_at: i64,
-    reader: &Reader,
-    required: bool,
-    reading: Reading,
-) -> Option<AtRisk> {
-    let position = reader.position(projection.partition);
-    let counted_position = CountedPosition::of(position.state, required, projection.log_end)?;
-    let next = counted_position.next_offset(projection.log_start);
-    let mut unread = projection.taken.iter().filter(|taken| next < taken.end);
-    let lost = next.max(unread.clone().next()?.start)..unread.next_back()?.end;
-    (lost.start < safe_at).then(|| AtRisk {
-        kind: match position.state {
-            PositionState::Absent | PositionState::Expired(_) | PositionState::Gone(_) if required => {
-                ReaderKind::Required
-            }
-            _ => reader.kind,
-        },
-        name: Arc::clone(&reader.name),
-        partition: projection.partition,
-        counted_position,
-        unread: projection
-            .taken
-            .iter()
-            .map(|taken| taken.end.saturating_sub(taken.start.max(next)).max(0))
-            .sum(),
-        lost,
-        certain_to: projection.certain_to,
-        reading,
-        gone: (position.is_gone() && !required).then_some(LastSeen(position.updated_ms)),
-        safe_at,
-        log_start: projection.log_start,
-        start: projection.start_proposed,
-        certain: projection.certain_to.is_none_or(|certain_to| next < certain_to),
-        blocked_by_transaction: projection.last_stable_offset < projection.high_watermark
-            && counted_position == CountedPosition::At(projection.last_stable_offset),
-    })
 }
 
 impl GuardVerdict {

@@ -1,7 +1,7 @@
 //! The readers that would lose records by a change, in little memory: there can be a million pairs of reader
 //! and partition, of which messages name a few.
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -24,6 +24,8 @@ pub struct AtRisk {
     pub(super) certain_to: Option<i64>,
     pub(super) reading: Reading,
     pub(super) gone: Option<LastSeen>,
+    /// Whether its offset on this partition is gone, while the group has others.
+    pub(super) is_expired: bool,
     /// The position from which it is no longer in the way: after the last data record that would be taken.
     pub safe_at: i64,
     pub log_start: i64,
@@ -63,6 +65,10 @@ pub struct Losses {
     totals: BTreeMap<usize, ReaderTotal>,
     /// The readers that are gone.
     pub(super) gone: BTreeMap<Arc<str>, ReaderKind>,
+    /// The groups that are still there, and lose records where their offset is gone.
+    pub(super) expired: BTreeSet<Arc<str>>,
+    /// Whether all lasting readers of the topic are gone, also those that lose nothing.
+    pub(super) are_all_gone: bool,
     pub(super) ways_out: WaysOut,
 }
 
@@ -173,6 +179,8 @@ impl Losses {
         }
         self.gone
             .extend(risk.gone.map(|_| (Arc::clone(&risk.name), risk.kind)));
+        self.expired
+            .extend(risk.is_expired.then(|| Arc::clone(&risk.name)));
         if total.detail.is_none() {
             total.detail = risk.detail();
         }

@@ -63,6 +63,7 @@ impl AtRisk {
             return Some(last_seen.to_string());
         }
         Some(match self.counted_position {
+            CountedPosition::At(_) if self.is_expired => "its offset has expired or was deleted".to_owned(),
             CountedPosition::At(_) if self.blocked_by_transaction => {
                 "an open transaction blocks consumers with isolation.level=read_committed here".to_owned()
             }
@@ -94,7 +95,7 @@ impl AtRisk {
             return format!("{kind} {} {FROM_START}", text::name(&self.name));
         }
         let offset = match self.kind {
-            _ if self.reading == Reading::LastRead || self.gone.is_some() => "next offset",
+            _ if self.reading == Reading::LastRead || self.gone.is_some() || self.is_expired => "next offset",
             ReaderKind::Group | ReaderKind::Required => "committed offset",
             ReaderKind::Fetcher => "fetch offset",
             ReaderKind::Share => "start offset",
@@ -351,8 +352,13 @@ impl GuardVerdict {
                  group under readers.required counts on every partition"
             )
         });
+        let deletes = self.lowering || self.effect.is_some();
+        let all_gone = (deletes && self.losses.are_all_gone && self.losses.is_empty()).then(|| {
+            "all lasting readers of the topic are gone, so only their last positions were checked".to_owned()
+        });
         without_reader
             .into_iter()
+            .chain(all_gone)
             .chain(short_stop)
             .chain(seconds)
             .collect()

@@ -7,6 +7,7 @@
 //! [`check_readers`], the check of all partitions against all readers; and [`clamp`](clamp()) for the
 //! partitions where only part of the change is safe. A pending change is checked again when its [`Watch`]
 //! reports it.
+mod blockers;
 mod clamp;
 mod effect;
 mod figures;
@@ -59,6 +60,7 @@ pub use rules::{Rules, is_for_ever, is_lower};
 pub use size_limit::check_size_limit;
 pub use table::{ALLOW_LOSS, KeyRetention, TableChange};
 pub use throwaway::is_throwaway;
+pub(crate) use throwaway::is_uuid;
 pub(crate) use vanished::OFFSETS_EXPIRE;
 pub use vanished::{
     LastPosition, VanishCause, VanishedGroup, expiry_warning, is_expiry_warning, possible_expiry_warning,

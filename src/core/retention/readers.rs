@@ -104,6 +104,18 @@ impl Reader {
         }
     }
 
+    /// Whether it counts only at remembered positions. A group that still has an offset on some partition is not gone.
+    pub fn is_gone(&self) -> bool {
+        let is_shown = |one: &Position| {
+            !matches!(
+                one.state,
+                PositionState::Absent | PositionState::Expired(_) | PositionState::Gone(_)
+            )
+        };
+        self.positions.iter().any(|one| one.is_gone())
+            && !(self.kind == ReaderKind::Group && self.positions.iter().any(is_shown))
+    }
+
     /// Whether all that is known of it is that its commits have expired.
     fn has_only_expired(&self) -> bool {
         let gone =
@@ -450,6 +462,15 @@ impl<'a> Counted<'a> {
             .iter()
             .map(|(reader, required)| (&**reader, *required));
         known.chain(self.missing.iter().map(|reader| (reader, true)))
+    }
+
+    /// Whether there are lasting readers, and all of them are gone.
+    pub fn are_all_gone(&self) -> bool {
+        let mut lasting = self
+            .all()
+            .filter(|(reader, required)| is_lasting_reader(reader.kind, &reader.name, *required))
+            .peekable();
+        lasting.peek().is_some() && lasting.all(|(reader, required)| !required && reader.is_gone())
     }
 
     pub fn len(&self) -> usize {

@@ -37,7 +37,7 @@ pub fn is_throwaway(kind: ReaderKind, name: &str) -> bool {
 }
 
 /// Programs that want a new group at each start often name it so.
-fn is_uuid(name: &str) -> bool {
+pub(crate) fn is_uuid(name: &str) -> bool {
     name.split('-').map(str::len).eq([8, 4, 4, 4, 12])
         && name.chars().all(|one| one == '-' || one.is_ascii_hexdigit())
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use super::guard::{Decision, GuardVerdict};
 use super::losses::Losses;
 use super::projected_partition::Proposed;
-use super::readers::{Counted, Reader, has_known_reader, matches};
-use super::throwaway::is_throwaway;
+use super::readers::{Counted, Reader, Role, has_known_reader, matches};
+use super::throwaway::{is_throwaway, is_uuid};
 use crate::contract::{ObservedTrim, ReaderKind, ReadersPolicy, Verdict, WhenNone};
 use crate::reason::Reason;
 use crate::suggestions::meant;
@@ -21,7 +21,7 @@ const STILL_COUNT: &str = "gone and still count";
 pub(super) struct WaysOut {
     /// Whether `whenNone` blocks the change once the readers that are gone are ignored, or else all that block it.
     leaves_no_reader: bool,
-    /// A sentence for each name in the policy that looks misspelt, and for a consumer that only time releases.
+    /// A sentence for each name in the policy that looks misspelt, and for a reader that time releases.
     hints: Vec<String>,
 }
 
@@ -32,6 +32,7 @@ impl WaysOut {
         }
         let blockers = BTreeSet::from_iter(losses.totals().into_iter().map(|total| total.name.as_str()));
         let stays = |(reader, required): &(&Reader, bool)| match losses.gone.is_empty() {
+            _ if losses.expired.contains(&reader.name) => true,
             true => *required || !reader.kind.can_be_listed() || !blockers.contains(&*reader.name),
             false => !losses.gone.contains_key(&reader.name),
         };
@@ -42,9 +43,12 @@ impl WaysOut {
         let required = counted.missing.iter().take(MAX_HINTS);
         let required =
             required.filter_map(|missing| hint("required", &missing.name, unlisted.iter().copied()));
-        let blocking = Vec::from_iter(unlisted.iter().copied().filter(|name| blockers.contains(name)));
+        let gone = losses.gone.iter().filter(|(_, kind)| kind.can_be_listed());
+        let gone = Vec::from_iter(gone.map(|(name, _)| &**name));
         let matched = Vec::from_iter(counted.ignored.iter().map(|(reader, _)| &*reader.name));
-        let ignored = hints_on_ignored(policy, &matched, &blocking);
+        let ignored = hints_on_ignored(policy, &matched, &gone);
+        let mut totals = losses.totals().into_iter();
+        let throwaway = totals.find_map(|total| hint_on_uuid(total.kind, &total.name, policy));
         let in_view = counted.all().map(|(reader, _)| reader).find(|reader| {
             reader.kind == ReaderKind::Fetcher
                 && blockers.contains(&*reader.name)
@@ -60,32 +64,51 @@ impl WaysOut {
         Self {
             leaves_no_reader: policy.when_none == WhenNone::Refuse
                 && !has_known_reader(counted.all().filter(stays), policy),
-            hints: required.chain(ignored).chain(in_view).collect(),
+            hints: required.chain(ignored).chain(throwaway).chain(in_view).collect(),
         }
     }
 }
 
-/// A sentence for each entry of `ignored` that matches none of the `readers`, and is near one of the `blockers`.
-fn hints_on_ignored(policy: &ReadersPolicy, readers: &[&str], blockers: &[&str]) -> Vec<String> {
+/// A sentence for each entry of `ignored` that matches none of the `readers`, and is near a blocker that is `gone`. One
+/// that is still there may be the successor of the ignored reader, as billing-v2 is of billing-v1.
+fn hints_on_ignored(policy: &ReadersPolicy, readers: &[&str], gone: &[&str]) -> Vec<String> {
     let patterns = policy.ignored.iter().map(|entry| &entry.group);
     let unmatched = patterns.filter(|pattern| !readers.iter().any(|reader| matches(pattern, reader)));
-    let hint = |name: &String| hint("ignored", name, blockers.iter().copied());
+    let hint = |name: &String| hint("ignored", name, gone.iter().copied());
     unmatched.take(MAX_HINTS).filter_map(hint).collect()
 }
 
+/// A UUID is the one throw-away name that a real service may keep from start to start.
+fn hint_on_uuid(kind: ReaderKind, name: &str, policy: &ReadersPolicy) -> Option<String> {
+    let is_unlisted = kind == ReaderKind::Group && Role::named(kind, name, policy) == Role::Counted;
+    (is_unlisted && is_uuid(name)).then(|| {
+        format!(
+            "The group {name} has a throw-away name, so it counts only until its offsets expire; if it is a real reader, \
+             list it under spec.readers.required"
+        )
+    })
+}
+
 impl ObservedTrim {
-    /// Names the entries of `ignored` that look like a misspelling of the reader for which records are kept. `readers`
-    /// lists those of the topic, also the ignored ones.
+    /// Adds the hints on the name of the reader for which records are kept: that it is a throw-away name, or that an entry
+    /// of `ignored` looks like a misspelling of it. `readers` lists those of the topic, also the ignored ones.
     pub fn hint_at_misspellings(&mut self, policy: &ReadersPolicy, readers: impl FnOnce() -> Vec<Reader>) {
         let slowest = self.slowest().filter(|slowest| slowest.kind.can_be_listed());
-        let Some(slowest) =
-            slowest.filter(|_| self.reason == Reason::KeptForReader && !policy.ignored.is_empty())
-        else {
+        let Some(slowest) = slowest.filter(|_| self.reason == Reason::KeptForReader) else {
             return;
         };
-        let readers = readers();
-        let names = Vec::from_iter(readers.iter().map(|reader| &*reader.name));
-        for hint in hints_on_ignored(policy, &names, &[&slowest.name]) {
+        let mut hints = Vec::from_iter(hint_on_uuid(slowest.kind, &slowest.name, policy));
+        if !policy.ignored.is_empty() {
+            let readers = readers();
+            let names = Vec::from_iter(readers.iter().map(|reader| &*reader.name));
+            if readers
+                .iter()
+                .any(|reader| *reader.name == *slowest.name && reader.is_gone())
+            {
+                hints.extend(hints_on_ignored(policy, &names, &[&slowest.name]));
+            }
+        }
+        for hint in hints {
             self.message = format!("{}. {hint}", self.message);
         }
     }
@@ -107,7 +130,7 @@ pub fn step_for_reader(is_gone: bool) -> &'static str {
 }
 
 impl Verdict {
-    /// Whether its next steps are for a reader that is gone, which does not catch up by itself.
+    /// Whether its next steps are for positions that are gone, which only a running Tidemark remembers.
     pub fn is_blocked_by_gone_reader(&self) -> bool {
         self.explanation
             .next_steps
@@ -126,6 +149,13 @@ impl GuardVerdict {
         let (gone, ways_out) = (&self.losses.gone, &self.losses.ways_out);
         let mut steps = ways_out.hints.clone();
         steps.extend(self.step_for_gone());
+        steps.extend(self.losses.expired.first().map(|group| {
+            format!(
+                "Some offsets of group {} are {STILL_COUNT} until it commits there again; restore them before its next \
+                 start, or it may skip to the end",
+                text::name(group)
+            )
+        }));
         let is_deletion = matches!(self.change, Some((_, Proposed::DeleteTopic)));
         if self.reason == Reason::NoReadersKnown {
             steps.push(format!(

@@ -5,16 +5,19 @@ use serde::{Deserialize, Serialize};
 
 use super::findings::ABANDONED_AFTER_MS;
 use super::{PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits, TopicSurvey};
-use crate::contract::Verdict;
+use crate::contract::{EffectiveValue, Verdict};
 use crate::decision::WarningKind;
 use crate::reason::Reason;
 use crate::retention::{is_for_ever, is_lasting_reader, matches};
+use crate::settings::ValueSource;
 use crate::spec_rules::has_gaps;
 use crate::state_topics::SCHEMA_HISTORIES;
-use crate::units::{DAY_MS, HOUR_MS, rounded_up, show_duration_ms};
+use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up, show_duration_ms};
 
 /// How long readers must be able to stop under an advised value, unless the user names a time: a long weekend, ms.
 pub const DEFAULT_OUTAGE_MS: i64 = 3 * DAY_MS;
+
+const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
 
 /// The names that other programs give to topics which they read again from the start, and what each is.
 const STATE_TOPICS: [(&[&str], &str); 5] = [
@@ -189,8 +192,26 @@ impl TopicSurvey {
 }
 
 impl Verdict {
-    /// The `retention.ms` to choose instead of one that is blocked: the lowest that passes now plus an outage. `None`
-    /// for a topic that looks like state, and unless that value alone lifts the verdict and still lowers the limit.
+    /// Adds `offsets.retention.minutes` to the settings in force, where [`Self::advised_retention_ms`] needs it and it is
+    /// not Kafka's default. The released type has no field for it.
+    #[doc(hidden)]
+    pub fn note_offsets_retention(&mut self, ms: i64) {
+        if !self.lowest_safe.is_empty() && ms != ABANDONED_AFTER_MS {
+            let (value, source) = ((ms / MINUTE_MS).to_string(), ValueSource::EngineDefault);
+            let config = &mut self.in_force.config;
+            config.insert(OFFSETS_RETENTION.to_owned(), EffectiveValue { value, source });
+        }
+    }
+
+    fn offsets_retention_ms(&self) -> i64 {
+        let setting = self.in_force.config.get(OFFSETS_RETENTION);
+        let minutes = setting.and_then(|setting| setting.value.parse::<i64>().ok());
+        minutes.map_or(ABANDONED_AFTER_MS, |minutes| minutes.saturating_mul(MINUTE_MS))
+    }
+
+    /// The `retention.ms` to choose instead of one that is blocked: the lowest that passes now plus an outage, which
+    /// for a stopped group lasts until its offsets expire. `None` for a topic that looks like state, and unless that value
+    /// alone lifts the verdict and still lowers the limit.
     pub fn advised_retention_ms(&self, topic: &str) -> Option<i64> {
         let [lowest] = self.lowest_safe.as_slice() else {
             return None;
@@ -208,7 +229,7 @@ impl Verdict {
             .iter()
             .any(|reader| reader.live == Some(false) && is_lasting_reader(reader.kind, &reader.name, false));
         let away_ms = if has_stopped {
-            ABANDONED_AFTER_MS
+            self.offsets_retention_ms().max(DEFAULT_OUTAGE_MS)
         } else {
             DEFAULT_OUTAGE_MS
         };

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 
 use super::{PartitionSurvey, ReaderSurvey, Survey, TopicSurvey};
-use crate::retention::{is_short_headroom, step_for_reader};
+use crate::retention::{is_short_headroom, is_uuid, step_for_reader};
 use crate::telemetry::text;
 use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, about_bytes, about_duration_ms, show_duration_ms};
 
@@ -248,6 +248,10 @@ impl TopicSurvey {
         };
         let next_step = match reader.is_reported() {
             true => format!("{restore}start its consumers{raise}; if it is abandoned, {ignore}"),
+            false if is_uuid(&reader.name) => format!(
+                "its name makes it a throw-away group, which counts until its offsets expire; if it is a real reader, list it \
+                 under readers.required, and otherwise {ignore}"
+            ),
             false => format!(
                 "it is a throw-away group, which counts until its offsets expire; delete it, or {ignore}"
             ),

@@ -397,3 +397,15 @@ fn a_group_that_is_gone_is_started_only_with_its_offsets_restored() {
         assert_eq!(step.starts_with("restore its offsets"), is_gone, "{step}");
     }
 }
+
+#[test]
+fn a_proposed_trim_requires_no_group_that_is_gone() {
+    let mut gone = group("once", 100, 0);
+    gone.positions[0].is_gone = true;
+    let advice = TrimAdvice {
+        older_than_ms: DAY,
+        saving_bytes: None,
+    };
+    let lines = topic(vec![group("billing", 100, 0), gone]).trim_manifest(advice, None);
+    assert_eq!(lines[2..], ["  readers:", "    required:", "    - 'billing'"]);
+}

@@ -74,7 +74,10 @@ impl TopicSurvey {
         let is_abandoned = reader.live == Some(false)
             && (reader.lost() > 0 || reader.behind_ms().is_some_and(|ms| ms >= ABANDONED_AFTER_MS));
         let reads_all = reader.positions.len() == self.partitions.len()
-            && reader.positions.iter().all(|one| one.position.is_some());
+            && reader
+                .positions
+                .iter()
+                .all(|one| one.position.is_some() && !one.is_gone);
         let is_throwaway = !reader.is_lasting() || reader.name.contains('*');
         reader.required || (reader.kind == ReaderKind::Group && reads_all && !is_abandoned && !is_throwaway)
     }

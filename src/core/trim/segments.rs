@@ -146,7 +146,7 @@ impl TrimRule {
                 kind: counted.reader.kind,
                 name: counted.reader.name.to_string(),
                 starts_trim: counted.is_lasting(),
-                is_gone: counted.reader.position(partition).is_gone(),
+                is_gone: counted.reader.position(partition).is_gone() && counted.reader.is_gone(),
                 kept_bytes: self.kept_bytes(view, next),
                 unknown: position.why_unknown().filter(|_| has_records),
             });

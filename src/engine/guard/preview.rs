@@ -1,5 +1,6 @@
 //! The answer to a plan: the verdict that an apply would get, with the changed settings and the lowest safe limits.
 use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, PlanQuery, ReadersPolicy, Verdict};
+use tidemark_core::positions::forgotten_by_ignoring;
 use tidemark_core::spec_rules::{self, SpecFacts};
 
 use super::checker::Proposal;
@@ -42,6 +43,12 @@ impl Guard {
                     |name| groups.iter().any(|group| *group.id == *name),
                 ));
             }
+            if !desired.readers.ignored.is_empty() {
+                let readers = self.checker.readers.all_under(topic, &ReadersPolicy::default());
+                review
+                    .warnings
+                    .extend(forgotten_by_ignoring(&readers, &desired.readers));
+            }
             if !verdict.readers_at_risk.is_empty() {
                 let policy = ReadersPolicy {
                     on_loss: OnLoss::Clamp,
@@ -63,6 +70,7 @@ impl Guard {
                         clamp.clamped_rules(),
                         &unread.collect(),
                     );
+                    verdict.note_offsets_retention(self.checker.readers.offsets_retention_ms);
                 }
             }
         }

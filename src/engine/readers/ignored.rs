@@ -1,7 +1,8 @@
 //! Ends the positions of readers that are gone and ignored. Their entries can then be removed, so that a reader which
 //! returns is guarded again.
 use tidemark_core::contract::EventKind;
-use tidemark_core::retention::released_by_ignoring;
+use tidemark_core::positions::released_with_positions;
+use tidemark_core::retention::{PositionState, Reader};
 
 use super::as_counted;
 use super::watch::ReaderWatch;
@@ -22,16 +23,28 @@ impl ReaderWatch {
             let mut groups = as_counted(&groups, topic, policy);
             groups.retain(|group| group.positions.iter().any(|position| position.is_gone()));
             let consumers = self.readers.forget_ignored_consumers(topic);
-            let consumers = consumers.iter().map(|consumer| (consumer.kind, &*consumer.name));
-            for (kind, name) in groups
+            let consumers = consumers
                 .iter()
-                .map(|group| (group.kind, &*group.name))
-                .chain(consumers)
-            {
-                let message = released_by_ignoring(&record.name, kind, name);
+                .map(|one| (one.kind, &*one.name, one.next_offsets()));
+            let groups = groups
+                .iter()
+                .map(|group| (group.kind, &*group.name, gone_offsets(group)));
+            for (kind, name, next) in groups.chain(consumers) {
+                let message = released_with_positions(&record.name, (kind, name), next, policy);
                 self.events
                     .emit(EventKind::Released, &record.name, record.owner.as_ref(), message);
             }
         }
     }
+}
+
+/// By partition, the first unread offset of each position that is gone.
+fn gone_offsets(group: &Reader) -> Vec<(i32, i64)> {
+    let gone = (0..)
+        .zip(&group.positions)
+        .filter_map(|(partition, position)| match position.state {
+            PositionState::Gone(next) => Some((partition, next)),
+            _ => None,
+        });
+    gone.collect()
 }

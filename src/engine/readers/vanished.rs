@@ -40,7 +40,7 @@ pub struct VanishedReader {
 struct UnreadOffsets {
     /// The first one that it has neither read nor lost.
     next: i64,
-    /// The log end when it vanished, or when it ceased to count.
+    /// The end of its unread records when it vanished, or when it ceased to count.
     end: i64,
     /// Whether it still counts, so that the records which came since are its own too.
     #[serde(rename = "holdsTrim")]
@@ -121,7 +121,7 @@ impl VanishedReader {
             if let Some(log) = topic.log(*partition) {
                 let (next, bounds) = (unread.next, log.bounds());
                 let deleted = next..next.saturating_add(unread.follow(bounds.log_start..bounds.log_end));
-                lost = lost.saturating_add(log.gaps().count_outside(deleted));
+                lost = lost.saturating_add(log.records_at_most(deleted));
             }
             unread.is_left()
         });
@@ -279,11 +279,13 @@ impl VanishedReaders {
         let mut positions = Vec::new();
         let mut partitions = BTreeMap::new();
         for RemovedCommit { key, last, .. } in commits {
-            let gaps = topic.log(key.partition).map(|log| log.gaps());
-            let Some((gaps, log)) = gaps.zip(offsets(topic, key.partition)) else {
+            let Some((records, log)) = topic.log(key.partition).zip(offsets(topic, key.partition)) else {
                 continue;
             };
-            let (offset, end) = (gaps.cross_commit(reading, last.offset, log.end), log.end);
+            let (offset, end) = (
+                records.gaps().cross_commit(reading, last.offset, log.end),
+                log.end,
+            );
             let before = match last.is_on(record.id) && !last.beyond_end {
                 true => KnownPosition::Committed { offset },
                 false => KnownPosition::NotBegun,
@@ -297,9 +299,14 @@ impl VanishedReaders {
             positions.extend(stepped.vanished_at.map(|next| LastPosition {
                 partition: key.partition,
                 offset: reading.commit_for(next),
-                unread: gaps.count_outside(next..end),
+                unread: records.records_at_most(next..end),
             }));
-            partitions.insert(key.partition, UnreadOffsets::from_position(stepped.position, end));
+            let mut unread = UnreadOffsets::from_position(stepped.position, end);
+            // A group that stands before the last marker loses nothing with its topic.
+            if records.records_at_most(unread.next..unread.end) == 0 {
+                unread.end = unread.next;
+            }
+            partitions.insert(key.partition, unread);
         }
         let vanished = VanishedGroup {
             topic: &record.name,

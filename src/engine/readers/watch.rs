@@ -186,8 +186,9 @@ impl ReaderWatch {
                 if by_settings || by_trim().is_some() {
                     let key = (topic.record.name.clone(), Arc::clone(&reader.name), partition);
                     low.by_trim.extend((!by_settings).then(|| key.clone()));
-                    low.gone
-                        .extend(reader.position(partition).is_gone().then(|| key.clone()));
+                    low.gone.extend(
+                        (reader.position(partition).is_gone() && reader.is_gone()).then(|| key.clone()),
+                    );
                     low.readers.insert(key);
                 }
             }

@@ -11,7 +11,7 @@ use tidemark_core::trim::TrimObstacle;
 use crate::backend::kafka::{AnnotatedTopic, LifetimeReport, WatchedTopics};
 use crate::events::TopicEvent;
 use crate::resource::hold::Pause;
-use crate::resource::kafka_topic::{READERS_ANNOTATION, StrimziTopic};
+use crate::resource::kafka_topic::StrimziTopic;
 use crate::resource::lifetime_annotations::{
     MAX_AGE_STATUS_ANNOTATION, REMEMBERED_ANNOTATION, TRIM_STATUS_ANNOTATION,
 };
@@ -112,9 +112,7 @@ pub(crate) fn note_memory(report: &mut LifetimeReport, topic: &str, watched: &Wa
     if let (Some(trim), Some(remembered), Some(readers)) =
         (trim, watched.remembered.get(topic), watched.readers.get(topic))
     {
-        let field = format!("required in {READERS_ANNOTATION}");
-        trim.message
-            .extend(memory_note(remembered, &readers.required, &field));
+        trim.message.extend(memory_note(remembered, &readers.required));
     }
 }
 

@@ -5,7 +5,10 @@ use tidemark_core::contract::{EventKind, EventList, IgnoredReader, OnLoss, Outco
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::Storage as _;
 use tidemark_core::survey::SurveyQuery;
+use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_operator::backend::engine_survey::survey;
+use tidemark_protocol::client::ClientRecord;
+use tidemark_testkit::transactions::open_transaction;
 
 use super::reports::metric;
 use super::{after_pass, at_once, requiring, trimmed};
@@ -133,6 +136,11 @@ async fn an_expired_group_blocks_a_lowering_and_trim_until_it_is_ignored() {
     assert_eq!(after_pass(&scene).await, (20, Reason::KeptForReader));
     let message = scene.observe("t").await.trim.unwrap().message;
     assert!(message.ends_with("the nearest name is billing"), "{message}");
+    for (group, warns) in [("bill*", true), ("audit", false)] {
+        let plan = scene.control.plan("t", &ignoring(group).0).await.unwrap();
+        let forgets = |warning: &String| warning.ends_with("it forgets group billing");
+        assert_eq!(plan.warnings.iter().any(forgets), warns, "{}", plan.message);
+    }
     scene
         .apply_expecting("t", &ignoring("billing"), Outcome::Applied, "Applied")
         .await;
@@ -207,5 +215,56 @@ async fn under_a_clamp_the_former_limit_counts_for_raises_and_advice() {
             scene.control.raise("t", &clamping(days).0).await.unwrap(),
             is_raised
         );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_that_expires_before_the_last_marker_loses_nothing_with_its_topic() {
+    let mut scene = Scene::read_to("billing", 25, &Desired::new()).await;
+    let record = [ClientRecord::new(scene.clock.wall_ms(), "last")];
+    let end = open_transaction(&mut scene.kafka, "t", &record).await.unwrap();
+    assert_eq!(scene.kafka.call(3, &end).await.unwrap().error_code, 0);
+    eventually("the marker", async || {
+        let log_end = scene.observe("t").await.partitions[0].high_watermark;
+        (log_end == 102).then_some(()).ok_or(log_end)
+    })
+    .await;
+    scene.kafka.commit("export", "t", 0, 101).await.unwrap();
+    expire_billing(&mut scene).await;
+    let accepting = Desired::new().readers(|readers| readers.on_loss = OnLoss::Allow);
+    scene.apply("t", &accepting).await;
+    assert_eq!(delete_topic(&mut scene, "t").await.0, 0);
+    scene.pass().await;
+    for kind in [EventKind::ReaderVanished, EventKind::RecordsLost] {
+        let events = history(&scene, kind).await.join("\n");
+        assert!(
+            events.contains("billing") && !events.contains("export"),
+            "{events}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_and_a_survey_advise_one_value_for_a_stopped_group() {
+    let mut scene = Scene::read_to("billing", 25, &Desired::new().set("retention.ms", 90 * DAY)).await;
+    for (kept_days, advised_days) in [(7, 16), (30, 39)] {
+        let kept = std::time::Duration::from_millis(kept_days * DAY as u64);
+        scene.restart(|config| config.offsets_retention = kept).await;
+        scene.clock.advance_ms(MINUTE);
+        let query = SurveyQuery {
+            advice: true,
+            ..SurveyQuery::default()
+        };
+        let surveyed = survey(&scene.control, &query).await.unwrap().survey.topics[0].advice;
+        let plan = scene
+            .control
+            .plan("t", &Desired::new().set("retention.ms", DAY).0)
+            .await
+            .unwrap();
+        let advised = [
+            surveyed.map(|advice| advice.retention_ms),
+            plan.advised_retention_ms("t"),
+        ];
+        assert_eq!(advised, [Some(advised_days * DAY); 2]);
     }
 }

@@ -9,10 +9,12 @@ use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_operator::plan::PAUSED_MESSAGE;
 use tidemark_operator::preview;
+use tidemark_operator::resource::kafka_topic::MANAGED_ANNOTATION;
+use tidemark_operator::resource::strimzi::is_managed;
 
 use super::operator_rules::ClaimedNames;
 use crate::output::progress_line::ProgressLine;
-use crate::plan::declared::{Declared, ManifestError};
+use crate::plan::declared::{Declared, ManifestError, Origin};
 use crate::plan::planned::Planned;
 use crate::plan::question::{Question, TopicReplacement};
 
@@ -120,7 +122,17 @@ async fn declaration(planner: &impl Planner, declared: &Declared) -> anyhow::Res
 }
 
 async fn deletion(planner: &impl Planner, deleted: &Declared) -> anyhow::Result<Verdict> {
-    if let Some(verdict) = preview::kept(&deleted.topic) {
+    if let Some(mut verdict) = preview::kept(&deleted.topic) {
+        if deleted.origin == Origin::KafkaTopic {
+            let why = match is_managed(&deleted.topic.metadata) {
+                true => "its status names another topic".to_owned(),
+                false => format!("{MANAGED_ANNOTATION}: \"false\""),
+            };
+            let topic = deleted.topic.topic_name();
+            verdict.restate(format!(
+                "the KafkaTopic is deleted; topic {topic} keeps its data ({why})"
+            ));
+        }
         return Ok(verdict);
     }
     if deleted.topic.is_paused() {
