@@ -6,6 +6,8 @@ use tidemark_core::contract::{
     DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy, SettingChange, Verdict,
 };
 use tidemark_core::decision::{Action, Alteration, Facts, Fate, TableLoss, decide};
+use tidemark_core::names;
+use tidemark_core::positions::forgotten_by_ignoring;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::TableChange;
 use tidemark_core::settings::Overrides;
@@ -17,6 +19,7 @@ use tidemark_protocol::error_code::ErrorCode;
 use crate::check::plan::{gather, mark_clamped, verdict_on};
 use crate::client::{ChangeRequest, ClusterClient, ClusterError, Setting, TopicMetadata};
 use crate::edits::edits;
+use crate::observe::groups::OFFSETS_TOPIC;
 use crate::observe::settings::{describe_topic, overrides, source};
 use crate::observe::truncation::is_unsupported;
 use crate::survey::in_the_way::describe_readers;
@@ -114,6 +117,20 @@ pub(crate) fn new_topic(topic: &str, desired: &DesiredTopic) -> NewTopic {
 /// Whether the cluster has no such topic. One that cannot be looked up is not missing.
 pub fn is_missing(state: &ClusterState, topic: &str) -> bool {
     state.lacks(topic)
+}
+
+/// The verdict on the deletion of a topic that is Kafka's own. The brokers read it without a group, so no policy for
+/// readers applies.
+pub fn internal_deletion(topic: &str) -> Option<Verdict> {
+    let loss = match topic {
+        OFFSETS_TOPIC => "every group would lose its committed offsets",
+        "__transaction_state" => "every transactional producer would lose its state",
+        "__share_group_state" => "every share group would lose its progress",
+        _ if names::is_internal(topic) => "the brokers need it",
+        _ => return None,
+    };
+    let message = format!("{topic}: deletion blocked: it is an internal topic of Kafka, and {loss}");
+    Some(Verdict::of(Outcome::Refused, Reason::Unsupported, message))
 }
 
 /// Reviews a request to apply `desired` to a topic that `state` has, or is known to lack.
@@ -252,6 +269,10 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let is_table =
             can_limit && Box::pin(table.effect(self.client, self.state)).await? == TableChange::FirstLimit;
         let checked = self.facts(topic, CheckedChange::Proposed(&edits), &policy).await;
+        let offsets_retention_ms = checked
+            .as_ref()
+            .ok()
+            .and_then(|facts| facts.readers.offsets_retention_ms);
         let checked = checked.map(|mut facts| {
             facts.former_min_age_ms = known.managed.readers.min_age_ms.filter(|_| known.has_policies);
             if is_table {
@@ -277,6 +298,10 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             verdict.refuse(Reason::Unsupported, rejected(topic, &error));
         }
         verdict.in_force.config = limits_in_force(&settings);
+        if let Some(ms) = offsets_retention_ms {
+            verdict.note_offsets_retention(ms);
+        }
+        review.warnings.extend(self.forgotten(topic, &policy));
         match Box::pin(self.stateful_streams(topic, review.partitions)).await {
             Ok(warning) => review.warnings.extend(warning),
             Err(error) => verdict.add_not_checked(format!(
@@ -285,6 +310,23 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), (desired, known))).await?;
         Ok(review.planned(verdict))
+    }
+
+    /// The warning where `policy` ignores readers that are only remembered. The syncs of a mirror stay on the cluster.
+    fn forgotten(&self, topic: &Arc<str>, policy: &ReadersPolicy) -> Option<String> {
+        policy.ignored.first()?;
+        let mirrors = Vec::from_iter(
+            self.state
+                .mirrors
+                .readers(topic, partition_count(self.state, topic)),
+        );
+        let mut readers = self.state.discovered_readers(topic);
+        readers.retain(|reader| {
+            !mirrors
+                .iter()
+                .any(|one| (one.kind, &one.name) == (reader.kind, &reader.name))
+        });
+        forgotten_by_ignoring(&readers, policy)
     }
 
     /// The warning where a topic gets more partitions than the applications that read it can take.
@@ -311,6 +353,9 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
     /// # Errors
     /// A broker that has to be asked does not answer.
     pub async fn deletion(&self, topic: &Arc<str>, policy: &ReadersPolicy) -> Result<Verdict, PlanError> {
+        if let Some(verdict) = internal_deletion(topic) {
+            return Ok(verdict);
+        }
         if is_missing(self.state, topic) {
             let message = format!("there is no topic {topic}");
             return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));

@@ -2,6 +2,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ pub const TOPICS: [&str; 3] = ["orders", "payments", "clicks"];
 pub const ORDERS: usize = 0;
 /// The group of somebody who tails `orders`: it has a member, and commits nothing.
 pub const TAIL: &str = "console-consumer-1";
+/// The partitions of a topic, unless it begins with one.
 pub const PARTITIONS: usize = 2;
 pub const BROKERS: [i32; 3] = [1, 2, 3];
 /// The partitions of `__consumer_offsets`.
@@ -42,7 +44,8 @@ pub struct Term {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicImage {
     pub id: Uuid,
-    pub terms: [Term; PARTITIONS],
+    /// One for each partition that it has.
+    pub terms: Vec<Term>,
     pub overrides: Overrides,
 }
 
@@ -160,7 +163,7 @@ impl fmt::Display for Partition {
 impl Image {
     pub(crate) fn term(&self, partition: Partition) -> Option<(Uuid, Term)> {
         let topic = self.topics[partition.topic].as_ref()?;
-        Some((topic.id, topic.terms[partition.number]))
+        Some((topic.id, *topic.terms.get(partition.number)?))
     }
 
     pub fn limits(&self, topic: usize) -> Option<Limits> {
@@ -348,19 +351,35 @@ impl Cluster {
         self.log_mut(partition).records.truncate(end as usize);
     }
 
-    pub(crate) fn create_topic(&mut self, topic: usize, overrides: Overrides) -> Uuid {
-        self.topics_made += 1;
-        let (id, electable) = (
-            Uuid::from_u64_pair(self.topics_made, topic as u64),
-            self.electable(),
-        );
-        let terms = std::array::from_fn(|number| Term {
+    fn first_terms(&self, topic: usize, numbers: Range<usize>) -> Vec<Term> {
+        let electable = self.electable();
+        let term = |number: usize| Term {
             leader: electable[(topic + number) % electable.len()],
             epoch: 0,
-        });
+        };
+        numbers.map(term).collect()
+    }
+
+    pub(crate) fn create_topic(&mut self, topic: usize, overrides: Overrides, partitions: usize) -> Uuid {
+        self.topics_made += 1;
+        let id = Uuid::from_u64_pair(self.topics_made, topic as u64);
+        let terms = self.first_terms(topic, 0..partitions);
         self.publish(|image| image.topics[topic] = Some(TopicImage { id, terms, overrides }));
         self.unsettle(0);
         id
+    }
+
+    /// It is 0 for a topic that does not exist.
+    pub fn partition_count(&self, topic: usize) -> usize {
+        self.image.topics[topic]
+            .as_ref()
+            .map_or(0, |present| present.terms.len())
+    }
+
+    pub(crate) fn add_second_partition(&mut self, topic: usize) {
+        let terms = self.first_terms(topic, 1..PARTITIONS);
+        self.publish(|image| image.topics[topic].as_mut().unwrap().terms.extend(terms));
+        self.unsettle(0);
     }
 
     /// The commits on it go with it.

@@ -41,9 +41,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
-use tidemark_core::contract::{DeletionPolicy, EventKind};
+use tidemark_core::contract::{DeletionPolicy, EventKind, Verdict};
 pub use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::exposition::Exposition;
+use tidemark_operator::preview::{self, ManifestChange};
+use tidemark_operator::resource::desired::desired;
 use tidemark_operator::resource::topic::{PAUSED_ANNOTATION, Topic};
 use tokio::time::sleep;
 
@@ -216,6 +218,16 @@ impl Simulation {
             manifest.spec.topic_name = present.spec.topic_name.take();
             (present.spec, present.metadata.annotations) = (manifest.spec, None);
         });
+    }
+
+    /// The verdict of the running Tidemark on a manifest that is not applied.
+    pub async fn plan(&self, spec: Spec) -> Verdict {
+        let topic = spec.resource(ORDERS);
+        let desired = desired(&topic, preview::owner(&topic)).unwrap();
+        let change = ManifestChange::Declared(&topic, &desired);
+        preview::verdict(&*self.manager().unwrap().storage, change)
+            .await
+            .unwrap()
     }
 
     /// Replaces the rules, which has every Topic reconciled.

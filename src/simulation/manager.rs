@@ -24,7 +24,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::LEASE;
 use crate::answers::CLUSTER_ID;
 use crate::client::SimulatedClient;
-use crate::cluster::{PARTITIONS, TOPICS, topic_named};
+use crate::cluster::{TOPICS, topic_named};
 use crate::ledger::{Breach, CompletePoll};
 use crate::process::{Host, Poll};
 use crate::spec::{Rule, Spec};
@@ -164,7 +164,8 @@ impl Host {
             let mut world = self.world.lock();
             for (topic, before) in before.into_iter().enumerate() {
                 let claims_all = polled.as_ref().is_ok_and(|state| {
-                    state.groups.incomplete.is_empty() && state.logs_of(&names[topic]).len() == PARTITIONS
+                    let partitions = world.cluster.partition_count(topic).max(1);
+                    state.groups.incomplete.is_empty() && state.logs_of(&names[topic]).len() == partitions
                 });
                 before.inspect(|before| world.end_poll(self.number, topic, *before, claims_all));
             }

@@ -19,6 +19,7 @@ pub(crate) const DECLARED_READER: &str = "spark";
 /// What a manifest declares.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Spec {
+    pub partitions: usize,
     /// -1 for no limit.
     pub retention_days: i64,
     pub retention_bytes: Option<i64>,
@@ -70,6 +71,7 @@ impl Spec {
     /// Only a limit by age, with no safety margin.
     pub const fn days(retention_days: i64) -> Self {
         Self {
+            partitions: PARTITIONS,
             retention_days,
             retention_bytes: None,
             segment_s: None,
@@ -133,7 +135,7 @@ impl Spec {
     pub(crate) fn resource(self, topic: usize) -> Topic {
         let unit = |count: Option<i64>, unit: &str| count.map(|count| format!("{count}{unit}"));
         let spec = json!({
-            "partitions": PARTITIONS,
+            "partitions": self.partitions,
             "topicName": self.is_renamed.then_some(TOPICS[topic]),
             "replicas": self.replicas,
             "adopt": self.adopts.then_some(true),

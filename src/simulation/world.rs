@@ -12,7 +12,8 @@ use tidemark_operator::resource::topic::Topic;
 use uuid::Uuid;
 
 use crate::cluster::{
-    BEGIN_MS, Cluster, Commit, Groups, OFFSETS_RETENTION_MS, Partition, TOPICS, coordinator_of, partitions,
+    BEGIN_MS, Cluster, Commit, Groups, OFFSETS_RETENTION_MS, PARTITIONS, Partition, TOPICS, coordinator_of,
+    partitions,
 };
 use crate::expiry::Membership;
 use crate::faults::Network;
@@ -226,6 +227,7 @@ impl World {
         let (cluster, commits) = (&self.cluster, self.cluster.commits_of(group).unwrap());
         for partition in partitions(topic)
             .into_iter()
+            .take(cluster.partition_count(topic))
             .filter(|one| !commits.contains_key(one))
         {
             let start = cluster.log(partition).start;
@@ -332,9 +334,34 @@ impl World {
     }
 
     pub fn create_topic(&mut self, topic: usize, overrides: Overrides) -> Uuid {
+        self.create_topic_of(topic, overrides, PARTITIONS)
+    }
+
+    pub fn create_topic_of(&mut self, topic: usize, overrides: Overrides, partitions: usize) -> Uuid {
         let now_ms = self.now_ms();
         self.ledgers[topic].create_topic(overrides.clone(), now_ms);
-        self.cluster.create_topic(topic, overrides)
+        self.cluster.create_topic(topic, overrides, partitions)
+    }
+
+    /// Gives a topic of one partition its second. Returns whether it had one.
+    pub fn add_partition(&mut self, topic: usize) -> bool {
+        if self.cluster.partition_count(topic) != 1 {
+            return false;
+        }
+        self.cluster.add_second_partition(topic);
+        self.note(format_args!("{} gets a partition", TOPICS[topic]));
+        let (first, now_ms) = (self.cluster.next_serial, self.now_ms());
+        for group in self.ledgers[topic].groups() {
+            let commits = self.cluster.commits_of(&group);
+            if !commits.is_some_and(|commits| commits.keys().any(|one| one.topic == topic)) {
+                continue;
+            }
+            match self.groups_subscribe() {
+                true => self.assign_uncommitted(&group, topic),
+                false => self.ledgers[topic].await_job(&group, first, now_ms),
+            }
+        }
+        true
     }
 
     /// Another client deletes a topic. Returns its overrides.
@@ -344,8 +371,9 @@ impl World {
 
     /// Another client deletes a topic and creates it again, empty.
     pub fn replace_topic(&mut self, topic: usize) {
+        let partitions = self.cluster.partition_count(topic);
         if let Some(overrides) = self.delete_topic(topic) {
-            self.create_topic(topic, overrides);
+            self.create_topic_of(topic, overrides, partitions);
         }
     }
 

@@ -24,7 +24,8 @@ const ACCEPTANCE: Duration = Duration::from_secs(8);
 
 #[derive(Debug, Clone)]
 pub enum Write {
-    Create(Overrides),
+    /// The settings, and the number of partitions.
+    Create(Overrides, usize),
     Alter(Vec<ConfigEdit>),
     /// A partition, and the offset below which its records go.
     DeleteRecords(usize, i64),
@@ -332,8 +333,10 @@ pub fn arrive(
         _ if matches!(world.cluster.broker(broker).health, Health::CutOff | Health::Down) => {
             return Err(ErrorCode::RequestTimedOut.into());
         }
-        (Write::Create(overrides), None) => _ = world.create_topic(topic, overrides),
-        (Write::Create(_), Some(_)) => return Err(ErrorCode::TopicAlreadyExists.into()),
+        (Write::Create(overrides, partitions), None) => {
+            _ = world.create_topic_of(topic, overrides, partitions)
+        }
+        (Write::Create(..), Some(_)) => return Err(ErrorCode::TopicAlreadyExists.into()),
         (Write::Alter(edits), Some(present)) => {
             let (logs, defaults) = (&world.cluster.logs[topic], world.cluster.image.defaults);
             // One that arrives after it was withdrawn is like a change by another client.

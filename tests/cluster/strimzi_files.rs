@@ -48,6 +48,7 @@ fn pull_requests(shell: &Shell) {
     let with = |setting: &str| kafka_topic("", &format!("{WEEK}, {setting}"));
     let hook = kafka_topic("helm.sh/hook: 'pre-install,pre-upgrade'", WEEK);
     let forced = kafka_topic(&format!("{OPTIONS}: 'Force=true,Replace=true'"), WEEK);
+    let of_offsets = |annotations: &str| kafka_topic(annotations, WEEK) + "  topicName: __consumer_offsets\n";
     let deleting = ours.replace("spec: {}", "spec: {deletionPolicy: Delete}");
     for (old, new, code, text) in [
         (
@@ -65,7 +66,25 @@ fn pull_requests(shell: &Shell) {
             "(SlowReader)",
         ),
         (&kafka_topic(PAUSED, WEEK), String::new(), 2, "which is blocked"),
-        (&kafka_topic(UNMANAGED, WEEK), String::new(), 0, "keeps its data"),
+        (
+            &kafka_topic(UNMANAGED, WEEK),
+            String::new(),
+            0,
+            "keeps its data (strimzi.io/managed: \"false\")",
+        ),
+        (
+            &of_offsets("tidemark.dev/readers: 'whenNone: Allow'"),
+            String::new(),
+            2,
+            "every group would lose its committed offsets",
+        ),
+        (
+            &of_offsets("tidemark.dev/accept-loss: deletion"),
+            String::new(),
+            2,
+            "strimzi.io/managed: \"false\"",
+        ),
+        (&of_offsets(UNMANAGED), String::new(), 0, "keeps its data"),
         (
             &minute,
             kafka_topic("tidemark.dev/accept-loss: retention.ms=60000", MINUTE),

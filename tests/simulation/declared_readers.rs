@@ -116,3 +116,22 @@ fn a_raised_delay_makes_an_earlier_backfill_unread() {
         assert_blocked(simulation, DAY_MS, "SlowReader").await;
     });
 }
+
+#[test]
+fn a_plan_warns_until_the_arrivals_are_known_for_as_long_as_the_reader_may_be_behind() {
+    play(UNTRIMMED, async |simulation| {
+        commit(simulation, "billing", 10);
+        simulation.wait(11).await;
+        for (declared_for_s, warns) in [(0, true), (30, true), (90, false)] {
+            if declared_for_s > 0 {
+                simulation.declare(behind(90_000, UNTRIMMED));
+                simulation.wait(declared_for_s).await;
+            }
+            let plan = simulation.plan(behind(90_000, LOWERED)).await;
+            let is_unknown = |warning: &String| warning.starts_with("earlier arrivals are unknown");
+            assert_eq!(plan.warnings.iter().any(is_unknown), warns, "{}", plan.message);
+            let deletes_nothing = simulation.plan(behind(90_000, Spec::days(40))).await;
+            assert_eq!(deletes_nothing.warnings, [""; 0]);
+        }
+    });
+}

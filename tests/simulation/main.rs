@@ -6,6 +6,7 @@
     reason = "what a test needs it takes, or fails; it prints what it found"
 )]
 
+mod added_partitions;
 mod clamps;
 mod common;
 mod compaction;

@@ -18,6 +18,7 @@ use tidemark_core::retention::{
     is_short_headroom, possible_expiry_warning,
 };
 use tidemark_core::telemetry::text;
+use tidemark_core::units::show_duration_ms;
 use tidemark_log::fs::checkpoints::format_id;
 use uuid::Uuid;
 
@@ -205,6 +206,12 @@ impl ObservedChange<'_> {
             true => self.expiry_warning(&found.losses),
             false => self.unproven_mirror(),
         });
+        if !is_blocked || self.policy.clamps() {
+            found
+                .warnings
+                .extend(self.unknown_arrivals(&projections, prover.now_ms));
+        }
+        found.offsets_retention_ms = self.settings.offsets_retention_ms;
         found.remarks.next_steps.extend(
             self.doubt_about_mirror(&found.losses)
                 .or(self.cure_of_epoch(&found.losses)),
@@ -295,6 +302,34 @@ impl ObservedChange<'_> {
         };
         Some(format!(
             "{warning}, and this check no longer counts it unless it is listed under spec.readers.required"
+        ))
+    }
+
+    /// A warning about the first declared reader for which only their timestamps show that the deleted records are read.
+    fn unknown_arrivals(&self, projections: &[ProjectedPartition], now_ms: i64) -> Option<String> {
+        if self
+            .brokers
+            .iter()
+            .all(|(before, _)| before.replica.log_append_time)
+        {
+            return None;
+        }
+        let arrivals = self.state.groups.arrivals.get(self.topic);
+        let takes_unknown = |since_ms: i64| {
+            let mut taken = projections
+                .iter()
+                .filter_map(|one| Some((one.partition, one.taken.first()?.start)));
+            taken.any(|(partition, from)| {
+                !arrivals.is_some_and(|known| known.are_known(partition, from, since_ms))
+            })
+        };
+        let mut declared = self.policy.declared.iter();
+        let reader = declared.find(|reader| reader.unread_since_ms(now_ms).is_some_and(takes_unknown))?;
+        Some(format!(
+            "earlier arrivals are unknown, so declared reader {} can lose records that came within the last {} with older \
+             timestamps; only a Tidemark that has polled for that long with the reader declared knows them",
+            text::name(&reader.name),
+            show_duration_ms(reader.behind_at_most_ms)
         ))
     }
 

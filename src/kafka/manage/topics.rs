@@ -76,6 +76,13 @@ impl Manager {
             }
             return Ok(Some(why));
         }
+        let managed = self.topics().record(topic);
+        self.cluster.states().update(topic, |state| {
+            if let Some(readers) = state.readers_mut(&managed.remembered) {
+                readers.note_partitions(metadata);
+                state.publish_readers(&managed);
+            }
+        });
         self.cluster.sender()?.send(permit).await?;
         self.cluster.observer.outdate(topic);
         Ok(None)

@@ -73,6 +73,11 @@ impl Arrivals {
             .map_or(stamped, |end| end.min(stamped))
     }
 
+    /// Whether it is known if the records of a partition from `offset` on have arrived before `since_ms`.
+    pub fn are_known(&self, partition: i32, offset: i64, since_ms: i64) -> bool {
+        self.count_until(since_ms) > 0 || self.end(0, partition).is_some_and(|end| end <= offset)
+    }
+
     /// The leader epoch of the end that [`Self::position`] goes by. What lies beyond that epoch has arrived later.
     pub fn epoch(&self, partition: i32, since_ms: i64) -> Option<i32> {
         let ends = self.0.get(self.count_until(since_ms).saturating_sub(1))?;
@@ -166,5 +171,7 @@ mod tests {
         assert_eq!(arrivals.arrived_by(0, -43 * HOUR), 0);
         assert_eq!(arrivals.position(0, -43 * HOUR, 40), 40);
         assert_eq!(arrivals.position(0, -43 * HOUR, 150), 100);
+        assert!(!arrivals.are_known(0, 99, -43 * HOUR));
+        assert!(arrivals.are_known(0, 100, -43 * HOUR) && arrivals.are_known(0, 0, 0));
     }
 }

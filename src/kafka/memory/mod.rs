@@ -1,28 +1,34 @@
 //! What a cluster forgets between two polls, and Tidemark must not: the offsets of groups, topics that others have
 //! deleted, and when records arrived. Pure: a [`TopicMemory`] takes a poll in, and returns what is to be reported.
 pub(crate) mod arrivals;
+mod losses;
+mod markers;
 pub(crate) mod mirrors;
 pub(crate) mod positions;
 pub(crate) mod purges;
 pub(crate) mod sent;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
-use tidemark_core::positions::{LostOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets};
+use tidemark_core::positions::{
+    LostOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets, released_with_positions,
+};
 use tidemark_core::remembered::{LogEnds, Remembered};
-use tidemark_core::retention::{Reader, VanishedGroup, released_by_ignoring};
+use tidemark_core::retention::{LastPosition, Reader, VanishedGroup};
 use tidemark_core::survey::{ReaderLoss, TopicSurvey};
-use tidemark_core::trim::list_readers;
 use tidemark_core::units::{DAY_MS, MINUTE_MS};
 use tidemark_log::fs::checkpoints::format_id;
 
 use self::arrivals::Arrivals;
+use self::losses::{describe_unread, loss, lost_with_topic};
+use self::markers::TrailingMarkers;
 use self::mirrors::GoneMirrors;
-use self::positions::{GroupPartition, LastPositions, PolledPositions};
+use self::positions::{LastPositions, PolledPositions};
 use self::purges::TopicPurges;
+use crate::client::TopicMetadata;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::observe::noted::NotedTopic;
 use crate::survey::expiring::COMMIT_EXPECTED_MS;
@@ -68,6 +74,7 @@ pub struct TopicMemory {
     /// The number of partitions at the last poll that had every log.
     partitions: usize,
     arrivals: Arrivals,
+    markers: TrailingMarkers,
     purges: Option<Box<TopicPurges>>,
     recalled: Recalled,
     /// The hash of what was last seen to be stored, and since when, ms.
@@ -296,6 +303,13 @@ impl TopicMemory {
             .follow_log_starts(&mut self.uncommitted, log, poll.ended_ms);
         let found = Arc::make_mut(&mut self.positions).observe(polled);
         for ((group, cause), positions) in &found.vanished {
+            let has_unread = |last: &LastPosition| {
+                let unread = log(last.partition).map(|log| log.end - last.unread..log.end);
+                unread.is_none_or(|unread| self.markers.leave_records_in(last.partition, &unread))
+            };
+            if !positions.iter().any(has_unread) {
+                continue;
+            }
             let cause = *cause;
             let vanished = VanishedGroup {
                 topic,
@@ -315,17 +329,24 @@ impl TopicMemory {
             });
         }
         let uncommitted = self.uncommitted.forget_ignored(&readers, policy);
-        let groups = found.ignored.iter().map(|group| (ReaderKind::Group, &**group));
-        for (kind, name) in groups.chain(uncommitted.iter().map(|reader| (reader.kind, &*reader.name))) {
+        let groups = found
+            .ignored
+            .into_iter()
+            .map(|(name, next)| (ReaderKind::Group, name.to_string(), next));
+        let others = uncommitted
+            .iter()
+            .map(|one| (one.kind, one.name.clone(), one.next_offsets()));
+        for (kind, name, next) in groups.chain(others) {
             news.events.push(TopicEvent {
                 kind: EventKind::Released,
-                message: released_by_ignoring(topic, kind, name),
-                facts: EventFacts::Readers(vec![name.to_owned()]),
+                message: released_with_positions(topic, (kind, &name), next, policy),
+                facts: EventFacts::Readers(vec![name]),
             });
         }
         news.of_vanished = found
             .lost
             .into_iter()
+            .filter(|((_, partition), lost)| self.markers.leave_records_in(*partition, &lost.offsets))
             .map(|(key, lost)| loss(topic, key, lost))
             .chain(of_mirrors)
             .collect();
@@ -402,6 +423,16 @@ impl TopicMemory {
         }
     }
 
+    /// Tidemark is about to add partitions to this topic, perhaps before any poll has shown it.
+    pub fn note_partitions(&mut self, metadata: &TopicMetadata) {
+        let id = format_id(metadata.id);
+        if self.topic_id.is_empty() || self.topic_id == id {
+            self.topic_id = id;
+            let count = i32::try_from(metadata.partitions.len()).unwrap_or(i32::MAX);
+            Arc::make_mut(&mut self.positions).note_partitions(count);
+        }
+    }
+
     /// Starts over, and reports what the groups had not read of the topic. They may have read on since the last poll.
     pub fn end(&mut self, topic: &str, policy: &ReadersPolicy, by: DeletedBy, news: &mut TopicNews) {
         let mut former = std::mem::take(self);
@@ -410,7 +441,9 @@ impl TopicMemory {
         if by == DeletedBy::Tidemark {
             Arc::make_mut(&mut former.positions).keep_gone();
         }
-        for (key, offsets) in former.positions.unread(policy) {
+        let mut unread = former.positions.unread(policy);
+        unread.retain(|((_, partition), offsets)| former.markers.leave_records_in(*partition, offsets));
+        for (key, offsets) in unread {
             let lost = LostOffsets {
                 offsets,
                 is_certain: false,
@@ -434,7 +467,9 @@ impl TopicMemory {
         news.has_ended = true;
     }
 
-    pub fn note_headrooms(&mut self, topic: &TopicSurvey, at_ms: i64) {
+    /// Takes from a survey what no poll shows: the markers at the log ends, and when retention reaches gone readers.
+    pub fn note_survey(&mut self, topic: &TopicSurvey, at_ms: i64) {
+        self.markers = TrailingMarkers::surveyed(topic);
         self.mirrors.note_headrooms(topic, at_ms);
         // The positions are shared with the checks, so a change copies them.
         if self.gone().next().is_some() {
@@ -529,36 +564,5 @@ impl TopicMemory {
             log_ends,
             ..stored.clone()
         }
-    }
-}
-
-fn lost_with_topic(message: String, losses: &[ReaderLoss]) -> TopicEvent {
-    TopicEvent {
-        kind: EventKind::RecordsLost,
-        message,
-        facts: EventFacts::LossesWithTopic(losses.to_vec()),
-    }
-}
-
-/// `up to 7 records that were unread by group billing`; `None` without a loss.
-fn describe_unread(lost: &[ReaderLoss]) -> Option<String> {
-    let groups: BTreeSet<&str> = lost.iter().map(|loss| loss.reader.as_str()).collect();
-    (!lost.is_empty()).then(|| {
-        format!(
-            "up to {} records that were unread by {}",
-            lost.iter().map(ReaderLoss::records).sum::<u64>(),
-            list_readers(groups.into_iter().map(|group| (ReaderKind::Group, group))),
-        )
-    })
-}
-
-fn loss(topic: &str, (group, partition): GroupPartition, lost: LostOffsets) -> ReaderLoss {
-    ReaderLoss {
-        topic: topic.to_owned(),
-        partition,
-        kind: ReaderKind::Group,
-        reader: group.to_string(),
-        offsets: lost.offsets,
-        certain: lost.is_certain,
     }
 }

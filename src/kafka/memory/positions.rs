@@ -43,6 +43,15 @@ pub struct PolledPositions<'a> {
 }
 
 impl PolledPositions<'_> {
+    /// The number of partitions, also of those whose log is unknown.
+    fn partitions(&self) -> i32 {
+        let described = self
+            .metadata
+            .and_then(|topic| topic.partitions.keys().next_back());
+        let last = described.or(self.logs.last().map(|(partition, _)| partition));
+        last.map_or(0, |last| last.saturating_add(1))
+    }
+
     fn leader_epoch(&self, partition: i32) -> Option<i32> {
         let found = self.metadata?.partitions.get(&partition)?;
         Some(found.leader_epoch).filter(|epoch| *epoch >= 0)
@@ -61,8 +70,8 @@ pub struct PositionNews {
     pub vanished: BTreeMap<(Arc<str>, VanishCause), Vec<LastPosition>>,
     /// The vanished groups of which only bounds of the positions were stored.
     pub bounded: BTreeSet<Arc<str>>,
-    /// The groups that were gone, and are forgotten because they are ignored.
-    pub ignored: Vec<Arc<str>>,
+    /// The groups that were gone and are forgotten because they are ignored, with their next offsets by partition.
+    pub ignored: BTreeMap<Arc<str>, Vec<(i32, i64)>>,
     /// The offsets that vanished groups have lost, or may have lost.
     pub lost: Vec<(GroupPartition, LostOffsets)>,
 }
@@ -79,6 +88,8 @@ pub struct LastPositions {
     epochs: BTreeMap<i32, i32>,
     /// The most partitions that a poll has shown.
     partitions: Option<i32>,
+    /// Where that number is known from.
+    partitions_source: Source,
     /// When the last poll with every log began, ms.
     polled_ms: Option<i64>,
     /// The groups that were ignored at that poll or since, so that their commits may be older than it.
@@ -97,11 +108,12 @@ impl LastPositions {
         for name in shown.keys() {
             groups.entry(Arc::clone(name)).or_default();
         }
-        let gone = groups
+        let ignored = groups
             .iter()
-            .filter(|(_, group)| group.is_gone())
-            .map(|(name, _)| name);
-        news.ignored = gone.filter(|name| !counts(name, poll.policy)).cloned().collect();
+            .filter(|(name, group)| group.is_gone() && !counts(name, poll.policy));
+        news.ignored = ignored
+            .map(|(name, group)| (Arc::clone(name), group.gone_offsets()))
+            .collect();
         groups.retain(|name, _| counts(name, poll.policy));
         let mut has_skipped = false;
         for (name, group) in &mut groups {
@@ -128,8 +140,11 @@ impl LastPositions {
         for (partition, log) in logs {
             self.starts.insert(partition, log.start);
             self.ends.insert(partition, log.end);
-            self.partitions = self.partitions.max(Some(partition + 1));
         }
+        self.partitions = self
+            .partitions
+            .max(Some(poll.partitions()).filter(|count| *count > 0));
+        self.partitions_source = Source::Poll;
         if poll.has_all_since_ms.is_some() {
             self.polled_ms = poll.has_all_since_ms;
             self.empty_classic = Arc::clone(&poll.groups.empty_classic);
@@ -179,6 +194,15 @@ impl LastPositions {
         }
     }
 
+    /// The topic has so many partitions, which no poll may have shown yet.
+    pub fn note_partitions(&mut self, count: i32) {
+        self.partitions.get_or_insert(count);
+    }
+
+    fn added_partitions(&self, poll: PolledPositions<'_>) -> Range<i32> {
+        self.partitions.unwrap_or(i32::MAX)..poll.partitions()
+    }
+
     fn note_first_epochs(&mut self, poll: PolledPositions<'_>) {
         let topic = poll.metadata.filter(|_| !self.groups.is_empty());
         for &partition in topic.iter().flat_map(|topic| topic.partitions.keys()) {
@@ -225,22 +249,27 @@ impl LastPositions {
         self.groups.contains_key(group)
     }
 
-    /// The groups that count as gone on a topic of so many partitions, by a poll that is not taken in. Where that may
-    /// hide groups, none goes with it.
-    pub fn gone_in(&self, poll: PolledPositions<'_>, partitions: usize) -> Vec<Reader> {
+    /// The groups that count where a poll that is not taken in does not show them: those that are gone, and jobs on
+    /// added partitions. Where that poll may hide groups, none goes with it.
+    pub fn unshown_in(&self, poll: PolledPositions<'_>, partitions: usize) -> Vec<Reader> {
         let (shown, logs) = (groups_by_name(poll.readers), self.bounds_of(poll));
-        let gone = self.groups.iter().filter_map(|(name, group)| {
+        let (has_grown, unknown) = (!self.added_partitions(poll).is_empty(), GroupMemory::default());
+        let new = shown.keys().filter(|name| has_grown && !self.contains(name));
+        let groups = self.groups.iter().chain(new.map(|name| (*name, &unknown)));
+        let unshown = groups.filter_map(|(name, group)| {
             let reader = shown.get(name).copied();
-            let mut group = Some(group).filter(|group| !group.is_shown_by(reader))?.clone();
+            let mut group = Some(group)
+                .filter(|group| has_grown || !group.is_shown_by(reader))?
+                .clone();
             if !poll.groups.may_hide_groups() {
                 group.observe(
                     &self.group_poll(name, reader, poll, &logs),
                     &mut PositionNews::default(),
                 );
             }
-            group.as_gone(name, partitions)
+            group.unshown(name, reader, partitions)
         });
-        gone.collect()
+        unshown.collect()
     }
 
     fn bounds_of(&self, poll: PolledPositions<'_>) -> BTreeMap<i32, LogBounds> {
@@ -277,7 +306,8 @@ impl LastPositions {
             shown,
             reading: reading(name, poll.policy),
             logs,
-            former_partitions: self.partitions,
+            added_partitions: self.added_partitions(poll),
+            may_be_older: self.partitions_source == Source::PartialStore,
             former_poll_ms: self.polled_ms.filter(|_| !self.unwatched.contains(name)),
             has_stayed_empty: self.empty_classic.contains(name) && poll.groups.empty_classic.contains(name),
             topic: poll,

@@ -113,7 +113,7 @@ pub struct ClusterGroups {
     /// The topics that streams groups restore their stores from.
     changelogs: BTreeSet<Arc<str>>,
     /// By topic, when its records arrived, where that is remembered. Declared readers are located by it.
-    pub(super) arrivals: BTreeMap<Arc<str>, Arrivals>,
+    pub(crate) arrivals: BTreeMap<Arc<str>, Arrivals>,
     /// By topic whose readers are remembered, those that count where the cluster does not show them.
     pub(crate) gone: BTreeMap<Arc<str>, Vec<Reader>>,
     /// The wall time by which gone and declared readers were located, ms.

@@ -60,7 +60,7 @@ impl ClusterState {
         let (readers, logs) = (self.groups.readers(topic, partitions), self.logs_of(topic));
         let mut gone = noted
             .positions
-            .gone_in(poll.positions(&readers, &logs), partitions);
+            .unshown_in(poll.positions(&readers, &logs), partitions);
         let (mut uncommitted, log) = (noted.uncommitted.clone(), |partition| {
             self.offsets(topic, partition)
         });

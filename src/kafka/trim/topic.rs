@@ -309,7 +309,7 @@ impl<'a> TrimReaders<'a> {
                 kind: counted.reader.kind,
                 name: counted.reader.name.to_string(),
                 starts_trim: counted.is_lasting(),
-                is_gone: counted.reader.position(partition).is_gone(),
+                is_gone: counted.reader.position(partition).is_gone() && counted.reader.is_gone(),
                 kept_bytes: bytes(position.next_offset(log_start), floor),
                 unknown: position.why_unknown().filter(|_| log_start < high_watermark),
             })

@@ -26,6 +26,7 @@ use tokio::sync::Semaphore;
 
 use super::answer::Answer;
 use crate::api_error;
+use crate::backend::kafka::manifests::deleted_internal_kafka_topic;
 use crate::metrics::OperatorMetrics;
 use crate::resource::bounded::Bounded;
 use crate::resource::hold::{self, Annotations};
@@ -262,6 +263,12 @@ impl KafkaTopicWebhook {
                 Ok(read) => read,
                 Err(errors) => return Reviewed::invalid(&errors, cluster),
             };
+            if let Some(verdict) = deleted_internal_kafka_topic(&read.topic) {
+                return Reviewed::with_verdict(
+                    review::decide_deletion(&verdict, cluster.strimzi_effect()),
+                    verdict,
+                );
+            }
             // No answer of a broker could block it.
             if Waiver::of_deletion().is_on(&read.topic) && read.desired.readers.min_age_ms.is_none() {
                 continue;

@@ -385,7 +385,8 @@ impl ClusterClient for SimulatedClient {
     async fn create_topic(&self, new: &NewTopic, _: Option<i16>) -> Result<Uuid, ClusterError> {
         let (topic, config) = (topic_named(&new.name).unwrap(), new.config.iter().cloned());
         let overrides = config.filter_map(|(key, value)| Some((key, value?))).collect();
-        self.write(self.connected(true), topic, Write::Create(overrides))
+        let partitions = new.partitions.unwrap() as usize;
+        self.write(self.connected(true), topic, Write::Create(overrides, partitions))
             .await?;
         let world = self.world.lock();
         Ok(world.cluster.image.topics[topic]
@@ -393,8 +394,10 @@ impl ClusterClient for SimulatedClient {
             .map_or(Uuid::nil(), |created| created.id))
     }
 
-    async fn create_partitions(&self, _: &str, _: i32) -> Result<(), ClusterError> {
-        Err(ErrorCode::InvalidPartitions.into())
+    async fn create_partitions(&self, name: &str, _: i32) -> Result<(), ClusterError> {
+        self.read(self.connected(true), |_| ()).await?;
+        let is_added = self.world.lock().add_partition(topic_named(name).unwrap());
+        is_added.then_some(()).ok_or(ErrorCode::InvalidPartitions.into())
     }
 
     async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {

@@ -14,7 +14,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use self::absences::WayOut;
 pub use self::steps::Step;
-use crate::cluster::{Partition, partitions};
+use crate::cluster::{PARTITIONS, Partition, partitions};
 use crate::{Membership, Moment, Outcome, Setup, Simulation, Spec};
 
 /// They have different coordinators.
@@ -102,6 +102,7 @@ const TROUBLES: &[Step] = {
         Reconnect,
         SpoilRead,
         SpoilWrite,
+        AddPartition,
     ]
 };
 
@@ -137,6 +138,11 @@ pub fn play_with(setup: Setup, topics: usize, troubles: &[Step]) -> Outcome {
         let commit_last_read = troubles.contains(&Step::CommitLastRead).then_some(GROUPS[0]);
         simulation.world().last_read_group = commit_last_read;
         let spec = Spec {
+            partitions: if troubles.contains(&Step::AddPartition) {
+                1
+            } else {
+                PARTITIONS
+            },
             commit_last_read,
             needs_reader: troubles.contains(&Step::EditWhenNone),
             ..Spec::days(50).trimmed_after(5)

@@ -105,6 +105,8 @@ pub enum Step {
     Reconnect,
     SpoilRead,
     SpoilWrite,
+    /// The topic gets its second partition, with old records that only one group reads. Such a history begins with one.
+    AddPartition,
 }
 
 /// What a step is about. It uses what it needs.
@@ -167,6 +169,7 @@ impl Team<'_> {
                 self.simulation.world().alter(topic, 70);
             }
             Step::Uncompact => self.uncompact(topic).await,
+            Step::AddPartition => self.add_partition(target).await,
             Step::Rename => self.rename(topic).await,
             Step::Pause => simulation.pause(topic),
             Step::Spoil => simulation.spoil(topic),
@@ -229,6 +232,18 @@ impl Team<'_> {
             let start = world.cluster.log(partition).start;
             world.commit(&[target.group.into()], partition, start, false);
         }
+    }
+
+    async fn add_partition(&mut self, Target { group, partition, .. }: Target) {
+        let topic = partition.topic;
+        if self.random.one_in(2) {
+            self.simulation.world().add_partition(topic);
+        }
+        self.declare(topic, |spec| spec.partitions = PARTITIONS);
+        self.simulation.wait(1).await;
+        let mut world = self.simulation.world();
+        world.produce(partitions(topic)[1], 6, 20);
+        world.catch_up(group, topic);
     }
 
     /// An age that is seconds or minutes more or less than so many days.

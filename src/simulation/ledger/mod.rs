@@ -296,6 +296,19 @@ impl Ledger {
         (position.is_unknown, position.uncommitted_until_ms) = (true, i64::MAX);
     }
 
+    /// The groups that have ever committed on the first partition.
+    pub fn groups(&self) -> Vec<Arc<str>> {
+        self.positions[0].0.keys().cloned().collect()
+    }
+
+    /// The second partition is added beside a group without members, which will read it from the serial number `first`.
+    /// Only a manager that has seen the group before can know that.
+    pub fn await_job(&mut self, group: &Arc<str>, first: u64, now_ms: i64) {
+        if self.positions[0].is_in_memory(group) {
+            self.positions[1].remember(group, first, now_ms);
+        }
+    }
+
     pub fn remove_group(&mut self, group: &Arc<str>, has_expired: bool, logs: &TopicLogs, now_ms: i64) {
         for (positions, log) in self.positions.iter_mut().zip(logs) {
             positions.remove(group, has_expired, log, now_ms);

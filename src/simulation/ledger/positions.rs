@@ -18,7 +18,7 @@ const STOPPED_AFTER_MS: i64 = OFFSETS_RETENTION_MS / 4;
 pub enum Progress {
     /// The group has read the records below this serial number.
     Reads(u64),
-    /// So it had when its offsets expired, and it still counts.
+    /// So it had when its offsets expired, or when the partition was added beside it. Only Tidemark's memory shows that.
     Expired(u64),
     /// It has a commit of which nobody can know that its records were replaced ("Regrown log").
     Misled,
@@ -152,6 +152,17 @@ impl Positions {
         position.forget_polls();
         position.is_unknown = position.doubted.contains(&offset);
         position.uncommitted_until_ms = position.uncommitted_until_ms.min(now_ms);
+    }
+
+    pub fn is_in_memory(&self, group: &str) -> bool {
+        self.0.get(group).is_some_and(|position| position.is_in_memory)
+    }
+
+    /// A group counts from the serial number `next`, although it has never committed here.
+    pub fn remember(&mut self, group: &Arc<str>, next: u64, now_ms: i64) {
+        let position = self.0.entry(Arc::clone(group)).or_default();
+        position.history.push((now_ms, Progress::Expired(next)));
+        position.is_in_memory = true;
     }
 
     pub fn remove(&mut self, group: &str, has_expired: bool, log: &Log, now_ms: i64) {

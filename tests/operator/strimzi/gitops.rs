@@ -178,6 +178,35 @@ pub fn a_renamed_kafka_topic_keeps_its_topic(strimzi: &Strimzi) {
     until_held(strimzi, "stock-new", None);
     strimzi.reconcile();
     assert_eq!(strimzi.settings("stock"), Some(retention(MONTH)));
+    an_internal_topic_outlasts_its_kafka_topic(strimzi);
+}
+
+/// Older versions of Strimzi made a KafkaTopic for every topic.
+fn an_internal_topic_outlasts_its_kafka_topic(strimzi: &Strimzi) {
+    let mut offsets = annotated(
+        retaining("offsets", MONTH),
+        "tidemark.dev/accept-loss",
+        "deletion",
+    );
+    let config =
+        json!({"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": 104_857_600});
+    offsets["spec"] = json!({"topicName": "__consumer_offsets", "config": config});
+    apply(strimzi, &offsets);
+    let delete = || {
+        answered(
+            strimzi,
+            &["delete", "kafkatopic", "offsets", "--wait=false"],
+            &Value::Null,
+            true,
+        )
+    };
+    let denial = stderr(&delete());
+    assert!(
+        denial.contains("every group would lose") && denial.contains("strimzi.io/managed: \"false\""),
+        "{denial}"
+    );
+    apply(strimzi, &annotated(offsets, "strimzi.io/managed", "false"));
+    assert!(delete().status.success());
 }
 
 /// `orders` keeps two months, and `billing` is behind on it.

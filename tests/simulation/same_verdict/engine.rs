@@ -9,7 +9,7 @@ use tidemark_simulation::{Membership, Spec};
 use tidemark_testkit::member::Member;
 
 use super::table::{Change, History, Kind};
-use super::{AGE_DAYS, BATCH, BackEnd, FIRST, Play};
+use super::{AGE_DAYS, BATCH, BackEnd, HEALTHY, Play};
 
 const TOPIC: &str = "orders";
 
@@ -21,7 +21,7 @@ struct Engine {
 #[tokio::main(flavor = "current_thread")]
 pub async fn play(history: History, expected: Option<&str>) {
     let mut engine = Engine {
-        pod: Pod::start(&manifest(FIRST)).await,
+        pod: Pod::start(&manifest(history.first_spec())).await,
         member: None,
     };
     Play::run(&mut engine, history, expected).await;
@@ -29,7 +29,7 @@ pub async fn play(history: History, expected: Option<&str>) {
 }
 
 fn manifest(spec: Spec) -> Manifest {
-    let mut manifest = Manifest::new(2);
+    let mut manifest = Manifest::new(spec.partitions);
     manifest.config.topic = spec.config();
     manifest.deletion_policy = DeletionPolicy::Delete;
     manifest.older_than_ms = spec.older_than_days.map(|days| days * DAY_MS);
@@ -61,9 +61,13 @@ impl Engine {
 }
 
 impl BackEnd for Engine {
-    async fn produce(&mut self) {
+    async fn produce(&mut self, partition: usize) {
         let batch = vec![ClientRecord::new(self.pod.now_ms() - AGE_DAYS * DAY_MS, "old"); BATCH as usize];
-        self.client().await.produce(TOPIC, 0, &batch).await.unwrap();
+        self.client()
+            .await
+            .produce(TOPIC, partition as i32, &batch)
+            .await
+            .unwrap();
     }
 
     async fn join(&mut self, group: &'static str, membership: Membership) {
@@ -93,6 +97,14 @@ impl BackEnd for Engine {
             Some(member) => member.commit(client, offset).await,
             None => client.commit(group, TOPIC, 0, offset).await.unwrap(),
         }
+    }
+
+    async fn read_second_partition(&mut self) {
+        self.client()
+            .await
+            .commit(HEALTHY, TOPIC, 1, BATCH)
+            .await
+            .unwrap();
     }
 
     async fn fetch(&mut self, client_id: &str, offset: i64) {

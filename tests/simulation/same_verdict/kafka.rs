@@ -7,7 +7,7 @@ use tidemark_simulation::cluster::{OFFSETS_RETENTION_MS, ORDERS};
 use tidemark_simulation::{Membership, Setup, Simulation, Spec};
 
 use super::table::{Change, History};
-use super::{AGE_DAYS, BATCH, BackEnd, Play};
+use super::{AGE_DAYS, BATCH, BackEnd, HEALTHY, Play};
 
 pub fn play(history: History, expected: Option<&str>) {
     let outcome = Simulation::play(Setup::traced(1), async |simulation| {
@@ -18,8 +18,8 @@ pub fn play(history: History, expected: Option<&str>) {
 }
 
 impl BackEnd for Simulation {
-    async fn produce(&mut self) {
-        self.world().produce(0, BATCH as usize, AGE_DAYS);
+    async fn produce(&mut self, partition: usize) {
+        self.world().produce(partition, BATCH as usize, AGE_DAYS);
     }
 
     async fn join(&mut self, group: &'static str, membership: Membership) {
@@ -34,6 +34,10 @@ impl BackEnd for Simulation {
         let mut world = self.world();
         let is_member = world.cluster.tailed_by == Some(group);
         world.commit(&[group.into()], 0, offset, is_member);
+    }
+
+    async fn read_second_partition(&mut self) {
+        self.world().commit(&[HEALTHY.into()], 1, BATCH, false);
     }
 
     /// A fetch leaves no trace on the brokers.

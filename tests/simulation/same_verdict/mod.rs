@@ -15,18 +15,22 @@ const HEALTHY: &str = "billing";
 /// The age of every record when it is produced.
 const AGE_DAYS: i64 = 20;
 const BATCH: i64 = 4;
+/// `behindAtMost` of a reader that is not behind by the timestamps of the records.
+const SHORT_DELAY_MS: i64 = 2 * DAY_MS;
 const FIRST: Spec = Spec {
     needs_reader: true,
     ..Spec::days(100)
 };
 
-/// A back end with the topic `orders`. Only its first partition gets records.
+/// A back end with the topic `orders`.
 trait BackEnd {
-    async fn produce(&mut self);
+    async fn produce(&mut self, partition: usize);
     async fn join(&mut self, group: &'static str, membership: Membership);
     async fn leave(&mut self, group: &'static str);
     /// The member commits if the group has one, and otherwise a tool does.
     async fn commit(&mut self, group: &'static str, offset: i64);
+    /// The healthy group commits the end of the second partition.
+    async fn read_second_partition(&mut self);
     async fn fetch(&mut self, client_id: &str, offset: i64);
     async fn delete_group(&mut self, group: &'static str);
     async fn declare(&mut self, spec: Spec);
@@ -42,6 +46,17 @@ trait BackEnd {
     fn events(&self) -> Vec<EngineEvent>;
 }
 
+impl History {
+    fn first_spec(self) -> Spec {
+        let partitions = if self.unread == Unread::OnAddedPartition {
+            1
+        } else {
+            2
+        };
+        Spec { partitions, ..FIRST }
+    }
+}
+
 struct Play<'a, B> {
     back_end: &'a mut B,
     history: History,
@@ -52,18 +67,25 @@ struct Play<'a, B> {
 impl<B: BackEnd> Play<'_, B> {
     async fn run(back_end: &mut B, history: History, expected: Option<&str>) {
         let required = (history.kind == Kind::Required).then_some(history.kind.name());
-        let behind_at_most_ms = (history.kind == Kind::Declared).then_some(2 * AGE_DAYS * DAY_MS);
+        let behind_at_most_ms = match history.kind {
+            Kind::Declared => Some(2 * AGE_DAYS * DAY_MS),
+            Kind::DeclaredBeforeReplay => Some(SHORT_DELAY_MS),
+            _ => None,
+        };
         let mut play = Play {
             back_end,
             history,
             spec: Spec {
                 required,
                 behind_at_most_ms,
-                ..FIRST
+                ..history.first_spec()
             },
             log_end: 0,
         };
         play.back_end.declare(play.spec).await;
+        if history.kind == Kind::DeclaredBeforeReplay {
+            play.back_end.glance().await;
+        }
         play.read().await;
         if history.unread == Unread::Blocking {
             play.change().await;
@@ -73,8 +95,10 @@ impl<B: BackEnd> Play<'_, B> {
         if history.restarts {
             play.back_end.restart().await;
         }
-        if history.unread == Unread::Later {
-            play.produce().await;
+        match history.unread {
+            Unread::Later => play.produce().await,
+            Unread::OnAddedPartition | Unread::OnOtherPartition => play.fill_second_partition().await,
+            Unread::None | Unread::Left | Unread::Blocking => {}
         }
         if history.unread != Unread::Blocking {
             play.change().await;
@@ -86,6 +110,10 @@ impl<B: BackEnd> Play<'_, B> {
             expected,
             "{history:?}: {block:?}"
         );
+        if history.kind == Kind::DeclaredWithChange && block.is_none() {
+            let applied = play.messages(EventKind::Applied).pop().unwrap();
+            assert!(applied.contains("earlier arrivals are unknown"), "{applied}");
+        }
         if let Some((reason, message)) = block {
             play.follow_advice(&reason, &message).await;
             assert_eq!(play.block(), None, "{history:?}: {message}");
@@ -97,9 +125,22 @@ impl<B: BackEnd> Play<'_, B> {
     }
 
     async fn produce(&mut self) {
-        self.back_end.produce().await;
+        self.back_end.produce(0).await;
         self.log_end += BATCH;
         self.keep_up().await;
+    }
+
+    async fn fill_second_partition(&mut self) {
+        self.spec.partitions = 2;
+        self.back_end.declare(self.spec).await;
+        self.back_end.produce(1).await;
+        if self.history.change != Change::Deletion {
+            self.back_end.read_second_partition().await;
+        }
+        if self.history.restarts {
+            self.back_end.glance().await;
+            self.back_end.restart().await;
+        }
     }
 
     async fn keep_up(&mut self) {
@@ -112,10 +153,10 @@ impl<B: BackEnd> Play<'_, B> {
         let History { kind, unread, .. } = self.history;
         self.produce().await;
         self.back_end.glance().await;
-        let offset = if matches!(unread, Unread::None | Unread::Later) {
-            BATCH
-        } else {
+        let offset = if matches!(unread, Unread::Left | Unread::Blocking) {
             2
+        } else {
+            BATCH
         };
         self.back_end.join(kind.name(), kind.membership()).await;
         match kind.name().split_once('@') {
@@ -179,6 +220,9 @@ impl<B: BackEnd> Play<'_, B> {
     }
 
     async fn change(&mut self) {
+        if self.history.kind == Kind::DeclaredWithChange {
+            self.spec.behind_at_most_ms = Some(SHORT_DELAY_MS);
+        }
         match self.history.change {
             Change::Lowering => self.spec.retention_days = 3,
             Change::Trim => self.spec.older_than_days = Some(3),
@@ -238,7 +282,7 @@ impl<B: BackEnd> Play<'_, B> {
         let (history, events) = (self.history, self.messages(EventKind::Released));
         let says = format!("{} is gone and ignored", history.kind.name());
         assert!(
-            matches!(&events[..], [only] if only.contains(&says)),
+            matches!(&events[..], [only] if only.contains(&says) && (only.contains(" orders,0,") || !history.kind.commits())),
             "{history:?}: {events:?}"
         );
     }

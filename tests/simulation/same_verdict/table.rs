@@ -7,6 +7,10 @@ pub enum Kind {
     Required,
     /// It keeps its position elsewhere, and may be further behind than any record is old.
     Declared,
+    /// It is two days behind at most, so only their arrival shows that it has not read the old records.
+    DeclaredBeforeReplay,
+    /// The same, and it is declared in the same edit as the change.
+    DeclaredWithChange,
     Throwaway,
     WithoutCommits,
     ThrowawayWithoutCommits,
@@ -40,6 +44,10 @@ pub enum Unread {
     Blocking,
     /// They come after it has ended.
     Later,
+    /// They come after it has ended, on a partition that is added then.
+    OnAddedPartition,
+    /// They are on a partition that was there from the start, and that it has not chosen.
+    OnOtherPartition,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,12 +81,14 @@ const EVERY_END: &[End] = {
     ]
 };
 
-const ENDS: [(Kind, &[End]); 10] = [
+const ENDS: [(Kind, &[End]); 12] = [
     (Kind::Group(Membership::Classic), EVERY_END),
     (Kind::Group(Membership::Consumer), EVERY_END),
     (Kind::Group(Membership::None), EVERY_END),
     (Kind::Required, &[End::Stops, End::Expires, End::IsDeleted]),
     (Kind::Declared, &[End::Stops, End::Expires]),
+    (Kind::DeclaredBeforeReplay, &[End::Runs]),
+    (Kind::DeclaredWithChange, &[End::Runs]),
     (
         Kind::Throwaway,
         &[End::Runs, End::Stops, End::Expires, End::IsDeleted],
@@ -116,6 +126,17 @@ pub fn histories(change: Change) -> Vec<History> {
             }
         }
     }
+    for unread in [Unread::OnAddedPartition, Unread::OnOtherPartition] {
+        for end in [End::Runs, End::Expires] {
+            all.extend([false, true].map(|restarts| History {
+                kind: Kind::Group(Membership::None),
+                end,
+                unread,
+                restarts,
+                change,
+            }));
+        }
+    }
     all
 }
 
@@ -124,7 +145,7 @@ impl Kind {
         match self {
             Self::Group(_) | Self::Required | Self::WithoutCommits => "audit",
             Self::Throwaway | Self::ThrowawayWithoutCommits => "console-consumer-7",
-            Self::Declared => "spark",
+            Self::Declared | Self::DeclaredBeforeReplay | Self::DeclaredWithChange => "spark",
             Self::WithoutGroup => "rdkafka@127.0.0.1",
             Self::WebUi => "redpanda-console@127.0.0.1",
         }
@@ -133,7 +154,11 @@ impl Kind {
     pub fn membership(self) -> Membership {
         match self {
             Self::Group(membership) => membership,
-            Self::Declared | Self::WithoutGroup | Self::WebUi => Membership::None,
+            Self::Declared
+            | Self::DeclaredBeforeReplay
+            | Self::DeclaredWithChange
+            | Self::WithoutGroup
+            | Self::WebUi => Membership::None,
             _ => Membership::Classic,
         }
     }
@@ -169,6 +194,9 @@ impl History {
                 Some("Kafka keeps no subscription once the members have left")
             }
             (Kind::WithoutGroup, End::Stops, Unread::Blocking) => Some("Kafka shows no fetches"),
+            (Kind::DeclaredWithChange, ..) if self.change == Change::Lowering => {
+                Some("Kafka does not record when a record arrived")
+            }
             _ => None,
         }
     }
@@ -178,7 +206,7 @@ impl History {
         match self.change {
             _ if self.kind == Kind::Required && self.end != End::Stops => Some("ReaderUnknown"),
             Change::Deletion if !counts => Some("NoReadersKnown"),
-            _ if !counts || self.unread == Unread::None => None,
+            _ if !counts || matches!(self.unread, Unread::None | Unread::OnOtherPartition) => None,
             Change::Trim => Some("KeptForReader"),
             Change::Lowering | Change::Deletion => Some("SlowReader"),
         }

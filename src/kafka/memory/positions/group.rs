@@ -4,6 +4,7 @@
 //! were renewed too recently to have expired. A commit renews them, except in a classic group that stays empty
 //! (Kafka's `ClassicGroup.offsetExpirationCondition`).
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
@@ -50,6 +51,8 @@ pub(super) struct GroupMemory {
     /// A time before the newest commit that has renewed its offsets, ms.
     pub renewed_after_ms: Option<i64>,
     pub expiries: NextExpiries,
+    /// Whether it may be a job that assigns its partitions itself. The cluster shows a job only where it has committed.
+    pub is_job: bool,
 }
 
 /// What a poll shows of one group.
@@ -59,8 +62,10 @@ pub(super) struct GroupPoll<'a> {
     pub shown: Option<&'a Reader>,
     pub reading: Reading,
     pub logs: &'a BTreeMap<i32, LogBounds>,
-    /// How many partitions the topic had before this poll.
-    pub former_partitions: Option<i32>,
+    /// The partitions that the topic has got since the poll before.
+    pub added_partitions: Range<i32>,
+    /// Whether some of those may be older, because an early release has not stored their number.
+    pub may_be_older: bool,
     /// When the last poll began that would have shown any commit of the group, ms.
     pub former_poll_ms: Option<i64>,
     /// Whether it is a classic group that had no members at that poll, and has none now.
@@ -72,6 +77,11 @@ impl GroupPoll<'_> {
     fn has_commit(&self) -> bool {
         let mut positions = self.shown.iter().flat_map(|group| &group.positions);
         positions.any(|position| Sighting::from_commit(position.state).is_some())
+    }
+
+    fn lacks(&self, partition: i32) -> bool {
+        self.shown
+            .is_some_and(|group| group.position(partition).state == PositionState::Absent)
     }
 
     /// What it shows of a partition. An assignment is a position only of a group that `has_commit`.
@@ -110,6 +120,9 @@ impl GroupMemory {
             },
         };
         let has_moved = self.has_moved(poll);
+        if has_commit {
+            self.extend_job(poll);
+        }
         let vanished = self.step_all(poll, missing, news);
         if has_commit && !vanished.is_empty() {
             // The newest commit may be among those that went.
@@ -123,7 +136,7 @@ impl GroupMemory {
         } else if !self.positions.values().any(KnownPosition::is_present) {
             self.renewed_after_ms = None;
         }
-        self.extend_to_new_partitions(poll);
+        self.extend_gone(poll);
         if vanished.iter().any(|last| last.unread > 0) {
             let cause = if is_deleted {
                 VanishCause::Deleted
@@ -161,6 +174,8 @@ impl GroupMemory {
             self.expiries = NextExpiries::default();
         }
         self.last_seen_ms = Some(poll.topic.now_ms);
+        self.is_job = poll.topic.groups.only_commits(poll.name)
+            || (0..poll.topic.partitions()).any(|partition| poll.lacks(partition));
         self.activity = self.activity_after(poll, has_moved);
     }
 
@@ -173,8 +188,12 @@ impl GroupMemory {
     ) -> Vec<LastPosition> {
         let (mut vanished, has_commit) = (Vec::new(), poll.has_commit());
         for (&partition, &log) in poll.logs {
-            let seen = poll.sighting(partition, has_commit).unwrap_or(missing);
             let mut before = self.positions.remove(&partition);
+            let seen = match poll.sighting(partition, has_commit) {
+                Some(seen) => seen,
+                None if has_commit && before.as_ref().is_some_and(has_not_begun) => Sighting::NotBegun,
+                None => missing,
+            };
             if let Some(KnownPosition::Gone { next, .. }) = &mut before
                 && !self.expiries.releases(partition, poll.topic.now_ms)
             {
@@ -272,21 +291,36 @@ impl GroupMemory {
         }
     }
 
+    /// A job could not choose a partition that is added, and will find it at its next start.
+    fn extend_job(&mut self, poll: &GroupPoll<'_>) {
+        for partition in poll.added_partitions.clone() {
+            if poll.lacks(partition) && !poll.may_be_older {
+                self.positions.entry(partition).or_insert(KnownPosition::NotBegun);
+            }
+        }
+    }
+
     /// A group that is gone will want the records that come later too, also on partitions that are added.
-    fn extend_to_new_partitions(&mut self, poll: &GroupPoll<'_>) {
+    fn extend_gone(&mut self, poll: &GroupPoll<'_>) {
         let Some(gone) = self.positions.values().find_map(KnownPosition::as_gone) else {
             return;
         };
-        for (partition, log) in poll.logs.range(poll.former_partitions.unwrap_or(i32::MAX)..) {
-            self.positions.entry(*partition).or_insert(KnownPosition::Gone {
-                next: log.start..=log.start,
+        for partition in poll.added_partitions.clone() {
+            let start = poll.logs.get(&partition).map_or(0, |log| log.start);
+            self.positions.entry(partition).or_insert(KnownPosition::Gone {
+                next: start..=start,
                 last_seen_ms: Some(gone.updated_ms),
                 is_certain: false,
             });
         }
     }
 
-    /// Whether it counts on a partition where the cluster does not show it.
+    /// Whether it is a job that has yet to begin an added partition. Only this memory knows that.
+    pub fn awaits_partition(&self) -> bool {
+        self.is_job && self.positions.values().any(has_not_begun)
+    }
+
+    /// Whether it counts on a partition where its commit is gone.
     pub fn is_gone(&self) -> bool {
         self.positions
             .values()
@@ -301,17 +335,41 @@ impl GroupMemory {
         })
     }
 
-    /// The group as the guard counts it where it is gone; `None` if it is nowhere.
-    pub fn as_gone(&self, name: &Arc<str>, partitions: usize) -> Option<Reader> {
-        let gone = |partition| self.positions.get(&partition)?.as_gone();
-        self.is_gone().then(|| Reader {
+    /// The positions at which the guard counts the group although a poll does not show them; `None` if there are none.
+    pub fn unshown(&self, name: &Arc<str>, shown: Option<&Reader>, partitions: usize) -> Option<Reader> {
+        let unshown = |partition| {
+            let known = self.positions.get(&partition)?;
+            let is_awaited =
+                has_not_begun(known) && shown?.position(partition).state == PositionState::Absent;
+            is_awaited
+                .then(|| PositionState::Assigned.into())
+                .or(known.as_gone())
+        };
+        let positions = (0..)
+            .take(partitions)
+            .map(|partition| unshown(partition).unwrap_or_default());
+        let reader = Reader {
             kind: ReaderKind::Group,
             name: Arc::clone(name),
-            positions: (0..)
-                .take(partitions)
-                .map(|partition| gone(partition).unwrap_or_default())
-                .collect(),
-        })
+            positions: positions.collect(),
+        };
+        let has_any = reader
+            .positions
+            .iter()
+            .any(|one| one.state != PositionState::Absent);
+        has_any.then_some(reader)
+    }
+
+    /// By partition, the first unread offset of each position that is gone.
+    pub fn gone_offsets(&self) -> Vec<(i32, i64)> {
+        let gone = self
+            .positions
+            .iter()
+            .filter_map(|(partition, position)| match position {
+                KnownPosition::Gone { next, .. } => Some((*partition, *next.start())),
+                _ => None,
+            });
+        gone.collect()
     }
 
     /// Makes it count as a group that is gone wherever `other` counts.
@@ -333,5 +391,15 @@ impl GroupMemory {
             };
             self.positions.insert(*partition, widened);
         }
+    }
+}
+
+/// The offset that is stored for a job on a partition that it has not begun, as Kafka has it for a missing commit.
+pub(super) const NO_COMMIT: i64 = -1;
+
+fn has_not_begun(position: &KnownPosition) -> bool {
+    match position {
+        KnownPosition::Bounded { offsets } => *offsets.start() == NO_COMMIT,
+        other => *other == KnownPosition::NotBegun,
     }
 }

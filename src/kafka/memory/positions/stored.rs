@@ -16,7 +16,7 @@ use tidemark_core::retention::Reading;
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::text::ranges;
 
-use super::group::{Activity, GroupMemory, Source};
+use super::group::{Activity, GroupMemory, NO_COMMIT, Source};
 use super::{LastPositions, OTHER_GROUPS, counts, reading};
 
 /// The most bytes of JSON in a list of positions, the bytes of one beside its group, and those of its spread.
@@ -62,7 +62,7 @@ pub struct StoredPositions {
 
 impl StoredPositions {
     pub fn is_empty(&self) -> bool {
-        self.exact.is_empty() && self.bounds.is_empty()
+        self.exact.is_empty() && self.bounds.is_empty() && self.partitions.is_none()
     }
 
     /// Whether the same groups have only advanced since `stored`, which therefore keeps no fewer records.
@@ -76,6 +76,7 @@ impl StoredPositions {
                 && now.least.iter().zip(&then.least).all(|(now, then)| then <= now)
         };
         (self.exact.len(), self.bounds.len()) == (stored.positions.len(), stored.position_bounds.len())
+            && self.partitions == stored.partitions
             && self.exact.iter().zip(&stored.positions).all(is_ahead)
             && self.bounds.iter().zip(&stored.position_bounds).all(are_ahead)
     }
@@ -95,6 +96,7 @@ impl LastPositions {
             positions: BTreeMap::new(),
             source: Source::Store,
             activity: Activity::Stopped,
+            is_job: true,
             last_seen_ms: times
                 .get(name)
                 .and_then(|times| times.last_seen_ms.or(times.committed_after_ms)),
@@ -131,7 +133,12 @@ impl LastPositions {
         let followed = last_partition
             .filter(|_| is_whole)
             .map(|last| last.saturating_add(1));
-        self.partitions = self.partitions.or(stored.partitions).or(followed);
+        if self.partitions.is_none() {
+            (self.partitions, self.partitions_source) = match stored.partitions {
+                Some(count) => (Some(count), Source::Store),
+                None => (followed, followed.map_or(Source::Poll, |_| Source::PartialStore)),
+            };
+        }
         for (partition, &epoch) in (0..).zip(&stored.leader_epochs).filter(|(_, epoch)| **epoch >= 0) {
             let earliest = self.epochs.entry(partition).or_insert(epoch);
             *earliest = epoch.min(*earliest);
@@ -153,13 +160,19 @@ impl LastPositions {
     /// What is worth storing, sorted by group and partition. A group that reads on is stored only if it `is_wanted`.
     pub fn to_store(&self, policy: &ReadersPolicy, is_wanted: impl Fn(&str) -> bool) -> StoredPositions {
         let (mut needed, mut released, mut times) = (Vec::new(), Vec::new(), Vec::new());
+        // The number of partitions shows the next process which ones were added beside a job.
+        let mut has_job = self.partitions_source == Source::Store;
         for (name, group) in self.groups.iter().filter(|(name, _)| counts(name, policy)) {
             let has_stopped = matches!(group.activity, Activity::Stopped | Activity::Idle);
-            let is_stored =
-                (has_stopped || is_wanted(name)) && outlasts_its_offsets(ReaderKind::Group, name, policy);
+            let is_lasting = outlasts_its_offsets(ReaderKind::Group, name, policy);
+            let is_stored = is_lasting && (has_stopped || is_wanted(name) || group.awaits_partition());
+            has_job |= is_lasting && group.is_job && group.positions.values().any(KnownPosition::is_present);
             let (reading, count) = (reading(name, policy), needed.len());
             for (partition, position) in &group.positions {
-                let row = self.row(name, *partition, position, reading);
+                let mut row = self.row(name, *partition, position, reading);
+                if group.is_job && *position == KnownPosition::NotBegun {
+                    row.least = NO_COMMIT;
+                }
                 match row.state {
                     CommitState::Released => released.push(row),
                     CommitState::Committed if !is_stored => {}
@@ -179,9 +192,10 @@ impl LastPositions {
             bytes <= MAX_TIMES_BYTES
         });
         StoredPositions {
-            partitions: self
-                .partitions
-                .filter(|_| !exact.is_empty() || !bounds.is_empty()),
+            partitions: self.partitions.filter(|_| {
+                self.partitions_source != Source::PartialStore
+                    && (has_job || !exact.is_empty() || !bounds.is_empty())
+            }),
             exact,
             bounds,
             times,

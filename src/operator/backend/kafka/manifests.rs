@@ -8,11 +8,12 @@ use tidemark_core::spec_rules::{self, DeclaredPolicies};
 use tidemark_kafka::PlanError;
 use tidemark_kafka::apply::managed::ManagedTopic;
 use tidemark_kafka::client::ClusterClient;
-use tidemark_kafka::planned::{KnownSpec, TopicPlanner};
+use tidemark_kafka::planned::{KnownSpec, TopicPlanner, internal_deletion};
 
 use crate::backend::storage::StorageError;
 use crate::plan::blocked_by_error;
 use crate::preview;
+use crate::resource::kafka_topic::MANAGED_ANNOTATION;
 use crate::resource::topic::Topic;
 use crate::resource::waiver::Waiver;
 
@@ -163,6 +164,9 @@ pub async fn deleted_kafka_topic<C: ClusterClient>(
     planner: &TopicPlanner<'_, C>,
     manifest: ManifestVersion<'_>,
 ) -> Result<Verdict, StorageError> {
+    if let Some(verdict) = deleted_internal_kafka_topic(manifest.topic) {
+        return Ok(verdict);
+    }
     let (waiver, mut desired) = (Waiver::of_deletion(), manifest.desired.clone());
     if waiver.is_on(manifest.topic) {
         Waiver::lift(&mut desired.readers);
@@ -171,6 +175,15 @@ pub async fn deleted_kafka_topic<C: ClusterClient>(
     let mut verdict = deleted_by_anybody(planner, ManifestVersion { desired, ..manifest }).await?;
     waiver.offer(&mut verdict);
     Ok(verdict)
+}
+
+/// The verdict on the deletion of a KafkaTopic, if its topic is Kafka's own. No waiver lifts it.
+pub(crate) fn deleted_internal_kafka_topic(topic: &Topic) -> Option<Verdict> {
+    let mut verdict = internal_deletion(topic.topic_name())?;
+    verdict.add_next_step(&format!(
+        "To remove only the KafkaTopic, first apply it with the annotation {MANAGED_ANNOTATION}: \"false\""
+    ));
+    Some(verdict)
 }
 
 /// Names the policies that are not the defaults: the cluster does not store them, so they may be new.

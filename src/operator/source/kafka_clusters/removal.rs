@@ -151,6 +151,9 @@ async fn still_denied(
         let name = qualified(&**object);
         match check::read_for_deletion(object, cluster) {
             Err(_) => denied.push((name, Reason::Invalid)),
+            Ok(read) if tidemark_core::names::is_internal(read.topic.topic_name()) => {
+                denied.push((name, Reason::Unsupported));
+            }
             Ok(read) if Waiver::of_deletion().is_on(&read.topic) => {}
             Ok(read) => match duplicates::deletion_verdict(object, managed.iter().map(AsRef::as_ref)) {
                 Some(verdict) => denied.push((name, verdict.reason)),

@@ -1,0 +1,117 @@
+//! A job that assigns its partitions itself counts on a partition that is added, and on no older one.
+use tidemark_core::contract::{EventKind, OnLoss};
+use tidemark_simulation::cluster::ORDERS;
+use tidemark_simulation::history::{Step, play_with};
+use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
+use tidemark_simulation::{Setup, Simulation, Spec};
+
+use crate::ten_days::{MONTH, assert_ready, declare, setting, settle};
+
+const NARROW: Spec = Spec {
+    partitions: 1,
+    ..MONTH
+};
+const LOWERED: Spec = Spec::days(3);
+
+fn commit(simulation: &Simulation, group: &str, partition: usize) {
+    simulation.world().commit(&[group.into()], partition, 6, false);
+}
+
+/// `flink` reads the first partition to its end.
+fn start_job(simulation: &Simulation) {
+    simulation.world().produce(0, 6, 10);
+    commit(simulation, "flink", 0);
+}
+
+/// The second partition gets records, and `billing` reads the whole topic.
+fn fill_second_partition(simulation: &Simulation) {
+    simulation.world().produce(1, 6, 10);
+    simulation.world().catch_up("billing", ORDERS);
+}
+
+/// A lowering is blocked until `flink` has read the second partition.
+async fn assert_blocked_by_job(simulation: &mut Simulation) {
+    declare(simulation, LOWERED).await;
+    let (reason, message) = simulation.condition("RetentionApplied").unwrap();
+    let cause = "group flink, partition 1: no committed offset, reads from 0";
+    assert!(reason == "SlowReader" && message.contains(cause), "{message}");
+    commit(simulation, "flink", 1);
+    settle(simulation).await;
+    assert_ready(simulation, "Applied");
+    assert_eq!(simulation.events(EventKind::ReaderVanished), [""; 0]);
+}
+
+#[test]
+fn a_partition_that_is_added_while_tidemark_is_down_waits_for_the_job_over_restarts() {
+    Simulation::scene(async |simulation| {
+        declare(simulation, NARROW).await;
+        start_job(simulation);
+        simulation.wait(11).await;
+        simulation.kill();
+        simulation.world().add_partition(ORDERS);
+        simulation.declare(MONTH);
+        simulation.start();
+        simulation.wait(11).await;
+        simulation.restart();
+        simulation.wait(11).await;
+        fill_second_partition(simulation);
+        assert_blocked_by_job(simulation).await;
+    });
+}
+
+#[test]
+fn a_partition_that_is_added_on_adoption_waits_for_the_job() {
+    Simulation::scene(async |simulation| {
+        simulation.world().create_topic_of(ORDERS, MONTH.config(), 1);
+        start_job(simulation);
+        simulation.wait(11).await;
+        declare(simulation, MONTH).await;
+        fill_second_partition(simulation);
+        assert_blocked_by_job(simulation).await;
+    });
+}
+
+#[test]
+fn a_clamp_keeps_an_added_partition_for_the_job() {
+    Simulation::scene(async |simulation| {
+        declare(simulation, NARROW).await;
+        start_job(simulation);
+        declare(simulation, MONTH).await;
+        fill_second_partition(simulation);
+        let on_loss = Some(OnLoss::Clamp);
+        declare(simulation, Spec { on_loss, ..LOWERED }).await;
+        assert_ready(simulation, "Clamped");
+        assert!(setting(simulation, RETENTION_MS) > Some(10 * DAY_MS));
+    });
+}
+
+#[test]
+fn a_job_that_begins_after_a_partition_was_added_has_not_chosen_it() {
+    Simulation::scene(async |simulation| {
+        declare(simulation, NARROW).await;
+        declare(simulation, MONTH).await;
+        start_job(simulation);
+        fill_second_partition(simulation);
+        settle(simulation).await;
+        simulation.restart();
+        declare(simulation, LOWERED).await;
+        assert_ready(simulation, "Applied");
+    });
+}
+
+#[test]
+fn histories_in_which_partitions_are_added_keep_the_guarantee() {
+    use Step::*;
+    let troubles = [
+        AddPartition,
+        AddPartition,
+        Kill,
+        ExpireGroup,
+        EditClamp,
+        DeleteResource,
+        Lag,
+    ];
+    for seed in tidemark_testkit::random::rounds(10, 2_000) {
+        play_with(Setup::traced(seed), 1, &troubles).assert_sound(&format!("seed {seed}"));
+    }
+}
