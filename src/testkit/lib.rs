@@ -37,6 +37,7 @@ pub mod peer;
 pub mod peers;
 pub mod plan_table;
 pub mod ports;
+pub mod power_loss;
 pub mod process;
 pub mod random;
 pub mod readme;

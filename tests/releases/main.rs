@@ -22,6 +22,7 @@ mod fba6dad {
     mod rust_paths;
 }
 mod format_two;
+mod gaps;
 mod gone_readers;
 mod lifetimes;
 mod per_partition;

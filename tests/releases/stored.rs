@@ -27,6 +27,7 @@ use tokio_util::sync::CancellationToken;
 use crate::clients::{Connection, DAY_MS, text};
 use crate::site::{Site, declare, manifest, status_file, until_reason};
 use crate::support::manual_clock::ManualClock;
+use crate::support::power_loss::set_page_cache;
 use crate::support::releases::{
     Build, Facts, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, assert_holds, has_bounds, has_gone_readers,
     has_lifetimes, leaves, pack, recording, records, unpack, values, write_facts,
@@ -34,7 +35,7 @@ use crate::support::releases::{
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request, tidemark};
 use crate::support::wait::{TIMEOUT, until};
-use crate::{format_two, gone_readers, lifetimes, per_partition};
+use crate::{format_two, gaps, gone_readers, lifetimes, per_partition};
 
 const OUT_OF_ORDER_SEQUENCE_NUMBER: i16 = 45;
 pub const POLICY_VIOLATION: i16 = 44;
@@ -65,9 +66,20 @@ pub struct Opened {
 }
 
 impl Opened {
+    /// As on the machine that the release ran on, without a reboot.
     pub fn new(archive: &Path) -> Self {
         let home = TempDir::new("stored");
+        let page_cache = tidemark_platform::page_cache_id(home.path()).unwrap();
+        Self::with_page_cache(archive, home, &page_cache)
+    }
+
+    fn after_a_reboot(archive: &Path) -> Self {
+        Self::with_page_cache(archive, TempDir::new("stored"), "another-boot")
+    }
+
+    fn with_page_cache(archive: &Path, home: TempDir, page_cache: &str) -> Self {
         unpack(archive, home.path());
+        set_page_cache(&home.join("data"), page_cache);
         let recorded_ms = std::fs::read_to_string(sibling(archive, "clock")).unwrap();
         let clock = Arc::new(ManualClock::at(recorded_ms.trim().parse().unwrap()));
         let mut config = EngineConfig::new(home.join("data"));
@@ -191,6 +203,12 @@ fn open_whole(name: &str, end: fn(&mut Tidemark)) {
         if has_gone_readers(opened.home.path()) {
             gone_readers::changes_stay_blocked_until_their_readers_are_ignored(&Opened::new(&archive));
         }
+        if gaps::is_recorded(&opened) {
+            gaps::a_group_in_the_gap_has_the_records_after_it_to_read(&mut Opened::new(&archive));
+            if name.starts_with("killed") {
+                gaps::reserved_offsets_are_skipped(&mut Opened::after_a_reboot(&archive));
+            }
+        }
 
         let home = TempDir::new("at-rest");
         unpack(&archive, home.path());
@@ -206,6 +224,7 @@ fn open_whole(name: &str, end: fn(&mut Tidemark)) {
 fn record(build: &Build, archive: &Path, end: fn(&mut Tidemark)) {
     let home = TempDir::new("release");
     gone_readers::populate(build, home.path());
+    gaps::populate(build, home.path());
     let mut site = Site::with_rules(build, home, lifetimes::RULES);
     format_two::populate(&site);
     lifetimes::populate(&site);
