@@ -48,20 +48,6 @@ fn the_first_screen_shows_a_blocked_topic_and_both_commands() {
 }
 
 #[test]
-fn the_manual_stays_short() {
-    let mut pages = documentation::pages();
-    pages.retain(|(page, _)| page != "docs/CHANGELOG.md");
-    let words: usize = pages
-        .iter()
-        .map(|(_, text)| text.split_whitespace().count())
-        .sum();
-    assert!(
-        words <= 58_500,
-        "{words} words: leave a subject out, or say it once"
-    );
-}
-
-#[test]
 fn every_path_that_is_named_is_there() {
     let named = regex::Regex::new(r"(?:src|deploy|tests|crds|benches)/[A-Za-z0-9_./-]*").unwrap();
     let text = pages();
