@@ -8,6 +8,8 @@ use crate::certificates::Certificates;
 use crate::support::kafka::{CLUSTER_ID, Kafka};
 use crate::support::ports::free_port;
 use crate::support::temp::TempDir;
+use crate::support::tidemark::{request, tidemark};
+use crate::support::wait::{TIMEOUT, eventually};
 
 const SCRAM_LOGIN: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
 const PLAIN_LOGIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
@@ -191,4 +193,48 @@ async fn brokers_ask_who_is_there_and_say_what_they_take() {
 
     let scram = with_sasl("SCRAM-SHA-512", SCRAM_LOGIN, "scram secret");
     crate::rights::each_is_named_and_enough(kafka.bootstrap(), (&sasl, &scram), (&tls, &mutual)).await;
+    commands_follow_a_renewed_password(&kafka, &sasl, &scram);
+}
+
+/// The broker asks for the password again within [`LIFETIME`].
+fn commands_follow_a_renewed_password(kafka: &Kafka, address: &str, properties: &str) {
+    let home = TempDir::new("renewed");
+    std::fs::create_dir(home.join("topics")).unwrap();
+    std::fs::write(home.join("client.properties"), properties).unwrap();
+    let commands = ["exporter --poll 1s --listen", "run --mode observe --control"];
+    let running = commands.map(|command| {
+        let listen = format!("127.0.0.1:{}", free_port());
+        let line = format!("{command} {listen} --kafka {address} --command-config client.properties");
+        (
+            tidemark(line.split(' '))
+                .directory(home.path())
+                .spawn(home.path()),
+            listen,
+        )
+    });
+    let until_up_is = |value: &str| {
+        for (process, listen) in &running {
+            eventually(&format!("tidemark_cluster_up {value}"), TIMEOUT, || {
+                let page =
+                    request(listen, "GET", "/metrics", None, None).map_or(String::new(), |reply| reply.body);
+                let is_wanted =
+                    |line: &str| line.starts_with("tidemark_cluster_up{") && line.ends_with(value);
+                page.lines()
+                    .any(is_wanted)
+                    .then_some(())
+                    .ok_or_else(|| process.log_tail(5))
+            });
+        }
+    };
+    until_up_is(" 1");
+    let user =
+        "--alter --entity-type users --entity-name tidemark --add-config SCRAM-SHA-512=[password=renewed]";
+    kafka.configs(user.split(' '));
+    until_up_is(" 0");
+    std::fs::write(
+        home.join("client.properties"),
+        properties.replace("scram secret", "renewed"),
+    )
+    .unwrap();
+    until_up_is(" 1");
 }

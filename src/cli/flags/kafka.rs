@@ -54,7 +54,9 @@ impl KafkaConnection {
         for warning in &properties.warnings {
             output::note(warning);
         }
-        Ok(KafkaClient::with_connector(properties.connector))
+        Ok(KafkaClient::with_connector(
+            properties.connector.renewed_from(file),
+        ))
     }
 
     /// `bootstrap.servers` of the file that `--command-config` names. It is empty if the file is invalid, which

@@ -68,13 +68,21 @@ impl fmt::Debug for BrokerConnection {
 impl BrokerConnection {
     /// Connects to `broker` (`host:port`) and authenticates.
     pub async fn open(broker: &str, connector: &Connector) -> Result<Self, ClusterError> {
-        let (options, login) = (&connector.options, connector.effective_login());
-        let unreachable = |problem: String| ClusterError::unreachable(broker, problem);
-        let io_failed = |error: io::Error| ClusterError::unreachable(broker, error);
+        let login = connector.effective_login();
         if let Some(problem) = login.as_ref().and_then(|login| login.withheld_from(broker)) {
             return Err(not_logged_in(broker, problem.to_owned()));
         }
-        let stream = connect(broker).await.map_err(unreachable)?;
+        let stream = connect(broker).await;
+        let stream = stream.map_err(|problem| ClusterError::unreachable(broker, problem))?;
+        // A broker that refuses a certificate may just hang up, so every failure from here on counts as a refusal.
+        let opened = Self::log_in(broker, stream, &connector.renewed()).await;
+        opened.inspect_err(|_| connector.note_refusal())
+    }
+
+    async fn log_in(broker: &str, stream: TcpStream, connector: &Connector) -> Result<Self, ClusterError> {
+        let (options, login) = (&connector.options, connector.effective_login());
+        let unreachable = |problem: String| ClusterError::unreachable(broker, problem);
+        let io_failed = |error: io::Error| ClusterError::unreachable(broker, error);
         stream.set_nodelay(true).map_err(io_failed)?;
         let peer = stream.peer_addr().map_err(io_failed)?.ip();
         if options.tls.is_none()
@@ -188,7 +196,12 @@ impl BrokerConnection {
         let due = self.authenticate_at.is_some_and(|at| at <= Instant::now());
         self.used_at.elapsed() < MAX_IDLE
             && self.client.is_idle()
-            && (!due || self.authenticate(connector).await.is_ok())
+            && (!due || self.authenticate_again(connector).await.is_ok())
+    }
+
+    async fn authenticate_again(&mut self, connector: &Connector) -> Result<(), ClusterError> {
+        let authenticated = self.authenticate(&connector.renewed()).await;
+        authenticated.inspect_err(|_| connector.note_refusal())
     }
 
     /// The broker reads no request for so long.

@@ -10,6 +10,7 @@ mod changes;
 mod command_config;
 mod commits;
 mod connection;
+mod credential_file;
 pub(crate) mod deadline;
 mod description;
 pub(crate) mod dynamic;

@@ -1,9 +1,12 @@
 //! Where a cluster is and how to connect to it.
+use std::borrow::Cow;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_rustls::TlsConnector;
 
+use super::credential_file::CredentialFile;
 use super::login::Login;
 use super::sasl::Credentials;
 use super::throttle::Throttle;
@@ -60,6 +63,7 @@ pub struct Connector {
     /// Who this client is.
     pub login: Option<Login>,
     pub(super) throttle: Arc<Throttle>,
+    file: Option<Arc<CredentialFile>>,
 }
 
 impl From<ConnectOptions> for Connector {
@@ -68,11 +72,31 @@ impl From<ConnectOptions> for Connector {
             options,
             login: None,
             throttle: Arc::default(),
+            file: None,
         }
     }
 }
 
 impl Connector {
+    /// Takes TLS and login from this properties file again whenever a broker has refused them.
+    #[must_use]
+    pub fn renewed_from(mut self, file: &Path) -> Self {
+        self.file = Some(Arc::new(CredentialFile::new(file.to_owned())));
+        self
+    }
+
+    /// The TLS and the login for the next attempt.
+    pub(super) fn renewed(&self) -> Cow<'_, Self> {
+        let renewed = self.file.as_ref().and_then(|file| file.renewed(self));
+        renewed.map_or(Cow::Borrowed(self), Cow::Owned)
+    }
+
+    pub(super) fn note_refusal(&self) {
+        if let Some(file) = &self.file {
+            file.note_refusal();
+        }
+    }
+
     /// The login in effect.
     pub fn effective_login(&self) -> Option<Login> {
         self.login

@@ -2,6 +2,7 @@
 mod limits;
 mod listeners;
 mod passwords;
+mod renewal;
 mod tls;
 mod tokens;
 
