@@ -5,8 +5,8 @@ use crate::contract::ObservedTopic;
 
 /// What to do on a full volume, for every view. No step needs a write, because the engine refuses those.
 pub const FULL_VOLUME_STEPS: &str = "enlarge the volume, or else free whole segments with the steps that \
-     `tidemark topics` shows. A partition with one segment can only be emptied: let its readers catch up, then set \
-     spec.trim.olderThan to 0s";
+     `tidemark topics` shows. A compacted topic needs the larger volume. Any other partition with one segment can \
+     only be emptied: let its readers catch up, then set spec.trim.olderThan to 0s";
 
 /// The most that some partitions can take of a volume.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,15 +37,13 @@ impl VolumeDemand {
         self
     }
 
-    /// Whether the statuses that report `reported` have to be written again. Each edit of a limit changes the sum, so a
-    /// small change that leaves the verdict as it is waits for the next resync.
-    pub fn outdates(self, reported: Self, volume_bytes: i64) -> bool {
-        let verdict = |demand: Self| {
-            let exceeds = [demand.worst_case_bytes, demand.segment_bytes].map(|bytes| bytes > volume_bytes);
-            (exceeds, demand.unlimited_partitions > 0)
-        };
-        let change = self.worst_case_bytes.saturating_sub(reported.worst_case_bytes);
-        verdict(self) != verdict(reported) || change.saturating_abs() > reported.worst_case_bytes / 10
+    /// Whether the limits exceed a volume of this size, and whether the segments alone do. A status says no more than
+    /// this of the other topics, so it has to be written again only when this changes.
+    pub fn exceeds(self, volume_bytes: i64) -> (bool, bool) {
+        (
+            self.worst_case_bytes > volume_bytes,
+            self.segment_bytes > volume_bytes,
+        )
     }
 }
 
@@ -59,18 +57,4 @@ pub struct TopicOnVolume {
     /// What all topics together can take of the volume; present if this one has a size limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume_demand: Option<VolumeDemand>,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn statuses_are_outdated_by_another_verdict_or_a_tenth_more() {
-        let of = |limit| VolumeDemand::default().with_partition(Some(limit), 10);
-        assert!(!of(95).outdates(of(90), 1_000));
-        assert!(of(95).outdates(of(90), 100));
-        assert!(of(110).outdates(of(90), 1_000) && of(70).outdates(of(90), 1_000));
-        assert!(of(90).with_partition(None, 10).outdates(of(90), 1_000));
-    }
 }

@@ -318,6 +318,7 @@ impl<'a> Wiring<'a> {
             authorizer: self.authorizer.clone(),
             groups: Arc::clone(&self.groups),
             events: Arc::clone(&self.events),
+            metrics: self.control.metrics().clone(),
             lock: Mutex::new(()),
             is_closed: false.into(),
         }
@@ -445,7 +446,7 @@ impl<'a> Wiring<'a> {
             events: Arc::clone(&self.events),
             stop: StopSignal::default(),
             findings: Mutex::default(),
-            reported_demand: Mutex::default(),
+            last_demand: Mutex::default(),
             closed_and_flushed: 0.into(),
         }
     }

@@ -33,62 +33,51 @@ fn segment_bytes(found: &ObservedTopic, partition: i32) -> i64 {
 }
 
 /// The condition `CapacityOk`, given what `all` topics can take. A topic without a size limit has it only if its segments
-/// exceed the volume.
+/// exceed the volume. The message has no figure of other topics, which each of their edits would outdate.
 pub fn fits(found: &ObservedTopic, all: Option<VolumeDemand>) -> Option<Finding> {
     let capacity = capacity(found)?;
     let (worst, volume) = (capacity.worst_case_bytes, capacity.volume_bytes);
     let all = all.filter(|_| worst.is_some());
+    let (all_exceed, their_segments_exceed) = all.unwrap_or_default().exceeds(volume);
     let partitions = found.partitions.iter();
     let segments = partitions.map(|one| segment_bytes(found, one.partition));
     let segments = segments.fold(0, i64::saturating_add);
-    let of_all = all.unwrap_or_default();
 
     let mut clauses = Vec::from_iter(worst.map(|worst| {
         let sum = "partitions x (retention.bytes + segment.bytes)";
         format!("worst case {} ({worst} bytes: {sum})", about_bytes(worst))
     }));
-    clauses.extend(all.map(together));
-    let too_large = [
-        ("its segments", segments),
-        ("their segments", of_all.segment_bytes),
-    ];
-    let too_large = too_large.into_iter().find(|(_, bytes)| *bytes > volume);
-    clauses.extend(too_large.map(|(whose, bytes)| {
-        format!(
-            "{whose} alone can take {} (partitions x segment.bytes)",
-            about_bytes(bytes)
-        )
-    }));
+    if segments > volume {
+        let bytes = about_bytes(segments);
+        clauses.push(format!(
+            "its segments alone can take {bytes} (partitions x segment.bytes)"
+        ));
+    }
     if clauses.is_empty() {
         return None;
     }
 
     let is_full = found.health.reason == Reason::DiskFull;
+    let exceeds_alone = segments.max(worst.unwrap_or(0)) > volume;
     let size = format!("the volume of {} ({volume} bytes)", about_bytes(volume));
-    let exceeds = too_large.is_some() || worst.unwrap_or(0).max(of_all.worst_case_bytes) > volume;
-    let verdict = match (is_full, exceeds, too_large) {
-        (true, ..) => format!("{size} is full; the condition StorageHealthy has the steps"),
-        (_, _, Some(_)) => format!("that exceeds {size}; enlarge the volume, or lower segment.bytes first"),
-        (_, true, _) => {
-            format!("that exceeds {size}; enlarge the volume, or lower retention.bytes or segment.bytes")
-        }
-        _ => format!("that fits on {size}"),
+    let subject = match all {
+        Some(_) if !exceeds_alone => "with all other topics that have retention.bytes, that",
+        _ => "that",
     };
-    let (state, reason) = match is_full || exceeds {
+    let lowered = match segments > volume || their_segments_exceed {
+        true => "segment.bytes first",
+        false => "retention.bytes or segment.bytes",
+    };
+    let (state, reason) = match is_full || exceeds_alone || all_exceed {
         true => (ConditionStatus::False, Reason::WorstCaseExceedsVolume),
         false => (ConditionStatus::True, Reason::Fits),
     };
-    let message = format!("{}; {verdict}", clauses.join("; "));
-    Some(Finding::new(CAPACITY_OK, state, reason, message))
-}
-
-fn together(all: VolumeDemand) -> String {
-    let left_out = match all.unlimited_partitions {
-        0 => "",
-        _ => ", not counting partitions without retention.bytes",
-    };
-    let bytes = about_bytes(all.worst_case_bytes);
-    format!("all topics together can take {bytes}{left_out}")
+    clauses.push(match reason {
+        _ if is_full => format!("{size} is full; the condition StorageHealthy has the steps"),
+        Reason::Fits => format!("{subject} fits on {size}"),
+        _ => format!("{subject} exceeds {size}; enlarge the volume, or lower {lowered}"),
+    });
+    Some(Finding::new(CAPACITY_OK, state, reason, clauses.join("; ")))
 }
 
 /// A setting in force on a partition, where it is a number.

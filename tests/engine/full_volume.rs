@@ -1,6 +1,9 @@
 //! A volume that producers have filled to its last block, while every partition is in its first segment. Each step that
 //! is advised has to work without a write.
+use futures::StreamExt as _;
 use serde_json::Value;
+use tidemark_core::contract::EventKind;
+use tidemark_core::storage::Storage as _;
 
 use crate::scene::{Desired, Scene, T};
 
@@ -20,6 +23,50 @@ async fn a_topic_with_a_size_limit_comes_with_what_all_topics_can_take() {
     let demand =
         serde_json::json!({"worstCaseBytes": 53_000, "segmentBytes": 3_000, "unlimitedPartitions": 1});
     assert_eq!(topic["volumeDemand"], demand);
+
+    // The sum follows every change, also back from one that no number can hold.
+    let huge = Desired::new().set("retention.bytes", i64::MAX).partitions(2);
+    for name in ["b", "c"] {
+        scene.apply(name, &huge).await;
+    }
+    let topic: Value = scene.control.get("/v1/topics/a").await.unwrap();
+    assert_eq!(topic["volumeDemand"]["worstCaseBytes"], i64::MAX);
+    scene.apply("b", &Desired::new().partitions(2)).await;
+    scene.apply("c", &Desired::new().partitions(2)).await;
+    let demand =
+        serde_json::json!({"worstCaseBytes": 11_000, "segmentBytes": 1_000, "unlimitedPartitions": 4});
+    for _ in 0..2 {
+        let topic: Value = scene.control.get("/v1/topics/a").await.unwrap();
+        assert_eq!(topic["volumeDemand"], demand);
+        scene.restart(|_| {}).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_topic_wakes_another_only_if_they_no_longer_fit() {
+    let mut scene = Scene::new().await;
+    let limited = |bytes: i64| Desired::new().set("retention.bytes", bytes);
+    scene.apply("first", &limited(10_000)).await;
+    scene.engine.tick().await;
+    let mut events = scene.control.watch().await.unwrap();
+    let mut wakes_of_first_by = async |name: &str, desired: Desired| {
+        scene.apply(name, &desired).await;
+        scene.engine.tick().await;
+        let marker = format!("after-{name}");
+        scene.apply(&marker, &Desired::new()).await;
+        let mut wakes = 0;
+        loop {
+            match events.next().await.unwrap().unwrap() {
+                event if event.topic == marker && event.kind == EventKind::TopicCreated => return wakes,
+                event => wakes += usize::from(event.topic == "first"),
+            }
+        }
+    };
+    for name in ["a", "b", "c"] {
+        assert_eq!(wakes_of_first_by(name, limited(50_000)).await, 0);
+    }
+    assert_eq!(wakes_of_first_by("huge", limited(1 << 60)).await, 1);
+    assert_eq!(wakes_of_first_by("further", limited(1 << 60)).await, 0);
 }
 
 mod needs_root {
@@ -105,7 +152,11 @@ mod needs_root {
 
         /// Ten records of 50 kB.
         fn produce(&self, topic: &str, partition: i32) -> Result<i64, ClientError> {
-            let records = vec![ClientRecord::new(SystemClock::new().wall_ms(), vec![b'v'; 50_000]); 10];
+            let record = ClientRecord {
+                key: Some("key".into()),
+                ..ClientRecord::new(SystemClock::new().wall_ms(), vec![b'v'; 50_000])
+            };
+            let records = vec![record; 10];
             self.runtime.block_on(async {
                 let mut client = Client::connect(self.run.bootstrap(), "producer").await?;
                 client.produce(topic, partition, &records).await
@@ -236,20 +287,48 @@ mod needs_root {
         let site = Site::start(on_tmpfs);
         let limits = "config: {retention.bytes: 5Mi, segment.bytes: 2Mi}";
         site.declare("a", limits);
-        site.condition("a", "CapacityOk", "Fits", "together can take 21.0 MiB");
+        site.condition("a", "CapacityOk", "Fits", "worst case 21.0 MiB");
         site.declare("b", limits);
         for name in ["a", "b"] {
             site.condition(
                 name,
                 "CapacityOk",
                 "WorstCaseExceedsVolume",
-                "together can take 42.0 MiB",
+                "with all other topics that have retention.bytes, that exceeds",
             );
         }
         site.fill("a");
         site.volume.grow(128);
         site.writes_again("a");
-        site.condition("b", "CapacityOk", "Fits", "together can take 42.0 MiB");
+        site.condition("b", "CapacityOk", "Fits", "that fits on the volume of 128");
+    }
+
+    #[test]
+    #[ignore = "needs root, to mount a small volume"]
+    fn a_compacted_topic_is_advised_the_larger_volume_and_needs_no_more() {
+        let site = Site::start(on_tmpfs);
+        for (name, policy) in [("t", "compact"), ("mixed", "'compact,delete'")] {
+            site.declare(name, &format!("config: {{cleanup.policy: {policy}}}"));
+            site.condition(name, "Ready", "Applied", "");
+        }
+        for _ in 0..12 {
+            site.produce("mixed", 0).unwrap();
+        }
+        site.fill("t");
+        for name in ["t", "mixed"] {
+            let shown = site.ask(&format!("topics {name}"));
+            assert!(
+                shown.contains("enlarge the volume: compaction skips the active segment"),
+                "{shown}"
+            );
+            assert!(
+                !shown.contains("cleaner") && !shown.contains("olderThan=0s"),
+                "{shown}"
+            );
+        }
+        site.volume.grow(128);
+        site.writes_again("t");
+        assert!(!site.ask("topics t").contains("enlarge"));
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! All topics of an engine, by default those whose readers have least headroom first.
 use axum::http::StatusCode;
 use maud::{Markup, html};
-use tidemark_core::capacity::FULL_VOLUME_STEPS;
 use tidemark_core::contract::{ObservedTopic, TopicOrder, TopicOverview, TopicOverviews};
+use tidemark_core::reason::Reason;
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::survey::TopicFinding;
 use tidemark_core::units;
@@ -88,7 +88,7 @@ fn totals(list: &TopicOverviews, address: &PageAddress, now_ms: i64) -> Markup {
                 @if due_ms < YEAR_MS { " · next retention pass in " (units::about_duration_ms(due_ms)) }
             }
         }
-        @if let Some(full) = first.filter(|topic| topic.health.message.contains(FULL_VOLUME_STEPS)) {
+        @if let Some(full) = first.filter(|topic| topic.health.reason == Reason::DiskFull) {
             p.banner.bad {
                 (figures::with_code(&full.health.message)) ". "
                 a href=(address.page("/disks")) { "The steps for each topic" }

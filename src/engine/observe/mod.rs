@@ -10,4 +10,3 @@ pub(crate) mod scrape;
 pub mod segment_list;
 mod survey;
 pub(crate) mod trim;
-pub(crate) mod volume;

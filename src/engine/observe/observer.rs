@@ -18,7 +18,7 @@ use crate::config::EngineConfig;
 use crate::guard::pending::{Pending, PendingChanges, PendingTarget};
 use crate::observe::overviews::ListedTopic;
 use crate::observe::reader_summaries::ReaderReports;
-use crate::observe::{compaction, findings, segment_list, volume};
+use crate::observe::{compaction, findings, segment_list};
 use crate::readers::TopicReaders;
 use crate::refusal::Refusal;
 use crate::state::state_check::StateCheck;
@@ -127,7 +127,7 @@ impl Observer {
         let topic = self.catalog.known(name)?;
         Ok(TopicOnVolume {
             topic: self.observe_topic(&topic),
-            volume_demand: volume::has_size_limit(&topic).then(|| volume::demand(&self.catalog.snapshot())),
+            volume_demand: topic.has_size_limit().then(|| self.catalog.demand()),
         })
     }
 

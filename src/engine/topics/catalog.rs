@@ -7,6 +7,7 @@ use parking_lot::{RwLock, RwLockUpgradableReadGuard};
 use tidemark_broker::broker::ServedTopic;
 use tidemark_broker::groups::ports::LogEnds;
 use tidemark_broker::partition::OpenedLog;
+use tidemark_core::capacity::VolumeDemand;
 use tidemark_core::contract::Owner;
 use tidemark_core::names;
 use tidemark_log::partition::PartitionLog;
@@ -14,6 +15,7 @@ use tidemark_protocol::creator::Creator;
 use uuid::Uuid;
 
 use crate::refusal::Refusal;
+use crate::topics::demand::TotalDemand;
 use crate::topics::partitions::offline_reason;
 use crate::topics::record::TopicRecord;
 
@@ -77,6 +79,7 @@ pub struct Snapshot {
     by_metric_name: NameIndex,
     by_owner: NameIndex,
     partitions: usize,
+    demand: TotalDemand,
     /// Partitions of topics without an owner.
     undeclared: usize,
     undeclared_by_creator: HashMap<Option<Creator>, usize>,
@@ -125,6 +128,7 @@ impl Snapshot {
         let (name, count) = (&topic.topic.name, topic.partitions.len());
         let replaced = self.remove(name);
         self.partitions += count;
+        self.demand.add(&topic);
         self.by_metric_name
             .0
             .insert((metric_name(name), Arc::clone(name)));
@@ -147,6 +151,7 @@ impl Snapshot {
         let count = topic.partitions.len();
         self.by_id.remove(&topic.record.id);
         self.partitions -= count;
+        self.demand.remove(&topic);
         self.by_metric_name
             .0
             .remove(&(metric_name(&name), Arc::clone(&name)));
@@ -212,6 +217,11 @@ impl Catalog {
 
     pub fn by_id(&self, id: Uuid) -> Option<Arc<TopicState>> {
         self.0.read().by_id(id).cloned()
+    }
+
+    /// What all topics can take of the volume.
+    pub(crate) fn demand(&self) -> VolumeDemand {
+        self.0.read().demand.sum()
     }
 
     /// Puts a topic in, or in the place of what was known of it.

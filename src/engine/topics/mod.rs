@@ -2,6 +2,7 @@
 pub mod alter;
 pub mod catalog;
 pub(crate) mod checkpoints;
+mod demand;
 pub mod describe;
 pub(crate) mod directories;
 pub mod inventory;

@@ -19,6 +19,7 @@ use tidemark_core::contract::EventKind;
 use tidemark_core::names as topic_names;
 use tidemark_core::settings::TopicSettings;
 use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_log::error::{LogError, PathContext as _};
 use tidemark_log::fs::files::FileKind;
 use tidemark_log::fs::names;
@@ -63,6 +64,7 @@ pub(crate) struct TopicRegistry {
     pub groups: Arc<Groups>,
     pub authorizer: Option<Arc<Authorizer>>,
     pub events: Arc<Events>,
+    pub metrics: Metrics,
     /// One change of topics or settings at a time.
     pub lock: Mutex<()>,
     pub is_closed: AtomicBool,

@@ -22,8 +22,8 @@ use tidemark_log::producer::producer_count;
 use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::guard::pending_runner::PendingRunner;
+use crate::observe::findings;
 use crate::observe::reader_summaries::ReaderReports;
-use crate::observe::{findings, volume};
 use crate::topics::registry::TopicRegistry;
 use crate::upkeep::clock_guard::ClockGuard;
 use crate::upkeep::health::StorageHealth;
@@ -53,8 +53,8 @@ pub(crate) struct Housekeeping {
     pub stop: StopSignal,
     /// Topic, partition, and its damage or what blocks its retention, as of the last tick.
     pub findings: Mutex<HashSet<(String, i32, String)>>,
-    /// What all topics could take of the volume when the operator was last woken for that.
-    pub reported_demand: Mutex<VolumeDemand>,
+    /// What all topics could take of the volume at the last tick.
+    pub last_demand: Mutex<VolumeDemand>,
     /// The sum of the offsets up to which the closed segments of each log were flushed at the last tick.
     pub closed_and_flushed: AtomicI64,
 }
@@ -217,12 +217,12 @@ impl Housekeeping {
 
     /// Has the operator observe the topics with a size limit when the limits of others have changed whether they fit.
     fn report_demand(&self) {
-        let topics = self.topics.catalog.snapshot();
-        let (demand, mut reported) = (volume::demand(&topics), self.reported_demand.lock());
-        if demand != *reported && demand.outdates(*reported, self.health.volume().total_bytes) {
-            *reported = demand;
+        let (demand, volume_bytes) = (self.topics.catalog.demand(), self.health.volume().total_bytes);
+        let before = std::mem::replace(&mut *self.last_demand.lock(), demand);
+        if demand.exceeds(volume_bytes) != before.exceeds(volume_bytes) {
+            let topics = self.topics.catalog.snapshot();
             let owned = topics.iter().filter(|topic| topic.record.owner.is_some());
-            for topic in owned.filter(|topic| volume::has_size_limit(topic)) {
+            for topic in owned.filter(|topic| topic.has_size_limit()) {
                 self.events.wake(&topic.record.name, topic.record.owner.as_ref());
             }
         }

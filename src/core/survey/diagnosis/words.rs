@@ -58,6 +58,7 @@ impl Examined<'_> {
         let topic = self.topic;
         match (kept_by, &self.settings.remote) {
             (KeptBy::NextPass, _) => "wait for the next retention pass before you delete more".to_owned(),
+            (KeptBy::Compaction, _) if self.is_full => ENLARGE_FOR_COMPACTION.to_owned(),
             (KeptBy::Compaction, _) => COMPACTION_CURE.to_owned(),
             (KeptBy::Reader, _) => "let that reader catch up, or ignore it if it is abandoned".to_owned(),
             (KeptBy::OlderThan, _) => "a lower trim.olderThan frees it sooner".to_owned(),
@@ -92,8 +93,12 @@ impl Examined<'_> {
 }
 
 /// What to look at where a compacted topic is too large.
-pub(in crate::survey) const COMPACTION_CURE: &str = "it keeps the latest record of every key; if it grows beyond that, \
-     look for errors of the cleaner in the broker's log";
+pub(in crate::survey) const COMPACTION_CURE: &str = "it keeps the latest record of every key, and its whole active \
+     segment; if it grows beyond that, look for errors of the cleaner in the broker's log";
+
+/// The way out where a compacted topic has filled the volume.
+const ENLARGE_FOR_COMPACTION: &str = "enlarge the volume: compaction skips the active segment and needs free space, and \
+     a compacted topic cannot be trimmed";
 
 fn named(reader: &ReaderSurvey) -> String {
     list_readers([(reader.kind, reader.name.as_str())].into_iter())
@@ -105,6 +110,9 @@ impl NoStep {
             Self::Cause(kept_by) => examined.cure(largest, kept_by),
             Self::Small => "it is too small to be worth a step".to_owned(),
             Self::ReadersMissing => "nothing is advised: readers may be missing".to_owned(),
+            Self::State(_) if examined.is_full && examined.topic.compacted => {
+                ENLARGE_FOR_COMPACTION.to_owned()
+            }
             Self::State(why) => format!("nothing is advised: {why}"),
             Self::KeptLong => {
                 "nothing is advised: it keeps records for months, probably on purpose".to_owned()
