@@ -1,6 +1,9 @@
 //! The control API as HTTP: who may ask, the error format, and the stream of events.
 use futures::StreamExt as _;
+use futures::stream::BoxStream;
+use tidemark_core::contract::EngineEvent;
 use tidemark_core::contract::{EventKind, Problem};
+use tidemark_core::storage::StorageError;
 use tidemark_engine::{Engine, EngineError};
 use tidemark_net::secret::Secret;
 use tidemark_operator::backend::engine::ControlClient;
@@ -205,6 +208,43 @@ async fn events_report_a_refusal_and_its_end() {
     .await
     .unwrap();
     assert!(reply.contains("id: 2\n") && !reply.contains("id: 1\n"), "{reply}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_operator_gets_each_event_of_a_run_once_whoever_else_listens() {
+    let mut scene = Scene::new().await;
+    scene.apply("before", &Desired::new()).await;
+    let mut other = scene.control.watch().await.unwrap();
+    scene.apply("meanwhile", &Desired::new()).await;
+    assert_eq!(created_until(&mut other, "meanwhile").await, ["meanwhile"]);
+
+    let mut operator = scene.control.watch_unreported().await.unwrap();
+    assert_eq!(
+        created_until(&mut operator, "meanwhile").await,
+        ["before", "meanwhile"]
+    );
+    let mut successor = scene.control.watch_unreported().await.unwrap();
+    scene.apply("later", &Desired::new()).await;
+    assert_eq!(created_until(&mut successor, "later").await, ["later"]);
+
+    scene.restart(|_| {}).await;
+    scene.apply("restarted", &Desired::new()).await;
+    let mut operator = scene.control.watch_unreported().await.unwrap();
+    assert_eq!(created_until(&mut operator, "restarted").await, ["restarted"]);
+}
+
+/// The topics whose creation a stream reports, up to the `last`.
+async fn created_until(
+    events: &mut BoxStream<'static, Result<EngineEvent, StorageError>>,
+    last: &str,
+) -> Vec<String> {
+    let mut created = Vec::new();
+    while created.last().is_none_or(|topic| topic != last) {
+        let event = tokio::time::timeout(TIMEOUT, events.next()).await;
+        let event = event.unwrap().unwrap().unwrap();
+        created.extend((event.kind == EventKind::TopicCreated).then_some(event.topic));
+    }
+    created
 }
 
 /// The stop is not held up by those who listen.

@@ -51,6 +51,18 @@ fn killed_after_two_rolls(home: &TempDir, flags: &[&str]) -> Tidemark {
     engine
 }
 
+/// The series of lost records that are above zero.
+fn counted_losses(engine: &Tidemark) -> Vec<String> {
+    let page = engine.http("GET", "/metrics", None).body;
+    let lines = page
+        .lines()
+        .filter(|line| line.starts_with("tidemark_reader_lost_records_total"));
+    lines
+        .filter(|line| !line.ends_with(" 0"))
+        .map(str::to_owned)
+        .collect()
+}
+
 fn forget_recovery_points(engine: &Tidemark) {
     std::fs::remove_file(engine.data().join("logs/recovery-point-offset-checkpoint")).unwrap();
 }
@@ -60,8 +72,10 @@ fn a_closed_segment_without_its_unflushed_end_is_read_past_and_reported_once() {
     let home = TempDir::new("short-segment");
     let mut engine = killed_after_two_rolls(&home, &[]);
     forget_recovery_points(&engine);
-    for _ in 0..2 {
+    let counted = r#"tidemark_reader_lost_records_total{topic="t",reader="(all)",kind=""} 2"#;
+    for counted in [&[counted][..], &[]] {
         engine.start_again();
+        assert_eq!(counted_losses(&engine), counted);
         assert_eq!(health(&engine), "Healthy");
         run(async {
             let mut client = Client::connect(engine.bootstrap(), "reader").await.unwrap();
@@ -93,6 +107,7 @@ fn a_closed_segment_that_was_flushed_is_damaged_without_its_end() {
         });
         assert_eq!(health(&engine), "Corrupt", "{flags:?}");
         assert_eq!(events(&engine, "RecordsLost"), [""; 0]);
+        assert_eq!(counted_losses(&engine), [""; 0]);
     }
 }
 

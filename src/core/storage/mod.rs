@@ -20,6 +20,9 @@ use crate::reason::Reason;
 /// status can name drift as the cause.
 pub const DRIFT_REQUEST: &str = "drift-";
 
+/// The query of `GET /v1/events` for [`Storage::watch_unreported`]. An older engine ignores it.
+pub const UNREPORTED_EVENTS: &str = "unreported";
+
 /// Why a call failed.
 #[derive(Debug, Clone, Error)]
 pub enum StorageError {
@@ -181,6 +184,15 @@ pub trait Storage: Debug + Send + Sync + 'static {
     fn watch(
         &self,
     ) -> impl Future<Output = Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError>> + Send;
+
+    /// The same for the operator, which reports each event once. An engine begins with the events of its run that no
+    /// such stream has had, because it recovers its logs before anybody can listen.
+    fn watch_unreported(
+        &self,
+    ) -> impl Future<Output = Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError>> + Send
+    {
+        self.watch()
+    }
 }
 
 /// No storage, for a reason that is known: every call fails with it.

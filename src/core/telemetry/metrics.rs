@@ -101,6 +101,11 @@ impl TopicReader {
         }
     }
 
+    /// Label of records that are lost to every reader of a topic, because they had not reached the disk.
+    pub fn all(topic: &str) -> Self {
+        Self::new(topic, "(all)", "")
+    }
+
     /// Label of the readers without a series of their own.
     pub fn others() -> Self {
         Self::new("", "(others)", "")
@@ -227,7 +232,7 @@ metrics! {
     fetches_below_log_start: Family<TopicReader, Counter>,
         "tidemark_fetches_below_log_start", "Fetches of offsets below the log start, by client id";
     pub retention_deleted_records: Family<ReasonLabel, Counter>,
-        "tidemark_retention_deleted_records", "Records deleted by retention";
+        "tidemark_retention_deleted_records", "Offsets deleted by retention; not every offset had a record";
     pub retention_deleted_bytes: Family<ReasonLabel, Counter>,
         "tidemark_retention_deleted_bytes", "Bytes deleted by retention";
     pub retention_deleted_segments: Family<ReasonLabel, Counter>,

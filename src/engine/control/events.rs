@@ -1,14 +1,16 @@
-//! `GET /v1/events`: server-sent events, from the one after `Last-Event-ID` on, or from now on;
+//! `GET /v1/events`: server-sent events, from the one after `Last-Event-ID` on, or from now on. With `?unreported`
+//! they begin after the last one that an operator has got.
 //! `GET /v1/events/history`: those that are kept.
-use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{RawQuery, State};
 use axum::http::HeaderMap;
 use axum::response::sse::{Event, Sse};
-use futures::stream::{self, Stream};
+use futures::stream::{self, Stream, StreamExt as _};
 use tidemark_core::contract::{EngineEvent, EventList, EventQuery};
+use tidemark_core::storage::UNREPORTED_EVENTS;
 use tokio::sync::broadcast;
 
 use super::Control;
@@ -30,39 +32,49 @@ pub(super) async fn history(
 
 pub(super) async fn stream(
     State(control): State<Control>,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<Sse<impl Stream<Item = Result<Event, serde_json::Error>>>, Failure> {
     let Some(backend) = control.backend() else {
         return Err(Failure::not_ready(&control.waiting()));
     };
-    let after = headers
-        .get("last-event-id")
-        .and_then(|value| value.to_str().ok()?.parse().ok())
-        .unwrap_or_else(|| backend.events.last());
-    let (past, live) = backend.events.listen_after(after);
-    drop(backend);
-    let state = (VecDeque::from(past), live, control, 0_usize);
-    let events = stream::unfold(state, |(mut past, mut live, control, turn)| async move {
-        if let Some(event) = past.pop_front() {
-            return Some((encode(&event), (past, live, control, turn)));
+    let events = Arc::clone(&backend.events);
+    let is_operator = query.as_deref() == Some(UNREPORTED_EVENTS);
+    let last_event_id = headers.get("last-event-id");
+    let after = match last_event_id.and_then(|value| value.to_str().ok()?.parse().ok()) {
+        Some(sequence) => sequence,
+        None if is_operator => events.last_reported(),
+        None => events.last(),
+    };
+    let (past, live) = events.listen_after(after);
+    let all = stream::iter(past).map(Some).chain(follow(live, control));
+    Ok(Sse::new(all.map(move |event| {
+        let Some(event) = event else {
+            return Ok(Event::default().comment(""));
+        };
+        if is_operator {
+            events.mark_reported(&event);
         }
-        let next = tokio::select! {
-            () = control.shared.stop.cancelled() => return None,
-            next = live.recv() => next,
+        encode(&event)
+    })))
+}
+
+/// New events, and `None` as a sign of life while there are none. The stream ends for a listener that fell behind, which
+/// then connects again.
+fn follow(
+    live: broadcast::Receiver<EngineEvent>,
+    control: Control,
+) -> impl Stream<Item = Option<EngineEvent>> {
+    stream::unfold((live, control, 0_usize), |(mut live, control, turn)| async move {
+        tokio::select! {
+            () = control.shared.stop.cancelled() => None,
+            next = live.recv() => Some((Some(next.ok()?), (live, control, turn))),
             () = tokio::time::sleep(ALIVE_EVERY) => {
                 observed(&control, turn).await;
-                let alive = Event::default().comment("");
-                return Some((Ok(alive), (past, live, control, turn.wrapping_add(1))));
+                Some((None, (live, control, turn.wrapping_add(1))))
             }
-        };
-        match next {
-            Ok(event) => Some((encode(&event), (past, live, control, turn))),
-            // A listener that fell behind finds the stream ended: it connects again and observes the state
-            // instead.
-            Err(broadcast::error::RecvError::Lagged(_) | broadcast::error::RecvError::Closed) => None,
         }
-    });
-    Ok(Sse::new(events))
+    })
 }
 
 /// Returns once a topic could be observed, another one at each turn. So the stream falls silent when the

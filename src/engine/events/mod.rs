@@ -7,6 +7,7 @@ pub mod event_file;
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tidemark_core::contract::{EngineEvent, EventKind, EventList, EventQuery, Health, Owner, Volume};
@@ -35,6 +36,8 @@ pub struct Events {
     file: Mutex<EventFile>,
     /// The sequence number of the last event of earlier runs.
     last_before_start: u64,
+    /// The sequence number of the last event that was sent to an operator.
+    last_reported: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -54,6 +57,7 @@ impl Events {
             sender: broadcast::Sender::new(MOST_BEHIND),
             file: Mutex::new(file),
             last_before_start: last,
+            last_reported: AtomicU64::new(last),
         }
     }
 
@@ -160,6 +164,15 @@ impl Events {
 
     pub fn last(&self) -> u64 {
         self.state.lock().last
+    }
+
+    pub(crate) fn last_reported(&self) -> u64 {
+        self.last_reported.load(Ordering::Relaxed)
+    }
+
+    /// Notes that an operator has been sent this event.
+    pub(crate) fn mark_reported(&self, event: &EngineEvent) {
+        self.last_reported.fetch_max(event.sequence, Ordering::Relaxed);
     }
 }
 

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::EventKind;
+use tidemark_core::telemetry::metrics::TopicReader;
 use tidemark_log::partition::PartitionLog;
 
 use crate::threads;
@@ -63,6 +64,8 @@ impl TopicRegistry {
             return false;
         };
         if !lost.is_empty() {
+            let records = lost.iter().map(|range| range.end.abs_diff(range.start)).sum();
+            self.metrics.reader_lost(TopicReader::all(&record.name), records);
             let message = lost_message(&record.name, log.partition(), &lost, log.next_offset());
             self.events.emit(
                 EventKind::RecordsLost,

@@ -22,6 +22,7 @@ use tidemark_core::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, OwnedTopic, Problem, ProblemCode, TopicList,
     Verdict,
 };
+use tidemark_core::storage::UNREPORTED_EVENTS;
 use tidemark_net::http_client::{HttpClient, http_client};
 use tokio_util::codec::{FramedRead, LinesCodec};
 use tokio_util::io::StreamReader;
@@ -294,6 +295,24 @@ impl ControlClient {
             .map_err(|error| StorageError::Unreachable(format!("{:#}", anyhow::Error::new(error))))
     }
 
+    async fn event_stream(
+        &self,
+        path: &str,
+    ) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {
+        let asked = self.send(Method::GET, path, None::<&()>, "text/event-stream");
+        let Ok(response) = tokio::time::timeout(self.listened_within, asked).await else {
+            self.hang.suspect();
+            return Err(StorageError::Unreachable("no event stream in time".to_owned()));
+        };
+        self.hang.set(Responsiveness::InTime);
+        let response = response?;
+        if !response.status().is_success() {
+            let status = response.status();
+            return Err(StorageError::Unreachable(format!("event stream: {status}")));
+        }
+        Ok(events(response.into_body()).boxed())
+    }
+
     fn token(&self) -> Result<Option<String>, StorageError> {
         let Some(path) = &self.token_file else {
             return Ok(None);
@@ -423,18 +442,14 @@ impl Storage for ControlClient {
     }
 
     async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {
-        let asked = self.send(Method::GET, "/v1/events", None::<&()>, "text/event-stream");
-        let Ok(response) = tokio::time::timeout(self.listened_within, asked).await else {
-            self.hang.suspect();
-            return Err(StorageError::Unreachable("no event stream in time".to_owned()));
-        };
-        self.hang.set(Responsiveness::InTime);
-        let response = response?;
-        if !response.status().is_success() {
-            let status = response.status();
-            return Err(StorageError::Unreachable(format!("event stream: {status}")));
-        }
-        Ok(events(response.into_body()).boxed())
+        self.event_stream("/v1/events").await
+    }
+
+    async fn watch_unreported(
+        &self,
+    ) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {
+        self.event_stream(&format!("/v1/events?{UNREPORTED_EVENTS}"))
+            .await
     }
 }
 

@@ -2,14 +2,18 @@
 use std::io::Write as _;
 use std::path::Path;
 
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_protocol::client::{Client, ClientRecord};
+
 use super::listed_commands;
 use crate::status::left_by_a_run;
 use crate::support::ports::free_port;
+use crate::support::power_loss::lose_end_of_log;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::terminal::on_a_terminal;
-use crate::support::tidemark::{binary, tidemark};
-use crate::support::wait::{TIMEOUT, eventually};
+use crate::support::tidemark::{Tidemark, binary, tidemark};
+use crate::support::wait::{TIMEOUT, eventually, until};
 
 #[test]
 #[ignore = "needs bash"]
@@ -125,5 +129,48 @@ fn run_shows_a_terminal_what_it_does() {
     );
     for line in shown().lines().filter(|line| !line.starts_with("Script ")) {
         assert!(line.chars().count() <= 60, "{line}\n{}", shown());
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs script, for a terminal"]
+async fn run_shows_a_terminal_what_a_machine_failure_has_cost() {
+    // A broken manifest must not hide the loss.
+    for edit in ["spec: {}", "spec: {partitions: many}"] {
+        let home = TempDir::new("terminal-loss");
+        let mut run = Tidemark::run(home.path(), &[]);
+        let head = "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {name: orders}";
+        let declare =
+            |spec: &str| std::fs::write(home.join("topics/orders.yaml"), format!("{head}\n{spec}\n"));
+        declare("spec: {}").unwrap();
+        until("the topic", TIMEOUT, || {
+            run.http("GET", "/v1/topics/orders", None).status == 200
+        });
+        let mut client = Client::connect(run.bootstrap(), "app").await.unwrap();
+        let records = vec![ClientRecord::new(SystemClock::new().wall_ms(), "lost"); 10];
+        client.produce("orders", 0, &records).await.unwrap();
+        client.commit("billing", "orders", 0, 10).await.unwrap();
+        run.kill();
+        lose_end_of_log(&run.partition("orders", 0), 0);
+        declare(edit).unwrap();
+
+        let (binary, kafka, control) = (binary(), run.bootstrap(), run.control());
+        let command =
+            format!("stty cols 300; exec '{binary}' run --listen {kafka} --control {control} --console off");
+        let script = Start::new("script", "script").args(["-fqec", &command, "shown"]);
+        let mut script = script
+            .directory(home.path())
+            .env("SHELL", "/bin/sh")
+            .env("NO_COLOR", "1")
+            .piped();
+        let shown = || std::fs::read_to_string(home.join("shown")).unwrap_or_default();
+        let loss = "has lost at least the records at offsets 0-9";
+        eventually("the loss on the terminal", TIMEOUT, || {
+            shown().contains(loss).then_some(()).ok_or_else(shown)
+        });
+        script.stdin.take().unwrap().write_all(b"\x03").unwrap();
+        script.wait().unwrap();
+        assert!(shown().contains("! orders: ReaderLostRecords: "), "{}", shown());
+        assert_eq!(shown().matches(loss).count(), 1, "{}", shown());
     }
 }

@@ -110,7 +110,7 @@ pub(super) fn lost(
     for (name, help, mut sums) in [
         (
             "tidemark_reader_lost_records",
-            "Records that retention deleted before a reader had read them",
+            "Records that retention deleted before a reader had read them; for the reader (all), those lost with a machine",
             scrape.metrics.lost_records(),
         ),
         (

@@ -200,7 +200,7 @@ impl<S: Storage> DirectorySource<S> {
         let mut settled_by = None;
         loop {
             if events.is_none() && Instant::now() >= listen_at {
-                events = self.reconciler.storage().watch().await.ok();
+                events = self.reconciler.storage().watch_unreported().await.ok();
                 listen_at = Instant::now() + Duration::from_secs(2);
                 if events.is_some() {
                     self.wake_all();
@@ -237,7 +237,8 @@ impl<S: Storage> DirectorySource<S> {
                     let latest = *settled_by.get_or_insert(now + self.settings.quiet * 10);
                     scan_at = latest.min(now + self.settings.quiet);
                 }
-                event = next_event(&mut events) => match event {
+                // Before the first reading, the events of the engine's start would find no Topic.
+                event = next_event(&mut events), if self.listed.is_some() => match event {
                     Some(Ok(event)) => self.handle(&event),
                     Some(Err(_)) | None => {
                         events = None;
@@ -294,14 +295,22 @@ impl<S: Storage> DirectorySource<S> {
                 .for_each(|key| self.queue.due_by(key, now));
         }
         let named = self.by_topic_name.get(event.topic.as_str()).into_iter().flatten();
-        for key in named.filter(|key| self.topics.contains_key(*key)) {
-            self.queue.due_by(key, now);
-            if let Some(event) = events::of_engine(event) {
-                (self.report)(SourceReport::TopicEvent {
-                    topic: shown(key),
-                    event,
-                });
-            }
+        let mut keys = Vec::from_iter(named.filter(|key| self.topics.contains_key(*key)).cloned());
+        keys.iter().for_each(|key| self.queue.due_by(key, now));
+        let Some(reported) = events::of_engine(event) else {
+            return;
+        };
+        // A terminal shows a warning about an owned topic only from here, so also while its manifest is invalid.
+        if let Some(owner) = event
+            .owner
+            .as_ref()
+            .filter(|_| keys.is_empty() && reported.warning)
+        {
+            keys.push((owner.namespace.clone(), owner.name.clone()));
+        }
+        for key in &keys {
+            let (topic, event) = (shown(key), reported.clone());
+            (self.report)(SourceReport::TopicEvent { topic, event });
         }
     }
 

@@ -25,12 +25,12 @@ pub(super) fn wake_blocked<S>(context: &Context<S>, store: &Store<Topic>) {
 }
 
 /// Reconciles the Topics that events of the engine name; all of them after a reconnection, and while the
-/// engine does not answer.
+/// engine does not answer. The `stores` must be ready, or the events of the engine's start would find no Topic.
 pub(super) async fn listen<S: Storage>(context: Arc<Context<S>>, stores: Vec<Store<Topic>>) {
     let mut lost = Instant::now();
     let mut wake_at = lost + RESTARTS_WITHIN;
     loop {
-        match context.reconciler.storage().watch().await {
+        match context.reconciler.storage().watch_unreported().await {
             Ok(mut events) => {
                 wake(&context, all(&stores), |topic| topic.spec.cluster_ref.is_none());
                 while let Some(Ok(event)) = events.next().await {

@@ -201,7 +201,8 @@ async fn lead<S: Storage>(
     let listed = async {
         future::join_all(stores.iter().map(Store::wait_until_ready)).await;
         settings.readiness.set_ready(true);
-        future::join4(
+        future::join5(
+            listen(Arc::clone(&context), stores.clone()),
             orphans::release_after_deletions(&context),
             due_deletions::keep_deleting(&context),
             count(&stores, &context, stop.clone()),
@@ -209,10 +210,7 @@ async fn lead<S: Storage>(
         )
         .await;
     };
-    let listening = future::join(
-        listen(Arc::clone(&context), stores.clone()),
-        listen_to_clusters(Arc::clone(&context), stores.clone(), cluster_events),
-    );
+    let listening = listen_to_clusters(Arc::clone(&context), stores.clone(), cluster_events);
     let helpers = future::join3(dispatch(woken, routes), listed, listening);
     let reconciliations = future::join_all(controllers);
     tokio::pin!(helpers);
