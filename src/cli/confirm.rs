@@ -58,10 +58,10 @@ impl ConfirmCommand {
         } = report;
         // On a Kafka cluster it is trim that deletes, and the brokers remove the segments.
         show(&if records_deleted > 0 && segments_deleted == 0 {
-            format!("confirmed; trim deleted {records_deleted} records\n")
+            format!("confirmed; trim deleted up to {records_deleted} records\n")
         } else {
             format!(
-                "confirmed; the retention pass deleted {records_deleted} records in {segments_deleted} segments\n"
+                "confirmed; the retention pass deleted up to {records_deleted} records in {segments_deleted} segments\n"
             )
         })?;
         Ok(ExitStatus::Done)

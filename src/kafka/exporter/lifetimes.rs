@@ -88,7 +88,10 @@ impl Default for LifetimeSeries {
                 "tidemark_oldest_record_timestamp_seconds",
                 "Timestamp of the first record of a partition",
             ),
-            trimmed: Series::new("tidemark_trimmed_records", "Records that trim has deleted"),
+            trimmed: Series::new(
+                "tidemark_trimmed_records",
+                "Offsets deleted by trim; not every offset had a record",
+            ),
         }
     }
 }

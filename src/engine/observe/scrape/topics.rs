@@ -17,7 +17,10 @@ pub(super) fn series(scrape: &Scrape) -> ([Series<GaugeValue>; 7], Series<u64>) 
         "tidemark_trim_last_success_timestamp_seconds",
         "When trim last ran unblocked and without error (until then, when it began), in seconds since 1970",
     );
-    let mut trimmed = Series::new("tidemark_trimmed_records", "Records deleted by trim");
+    let mut trimmed = Series::new(
+        "tidemark_trimmed_records",
+        "Offsets deleted by trim; not every offset had a record",
+    );
     let mut max_age = Series::new(
         "tidemark_max_age_seconds",
         "The maxAge of a topic; absent without one",
