@@ -169,7 +169,7 @@ impl OperatorMetrics {
         self.count_topics(topics.map(|topic| {
             let capacity = topic.condition(CAPACITY_OK);
             over_capacity += i64::from(capacity.is_some_and(|capacity| capacity.status == "False"));
-            let ready = topic.condition(READY);
+            let ready = topic.condition(READY).filter(|_| !topic.has_outdated_status());
             let state = ready.map_or(("Unknown", Reason::Progressing), |ready| {
                 (ready.status.as_str(), ready.known_reason())
             });

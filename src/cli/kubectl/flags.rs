@@ -16,6 +16,7 @@ use tidemark_operator::strimzi;
 use super::forward;
 use super::storages::Installation;
 use crate::kubernetes_client;
+use crate::status::outdated::mark_unobserved_edit;
 
 /// The name under which kubectl asks for completions.
 pub(super) const COMPLETER: &str = "kubectl_complete-tidemark";
@@ -102,7 +103,7 @@ impl ClusterFlags {
         }
     }
 
-    /// The Topics of the namespace, or of all.
+    /// The Topics of the namespace, or of all. A status of an earlier generation is marked as unknown.
     ///
     /// # Errors
     /// There is no cluster in the kubeconfig, or it does not answer.
@@ -112,14 +113,10 @@ impl ClusterFlags {
             true => Api::all(client),
             false => Api::default_namespaced(client),
         };
-        Ok(topics
-            .list(&ListParams::default())
-            .await
-            .context("list Topics")?
-            .items
-            .into_iter()
-            .map(|item| item.0)
-            .collect())
+        let listed = topics.list(&ListParams::default()).await.context("list Topics")?;
+        let mut topics = Vec::from_iter(listed.into_iter().map(|item| item.0));
+        topics.iter_mut().for_each(mark_unobserved_edit);
+        Ok(topics)
     }
 
     /// The overdue deletions in the statuses of the KafkaClusters; none if the user may not list these.

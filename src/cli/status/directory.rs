@@ -9,15 +9,14 @@ use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_engine::state::data_directory;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::resource::conditions::{
-    ConditionStatus, MAX_AGE_OK, READY, STORAGE_HEALTHY, TRIM_ACTIVE,
-};
+use tidemark_operator::resource::conditions::{MAX_AGE_OK, READY, STORAGE_HEALTHY, TRIM_ACTIVE};
 use tidemark_operator::resource::manifest::{ManifestState, ValidationError};
 use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::source::directory::status_files::{
     CONTROL, StatusFiles, VALIDATION_ERRORS, unreadable_record,
 };
 
+use super::outdated::{mark_unknown, mark_unobserved_edit};
 use super::screen::{Screen, Shown, changed, shown};
 use super::{StatusView, selects};
 use crate::flags::backend::announce;
@@ -179,11 +178,13 @@ impl<'a> StatusDirectory<'a> {
                 }
             }
         }
+        found.iter_mut().for_each(mark_unobserved_edit);
         let mut topics = shown(found);
         if let Some((reason, why)) = self.why_stale() {
+            let kinds = [READY, STORAGE_HEALTHY, TRIM_ACTIVE, MAX_AGE_OK];
             topics
                 .values_mut()
-                .for_each(|topic| mark_unknown(topic, reason, &why));
+                .for_each(|topic| mark_unknown(topic, &kinds, reason, &why));
         }
         Ok(topics)
     }
@@ -223,24 +224,6 @@ fn answers(control: &str) -> anyhow::Result<()> {
     let client = ControlClient::new(control, None)?.with_deadline(ANSWERS_WITHIN);
     runtime()?.block_on(client.text("/healthz"))?;
     Ok(())
-}
-
-/// Marks the present state as unknown.
-fn mark_unknown(topic: &mut Topic, reason: Reason, why: &str) {
-    let conditions = topic
-        .status
-        .as_mut()
-        .and_then(|status| status.conditions.as_mut());
-    for condition in conditions.into_iter().flatten() {
-        if matches!(
-            condition.kind.as_str(),
-            READY | STORAGE_HEALTHY | TRIM_ACTIVE | MAX_AGE_OK
-        ) {
-            condition.status = ConditionStatus::Unknown.text().to_owned();
-            condition.reason = reason.to_string();
-            condition.message = format!("{why}; the other fields are the last known ones");
-        }
-    }
 }
 
 /// What is in a directory, in the order of names.

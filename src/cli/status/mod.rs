@@ -19,6 +19,7 @@ use crate::flags::shared::{ControlCredentials, DataFlag, EngineAddress, runtime}
 
 mod directory;
 pub(crate) mod engine;
+pub(crate) mod outdated;
 mod overdue;
 mod screen;
 

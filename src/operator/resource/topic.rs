@@ -12,6 +12,7 @@ use tidemark_core::access::AccessRule;
 use tidemark_core::contract::merged;
 pub use tidemark_core::contract::{DeletionPolicy, OnLoss, WhenNone};
 
+use super::conditions::READY;
 use super::key_rules;
 use super::schema;
 use super::status::Condition;
@@ -353,6 +354,13 @@ impl Topic {
         let status = self.status.as_ref();
         status.and_then(|status| status.observed_generation) != self.metadata.generation
             || status.is_some_and(|status| status.edit_deferred == Some(true))
+    }
+
+    /// Whether `Ready` is true or false of an earlier generation, because no operator has observed the last edit yet.
+    pub fn has_outdated_status(&self) -> bool {
+        self.condition(READY).is_some_and(|ready| {
+            ready.status != "Unknown" && Some(ready.observed_generation) < self.metadata.generation
+        })
     }
 
     /// Whether the pause annotation is set.
