@@ -76,7 +76,7 @@ tests:
         exp_alerts: &lost
           - exp_labels: {severity: warning, namespace: n, topic: t, reader: g}
             exp_annotations:
-              summary: Records of t are lost for g
+              summary: Records of t are lost for the reader g
               description: Retention deleted them unread, or a machine failure took them. The events of the Topic say which, and how many.
               runbook_url: docs/how-to/monitoring.md#tidemarkrecordslost
       - {eval_time: 55m, alertname: TidemarkRecordsLost}
@@ -105,26 +105,25 @@ tests:
   - name: a machine failure with a loss alerts once, and no other start of a process or of Prometheus does
     interval: 1m
     input_series:
-      - {series: 'tidemark_reader_lost_records_total{namespace="same-address", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 0+0x79 stale _x21 50+0x138}
+      - {series: 'tidemark_reader_lost_records_total{namespace="same-address", job="e", instance="i", topic="t", reader="(all)"}', values: _x102 50+0x138}
       - {series: 'process_start_time_seconds{namespace="same-address", job="e", instance="i"}', values: -500000+0x79 stale _x21 6000+0x138}
-      - {series: 'tidemark_reader_lost_records_total{namespace="new-address", job="e", instance="old", topic="t", reader="g", kind="group"}', values: 0+0x94 stale}
       - {series: 'process_start_time_seconds{namespace="new-address", job="e", instance="old"}', values: -500000+0x94 stale}
-      - {series: 'tidemark_reader_lost_records_total{namespace="new-address", job="e", instance="new", topic="t", reader="g", kind="group"}', values: _x102 50+0x138}
+      - {series: 'tidemark_reader_lost_records_total{namespace="new-address", job="e", instance="new", topic="t", reader="(all)"}', values: _x102 50+0x138}
       - {series: 'process_start_time_seconds{namespace="new-address", job="e", instance="new"}', values: _x102 6000+0x138}
       # The old process had lost as many, long ago.
-      - {series: 'tidemark_reader_lost_records_total{namespace="same-count", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 50+0x94 stale _x6 50+0x138}
+      - {series: 'tidemark_reader_lost_records_total{namespace="same-count", job="e", instance="i", topic="t", reader="(all)"}', values: 50+0x94 stale _x6 50+0x138}
       - {series: 'process_start_time_seconds{namespace="same-count", job="e", instance="i"}', values: -500000+0x94 stale _x6 6000+0x138}
       # Likewise, and no scrape fails.
-      - {series: 'tidemark_reader_lost_records_total{namespace="at-once", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 50+0x240}
+      - {series: 'tidemark_reader_lost_records_total{namespace="at-once", job="e", instance="i", topic="t", reader="(all)"}', values: 50+0x240}
       - {series: 'process_start_time_seconds{namespace="at-once", job="e", instance="i"}', values: -500000+0x101 6000+0x138}
       # The first scrape comes 40 minutes after the start.
-      - {series: 'tidemark_reader_lost_records_total{namespace="late", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 0+0x94 stale _x44 50+0x100}
+      - {series: 'tidemark_reader_lost_records_total{namespace="late", job="e", instance="i", topic="t", reader="(all)"}', values: 0+0x94 stale _x44 50+0x100}
       - {series: 'process_start_time_seconds{namespace="late", job="e", instance="i"}', values: -500000+0x94 stale _x44 6000+0x100}
       # Prometheus has lost its data with the machine, and restarts again half an hour later.
-      - {series: 'tidemark_reader_lost_records_total{namespace="new-prometheus", job="e", instance="i", topic="t", reader="g", kind="group"}', values: _x102 50+0x27 _x10 50+0x100}
+      - {series: 'tidemark_reader_lost_records_total{namespace="new-prometheus", job="e", instance="i", topic="t", reader="(all)"}', values: _x102 50+0x27 _x10 50+0x100}
       - {series: 'process_start_time_seconds{namespace="new-prometheus", job="e", instance="i"}', values: _x102 6000+0x27 _x10 6000+0x100}
       # A further restart follows.
-      - {series: 'tidemark_reader_lost_records_total{namespace="restarted", job="e", instance="i", topic="t", reader="g", kind="group"}', values: _x102 50+0x3 0+0x134}
+      - {series: 'tidemark_reader_lost_records_total{namespace="restarted", job="e", instance="i", topic="t", reader="(all)"}', values: _x102 50+0x3 stale}
       - {series: 'process_start_time_seconds{namespace="restarted", job="e", instance="i"}', values: _x102 6000+0x3 6300+0x134}
       # Retention deletes unread records while Prometheus is down.
       - {series: 'tidemark_reader_lost_records_total{namespace="unwatched", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x69 _x32 9+0x138}

@@ -140,7 +140,7 @@ spec:
           keep_firing_for: 10m
           labels: {severity: warning}
           annotations:
-            summary: "Records of {{ $labels.topic }} are lost{{ with $labels.reader }} for {{ . }}{{ end }}"
+            summary: "Records of {{ $labels.topic }} are lost for the reader {{ $labels.reader }}"
             description: "Retention deleted them unread, or a machine failure took them. The events of the Topic say which, and how many."
             runbook_url: docs/how-to/monitoring.md#tidemarkrecordslost
         - alert: TidemarkRecordsPossiblyLost
