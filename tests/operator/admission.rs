@@ -200,6 +200,19 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
     ready(&scene.kube, "fresh", "True/Applied");
     assert_eq!(reviews(&operator) - before, 2.0, "one edit and one creation");
 
+    // Only an owner in a namespace that the operator does not watch gives way to an adoption, as after a restore.
+    let second = scene.warned("heir", &spec("-1", ", topicName: orders"));
+    assert!(second.concat().contains("delete that one"), "{second:?}");
+    let restored = r#"{"owner": {"uid": "1", "namespace": "production", "name": "carts"}}"#;
+    engine.http("PUT", "/v1/topics/carts", Some(restored)).json(200);
+    let copy = scene.warned("carts", &spec("-1", "")).concat();
+    assert!(
+        copy.contains("production/carts")
+            && copy.contains("set spec.adopt to true")
+            && !copy.contains("delete"),
+        "{copy}"
+    );
+
     let adopting = spec("-1", ", topicName: orders, adopt: true");
     let owned = scene.warned("heir", &adopting);
     assert!(

@@ -105,7 +105,7 @@ pub fn start_replica<S: Storage>(
     let registration = WebhookRegistration {
         api: Api::all(client.clone()),
         name: settings.configuration,
-        scope: settings.scope,
+        scope: settings.scope.clone(),
         metrics: around.metrics.clone(),
     };
     let (leading, stop) = (around.leading, around.stop);
@@ -143,7 +143,13 @@ pub fn start_replica<S: Storage>(
             rotation.keep(registration, leading, stop.clone()).boxed()
         }
     };
-    let webhook = Webhook::new(around.storage, around.clusters, settings.deny, around.metrics);
+    let webhook = Webhook::new(
+        around.storage,
+        around.clusters,
+        settings.scope.namespaces,
+        settings.deny,
+        around.metrics,
+    );
     let serving = webhook.serve(listener, kafka_topics, shown.tls()?, stop);
     Ok(async move {
         future::join(serving, keeping).await;

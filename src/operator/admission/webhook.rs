@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
 use kube::core::admission::{AdmissionRequest, AdmissionResponse, AdmissionReview, Operation};
-use tidemark_core::contract::Outcome;
+use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_net::accept::accept;
 use tidemark_net::http;
@@ -21,7 +21,7 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_util::sync::CancellationToken;
 
 use super::answer::{Answer, Check};
-use crate::backend::storage::Storage;
+use crate::backend::storage::{Storage, StorageError};
 use crate::metrics::OperatorMetrics;
 use crate::plan::has_finalizer;
 use crate::preview::ManifestChange;
@@ -49,6 +49,8 @@ const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
 pub(super) struct Webhook<S> {
     storage: Arc<S>,
     clusters: ClusterLookup,
+    /// The namespaces that the operator watches; empty is all.
+    namespaces: Vec<String>,
     deny: bool,
     metrics: OperatorMetrics,
     places: Semaphore,
@@ -58,12 +60,14 @@ impl<S: Storage> Webhook<S> {
     pub(super) fn new(
         storage: Arc<S>,
         clusters: ClusterLookup,
+        namespaces: Vec<String>,
         deny: bool,
         metrics: OperatorMetrics,
     ) -> Self {
         Self {
             storage,
             clusters,
+            namespaces,
             deny,
             metrics,
             places: Semaphore::new(MAX_REQUESTS),
@@ -142,8 +146,9 @@ impl<S: Storage> Webhook<S> {
             _ => None,
         };
         let answer = match conflict.map_or(place, Place::Nowhere) {
-            Place::Engine => ask(&*self.storage, change).await,
-            Place::Cluster(cluster) => ask(&**cluster.reconciler.storage(), change).await,
+            Place::Engine => ask(&*self.storage, change, &self.namespaces).await,
+            // On a Kafka cluster, an owner that the operator does not watch keeps its topic.
+            Place::Cluster(cluster) => ask(&**cluster.reconciler.storage(), change, &[]).await,
             Place::Nowhere(blocked) => Answer::unchecked(&blocked.message),
             Place::Unknown => Answer::unchecked("this process is not connected to the Kafka cluster"),
         };
@@ -172,14 +177,42 @@ impl<S: Storage> Webhook<S> {
     }
 }
 
+/// The verdict of storage, unless the topic's owner is outside `namespaces`; empty is all. Such an owner belongs to
+/// another installation, so the advice is to adopt the topic, and not to delete that Topic.
+async fn verdict<S: Storage>(
+    storage: &S,
+    change: ManifestChange<'_>,
+    namespaces: &[String],
+) -> Result<Verdict, StorageError> {
+    let verdict = preview::verdict(storage, change).await?;
+    let name = match change {
+        ManifestChange::Declared(topic, _)
+            if verdict.reason == Reason::Conflict && !namespaces.is_empty() =>
+        {
+            topic.topic_name()
+        }
+        _ => return Ok(verdict),
+    };
+    let owner = storage.observe(name).await?.and_then(|found| found.owner);
+    let Some(owner) = owner.filter(|owner| !namespaces.contains(&owner.namespace)) else {
+        return Ok(verdict);
+    };
+    let message = format!(
+        "topic {name} belongs to Topic {}/{}, which the operator does not watch; to take it over with its records, \
+         as after a restore, set spec.adopt to true",
+        owner.namespace, owner.name
+    );
+    Ok(Verdict::of(Outcome::Refused, Reason::Conflict, message))
+}
+
 /// What the storage of a topic says about a change, if it does so in time.
-async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>) -> Answer {
+async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>, namespaces: &[String]) -> Answer {
     let adopts = matches!(change, ManifestChange::Declared(topic, _) if topic.spec.adopt == Some(true));
     let waits = match change {
         ManifestChange::Declared(topic, _) => topic.is_paused(),
         ManifestChange::Deleted(topic) => topic.is_paused() && preview::kept(topic).is_none(),
     };
-    match tokio::time::timeout(PLANNED_WITHIN, Box::pin(preview::verdict(storage, change))).await {
+    match tokio::time::timeout(PLANNED_WITHIN, Box::pin(verdict(storage, change, namespaces))).await {
         // GitOps tools apply the new Topic before they delete the old one.
         Ok(Ok(verdict)) if adopts && verdict.reason == Reason::Conflict => {
             Answer::unchecked("the topic is adopted only if its owner is gone or hidden")
