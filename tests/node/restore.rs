@@ -1,14 +1,16 @@
-//! A backup, and its restore into another namespace. The drill of a deleted namespace follows on the same node.
+//! A backup, and its restore beside the original. The drills of teams that leave follow on the same node.
 use std::path::{Path, PathBuf};
 
 use crate::client::Client;
-use crate::support::documentation::{script, steps};
-use crate::support::node::Node;
+use crate::support::documentation::{command, script, steps};
+use crate::support::node::{NODE_TIMEOUT, Node};
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::{
-    give_a_disk, images, install_as_the_manual_says, produce_orders, team, topic_ids, topics_are_ready,
-};
+use crate::support::wait::eventually;
+use crate::{give_a_disk, images, now_ms, produce_orders, records, team, topic_ids, topics_are_ready};
+
+/// The values of the original, which also serves the namespace `shop`.
+const VALUES: &str = "{operator: {namespaces: [shop]}, admission: {enabled: true}}";
 
 /// An archive of the image of `deploy/backup/pod.yaml`, from Debian's `busybox-static`.
 const PACK_BUSYBOX: &str = r#"mkdir -p root/bin
@@ -21,23 +23,33 @@ echo '[{"Config": "config.json", "RepoTags": ["docker.io/library/busybox:1.37"],
 tar -cf "$0" layer.tar config.json manifest.json"#;
 
 #[test]
-fn a_backup_is_restored_and_a_namespace_is_deleted() {
+fn a_backup_is_restored_beside_its_original_and_teams_leave() {
     let node = &Node::start(|folder| {
         images::build(&[images::THIS], folder);
         pack_busybox(&folder.join("busybox.tar"));
     });
     give_a_disk(node);
-    install_as_the_manual_says(node);
+    node.shell(&format!(
+        "echo '{VALUES}' >$HOME/values.yaml
+        kubectl create namespace shop
+        {} -f $HOME/values.yaml --wait
+        kubectl -n tidemark apply -f deploy/examples",
+        command("helm install tidemark")
+    ));
+    topics_are_ready(node);
     let mut client = Client::start(node);
     let orders = produce_orders(&mut client);
     client.catch_up("billing", "Orders.v1", 3);
+    block_a_lowering_in_shop(node, &mut client);
     drop(client);
     node.shell("kubectl delete pod client --now");
     let ids = topic_ids(node);
 
-    // Commands run in the checkout, so the archive goes elsewhere.
-    let [_, _, _, back_up, restore] =
-        steps("how-to/back-up.md").map(|step| step.replace("backup.tar.gz", "$HOME/backup.tar.gz"));
+    // Commands run in the checkout, so the files go elsewhere.
+    let [_, _, _, back_up, restore] = steps("how-to/back-up.md").map(|step| {
+        step.replace("backup.tar.gz", "$HOME/backup.tar.gz")
+            .replace("values.yaml", "$HOME/values.yaml")
+    });
     // No test can cut the power of the node.
     assert!(back_up.contains("backup.tar.gz\nsync\n"));
     assert!(restore.contains("backup.tar.gz\nkubectl -n restored exec backup -- sync\n"));
@@ -48,6 +60,66 @@ fn a_backup_is_restored_and_a_namespace_is_deleted() {
     let volume = give_another_disk(node);
     let (install, adopt) = restore.trim_end().rsplit_once('\n').unwrap();
     node.shell(install);
+    both_advise_to_adopt(node);
+    node.shell(adopt);
+    node.shell("kubectl -n restored wait --for=condition=Ready topics --all --timeout=3m");
+    let restored = r#"kubectl -n restored get topics -o 'jsonpath={range .items[*]}{.metadata.name}={.status.topicId}{"\n"}{end}'"#;
+    assert_eq!(node.shell(restored), ids);
+    let mut client = Client::of_engine_in(node, "restored");
+    assert_eq!(client.read("Orders.v1", 0, 3), orders);
+    topics_are_ready(node);
+
+    // A reader that catches up on the copy releases nothing of the original.
+    client.catch_up("checkout", "carts", 2);
+    for resource in ["topics -n shop", "topics -n tidemark"] {
+        team::is_forbidden(node, resource);
+    }
+    shop_is_untouched(node);
+
+    // This ends with the uninstall of the copy.
+    team::teams_leave(node, &mut client, &volume);
+    shop_is_untouched(node);
+
+    // The original has the Topics of deploy/examples, one of which has a finalizer.
+    node.shell(&script("delete namespace tidemark"));
+}
+
+/// The Topic also has a finalizer, which the uninstall of an operator that serves it removes.
+fn block_a_lowering_in_shop(node: &Node, client: &mut Client) {
+    team::declare(node, "shop", "carts", "{deletionPolicy: Delete}");
+    client.produce("carts", now_ms() - 600_000, &records("read", 1));
+    client.catch_up("checkout", "carts", 1);
+    client.produce("carts", now_ms() - 600_000, &records("unread", 2));
+    node.shell(
+        r#"kubectl -n shop patch topic carts --type=merge -p '{"spec":{"config":{"retention.ms":"1m"}}}'"#,
+    );
+    node.shell("kubectl -n shop wait --for=condition=Ready=False topic/carts --timeout=3m");
+}
+
+fn shop_is_untouched(node: &Node) {
+    let state = r#"{.status.conditions[?(@.type=="Ready")].reason} {.metadata.finalizers}"#;
+    assert_eq!(
+        node.shell(&format!("kubectl -n shop get topic carts -o 'jsonpath={state}'")),
+        r#"SlowReader ["tidemark.dev/topic-data"]"#
+    );
+}
+
+/// The webhook and the status of the copy, for a Topic without `spec.adopt`.
+fn both_advise_to_adopt(node: &Node) {
+    let apply = "kubectl -n restored apply -f deploy/examples/orders.yaml";
+    // An apply goes through without a warning until the API server can reach the webhook.
+    let warnings = eventually("the verdict of the webhook", NODE_TIMEOUT, || {
+        let printed = node.shell(&format!("{apply} --dry-run=server 2>&1"));
+        printed
+            .contains("blocked")
+            .then(|| printed.clone())
+            .ok_or(printed)
+    });
+    assert!(
+        warnings.contains("set spec.adopt to true") && !warnings.contains("delete that one"),
+        "{warnings}"
+    );
+    node.shell(apply);
     let status = node.eventually(
         "the advice to adopt",
         &[
@@ -65,18 +137,6 @@ fn a_backup_is_restored_and_a_namespace_is_deleted() {
         status.contains("Conflict") && !status.contains("Status {"),
         "{status}"
     );
-    node.shell(adopt);
-    node.shell("kubectl -n restored wait --for=condition=Ready topics --all --timeout=3m");
-    let restored = r#"kubectl -n restored get topics -o 'jsonpath={range .items[*]}{.metadata.name}={.status.topicId}{"\n"}{end}'"#;
-    assert_eq!(node.shell(restored), ids);
-    let mut client = Client::of_engine_in(node, "restored");
-    assert_eq!(client.read("Orders.v1", 0, 3), orders);
-    topics_are_ready(node);
-
-    // The original has the Topics of deploy/examples, one of which has a finalizer.
-    node.shell(&script("delete namespace tidemark"));
-
-    team::its_namespace_goes(node, &mut client, &volume);
 }
 
 fn pack_busybox(archive: &Path) {

@@ -75,7 +75,7 @@ fn the_definition_at_the_very_end(node: &Node) {
 }
 
 fn topics_and_the_rest(node: &Node) {
-    node.shell(&command("delete topics.tidemark.dev --all"));
+    node.shell(&command("-n tidemark delete topics.tidemark.dev --all"));
     node.shell(&command("tidemark.dev/uninstall"));
     eventually("the pod to be gone", NODE_TIMEOUT, || {
         let pods = node

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::chart::{helm, objects, template};
+use crate::support::documentation::script;
 use crate::support::kube::KubeApi;
 use crate::support::peers;
 use crate::support::temp::TempDir;
@@ -254,6 +255,53 @@ fn values_that_the_api_server_would_refuse_halfway_are_refused_first() {
     let fine = "engine: {durability: ack, resources: {requests: {memory: 1073741824, cpu: 0.5}, limits: {cpu: 500m}}}\n\
                 operator: {selector: 'tier in (a, b),!old, team!=web'}\ntolerations: [{operator: Exists}]";
     template("tidemark", &["--values=-"]).run_with(fine.as_bytes());
+}
+
+/// The values that the manual puts after the user's own, for a restore beside the original.
+#[test]
+fn a_restored_copy_reaches_no_further_than_its_namespace() {
+    let restore = script("helm install -n restored");
+    let overrides = restore.split("EOF\n").nth(1).expect("a here-document");
+    let guarding = "strimzi: {enabled: true}\nexternal: {advertise: 'kafka.example.org:9094'}\n\
+                    operator: {namespaces: [shop], ownNamespace: false, env: [{name: TIDEMARK_NAMESPACE, value: shop}]}";
+    let home = TempDir::new("restore");
+    let render = |values: &str| {
+        let file = home.join("values.yaml");
+        std::fs::write(&file, values).unwrap();
+        let args = [&format!("--values={}", file.display()), "--values=-"];
+        template("tidemark", &args).run_with(overrides.as_bytes())
+    };
+    let example = |name: &str| {
+        std::fs::read_to_string(peers::source(&format!("deploy/helm/tidemark/ci/{name}.yaml"))).unwrap()
+    };
+    for values in [
+        example("everywhere"),
+        example("outside"),
+        example("second"),
+        guarding.to_owned(),
+    ] {
+        let rendered = render(&values);
+        for reach in [
+            "TIDEMARK_NAMESPACE",
+            "--all-namespaces",
+            "kafka.example.org:",
+            "NodePort",
+            "kind: MutatingWebhookConfiguration",
+            "kind: Topic\n",
+        ] {
+            assert!(!rendered.contains(reach), "{reach} with {values}");
+        }
+        assert!(rendered.contains("- --namespace=tidemark\n"), "{values}");
+        assert!(rendered.contains(r#"claimName: "data-tidemark-0""#), "{values}");
+        for object in objects(&rendered).values() {
+            let namespace = &object["metadata"]["namespace"];
+            assert!(namespace.is_null() || namespace == "tidemark", "{object}");
+        }
+    }
+    assert!(
+        render(&example("outside")).contains("retention.ms=14d"),
+        "the other values stay"
+    );
 }
 
 #[test]
