@@ -2,8 +2,8 @@
 use crate::running::{install, kubectl, patch};
 use crate::support::kube::KubeApi;
 use crate::{
-    access, cases, clock, deletion_delay, field_managers, http_proxy, misspelt, namespaces, unreadable,
-    with_engine,
+    access, cases, clock, deletion_delay, field_managers, http_proxy, misspelt, namespaces, power_loss,
+    scale, unreadable, unserved, with_engine,
 };
 
 #[test]
@@ -21,6 +21,15 @@ fn a_real_engine_follows_its_topics() {
         access::access_comes_and_goes_with_its_topic,
         cases::real_cases_on_a_real_engine,
         with_engine::an_engine_that_dies_in_the_middle_of_a_change_is_asked_again,
+    ]);
+}
+
+#[test]
+fn statuses_and_events_say_what_happened_and_no_more() {
+    in_turn(&[
+        power_loss::a_real_cut_is_one_event_and_a_kill_is_none,
+        unserved::the_plugin_shows_a_status_of_an_earlier_generation_as_unknown,
+        scale::new_topics_cause_no_write_for_the_others,
     ]);
 }
 

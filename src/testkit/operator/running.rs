@@ -270,11 +270,9 @@ impl Operator {
     /// all.
     #[track_caller]
     pub fn settles(&self, kube: &KubeApi) {
-        let mut attempt = 0;
         eventually("a reconcile of every Topic without a write", TIMEOUT, || {
-            attempt += 1;
             let (rounds, writes) = (self.rounds(), self.writes());
-            let annotation = format!("tests/attempt={attempt}");
+            let annotation = format!("tests/attempt={}", fastrand::u64(..));
             let args = ["annotate", "topics", "--all", "--overwrite", &annotation];
             let topics = kubectl(kube, args).run().lines().count();
             let topics = f64::from(u32::try_from(topics).expect("a handful"));
