@@ -2,6 +2,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::verdict::ReaderKind;
+use crate::retention::LastSeen;
 use crate::telemetry::text;
 
 /// A reader that would lose records, with its sums over the partitions.
@@ -32,8 +33,6 @@ pub struct ReaderTotal {
 impl ReaderTotal {
     /// Partitions of a reader whose next record is read for `behind_ms`.
     pub const MAX_AGED_PARTITIONS: usize = 64;
-    /// Begins the `detail` of a reader that is gone. The released type has no field for that.
-    pub(crate) const GONE: &str = "gone";
 
     /// `350`, `22044 to 25956`, `up to 7`.
     pub fn shown_records(&self) -> String {
@@ -46,12 +45,8 @@ impl ReaderTotal {
 
     /// `live`, `stopped`, `gone`, or the kind of a reader that is no group.
     pub fn state(&self) -> &'static str {
-        let is_gone = self
-            .detail
-            .as_ref()
-            .is_some_and(|detail| detail.starts_with(Self::GONE));
         match self.live {
-            Some(false) if is_gone => Self::GONE,
+            Some(false) if self.detail.as_deref().is_some_and(LastSeen::is_written_in) => "gone",
             Some(true) => "live",
             Some(false) => "stopped",
             None => self.kind.noun(),

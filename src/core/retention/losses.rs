@@ -39,7 +39,7 @@ pub struct AtRisk {
 
 /// When a reader that is gone was last seen, ms; negative where that is not known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct LastSeen(pub i64);
+pub(crate) struct LastSeen(pub i64);
 
 impl AtRisk {
     /// Records at risk, as a span of offsets: an upper bound where there are gaps and markers, exact where

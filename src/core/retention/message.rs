@@ -46,9 +46,18 @@ impl fmt::Display for Unknown {
     }
 }
 
+impl LastSeen {
+    const LEAD: &str = "gone, last seen ";
+
+    /// Whether the `detail` of a reader is this text. The released [`ReaderTotal`] has no field that says so.
+    pub(crate) fn is_written_in(detail: &str) -> bool {
+        detail.starts_with(Self::LEAD)
+    }
+}
+
 impl fmt::Display for LastSeen {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}, last seen ", ReaderTotal::GONE)?;
+        formatter.write_str(Self::LEAD)?;
         match jiff::Timestamp::from_second(self.0 / 1_000) {
             Ok(time) if self.0 >= 0 => write!(formatter, "{time}"),
             _ => formatter.write_str("before Tidemark restarted"),

@@ -43,6 +43,7 @@ pub use clamp::{Clamped, EarlierClamp, clamp, step};
 pub use gaps::Gaps;
 pub use guard::{AlreadyLost, BlockedPartition, Decision, GuardVerdict, LastData, check_readers};
 pub use headroom::{Headroom, HeadroomLeft, is_short_headroom, size_warning, unread_warning};
+pub(crate) use losses::LastSeen;
 pub use losses::{AtRisk, Loss, Losses};
 pub(crate) use message::totals_in_words;
 pub use moving::CommitMoves;

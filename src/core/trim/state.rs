@@ -7,8 +7,6 @@ use crate::suggestions::meant;
 use crate::telemetry::text;
 use crate::units::show_duration_ms;
 
-const UNDER_IGNORED: &str = "under readers.ignored";
-
 /// Why nothing of a topic is trimmed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrimObstacle {
@@ -157,6 +155,9 @@ fn condition(policy: TrimPolicy, readers: &[KeptBytes], partitions: &[PartitionF
     (Reason::Trimming, message)
 }
 
+/// The words of [`note_on_gone`] by which [`is_kept_for_gone_reader`] recognises it.
+const UNDER_IGNORED: &str = "under readers.ignored";
+
 /// What follows the name of the `slowest` reader if it is gone, and so does not catch up by itself.
 fn note_on_gone(slowest: &KeptBytes, partitions: &[PartitionFinding]) -> String {
     let readers = partitions.iter().flat_map(|found| &found.readers);
@@ -172,7 +173,8 @@ fn note_on_gone(slowest: &KeptBytes, partitions: &[PartitionFinding]) -> String 
     }
 }
 
-/// Whether the message of `TrimActive` is about a reader that is gone. The released status has no field for that.
+/// Whether the message of `TrimActive` is about a reader that is gone. Its callers have only the released
+/// [`ObservedTrim`] or a Topic's status, and neither has a field for that.
 pub fn is_kept_for_gone_reader(message: &str) -> bool {
     message.contains(UNDER_IGNORED)
 }
