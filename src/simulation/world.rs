@@ -351,7 +351,7 @@ impl World {
         self.cluster.add_second_partition(topic);
         self.note(format_args!("{} gets a partition", TOPICS[topic]));
         let (first, now_ms) = (self.cluster.next_serial, self.now_ms());
-        for group in self.ledgers[topic].groups() {
+        for group in self.ledgers[topic].add_partition() {
             let commits = self.cluster.commits_of(&group);
             if !commits.is_some_and(|commits| commits.keys().any(|one| one.topic == topic)) {
                 continue;

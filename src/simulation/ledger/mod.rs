@@ -296,8 +296,9 @@ impl Ledger {
         (position.is_unknown, position.uncommitted_until_ms) = (true, i64::MAX);
     }
 
-    /// The groups that have ever committed on the first partition.
-    pub fn groups(&self) -> Vec<Arc<str>> {
+    /// The topic gets its second partition. Returns the groups that have ever committed on the first.
+    pub fn add_partition(&mut self) -> Vec<Arc<str>> {
+        self.reports.has_grown = true;
         self.positions[0].0.keys().cloned().collect()
     }
 

@@ -91,6 +91,8 @@ pub struct Reports {
     pub(super) may_accept: bool,
     accepted_ms: i64,
     has_lost_a_topic: bool,
+    /// Whether a topic of this name has got its second partition later than its first.
+    pub(super) has_grown: bool,
     cut_ms: [i64; PARTITIONS],
     /// By partition, the former commits that a new or a deposed coordinator has served.
     served_stale: [Commits; PARTITIONS],
@@ -262,9 +264,14 @@ impl Reports {
         // So it does for a group that still counts after its commits are removed, and may read everything again.
         let may_start_over =
             self.removed.contains_key(group) && (reporter.groups_subscribe || self.required.contains(group));
+        // A job stands at the start of an added partition until it commits there.
+        let may_not_have_begun =
+            self.has_grown && partition == 1 && (earlier == 0 || self.removed.contains_key(group));
         group != TAIL
             && loss.offsets.end <= self.highest_starts[partition]
-            && (was_behind || ((seemed_behind || was_unknown || may_start_over) && !loss.certain))
+            && (was_behind
+                || may_not_have_begun
+                || ((seemed_behind || was_unknown || may_start_over) && !loss.certain))
     }
 
     fn is_true(&self, kind: EventKind, facts: &EventFacts, reporter: Reporter, now_ms: i64) -> bool {
