@@ -1,6 +1,5 @@
 use super::*;
-use crate::contract::OnLoss;
-use crate::contract::Outcome;
+use crate::contract::{OnLoss, Outcome, WhenNone};
 use crate::retention::readers::PositionState;
 use crate::retention::test_profile::{AT_ONCE, DAY, NOW, ten_days};
 use crate::retention::{PartitionView, Proposed, Rules};
