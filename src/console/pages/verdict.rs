@@ -77,7 +77,7 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
                 }
             }
             @if view.question.later_ms > 0 { (by_then(view)) }
-            @if let Some(ms) = verdict.advised_retention_ms(&view.topic.name) {
+            @if let Some(ms) = advised_retention_ms(view, verdict) {
                 @let value = units::show_duration_ms(ms);
                 p {
                     "Advised: " a #advised href=(view.address.with("retention.ms", &value)) { "retention.ms " (value) }
@@ -87,6 +87,17 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
             @if !verdict.lowest_safe.is_empty() { (lowest_safe(view, &verdict.lowest_safe)) }
         }
     }
+}
+
+/// The tiles of the page advise a value for now. That also covers the stopped groups that this change does not endanger.
+fn advised_retention_ms(view: &TopicView, verdict: &Verdict) -> Option<i64> {
+    let of_verdict = verdict.advised_retention_ms(&view.topic.name)?;
+    let surveyed = view.surveyed().filter(|_| view.question.later_ms == 0);
+    Some(
+        surveyed
+            .and_then(|topic| topic.advice)
+            .map_or(of_verdict, |advice| advice.retention_ms),
+    )
 }
 
 /// What a verdict says beside its finding, with the proofs folded.
