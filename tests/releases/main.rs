@@ -30,6 +30,8 @@ mod per_partition;
 mod rust_paths_452e4513;
 #[path = "790469cc/rust_paths.rs"]
 mod rust_paths_790469cc;
+#[path = "db6a4f5e/rust_paths.rs"]
+mod rust_paths_db6a4f5e;
 mod site;
 mod stored;
 mod surface;
