@@ -1,10 +1,10 @@
 //! What Topics cost: `cargo bench --bench operator [-- [ready | costs | kafka | strimzi] TOPICS…]`, by default
-//! the first two parts with 1,000 and 10,000.
+//! the first two parts with 1,000 and 10,000. `kafka` takes 1,000 and 3,000 by default.
 //!
 //! A real API server and etcd, and the operator as a process under its Role. `ready` takes the time from each
-//! Topic's creation to its Ready, with a real engine. `costs` has a control API in memory, so that the figures
-//! are the operator's own: requests and pages are checked; memory and processor time are printed. `kafka` has the
-//! memory with the Topics on a real broker.
+//! Topic's creation to its Ready, with a real engine, and the processor time to create and to lower one. `costs` has
+//! a control API in memory, so that the figures are the operator's own: requests and pages are checked; memory and
+//! processor time are printed. `kafka` has the memory with the Topics on a real broker, and the time to lower all.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -39,7 +39,7 @@ fn main() {
         return strimzi(sizes.first().copied().unwrap_or(1_000));
     }
     if sizes.is_empty() {
-        sizes = vec![1_000, 10_000];
+        sizes = vec![1_000, if is_named("kafka") { 3_000 } else { 10_000 }];
     }
     if is_named("kafka") {
         return sizes.into_iter().for_each(kafka);
@@ -129,23 +129,52 @@ fn ready(topics: usize) {
     let kube = KubeApi::start();
     running::install(&kube);
     let mut engine = Tidemark::engine(kube.home(), &[]);
-    let _operator = Operator::start(&kube, &format!("http://{}", engine.control()));
+    let operator = Operator::start(&kube, &format!("http://{}", engine.control()));
+    let processes = [operator.pid(), engine.process().pid()];
     let path = format!("/apis/tidemark.dev/v1alpha1/namespaces/{NAMESPACE}/topics?watch=1");
     let mut watch = kube.kubectl(["get", "--raw", &path]).piped();
     let events = watch.stdout.take().expect("piped");
     let watcher = std::thread::spawn(move || times_until_ready(events, topics));
+    let mut times = Vec::new();
     let began = Instant::now();
-    fleet::create(&kube, 0..topics);
+    let to_create = processor_ms_each(processes, topics, || {
+        fleet::create(&kube, 0..topics);
+        times = watcher.join().expect("every Topic is ready");
+    });
     let created = began.elapsed().as_secs_f64();
-    let mut times = watcher.join().expect("every Topic is ready");
     watch.kill().and_then(|()| watch.wait()).expect("kubectl ends");
+    let to_lower = processor_ms_each(processes, topics, || {
+        fleet::lower(&kube, 0..topics, "partitions: 3");
+        until_lowered(&kube, topics, Duration::from_secs(1));
+    });
     engine.kill();
     times.sort_unstable();
     let [p50, p99, most] = [50, 99, 100].map(|percent| times[(topics - 1) * percent / 100].as_secs_f64());
     println!(
         "{topics} Topics, created in {created:.0} s: from creation to Ready p50 {p50:.2} s, p99 {p99:.2} s, \
-         at most {most:.2} s"
+         at most {most:.2} s; ms of CPU in operator and engine: {to_create:.1?} to create one, {to_lower:.1?} to lower one"
     );
+}
+
+/// The processor time of these processes during `work`, for each Topic.
+fn processor_ms_each(processes: [u32; 2], topics: usize, work: impl FnOnce()) -> [f64; 2] {
+    let before = processes.map(fleet::processor_time);
+    work();
+    let after = processes.map(fleet::processor_time);
+    [0, 1].map(|index| (after[index] - before[index]).as_secs_f64() * 1e3 / topics as f64)
+}
+
+/// Waits until every status reports the limit of [`fleet::lower`].
+fn until_lowered(kube: &KubeApi, topics: usize, pause: Duration) {
+    support::wait::until("the lowerings", fleet::FLEET_TIMEOUT, || {
+        std::thread::sleep(pause);
+        let lowered = running::kubectl(kube, ["get", "topics"])
+            .run()
+            .matches(" 5d ")
+            .count();
+        eprintln!("{lowered} of {topics} Topics are lowered");
+        lowered == topics
+    });
 }
 
 /// For each Topic, the time between the event of a watch that adds it and the first in which it is Ready.
@@ -226,18 +255,13 @@ fn kafka(topics: usize) {
     when_all_are(&operator, "True", "Applied");
     // The edits wait for the next process, which lowers all at once.
     operator.stop();
-    let spec = "{clusterRef: {name: prod}, config: {retention.ms: 5d, retention.bytes: 1Gi}}";
-    let lowered = Vec::from_iter(names.iter().map(|name| running::manifest(name, spec))).join("---\n");
-    kube.kubectl(["apply", "--server-side", "--force-conflicts", "-f", "-"])
-        .run_with(lowered.as_bytes());
+    fleet::lower(&kube, 0..topics, "clusterRef: {name: prod}");
+    let began = Instant::now();
     operator.start_again();
-    support::wait::until("the lowerings", timeout, || {
-        std::thread::sleep(Duration::from_secs(30));
-        let table = running::kubectl(&kube, ["get", "topics"]).run();
-        table.matches(" 5d ").count() == topics
-    });
+    until_lowered(&kube, topics, Duration::from_secs(15));
     print!(
-        "lowered, with {} leases lost: ",
+        "lowered in {} s, with {} leases lost: ",
+        began.elapsed().as_secs(),
         operator.log().matches("lease expired").count()
     );
     when_all_are(&operator, "True", "Applied");

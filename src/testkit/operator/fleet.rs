@@ -93,12 +93,23 @@ pub fn create(kube: &KubeApi, numbers: Range<usize>) {
 /// The same with these fields beside `config`.
 #[track_caller]
 pub fn create_with(kube: &KubeApi, numbers: Range<usize>, fields: &str) {
-    let spec = &format!("{{{fields}, config: {{retention.ms: 7d, retention.bytes: 1Gi}}}}");
+    let manifests = manifests(numbers, fields, "7d");
+    kube.kubectl(["create", "-f", "-"]).run_with(manifests.as_bytes());
+}
+
+/// Lowers `retention.ms` of the Topics that [`create_with`] has made to 5d, with one command.
+#[track_caller]
+pub fn lower(kube: &KubeApi, numbers: Range<usize>, fields: &str) {
+    let apply = kube.kubectl(["apply", "--server-side", "--force-conflicts", "-f", "-"]);
+    apply.run_with(manifests(numbers, fields, "5d").as_bytes());
+}
+
+fn manifests(numbers: Range<usize>, fields: &str, retention: &str) -> String {
+    let spec = &format!("{{{fields}, config: {{retention.ms: {retention}, retention.bytes: 1Gi}}}}");
     let documents: Vec<String> = numbers
         .map(|number| manifest(&format!("topic-{number}"), spec))
         .collect();
-    kube.kubectl(["create", "-f", "-"])
-        .run_with(documents.join("---\n").as_bytes());
+    documents.join("---\n")
 }
 
 impl Fleet {
@@ -270,19 +281,24 @@ impl Fleet {
     }
 
     fn cpu(&self) -> Duration {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.operator.pid())).expect("it runs");
-        // Behind the name, which may hold anything: utime and stime are the 14th and 15th fields of all.
-        let fields: Vec<&str> = stat
-            .rsplit(')')
-            .next()
-            .unwrap_or_default()
-            .split_whitespace()
-            .collect();
-        let ticks: u64 = [11, 12]
-            .iter()
-            .map(|at| fields[*at].parse::<u64>().expect("ticks"))
-            .sum();
-        // Linux tells these in hundredths of a second, whatever its own tick is.
-        Duration::from_millis(ticks * 10)
+        processor_time(self.operator.pid())
     }
+}
+
+/// The processor time that a process has used.
+pub fn processor_time(pid: u32) -> Duration {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).expect("it runs");
+    // Behind the name, which may hold anything: utime and stime are the 14th and 15th fields of all.
+    let fields: Vec<&str> = stat
+        .rsplit(')')
+        .next()
+        .unwrap_or_default()
+        .split_whitespace()
+        .collect();
+    let ticks: u64 = [11, 12]
+        .iter()
+        .map(|at| fields[*at].parse::<u64>().expect("ticks"))
+        .sum();
+    // Linux tells these in hundredths of a second, whatever its own tick is.
+    Duration::from_millis(ticks * 10)
 }
