@@ -119,6 +119,24 @@ impl Events {
         } else {
             tracing::info!(?kind, topic, "{message}");
         }
+        self.record(client, kind, topic, owner, message);
+    }
+
+    /// Reports a change of the storage that needs attention. Other such changes are only logged as information.
+    pub(crate) fn warn_of_storage(&self, message: String) {
+        let kind = EventKind::StorageChanged;
+        tracing::warn!(?kind, "{message}");
+        self.record(None, kind, "", None, message);
+    }
+
+    fn record(
+        &self,
+        client: Option<String>,
+        kind: EventKind,
+        topic: &str,
+        owner: Option<&Owner>,
+        message: String,
+    ) {
         let mut state = self.state.lock();
         state.last += 1;
         let event = EngineEvent {

@@ -48,7 +48,7 @@ impl TopicRegistry {
                  offsets: {}",
                 named.join(", ")
             );
-            self.events.emit(EventKind::StorageChanged, "", None, message);
+            self.events.warn_of_storage(message);
         }
     }
 

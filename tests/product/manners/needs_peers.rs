@@ -171,6 +171,11 @@ async fn run_shows_a_terminal_what_a_machine_failure_has_cost() {
         script.stdin.take().unwrap().write_all(b"\x03").unwrap();
         script.wait().unwrap();
         assert!(shown().contains("! orders: ReaderLostRecords: "), "{}", shown());
+        assert!(
+            shown().contains("these partitions may have lost records"),
+            "{}",
+            shown()
+        );
         assert_eq!(shown().matches(loss).count(), 1, "{}", shown());
     }
 }
