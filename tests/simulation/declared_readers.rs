@@ -130,6 +130,12 @@ fn a_plan_warns_until_the_arrivals_are_known_for_as_long_as_the_reader_may_be_be
             let plan = simulation.plan(behind(90_000, LOWERED)).await;
             let is_unknown = |warning: &String| warning.starts_with("earlier arrivals are unknown");
             assert_eq!(plan.warnings.iter().any(is_unknown), warns, "{}", plan.message);
+            assert_eq!(
+                plan.brief().contains(", as far as timestamps show"),
+                warns,
+                "{}",
+                plan.message
+            );
             let deletes_nothing = simulation.plan(behind(90_000, Spec::days(40))).await;
             assert_eq!(deletes_nothing.warnings, [""; 0]);
         }

@@ -132,6 +132,8 @@ pub struct ReaderFacts {
     pub restores_table: bool,
     /// Whether records only count as lost because the size or a setting of a log is unknown.
     pub is_log_unknown: bool,
+    /// Whether only their timestamps show that a declared reader has read the deleted records.
+    pub are_arrivals_unknown: bool,
     /// The limits that would lose nothing instead.
     pub lowest_safe: Vec<SafeLimit>,
     /// `offsets.retention.minutes` of a Kafka cluster in ms, where it is known.
@@ -193,6 +195,7 @@ impl Facts {
                 unread: Vec::new(),
                 restores_table: false,
                 is_log_unknown: false,
+                are_arrivals_unknown: false,
                 lowest_safe: Vec::new(),
                 offsets_retention_ms: None,
                 remarks: Explanation::default(),

@@ -207,9 +207,9 @@ impl ObservedChange<'_> {
             false => self.unproven_mirror(),
         });
         if !is_blocked || self.policy.clamps() {
-            found
-                .warnings
-                .extend(self.unknown_arrivals(&projections, prover.now_ms));
+            let warning = self.unknown_arrivals(&projections, prover.now_ms);
+            found.are_arrivals_unknown = warning.is_some();
+            found.warnings.extend(warning);
         }
         found.offsets_retention_ms = self.settings.offsets_retention_ms;
         found.remarks.next_steps.extend(

@@ -24,6 +24,11 @@ pub(in crate::decision::checks) fn finding(facts: &Facts) -> Finding {
             words.cause = cause;
         }
     }
+    if readers.are_arrivals_unknown && (outcome, worded.reason) == (Outcome::Applied, Reason::Applied) {
+        for sentence in [&mut words.finding, &mut words.cause] {
+            sentence.push_str(", as far as timestamps show");
+        }
+    }
     words.extend(&readers.remarks);
     Finding {
         ruling: Some((outcome, reported_reason(worded.reason, readers))),
