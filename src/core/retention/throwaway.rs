@@ -13,9 +13,11 @@ const GROUPS: [&str; 6] = [
     "_confluent-ksql-*transient_*",
 ];
 
-/// The client ids with which Kafka's console consumer and the common web UIs fetch. The default id of a library, such
-/// as `rdkafka` or `consumer-null-1`, may as well be that of a job, so a UI that keeps it is not recognised.
-const CLIENT_IDS: [&str; 7] = [
+/// The client ids with which Tidemark's own commands, Kafka's console consumer and the common web UIs fetch. The default id
+/// of a library, such as `rdkafka` or `consumer-null-1`, may as well be that of a job, so a UI that keeps it is not
+/// recognised.
+const CLIENT_IDS: [&str; 8] = [
+    "tidemark",
     "console-consumer",
     "redpanda-console",
     "kowl",
@@ -52,6 +54,8 @@ mod tests {
             ("redpanda-console@10.0.0.7", true),
             ("kafbat-ui-consumer-1798965837932@::1", true),
             ("kafdrop-consumer@10.0.0.7", true),
+            ("tidemark@10.0.0.7", true),
+            ("tidemark-export@10.0.0.7", false),
             ("kowloon-export@10.0.0.7", false),
             ("rdkafka@10.0.0.7", false),
             ("consumer-null-1@10.0.0.7", false),
