@@ -64,6 +64,7 @@ pub async fn of_the_readme(bootstrap: &str) {
     assert!(open().unwrap().is_about("another").await.unwrap());
     let elsewhere = run.clone().args(["--data", "other"]);
     until_printed(&elsewhere, 1, "belong to another cluster");
+    until_printed(&elsewhere, 1, "if Kafka was installed anew");
     until_printed(
         &typed("tidemark readers --kafka localhost:9092 clicks"),
         1,

@@ -14,7 +14,7 @@ use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_core::telemetry::text;
 use tidemark_engine::config::EngineConfig;
 use tidemark_engine::events::event_file::EventFile;
-use tidemark_kafka::apply::change::confirm_cluster;
+use tidemark_kafka::apply::change::{ChangeError, confirm_cluster};
 use tidemark_kafka::apply::managed::ManagedTopics;
 use tidemark_kafka::client::{ClusterClient, KafkaClient};
 use tidemark_kafka::exporter::metrics::{ClusterMetrics, ClustersCollector};
@@ -109,9 +109,15 @@ impl KafkaRun<'_> {
             );
         }
         let managed = ManagedTopics::open(&store)?;
-        confirm_cluster(&managed, &cluster.id)
-            .await
-            .with_context(|| format!("--data {}", data.display()))?;
+        let confirmed = confirm_cluster(&managed, &cluster.id).await;
+        let is_other = matches!(confirmed, Err(ChangeError::OtherCluster(_)));
+        match confirmed.with_context(|| format!("--data {}", data.display())) {
+            Err(error) if is_other => {
+                let tip = "correct --kafka or --data; if Kafka was installed anew, move that directory away";
+                return Err(error.context(Tip(tip.to_owned())));
+            }
+            confirmed => confirmed?,
+        }
 
         let mut settings = DirectorySettings::new(self.topics.to_owned(), data.join("status"));
         // Readers of a cluster can be invisible, so there may be some although none is known.
