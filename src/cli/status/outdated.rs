@@ -22,7 +22,7 @@ pub(super) fn mark_unknown(topic: &mut Topic, kinds: &[&str], reason: Reason, wh
 pub(crate) fn mark_unobserved_edit(topic: &mut Topic) {
     if let Some(ready) = topic.condition(READY).filter(|_| topic.has_outdated_status()) {
         let why = format!(
-            "no operator has observed its last edit yet, before which it was {}. If that stays so, check that one runs \
+            "no operator has observed its last edit or its deletion yet, before which it was {}. If that stays so, check that one runs \
              and watches this namespace",
             ready.reason
         );

@@ -98,7 +98,7 @@ pub(in crate::survey) const COMPACTION_CURE: &str = "it keeps the latest record 
 
 /// The way out where a compacted topic has filled the volume.
 const ENLARGE_FOR_COMPACTION: &str = "enlarge the volume: compaction skips the active segment and needs free space, and \
-     a compacted topic cannot be trimmed";
+     a compacted topic cannot be trimmed. Then lower segment.bytes, so that compaction begins sooner";
 
 fn named(reader: &ReaderSurvey) -> String {
     list_readers([(reader.kind, reader.name.as_str())].into_iter())
