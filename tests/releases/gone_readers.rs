@@ -9,7 +9,7 @@ use crate::site::{declare, manifest, until_reason};
 use crate::stored::Opened;
 use crate::support::releases::Build;
 use crate::support::tidemark::Tidemark;
-use crate::support::wait::{TIMEOUT, until};
+use crate::support::wait::{TIMEOUT, eventually, until};
 
 /// Each topic whose change from 30d to 5d a gone reader blocks, with a pattern for that reader. The second is the
 /// consumer without a group of the site.
@@ -52,8 +52,12 @@ pub fn changes_stay_blocked_until_their_readers_are_ignored(opened: &Opened) {
     declare(home, &manifest("z", "1d", "Refuse"));
     until_reason(home, "z", "Ready", "Applied");
     for (topic, reader) in TOPICS {
-        let ready = until_reason(home, topic, "Ready", "SlowReader");
-        assert!(ready["message"].as_str().unwrap().contains("gone"), "{ready}");
+        // The stored status is from before the reader was gone, and the engine checks the change again by itself.
+        eventually("the status to call the reader gone", TIMEOUT, || {
+            let ready = until_reason(home, topic, "Ready", "SlowReader");
+            let is_gone = ready["message"].as_str().unwrap().contains("gone");
+            is_gone.then_some(()).ok_or(ready)
+        });
         assert_eq!(opened.retained(topic), (30, 0), "{topic}");
         declare(home, &ignoring(topic, reader));
         until("the change to be applied", TIMEOUT, || {
