@@ -2,8 +2,8 @@ apiVersion: v2
 name: tidemark
 description: Blocks changes of Kafka topic retention that would delete unread records
 type: application
-version: 0.7.1
-appVersion: 0.7.1
+version: 0.7.2
+appVersion: 0.7.2
 # The rules of the Topic's schema compare with the stored object, which API servers do from 1.30 on.
 kubeVersion: ">=1.30.0-0"
 keywords: [kafka, retention, operator, event streaming]
@@ -18,7 +18,7 @@ annotations:
       description: A full volume, a restore and a deleted namespace each have a way out
   artifacthub.io/images: |
     - name: tidemark
-      image: tidemark:0.7.1
+      image: tidemark:0.7.2
   artifacthub.io/crds: |
     - kind: Topic
       version: v1alpha1
