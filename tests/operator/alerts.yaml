@@ -142,7 +142,7 @@ tests:
       - {eval_time: 4h, alertname: TidemarkRecordsLost}
     promql_expr_test:
       # How often each alert began.
-      - expr: >-
+      - expr: &beginnings >-
           count_over_time((count by (namespace) (ALERTS{alertname="TidemarkRecordsLost"}
           unless ALERTS{alertname="TidemarkRecordsLost"} offset 1m))[4h:1m])
         eval_time: 4h
@@ -155,6 +155,45 @@ tests:
           - {labels: '{namespace="new-prometheus"}', value: 1}
           - {labels: '{namespace="restarted"}', value: 1}
           - {labels: '{namespace="unwatched"}', value: 1}
+
+  # Nothing is scraped from minute 30 to minute 150. The first counts are old losses.
+  - name: a loss during two hours without a scrape alerts once, and the gap alone does not
+    interval: 1m
+    input_series:
+      # Prometheus is down.
+      - {series: 'tidemark_reader_lost_records_total{namespace="first-loss", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 0+0x29 _x120 9+0x90}
+      - {series: 'process_start_time_seconds{namespace="first-loss", job="e", instance="i"}', values: -500000+0x29 _x120 -500000+0x90}
+      - {series: 'tidemark_reader_lost_records_total{namespace="further-loss", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 _x120 9+0x90}
+      - {series: 'process_start_time_seconds{namespace="further-loss", job="e", instance="i"}', values: -500000+0x29 _x120 -500000+0x90}
+      - {series: 'tidemark_reader_lost_records_total{namespace="new-reader", job="e", instance="i", topic="t", reader="g", kind="group"}', values: _x150 9+0x90}
+      - {series: 'process_start_time_seconds{namespace="new-reader", job="e", instance="i"}', values: -500000+0x29 _x120 -500000+0x90}
+      # The scrapes fail.
+      - {series: 'tidemark_reader_lost_records_total{namespace="unreachable", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 stale _x119 9+0x90}
+      - {series: 'process_start_time_seconds{namespace="unreachable", job="e", instance="i"}', values: -500000+0x29 stale _x119 -500000+0x90}
+      # The process restarts early in the gap, and loses as many as the one before it.
+      - {series: 'tidemark_reader_lost_records_total{namespace="restarted", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 _x120 5+0x90}
+      - {series: 'process_start_time_seconds{namespace="restarted", job="e", instance="i"}', values: -500000+0x29 _x120 2400+0x90}
+      # None of the following alerts.
+      - {series: 'tidemark_reader_lost_records_total{namespace="no-loss", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 0+0x29 _x120 0+0x90}
+      - {series: 'process_start_time_seconds{namespace="no-loss", job="e", instance="i"}', values: -500000+0x29 _x120 -500000+0x90}
+      - {series: 'tidemark_reader_lost_records_total{namespace="old-loss", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 _x120 5+0x90}
+      - {series: 'process_start_time_seconds{namespace="old-loss", job="e", instance="i"}', values: -500000+0x29 _x120 -500000+0x90}
+      - {series: 'tidemark_reader_lost_records_total{namespace="old-loss-unreachable", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 stale _x119 5+0x90}
+      - {series: 'process_start_time_seconds{namespace="old-loss-unreachable", job="e", instance="i"}', values: -500000+0x29 stale _x119 -500000+0x90}
+      - {series: 'tidemark_reader_lost_records_total{namespace="old-loss-restarted", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 _x120 0+0x90}
+      - {series: 'process_start_time_seconds{namespace="old-loss-restarted", job="e", instance="i"}', values: -500000+0x29 _x120 2400+0x90}
+    alert_rule_test:
+      - {eval_time: 149m, alertname: TidemarkRecordsLost}
+      - {eval_time: 3h, alertname: TidemarkRecordsLost}
+    promql_expr_test:
+      - expr: *beginnings
+        eval_time: 4h
+        exp_samples:
+          - {labels: '{namespace="first-loss"}', value: 1}
+          - {labels: '{namespace="further-loss"}', value: 1}
+          - {labels: '{namespace="new-reader"}', value: 1}
+          - {labels: '{namespace="unreachable"}', value: 1}
+          - {labels: '{namespace="restarted"}', value: 1}
 
   - name: whatever is wrong
     interval: 1m

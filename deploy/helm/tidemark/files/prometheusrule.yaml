@@ -130,13 +130,14 @@ spec:
             runbook_url: docs/how-to/monitoring.md#tidemarkoffsetsexpiring
         # A process counts what a machine failure has lost before its first scrape, so Prometheus sees no increase. The second part therefore
         # takes each count that the same process did not have 15 minutes ago, unless that process is old and only Prometheus is new.
+        # The last samples are searched for a day, so that a gap in the scrapes does not look like a new Prometheus.
         - alert: TidemarkRecordsLost
           expr: >-
             sum by (namespace, topic, reader) (increase(tidemark_reader_lost_records_total[15m]) > 0 or (tidemark_reader_lost_records_total > 0
-            unless (tidemark_reader_lost_records_total == last_over_time(tidemark_reader_lost_records_total[1h] offset 15m)
-            unless on (namespace, job, instance) process_start_time_seconds != last_over_time(process_start_time_seconds[1h] offset 15m))
+            unless (tidemark_reader_lost_records_total == last_over_time(tidemark_reader_lost_records_total[1d] offset 15m)
+            unless on (namespace, job, instance) process_start_time_seconds != last_over_time(process_start_time_seconds[1d] offset 15m))
             unless on (namespace, job, instance) (time() - process_start_time_seconds > 3600
-            unless last_over_time(process_start_time_seconds[1h] offset 15m)))) > 0
+            unless last_over_time(process_start_time_seconds[1d] offset 15m)))) > 0
           keep_firing_for: 10m
           labels: {severity: warning}
           annotations:
