@@ -233,6 +233,74 @@ async fn the_operator_gets_each_event_of_a_run_once_whoever_else_listens() {
     assert_eq!(created_until(&mut operator, "restarted").await, ["restarted"]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_that_returns_gets_losses_and_lasting_dangers_but_none_that_is_over() {
+    // The first segment expires within a second, and the second one a day later.
+    let desired = Desired::new().set("retention.ms", 10 * DAY + 1_000);
+    let mut scene = Scene::read_to("overtaken", 0, &desired).await;
+    let (recovered, relapsed, lately) = ("recovered", "relapsed", "lately-recovered");
+    for positions in [
+        &[(recovered, 0), (relapsed, 0)][..],
+        &[(recovered, 100), (relapsed, 100)],
+    ] {
+        for (group, offset) in positions {
+            scene.kafka.commit(group, "t", 0, *offset).await.unwrap();
+        }
+        scene.pass().await;
+    }
+    scene.kafka.commit("overtaken", "t", 0, 5).await.unwrap();
+    for group in [relapsed, lately, "lasting"] {
+        scene.kafka.commit(group, "t", 0, 10).await.unwrap();
+    }
+    scene.clock.advance_ms(DAY);
+    scene.pass().await;
+    for group in [lately, "overtaken"] {
+        scene.kafka.commit(group, "t", 0, 100).await.unwrap();
+    }
+
+    let in_danger = |events: &[EngineEvent]| {
+        let dangers = events.iter().filter(|event| event.kind == EventKind::HeadroomLow);
+        Vec::from_iter(dangers.map(|event| event.message.split(' ').next().unwrap().to_owned()))
+    };
+    let reported = unreported(&mut scene, "first").await;
+    assert_eq!(in_danger(&reported), ["lasting", relapsed]);
+    assert!(reported.iter().any(|event| event.kind == EventKind::RecordsLost));
+    assert_eq!(
+        in_danger(&scene.engine.recent_events(0)),
+        ["overtaken", recovered, relapsed, "lasting", lately, relapsed]
+    );
+
+    // Its earlier danger was left out, so this one is new, although no pass in between has found it safe.
+    scene.kafka.commit(lately, "t", 0, 10).await.unwrap();
+    scene.pass().await;
+    assert_eq!(in_danger(&unreported(&mut scene, "second").await), [lately]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_that_returns_gets_a_warning_of_expiry_only_while_the_group_is_stopped() {
+    for (has_returned, warnings) in [(false, 1), (true, 0)] {
+        let mut scene = Scene::read_to("billing", 25, &Desired::new()).await;
+        scene.clock.advance_ms(4 * DAY);
+        scene.pass().await;
+        if has_returned {
+            scene.kafka.commit("billing", "t", 0, 100).await.unwrap();
+        }
+        let mut reported = unreported(&mut scene, "last").await;
+        reported.retain(|event| event.kind == EventKind::HeadroomLow);
+        assert_eq!(reported.len(), warnings, "{reported:?}");
+    }
+}
+
+/// What an operator gets that connects now. The creation of the topic `last` marks the end.
+async fn unreported(scene: &mut Scene, last: &str) -> Vec<EngineEvent> {
+    let stream = scene.control.watch_unreported().await.unwrap();
+    scene.apply(last, &Desired::new()).await;
+    let events = stream
+        .map(Result::unwrap)
+        .take_while(|event| std::future::ready(event.topic != last));
+    tokio::time::timeout(TIMEOUT, events.collect()).await.unwrap()
+}
+
 /// The topics whose creation a stream reports, up to the `last`.
 async fn created_until(
     events: &mut BoxStream<'static, Result<EngineEvent, StorageError>>,

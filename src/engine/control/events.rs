@@ -1,5 +1,5 @@
 //! `GET /v1/events`: server-sent events, from the one after `Last-Event-ID` on, or from now on. With `?unreported`
-//! they begin after the last one that an operator has got.
+//! they begin after the last one that an operator has got, and leave out the dangers that are over.
 //! `GET /v1/events/history`: those that are kept.
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use axum::extract::{RawQuery, State};
 use axum::http::HeaderMap;
 use axum::response::sse::{Event, Sse};
 use futures::stream::{self, Stream, StreamExt as _};
-use tidemark_core::contract::{EngineEvent, EventList, EventQuery};
+use tidemark_core::contract::{EngineEvent, EventKind, EventList, EventQuery};
 use tidemark_core::storage::UNREPORTED_EVENTS;
 use tokio::sync::broadcast;
 
@@ -46,7 +46,15 @@ pub(super) async fn stream(
         None if is_operator => events.last_reported(),
         None => events.last(),
     };
-    let (past, live) = events.listen_after(after);
+    let (mut past, live) = events.listen_after(after);
+    let is_danger = |event: &EngineEvent| event.kind == EventKind::HeadroomLow;
+    if is_operator && past.iter().any(is_danger) {
+        // The operator reports each event as new.
+        let lasting = tokio::task::spawn_blocking(move || backend.passes.watch.lasting_dangers());
+        if let Ok(lasting) = lasting.await {
+            past.retain(|event| !is_danger(event) || lasting.contains(&event.sequence));
+        }
+    }
     let all = stream::iter(past).map(Some).chain(follow(live, control));
     Ok(Sse::new(all.map(move |event| {
         let Some(event) = event else {

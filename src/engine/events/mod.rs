@@ -103,14 +103,15 @@ impl Events {
         }
     }
 
-    fn emit_for(
+    /// Returns the sequence number of the event.
+    pub(crate) fn emit_for(
         &self,
         client: Option<String>,
         kind: EventKind,
         topic: &str,
         owner: Option<&Owner>,
         message: String,
-    ) {
+    ) -> u64 {
         if kind.is_warning() && owner.is_some() {
             // The operator reports it too; a terminal shows it from there.
             tracing::warn!(target: "tidemark_engine::events::owned", ?kind, topic, "{message}");
@@ -119,7 +120,7 @@ impl Events {
         } else {
             tracing::info!(?kind, topic, "{message}");
         }
-        self.record(client, kind, topic, owner, message);
+        self.record(client, kind, topic, owner, message)
     }
 
     /// Reports a change of the storage that needs attention. Other such changes are only logged as information.
@@ -136,7 +137,7 @@ impl Events {
         topic: &str,
         owner: Option<&Owner>,
         message: String,
-    ) {
+    ) -> u64 {
         let mut state = self.state.lock();
         state.last += 1;
         let event = EngineEvent {
@@ -152,6 +153,7 @@ impl Events {
         // Sent under the lock, so that a listener that starts now gets each event either kept or live and in
         // order.
         let _ = self.sender.send(event);
+        state.last
     }
 
     /// Has listeners observe a topic again. There may be many of these and none matters by itself, so they

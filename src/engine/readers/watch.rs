@@ -1,6 +1,6 @@
 //! Readers that ordinary retention is about to overtake are reported in time, and records that it deleted
 //! before they were read are counted.
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,10 +58,10 @@ pub(crate) struct ReaderWatch {
     pub metrics: Metrics,
     /// A reader that may stop for less than this is reported.
     pub alert_below: Duration,
-    /// Readers with little headroom at the last pass.
-    pub low: Mutex<BTreeSet<ReaderOnPartition>>,
-    /// Guarded topics and their groups whose offsets will expire, at the last pass.
-    pub expiring: Mutex<BTreeSet<(String, Arc<str>)>>,
+    /// Readers with little headroom at the last pass, each with the sequence number of its event.
+    pub low: Mutex<BTreeMap<ReaderOnPartition, u64>>,
+    /// Guarded topics and their groups whose offsets will expire, likewise. Locked before `low`.
+    pub expiring: Mutex<BTreeMap<(String, Arc<str>), u64>>,
     /// The topics whose limits cut into `minAge`, at the last pass.
     pub cut: Mutex<BTreeSet<String>>,
 }
@@ -221,16 +221,36 @@ impl ReaderWatch {
 
     fn report_expiring(&self, expiring: BTreeSet<(String, Arc<str>)>) {
         let mut reported = self.expiring.lock();
-        for (topic, group) in expiring.difference(&reported) {
-            let owner = self
-                .catalog
-                .by_name(topic)
-                .and_then(|state| state.record.owner.clone());
-            let message = format!("{topic}: {}", self.readers.expiry_warning(group));
-            self.events
-                .emit(EventKind::HeadroomLow, topic, owner.as_ref(), message);
+        reported.retain(|key, _| expiring.contains(key));
+        for key in expiring {
+            reported.entry(key).or_insert_with_key(|(topic, group)| {
+                let message = format!("{topic}: {}", self.readers.expiry_warning(group));
+                self.report_danger(topic, message)
+            });
         }
-        *reported = expiring;
+    }
+
+    /// Returns the sequence number of the event.
+    fn report_danger(&self, topic: &str, message: String) -> u64 {
+        let state = self.catalog.by_name(topic);
+        let owner = state.as_ref().and_then(|state| state.record.owner.as_ref());
+        self.events
+            .emit_for(None, EventKind::HeadroomLow, topic, owner, message)
+    }
+
+    /// The sequence numbers of the `HeadroomLow` events whose danger lasts. It checks their topics again, because a
+    /// reader may have caught up since the last pass. Blocks.
+    pub fn lasting_dangers(&self) -> BTreeSet<u64> {
+        let (mut expiring, mut low) = (self.expiring.lock(), self.low.lock());
+        let mut names = BTreeSet::from_iter(low.keys().map(|(topic, ..)| topic));
+        names.extend(expiring.keys().map(|(topic, _)| topic));
+        let mut found = LowHeadroom::default();
+        for topic in names.into_iter().filter_map(|name| self.catalog.by_name(name)) {
+            self.find_low(&topic, &self.readers.counted(&topic), &mut found);
+        }
+        expiring.retain(|key, _| found.expiring.contains(key));
+        low.retain(|key, _| found.readers.contains(key));
+        low.values().chain(expiring.values()).copied().collect()
     }
 
     /// Reports each reader with little headroom once, until it has caught up.
@@ -244,9 +264,14 @@ impl ReaderWatch {
         }: LowHeadroom,
     ) {
         self.report_expiring(expiring);
-        let before = std::mem::replace(&mut *self.low.lock(), low.clone());
-        for key @ (topic, reader, partition) in low.difference(&before) {
-            let Some(state) = self.catalog.by_name(topic) else {
+        let mut reported = self.low.lock();
+        reported.retain(|key, _| low.contains(key));
+        for key @ (topic, reader, partition) in &low {
+            let Some(state) = self
+                .catalog
+                .by_name(topic)
+                .filter(|_| !reported.contains_key(key))
+            else {
                 continue;
             };
             let limits = state
@@ -266,12 +291,7 @@ impl ReaderWatch {
                  threshold; {cure}",
                 text::name(reader)
             );
-            self.events.emit(
-                EventKind::HeadroomLow,
-                topic,
-                state.record.owner.as_ref(),
-                message,
-            );
+            reported.insert(key.clone(), self.report_danger(topic, message));
         }
     }
 }
