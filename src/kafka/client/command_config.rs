@@ -1,4 +1,5 @@
 //! `--command-config FILE`: the client properties that Kafka's own tools and kcat take.
+mod files;
 mod jaas;
 mod login;
 mod placeholders;
@@ -6,12 +7,13 @@ mod tls;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use thiserror::Error;
 use tidemark_core::telemetry::text::escaped;
-use tidemark_net::secret::read_small;
 
+pub(super) use self::files::ConfigFiles;
 use self::placeholders::Providers;
 use super::address::bootstrap_addresses;
 use super::login::Login;
@@ -68,6 +70,7 @@ struct UnusedProperties<'a> {
     file: &'a Path,
     properties: BTreeMap<String, Property>,
     providers: Providers,
+    files: ConfigFiles,
     /// Options of `sasl.jaas.config` that the login has not used, as in [`ClientProperties::ignored`].
     options: Vec<String>,
     warnings: Vec<String>,
@@ -98,7 +101,15 @@ impl ClientProperties {
     /// # Errors
     /// When the file cannot be read, or a value is invalid or not supported.
     pub fn read(bootstrap: &str, file: &Path) -> Result<Self, CommandConfigError> {
-        let mut unused = UnusedProperties::read(file)?;
+        Self::read_with(bootstrap, file, ConfigFiles::default())
+    }
+
+    pub(super) fn read_with(
+        bootstrap: &str,
+        file: &Path,
+        files: ConfigFiles,
+    ) -> Result<Self, CommandConfigError> {
+        let mut unused = UnusedProperties::read(file, files)?;
         let addresses = if bootstrap.trim().is_empty() {
             let own = unused.bootstrap_servers()?;
             own.ok_or_else(|| unused.missing(BOOTSTRAP_KEYS[0], "set it, or name a broker with --kafka"))?
@@ -126,6 +137,7 @@ impl ClientProperties {
             connector.options.deadline =
                 Duration::from_millis(ms.ok_or_else(|| unused.error(&timeout, problem))?);
         }
+        connector.config_files = Arc::new(unused.files);
         let ignored = unused
             .properties
             .values()
@@ -142,7 +154,7 @@ impl ClientProperties {
     /// # Errors
     /// When the file cannot be read, or an address is invalid.
     pub fn bootstrap_servers(file: &Path) -> Result<Option<Vec<String>>, CommandConfigError> {
-        UnusedProperties::read(file)?.bootstrap_servers()
+        UnusedProperties::read(file, ConfigFiles::default())?.bootstrap_servers()
     }
 }
 
@@ -161,8 +173,10 @@ fn shown_key(key: &str) -> &str {
 }
 
 impl<'a> UnusedProperties<'a> {
-    fn read(file: &'a Path) -> Result<Self, CommandConfigError> {
-        let content = read_small(file).map_err(|problem| CommandConfigError::in_file(file, problem))?;
+    fn read(file: &'a Path, mut files: ConfigFiles) -> Result<Self, CommandConfigError> {
+        let content = files
+            .read(file)
+            .map_err(|problem| CommandConfigError::in_file(file, problem))?;
         let read = properties(&content);
         if read.iter().any(|property| property.key.contains('\0')) {
             let problem = "it is not a text file of properties; a store belongs into ssl.truststore.location";
@@ -178,6 +192,7 @@ impl<'a> UnusedProperties<'a> {
             file,
             properties,
             providers,
+            files,
             options: Vec::new(),
             warnings: Vec::new(),
         })
@@ -190,7 +205,7 @@ impl<'a> UnusedProperties<'a> {
         let Some(mut property) = found else {
             return Ok(None);
         };
-        let resolved = self.providers.resolve(&property.value);
+        let resolved = self.providers.resolve(&property.value, &mut self.files);
         resolved
             .map_err(|problem| self.error(&property, problem))?
             .trim()

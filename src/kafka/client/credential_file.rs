@@ -35,10 +35,15 @@ impl CredentialFile {
     /// What replaces the TLS and the login of `original`, if anything does.
     pub fn renewed(&self, original: &Connector) -> Option<Connector> {
         let mut state = self.state.lock();
-        // A pipe can be read only once.
-        if std::mem::take(&mut state.is_refused) && self.path.is_file() {
+        if std::mem::take(&mut state.is_refused) {
             match self.read(original) {
-                Ok(connector) => state.renewed = Some(connector),
+                Ok(mut connector) => {
+                    let in_use = state.renewed.as_ref().unwrap_or(original);
+                    if let (Some(login), Some(in_use)) = (&mut connector.login, &in_use.login) {
+                        login.keep_token_of(in_use);
+                    }
+                    state.renewed = Some(connector);
+                }
                 Err(problem) => tracing::warn!("keeping the credentials that were read before: {problem}"),
             }
         }
@@ -46,7 +51,11 @@ impl CredentialFile {
     }
 
     fn read(&self, original: &Connector) -> Result<Connector, String> {
-        let read = ClientProperties::read(&original.options.bootstrap.join(","), &self.path);
+        let (bootstrap, files) = (
+            original.options.bootstrap.join(","),
+            original.config_files.for_renewal(),
+        );
+        let read = ClientProperties::read_with(&bootstrap, &self.path, files);
         let connector = read.map_err(|error| error.to_string())?.connector;
         // A file that is half written must not turn encryption off.
         let protocol = |one: &Connector| (one.options.tls.is_some(), one.effective_login().is_some());

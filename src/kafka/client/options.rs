@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio_rustls::TlsConnector;
 
+use super::command_config::ConfigFiles;
 use super::credential_file::CredentialFile;
 use super::login::Login;
 use super::sasl::Credentials;
@@ -63,6 +64,7 @@ pub struct Connector {
     /// Who this client is.
     pub login: Option<Login>,
     pub(super) throttle: Arc<Throttle>,
+    pub(super) config_files: Arc<ConfigFiles>,
     file: Option<Arc<CredentialFile>>,
 }
 
@@ -72,6 +74,7 @@ impl From<ConnectOptions> for Connector {
             options,
             login: None,
             throttle: Arc::default(),
+            config_files: Arc::default(),
             file: None,
         }
     }

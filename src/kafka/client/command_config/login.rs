@@ -238,7 +238,7 @@ impl UnusedProperties<'_> {
         let location = location
             .or_else(|| jaas.take_located(&["ssl.truststore.location", "oauth.ssl.truststore.location"]));
         let (content, source) = if let Some(location) = location {
-            let content = read_location(Path::new(&location.value))
+            let content = read_location(Path::new(&location.value), &mut self.files)
                 .map_err(|problem| self.error(&location, format!("is invalid: {problem}")))?;
             (content, location)
         } else if let Some(inline) =

@@ -2,8 +2,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use tidemark_net::secret::read_small;
-
+use super::ConfigFiles;
 use crate::client::properties::{Property, properties};
 
 const PACKAGE: &str = "org.apache.kafka.common.config.provider";
@@ -29,14 +28,14 @@ impl Providers {
     }
 
     /// The value with its placeholders replaced. What only looks like one stays, as in Kafka.
-    pub fn resolve(&self, value: &str) -> Result<String, String> {
+    pub fn resolve(&self, value: &str, files: &mut ConfigFiles) -> Result<String, String> {
         let mut resolved = String::new();
         let mut rest = value;
         while let Some((before, after)) = rest.split_once("${")
             && let Some((inside, later)) = after.split_once('}')
         {
             resolved.push_str(before);
-            match self.look_up(inside)? {
+            match self.look_up(inside, files)? {
                 Some(found) => resolved.push_str(&found),
                 None => resolved.extend(["${", inside, "}"]),
             }
@@ -45,7 +44,7 @@ impl Providers {
         Ok(resolved + rest)
     }
 
-    fn look_up(&self, placeholder: &str) -> Result<Option<String>, String> {
+    fn look_up(&self, placeholder: &str, files: &mut ConfigFiles) -> Result<Option<String>, String> {
         let Some((name, rest)) = placeholder.split_once(':') else {
             return Ok(None);
         };
@@ -60,8 +59,10 @@ impl Providers {
             };
         };
         let (path, key) = rest.split_once(':').unwrap_or(("", rest));
-        let read = |file: &Path| {
-            read_small(file).map_err(|problem| format!("has a placeholder that fails: {problem}"))
+        let mut read = |file: &Path| {
+            files
+                .read(file)
+                .map_err(|problem| format!("has a placeholder that fails: {problem}"))
         };
         let found = match class.as_str() {
             ENVIRONMENT => std::env::var(key)

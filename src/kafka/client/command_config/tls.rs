@@ -6,7 +6,7 @@ use tidemark_net::tls::client::{CertificateCheck, ClientCertificate, tls_connect
 use tidemark_net::tls::store::{self, KeyAndChain, KeystoreError, Passwords};
 use tokio_rustls::TlsConnector;
 
-use super::{CommandConfigError, UnusedProperties};
+use super::{CommandConfigError, ConfigFiles, UnusedProperties};
 use crate::client::properties::Property;
 
 /// Files of a directory of CAs that are read.
@@ -124,7 +124,7 @@ impl UnusedProperties<'_> {
     /// What is at the first of `locations`, or else in the first of `inline`.
     fn source(&mut self, locations: &[&str], inline: &[&str]) -> Result<Option<Source>, CommandConfigError> {
         if let Some(property) = self.take_set(locations)? {
-            let content = read_location(Path::new(&property.value));
+            let content = read_location(Path::new(&property.value), &mut self.files);
             let content =
                 content.map_err(|problem| self.error(&property, format!("is invalid: {problem}")))?;
             return Ok(Some(Source { property, content }));
@@ -137,13 +137,13 @@ impl UnusedProperties<'_> {
 }
 
 /// A file, or all files of a directory one after the other.
-pub(super) fn read_location(path: &Path) -> Result<Vec<u8>, String> {
+pub(super) fn read_location(path: &Path, files: &mut ConfigFiles) -> Result<Vec<u8>, String> {
     if path.to_string_lossy().contains("-----BEGIN") {
         // Not quoted: it may be a private key.
         return Err("it holds PEM where the name of a file belongs".to_owned());
     }
     if !path.is_dir() {
-        return read_small(path);
+        return files.read(path);
     }
     let entries =
         std::fs::read_dir(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;

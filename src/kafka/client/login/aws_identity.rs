@@ -61,7 +61,7 @@ impl AwsCredentials {
 }
 
 /// Where AWS credentials come from.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct AwsIdentity {
     /// These, and nothing is looked up.
     pub credentials: Option<AwsCredentials>,

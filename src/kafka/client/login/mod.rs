@@ -100,6 +100,21 @@ impl Login {
         }
     }
 
+    /// Shares the token of an `earlier` login if both get theirs in the same way. Its issuer may be unreachable now.
+    pub(super) fn keep_token_of(&mut self, earlier: &Self) {
+        let (Self::Bearer { source, .. }, Self::Bearer { source: earlier, .. }) = (self, earlier) else {
+            return;
+        };
+        let is_same = match (&*source, earlier) {
+            (TokenSource::Endpoint(one), TokenSource::Endpoint(other)) => one.has_settings_of(other),
+            (TokenSource::Msk(one), TokenSource::Msk(other)) => one.has_settings_of(other),
+            _ => false,
+        };
+        if is_same {
+            source.clone_from(earlier);
+        }
+    }
+
     /// A broker refused the token, so the next connection gets a new one.
     pub(super) fn forget_token(&self) {
         let Self::Bearer { source, .. } = self else { return };

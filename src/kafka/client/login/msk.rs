@@ -69,6 +69,10 @@ impl MskSigner {
         ))))
     }
 
+    pub(super) fn has_settings_of(&self, other: &Self) -> bool {
+        (&self.region, &self.identity) == (&other.region, &other.identity)
+    }
+
     pub(super) fn forget(&self) {
         self.credentials.forget();
     }

@@ -28,7 +28,7 @@ const ERRORS: [&str; 6] = [
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(60);
 
 /// What a client presents to get a token.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientCredentials {
     /// The client's id.
     pub id: String,
@@ -79,6 +79,10 @@ impl TokenEndpoint {
 
     pub(super) async fn token(&self) -> Result<Secret, String> {
         self.token.get(self.request()).await
+    }
+
+    pub(super) fn has_settings_of(&self, other: &Self) -> bool {
+        (&self.url, &self.client, &self.roots) == (&other.url, &other.client, &other.roots)
     }
 
     pub(super) fn forget(&self) {

@@ -96,6 +96,26 @@ async fn a_failure_that_may_pass_fails_no_login() {
     assert_eq!(requests.lock().len(), 3);
 }
 
+#[test]
+fn a_signer_for_msk_is_kept_unless_its_identity_has_changed() {
+    let signer = |role: &str| {
+        let identity = AwsIdentity {
+            role_arn: Some(role.to_owned()),
+            ..AwsIdentity::default()
+        };
+        Arc::new(MskSigner::new("eu-west-1", identity).unwrap())
+    };
+    let login = |signer| Login::Bearer {
+        source: TokenSource::Msk(signer),
+        extensions: Extensions::default(),
+    };
+    for (role, is_kept) in [("first", true), ("second", false)] {
+        let (earlier, mut renewed) = (signer("first"), login(signer(role)));
+        renewed.keep_token_of(&login(Arc::clone(&earlier)));
+        assert_eq!(Arc::strong_count(&earlier) > 1, is_kept, "{role}");
+    }
+}
+
 #[tokio::test]
 async fn an_identity_for_msk_goes_to_no_other_host() {
     let identity = AwsIdentity {
