@@ -24,6 +24,7 @@ mod fba6dad {
 mod format_two;
 mod gaps;
 mod gone_readers;
+mod inferred;
 mod lifetimes;
 mod per_partition;
 #[path = "452e4513/rust_paths.rs"]
