@@ -17,7 +17,7 @@ use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
 
 use crate::support::kafka::{Kafka, NODE_ID};
-use crate::support::many_topics::commit_all;
+use crate::support::many_topics::{commit_all, produce};
 use crate::support::ports::free_port;
 use crate::support::process::ProcessGuard;
 use crate::support::releases::{
@@ -34,6 +34,9 @@ const RECORDS: i64 = 10;
 const TOPICS: [&str; 4] = ["blocked", "clamped", "kept", "paused"];
 /// From 0.4.0 on: with a `minAge` in its manifest, and with one from [`RULES`].
 const WITH_MIN_AGE: [&str; 2] = ["aged", "ruled"];
+/// From 0.7.1 on: a directory with a job that has yet to begin a partition that was added to [`GROWN`].
+const ADDED_PARTITION: &str = "added-partition.tar.zst";
+const GROWN: &str = "grown";
 /// The file of `--readers`.
 const RULES: &str = "- {topics: ['rule*'], minAge: 5d, readers: {required: [billing]}}\n";
 
@@ -90,6 +93,16 @@ impl Scene {
                 wire.commit("billing", topic, 0, offset).await
             })
         });
+    }
+
+    /// Adds partition 1 to [`GROWN`], with records that are two days old.
+    fn add_partition(&self) {
+        self.runtime
+            .block_on(self.client.create_partitions(GROWN, 2))
+            .unwrap();
+        let record = ClientRecord::new(SystemClock::new().wall_ms() - 2 * DAY_MS, "unread");
+        let (partitions, batch) = (BTreeSet::from([(GROWN, 1)]), vec![record; RECORDS as usize]);
+        self.runtime.block_on(produce(&self.client, partitions, &batch));
     }
 
     fn catch_up_on_wide(&self, workers: Range<usize>) {
@@ -181,9 +194,74 @@ fn spec(retention: &str, on_loss: &str) -> Value {
 }
 
 #[test]
-fn commands_and_exporter_keep_their_output() {
+fn commands_keep_their_output_and_a_job_its_added_partition() {
+    let mut scene = Scene::start();
+    commands_and_exporter_keep_their_output(&scene);
+    scene.create(GROWN, &(7 * DAY_MS).to_string());
+    scene.commit(GROWN, RECORDS);
+    if let Some((build, folder)) = recording() {
+        return record_added_partition(&scene, &build, &folder);
+    }
+    scene.add_partition();
+    // The brokers do not show that the job reads the added partition. Only the directory does.
+    let plan = ["plan", "--topic", GROWN, "--set", "retention.ms=1d", "--kafka"];
+    Build::current()
+        .tidemark(plan)
+        .args([scene.kafka.bootstrap()])
+        .run();
+    for archive in records(ADDED_PARTITION) {
+        scene.home = TempDir::new("release");
+        unpack(&archive, scene.home.path());
+        the_job_blocks_a_lowering(&scene);
+    }
+}
+
+/// Whether `billing` is stored without a commit on the added partition.
+fn is_job_stored(scene: &Scene) -> bool {
+    let positions = scene.store().get(GROWN).remembered.positions;
+    let mut offsets = positions
+        .iter()
+        .map(|at| (at.group.as_str(), at.partition, at.offset));
+    offsets.any(|stored| stored == ("billing", 1, -1))
+}
+
+fn record_added_partition(scene: &Scene, build: &Build, folder: &Path) {
+    std::fs::write(scene.home.join(RULES_FILE), "[]\n").unwrap();
+    scene.declare(GROWN, false, spec("7d", "Refuse"));
+    let run_until = |what: &str, is_stored: &dyn Fn() -> bool| {
+        // The store cannot be read while it is in use, and a poll writes it.
+        until(what, TIMEOUT, || {
+            let mut run = scene.run(build);
+            std::thread::sleep(Duration::from_secs(12));
+            assert!(run.stop().success());
+            is_stored()
+        });
+    };
+    run_until("the number of partitions to be stored", &|| {
+        scene.store().get(GROWN).remembered.partitions == Some(1)
+    });
+    scene.add_partition();
+    run_until("the job to be stored", &|| is_job_stored(scene));
+    pack(scene.home.path(), &folder.join(ADDED_PARTITION));
+}
+
+fn the_job_blocks_a_lowering(scene: &Scene) {
+    assert!(is_job_stored(scene));
+    scene.store_id(GROWN);
+    scene.set_retention(GROWN, "1d");
+    let mut run = scene.run(&Build::current());
+    eventually("the job to block the change", TIMEOUT, || {
+        let status = scene.status(GROWN).unwrap().to_string();
+        let is_blocked = status.contains("group billing, partition 1") && status.contains("(0-9)");
+        is_blocked.then_some(()).ok_or(status)
+    });
+    assert!(run.stop().success());
+    assert_eq!(scene.retention_ms(GROWN), Some(7 * DAY_MS));
+    assert!(is_job_stored(scene));
+}
+
+fn commands_and_exporter_keep_their_output(scene: &Scene) {
     hold("kafka.txt", |build| {
-        let scene = Scene::start();
         scene.create("orders", &(7 * DAY_MS).to_string());
         let mut facts = Facts::new();
         for line in [

@@ -1,6 +1,7 @@
 //! A program that was written against a release keeps working: a build may add facts, and loses none.
 mod command_line;
 mod files;
+mod machine_failure;
 mod responses;
 mod schemas;
 
@@ -34,6 +35,11 @@ fn exit_codes_statuses_and_json() {
 #[test]
 fn metrics() {
     hold("metrics.txt", responses::metrics);
+}
+
+#[test]
+fn reports_of_a_machine_failure() {
+    hold("machine-failure.txt", machine_failure::reports);
 }
 
 #[test]
