@@ -15,6 +15,7 @@ use tidemark_core::contract::ReaderKind;
 use tidemark_core::survey::{LossTracker, Survey};
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_core::telemetry::metrics::{build, reader_label};
+use tidemark_core::telemetry::process::Process;
 use tidemark_core::telemetry::series::{Labels, Series};
 use tokio::time::Instant;
 
@@ -37,6 +38,8 @@ pub struct ClusterMetrics {
     cluster: String,
     traffic: Arc<Traffic>,
     verdicts: Arc<VerdictCounts>,
+    /// Kept between scrapes, because it has the time of the start.
+    process: Arc<Process>,
     pub(crate) polled: Mutex<PolledFigures>,
 }
 
@@ -101,6 +104,7 @@ impl ClusterMetrics {
     /// All of them, for a process that has no others.
     pub fn encode(self: &Arc<Self>, format: Exposition) -> String {
         let mut registry = Registry::default();
+        registry.register_collector(Box::new(Arc::clone(&self.process)));
         let label = ("cluster".into(), self.cluster.clone().into());
         let labelled = registry.sub_registry_with_label(label);
         labelled.register("tidemark_build", "Version and commit of this build", build());

@@ -66,6 +66,15 @@ pub fn counts_lowered_defaults_and_every_loss(site: &Site) {
     until_metric("reader_lost_records_total", Some("early"), 2.0);
     until_metric("reader_lost_records_total", Some("ledger"), 0.0);
     until_metric("retention_lowered_outside_total", None, 0.0);
+    // The alert on lost records takes another start time for a restart.
+    let started = [(); 2].map(|()| {
+        let page = request(&listen, "GET", "/metrics", None, None).unwrap().body;
+        let line = page
+            .lines()
+            .find(|line| line.starts_with("process_start_time_seconds "));
+        line.expect("a start time").to_owned()
+    });
+    assert_eq!(started[0], started[1]);
 
     // 36 hours leave offsets 9 and 10.
     set_default(site, "129600000");
