@@ -7,10 +7,14 @@ use crate::support::node::{NODE_TIMEOUT, Node};
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::wait::eventually;
-use crate::{give_a_disk, images, now_ms, produce_orders, records, team, topic_ids, topics_are_ready};
+use crate::{
+    give_a_disk, images, metrics, now_ms, produce_orders, records, team, topic_ids, topics_are_ready,
+};
 
-/// The values of the original, which also serves the namespace `shop`.
-const VALUES: &str = "{operator: {namespaces: [shop]}, admission: {enabled: true}}";
+/// The values of the original, which serves all namespaces. It is installed without the list, which the chart does not
+/// take beside that, so that the copy has both to override.
+const VALUES: &str = "{operator: {allNamespaces: true, namespaces: [shop]}, admission: {enabled: true}, \
+                      monitoring: {serviceMonitor: true, rules: true, dashboard: true}}";
 
 /// An archive of the image of `deploy/backup/pod.yaml`, from Debian's `busybox-static`.
 const PACK_BUSYBOX: &str = r#"mkdir -p root/bin
@@ -29,10 +33,11 @@ fn a_backup_is_restored_beside_its_original_and_teams_leave() {
         pack_busybox(&folder.join("busybox.tar"));
     });
     give_a_disk(node);
+    define_monitoring_kinds(node);
     node.shell(&format!(
         "echo '{VALUES}' >$HOME/values.yaml
         kubectl create namespace shop
-        {} -f $HOME/values.yaml --wait
+        {} -f $HOME/values.yaml --set-json 'operator.namespaces=[]' --wait
         kubectl -n tidemark apply -f deploy/examples",
         command("helm install tidemark")
     ));
@@ -68,6 +73,8 @@ fn a_backup_is_restored_beside_its_original_and_teams_leave() {
     let mut client = Client::of_engine_in(node, "restored");
     assert_eq!(client.read("Orders.v1", 0, 3), orders);
     topics_are_ready(node);
+    a_lowering_of_the_copy_stays_there(node);
+    only_the_original_is_monitored(node);
 
     // A reader that catches up on the copy releases nothing of the original.
     client.catch_up("checkout", "carts", 2);
@@ -86,7 +93,7 @@ fn a_backup_is_restored_beside_its_original_and_teams_leave() {
 
 /// The Topic also has a finalizer, which the uninstall of an operator that serves it removes.
 fn block_a_lowering_in_shop(node: &Node, client: &mut Client) {
-    team::declare(node, "shop", "carts", "{deletionPolicy: Delete}");
+    team::declare_with_labels(node, "shop", "carts", "{}", "{deletionPolicy: Delete}");
     client.produce("carts", now_ms() - 600_000, &records("read", 1));
     client.catch_up("checkout", "carts", 1);
     client.produce("carts", now_ms() - 600_000, &records("unread", 2));
@@ -104,9 +111,74 @@ fn shop_is_untouched(node: &Node) {
     );
 }
 
+fn a_lowering_of_the_copy_stays_there(node: &Node) {
+    let limit = |seconds: f64| {
+        move |text: &str| {
+            let series = r#"tidemark_retention_limit_seconds{topic="clicks",partition="1"}"#;
+            (sum_of(text, series) - seconds).abs() < 0.5
+        }
+    };
+    node.shell(
+        r#"kubectl -n restored patch topic clicks --type=merge -p '{"spec":{"config":{"retention.ms":"18h"}}}'"#,
+    );
+    let copy = "/api/v1/namespaces/restored/services/tidemark-metrics:metrics/proxy/engine/metrics";
+    node.eventually("the copy's limit", &["get", "--raw", copy], limit(64_800.0));
+
+    // The original has one watch for all namespaces, so it gets this Topic after that edit.
+    team::declare_with_labels(node, "shop", "later", "{}", "{}");
+    let only_its_own = |text: &str| (sum_of(text, "tidemark_operator_topics{") - 5.0).abs() < 0.5;
+    metrics(node, "/metrics", "the original's five Topics", only_its_own);
+    metrics(node, "/engine/metrics", "the original's limit", limit(86_400.0));
+}
+
+/// The sum of the samples of a scrape whose series begin with `prefix`.
+fn sum_of(scrape: &str, prefix: &str) -> f64 {
+    let samples = scrape.lines().filter(|line| line.starts_with(prefix));
+    samples
+        .map(|line| line.rsplit_once(' ').unwrap().1.parse::<f64>().unwrap())
+        .sum()
+}
+
+/// The kinds of the Prometheus operator, without their schemas.
+fn define_monitoring_kinds(node: &Node) {
+    for kind in ["ServiceMonitor", "PrometheusRule"] {
+        let plural = format!("{}s", kind.to_lowercase());
+        node.apply(&format!(
+            r"
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {{name: {plural}.monitoring.coreos.com}}
+spec:
+  group: monitoring.coreos.com
+  names: {{kind: {kind}, plural: {plural}}}
+  scope: Namespaced
+  versions:
+    - name: v1
+      served: true
+      storage: true
+      schema: {{openAPIV3Schema: {{type: object, x-kubernetes-preserve-unknown-fields: true}}}}
+"
+        ));
+    }
+    node.shell("kubectl wait --for=condition=Established crd --all --timeout=3m");
+}
+
+fn only_the_original_is_monitored(node: &Node) {
+    let namespaces = "-A -o 'jsonpath={.items[*].metadata.namespace}'";
+    for objects in [
+        "servicemonitors",
+        "prometheusrules",
+        "configmaps -l grafana_dashboard",
+    ] {
+        let found = node.shell(&format!("kubectl get {objects} {namespaces}"));
+        assert_eq!(found, "tidemark", "{objects}");
+    }
+}
+
 /// The webhook and the status of the copy, for a Topic without `spec.adopt`.
 fn both_advise_to_adopt(node: &Node) {
-    let apply = "kubectl -n restored apply -f deploy/examples/orders.yaml";
+    let apply = "kubectl label --local -f deploy/examples/orders.yaml tidemark.dev/engine=restored -o json | \
+                 kubectl -n restored apply -f -";
     // An apply goes through without a warning until the API server can reach the webhook.
     let warnings = eventually("the verdict of the webhook", NODE_TIMEOUT, || {
         let printed = node.shell(&format!("{apply} --dry-run=server 2>&1"));

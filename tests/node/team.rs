@@ -10,6 +10,7 @@ use crate::{now_ms, records};
 
 const OPERATOR: &str = "--as=system:serviceaccount:restored:tidemark";
 const TEAMS: [&str; 4] = ["team", "patient", "hasty", "unlisted"];
+const DELAYED: &str = "{deletionPolicy: Delete, deletionDelay: 1s}";
 /// The name of each Topic, with the reason of its condition `Ready`.
 const REASONS: &str =
     r#"jsonpath={range .items[*]}{.metadata.name} {.status.conditions[?(@.type=="Ready")].reason};{end}"#;
@@ -30,6 +31,7 @@ pub fn teams_leave(node: &Node, client: &mut Client, volume: &Path) {
         is_forbidden(node, resource);
     }
     a_listed_namespace_goes(node, client, &exists);
+    a_delay_ends_on_the_list(node, &exists);
     declare_with_a_slow_reader(node, client, "team");
     the_wrong_orders_have_a_way_back(node, client);
     a_team_leaves_by_the_manual(node, client, &exists);
@@ -37,13 +39,17 @@ pub fn teams_leave(node: &Node, client: &mut Client, volume: &Path) {
     // The topics of the wrong orders have stayed, and a Topic that adopts one can delete it.
     client.catch_up("hasty", "hasty", 1);
     assert!(exists("unlisted"));
-    for topic in ["kept", "hasty"] {
+    assert!(is_deletion_pending(node, "stranded"));
+    for topic in ["kept", "hasty", "stranded"] {
         assert!(exists(topic), "{topic}");
         let spec = format!("{{topicName: {topic}, adopt: true, deletionPolicy: Delete}}");
         declare(node, "restored", "heir", &spec);
         node.shell("kubectl -n restored delete topic heir");
         until("the adopted topic to go", NODE_TIMEOUT, || !exists(topic));
     }
+    until("no deletion to be pending", NODE_TIMEOUT, || {
+        !is_deletion_pending(node, "stranded")
+    });
 
     node.shell(&in_restored(&command("helm uninstall")));
     node.shell("kubectl -n restored delete topics --all");
@@ -79,6 +85,23 @@ fn only_a_blocked_topic_is_left(node: &Node, namespace: &str, name: &str) {
     );
 }
 
+/// By the metric that `TidemarkDeletionOverdue` reads.
+fn is_deletion_pending(node: &Node, topic: &str) -> bool {
+    let path = "/api/v1/namespaces/restored/pods/tidemark-0:9098/proxy/engine/metrics";
+    let scrape = node.eventually("the engine's metrics", &["get", "--raw", path], |_| true);
+    scrape.contains(&format!(
+        r#"tidemark_deletion_due_timestamp_seconds{{topic="{topic}"}}"#
+    ))
+}
+
+/// The manual has a team with a `deletionDelay` delete its Topics first, and wait.
+fn a_delay_ends_on_the_list(node: &Node, exists: &dyn Fn(&str) -> bool) {
+    declare(node, "team", "awaited", DELAYED);
+    assert!(exists("awaited"));
+    node.shell(command("kubectl -n team delete topics").trim_end_matches('&'));
+    until("the awaited topic to go", NODE_TIMEOUT, || !exists("awaited"));
+}
+
 /// The commands wait for the slow reader of `team`, and leave its namespace alone until then.
 fn a_team_leaves_by_the_manual(node: &Node, client: &mut Client, exists: &dyn Fn(&str) -> bool) {
     let logs = TempDir::new("leave");
@@ -104,6 +127,12 @@ fn a_team_leaves_by_the_manual(node: &Node, client: &mut Client, exists: &dyn Fn
 /// stands in for its repetition.
 fn the_wrong_orders_have_a_way_back(node: &Node, client: &mut Client) {
     declare(node, "unlisted", "unlisted", "{deletionPolicy: Delete}");
+    // Its reader keeps the deletion pending until the namespace is off the list.
+    declare(node, "unlisted", "stranded", DELAYED);
+    client.produce("stranded", now_ms(), &records("read", 1));
+    client.catch_up("stranded", "stranded", 1);
+    client.produce("stranded", now_ms(), &records("unread", 1));
+    node.shell("kubectl -n unlisted delete topic stranded");
     declare_with_a_slow_reader(node, client, "hasty");
     node.shell("kubectl delete namespace hasty --wait=false");
     only_a_blocked_topic_is_left(node, "hasty", "hasty");
@@ -113,6 +142,12 @@ fn the_wrong_orders_have_a_way_back(node: &Node, client: &mut Client) {
         "{failure}"
     );
     node.shell("kubectl -n restored rollout status statefulset/tidemark");
+    client.catch_up("stranded", "stranded", 1);
+    node.eventually(
+        "the delayed deletion to be blocked",
+        &["-n", "restored", "logs", "tidemark-0"],
+        |log| log.contains("does not watch namespace unlisted"),
+    );
     node.shell("kubectl delete namespace unlisted --wait=false");
     for team in ["hasty", "unlisted"] {
         node.eventually(
@@ -134,12 +169,7 @@ fn a_listed_namespace_goes(node: &Node, client: &mut Client, exists: &dyn Fn(&st
     declare(node, "patient", "kept", "{}");
     declare(node, "patient", "read", "{deletionPolicy: Delete}");
     declare(node, "patient", "held", "{deletionPolicy: Delete}");
-    declare(
-        node,
-        "patient",
-        "delayed",
-        "{deletionPolicy: Delete, deletionDelay: 1s}",
-    );
+    declare(node, "patient", "delayed", DELAYED);
     for topic in ["read", "held", "delayed"] {
         client.produce(topic, now_ms(), &records(topic, 2));
         client.catch_up(topic, topic, 2);
@@ -188,9 +218,14 @@ fn a_listed_namespace_goes(node: &Node, client: &mut Client, exists: &dyn Fn(&st
     until("the delayed topic to go", NODE_TIMEOUT, || !exists("delayed"));
 }
 
-pub fn declare(node: &Node, namespace: &str, name: &str, spec: &str) {
+/// Declares a Topic that the release in `restored` selects.
+fn declare(node: &Node, namespace: &str, name: &str, spec: &str) {
+    declare_with_labels(node, namespace, name, "{tidemark.dev/engine: restored}", spec);
+}
+
+pub fn declare_with_labels(node: &Node, namespace: &str, name: &str, labels: &str, spec: &str) {
     node.apply(&format!(
-        "{{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {{name: {name}, namespace: {namespace}}}, spec: {spec}}}"
+        "{{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {{name: {name}, namespace: {namespace}, labels: {labels}}}, spec: {spec}}}"
     ));
     node.shell(&format!(
         "kubectl -n {namespace} wait --for=condition=Ready topic/{name} --timeout=3m"
