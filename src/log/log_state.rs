@@ -68,6 +68,10 @@ pub(crate) struct LogState {
     pub ends_with_data: bool,
     /// See [`PartitionLog::empty_tail`](crate::partition::PartitionLog::empty_tail).
     pub empty_tail: Range<i64>,
+    /// The last of those that was deleted before a later one took its place.
+    pub deleted_tail: Range<i64>,
+    /// The log start at which the log was opened, if it was empty then.
+    pub opened_empty_at: Option<i64>,
 }
 
 impl LogState {

@@ -101,8 +101,15 @@ pub struct PositionSurvey {
     pub headroom_ms: Option<i64>,
     /// How many bytes may arrive before the size limit deletes that record.
     pub headroom_bytes: Option<i64>,
-    /// Offsets between its position and the log start.
+    /// Offsets between its position and the log start, unless they held no record.
     pub lost: i64,
+    /// Whether the offset at its position was deleted unseen, as the last of the log. It may have been a transaction's
+    /// marker, so it is not among the lost ones.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub may_have_lost_one: bool,
+    /// The end of the offsets from its position on that are not taken for records.
+    #[serde(skip)]
+    pub markers_end: Option<i64>,
     /// With `spec.trim`: bytes of one replica that are older than `olderThan` and kept for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_bytes: Option<i64>,
@@ -357,6 +364,12 @@ impl ReaderSurvey {
     /// The partitions on which it has a position.
     pub fn placed(&self) -> impl Iterator<Item = &PositionSurvey> {
         self.positions.iter().filter(|position| !position.is_assumed())
+    }
+
+    /// The partitions that it has begun. A job may never read the others, so they are no sign that it has stopped.
+    pub fn begun(&self) -> impl Iterator<Item = &PositionSurvey> {
+        let positions = self.positions.iter();
+        positions.filter(|position| !position.unknown.contains(&UnknownCause::NoCommit))
     }
 
     /// How far it is behind where it has a position.

@@ -119,8 +119,12 @@ impl TrimRule {
             .is_some_and(|at_ms| at_ms <= view.now_ms.saturating_add(self.headroom_ms))
     }
 
-    /// Bytes older than `olderThan` that are kept for a reader which will next read `position`.
-    pub fn kept_bytes(&self, view: &PassView<'_>, position: i64) -> i64 {
+    /// Bytes older than `olderThan` that are kept for a reader which will next read `position`. From `data_end` on the
+    /// log has only markers and aborted records. Trim stops before them, but no reader has to catch up with them.
+    pub fn kept_bytes(&self, view: &PassView<'_>, position: i64, data_end: i64) -> i64 {
+        if position >= data_end {
+            return 0;
+        }
         let old = view.plan(&self.floor()).bytes_freed(view.profile);
         old.saturating_sub(self.plan(view, Some(position)).bytes)
     }
@@ -130,7 +134,7 @@ impl TrimRule {
         &self,
         view: &PassView<'_>,
         partition: i32,
-        last_stable_offset: i64,
+        (last_stable_offset, data_end): (i64, i64),
         readers: &[CountedReader],
     ) -> PartitionFinding {
         let has_records = view.log_start < view.log_end;
@@ -147,7 +151,7 @@ impl TrimRule {
                 name: counted.reader.name.to_string(),
                 starts_trim: counted.is_lasting(),
                 is_gone: counted.reader.position(partition).is_gone() && counted.reader.is_gone(),
-                kept_bytes: self.kept_bytes(view, next),
+                kept_bytes: self.kept_bytes(view, next, data_end),
                 unknown: position.why_unknown().filter(|_| has_records),
             });
         }
@@ -163,7 +167,7 @@ impl TrimRule {
                 start_after: trim.new_log_start,
                 bytes: trim.bytes,
                 floor_offset: old.new_log_start,
-                kept_bytes: old.bytes.saturating_sub(trim.bytes),
+                kept_bytes: least.map_or(old.bytes, |least| self.kept_bytes(view, least, data_end)),
             },
             readers: found,
         }

@@ -53,6 +53,12 @@ pub(crate) fn position_of(
     } else {
         found.position = Some(next);
         found.lost = log.records_at_most(next..bounds.log_start);
+        if found.lost > 0
+            && log.was_deleted_unseen(next)
+            && log.records_at_most(next + 1..bounds.log_start) == 0
+        {
+            (found.lost, found.may_have_lost_one) = (0, true);
+        }
         found.unread = log.records_at_most(next.max(bounds.log_start)..bounds.high_watermark);
         found.lag = Some(found.unread);
     }

@@ -95,7 +95,8 @@ pub(crate) struct TrimSurvey<'a> {
 }
 
 impl TrimSurvey<'_> {
-    /// The answer for a topic whose partitions have the settings that `ceiling` gives. No file is read.
+    /// The answer for a topic whose partitions have the settings that `ceiling` gives. Only a log that may end with a marker
+    /// is read.
     pub fn observe_topic(
         &self,
         topic: &TopicState,
@@ -109,13 +110,16 @@ impl TrimSurvey<'_> {
                 continue;
             };
             let rule = self.rule(ceiling(partition, log));
-            let bounds = log.bounds();
+            let (data_end, bounds) = (log.data_end(), log.bounds());
             let least = least_position(self.readers, partition, &bounds).offset;
             let (finding, stall) = log.with_pass_view(self.now_ms, |view| {
                 // The last stable offset also stays behind a write that awaits its flush.
                 let stable_to = bounds.first_unstable_offset().unwrap_or(view.log_end);
                 let stall = least.and_then(|least| rule.stall(view, stable_to, least));
-                (rule.finding(view, partition, stable_to, self.readers), stall)
+                (
+                    rule.finding(view, partition, (stable_to, data_end), self.readers),
+                    stall,
+                )
             });
             findings.push(finding);
             stalled = stalled.or(stall.map(|stall| (partition, stall)));
@@ -131,7 +135,9 @@ impl TrimSurvey<'_> {
     pub fn of_new_topic(&self) -> ObservedTrim {
         let profile = SegmentProfile::new();
         let view = PassView::new(&profile, 0..0, self.now_ms);
-        let finding = self.rule(Rules::unlimited()).finding(&view, 0, 0, self.readers);
+        let finding = self
+            .rule(Rules::unlimited())
+            .finding(&view, 0, (0, 0), self.readers);
         ObservedTrim {
             partitions: Vec::new(),
             ..self.state(&[finding])
@@ -173,8 +179,9 @@ pub(crate) fn kept_bytes(
         older_than_ms: trim.older_than_ms,
         headroom_ms: readers.headroom_ms(policy),
     };
+    let data_end = log.data_end();
     log.with_pass_view(now_ms, |view| {
         let position = counted.counted_position(partition, view.log_end)?;
-        Some(rule.kept_bytes(view, position.next_offset(view.log_start)))
+        Some(rule.kept_bytes(view, position.next_offset(view.log_start), data_end))
     })
 }

@@ -9,6 +9,7 @@ use tidemark_core::trim::{TrimRule, trim_state};
 use tidemark_log::inspect::partition::PartitionReport;
 use tidemark_log::inspect::plan;
 
+use super::last_data;
 use crate::observe::trim::TrimSurvey;
 use crate::topics::promises;
 use crate::topics::record::Layers;
@@ -32,7 +33,9 @@ pub(super) fn for_existing_topic(
         };
         let profile: SegmentProfile = report.segments.iter().map(plan::facts).collect();
         let view = PassView::new(&profile, report.log_start..report.log_end, period.now_ms);
-        rule.finding(&view, partition, report.log_end, &readers)
+        let last = last_data(report, &(report.log_start..report.log_end));
+        let data_end = last.map_or(report.log_start, |last| last + 1);
+        rule.finding(&view, partition, (report.log_end, data_end), &readers)
     });
     Some(Box::new(ObservedTrim {
         exact: true,

@@ -40,19 +40,40 @@ impl PartitionLog {
                     }
                     None => bounds.log_start,
                 };
-                state.empty_tail = start..bounds.high_watermark;
+                let former = std::mem::replace(&mut state.empty_tail, start..bounds.high_watermark);
+                // A reader stays before it until it has read the records that follow.
+                if former.start < bounds.log_start {
+                    state.deleted_tail = former;
+                }
             }
         }
         self.log.state.lock().empty_tail.clone()
     }
 
-    /// The number of these offsets outside the [gaps](Self::gaps), or 0 if all are in the [empty tail](Self::empty_tail).
+    /// The offset from which on the log has no data: the start of the [empty tail](Self::empty_tail), or the log end.
+    pub fn data_end(&self) -> i64 {
+        let (tail, log_end) = (self.empty_tail(), self.log_end());
+        if tail.end == log_end { tail.start } else { log_end }
+    }
+
+    /// Whether this offset was the last of the log, and was deleted before the log was opened. Nothing shows whether it
+    /// was a marker.
+    pub fn was_deleted_unseen(&self, offset: i64) -> bool {
+        self.log.state.lock().opened_empty_at == Some(offset.saturating_add(1))
+    }
+
+    /// The number of these offsets outside the [gaps](Self::gaps), or 0 if all are in the [empty tail](Self::empty_tail)
+    /// or in the last one that was deleted.
     pub fn records_at_most(&self, offsets: Range<i64>) -> i64 {
         let is_within = |tail: Range<i64>| tail.start <= offsets.start && offsets.end <= tail.end;
         if offsets.is_empty() || is_within(self.empty_tail()) {
             return 0;
         }
-        self.log.state.lock().segments.profile.gaps.count_outside(offsets)
+        let state = self.log.state.lock();
+        match is_within(state.deleted_tail.clone()) {
+            true => 0,
+            false => state.segments.profile.gaps.count_outside(offsets),
+        }
     }
 
     /// Largest timestamp, ms, of the first batch of data at or after `offset`; `None` if there is none, it

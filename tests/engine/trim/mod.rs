@@ -1,6 +1,7 @@
 //! Trim: a record goes before `retention.ms` only if it is older than `olderThan` and every counted reader has
 //! read it.
 mod kill;
+mod markers;
 mod max_age;
 pub mod reports;
 mod stalls;

@@ -15,10 +15,10 @@ use super::{after_pass, at_once, requiring, trimmed};
 use crate::doors::{delete_records, delete_topic};
 use crate::scene::{DAY, Desired, MINUTE, Scene, eventually};
 
-const LOST: &str = r#"tidemark_reader_lost_records_total{topic="t",reader="billing""#;
+pub const LOST: &str = r#"tidemark_reader_lost_records_total{topic="t",reader="billing""#;
 
 /// The messages of the events of one kind, including those of earlier runs.
-async fn history(scene: &Scene, kind: EventKind) -> Vec<String> {
+pub async fn history(scene: &Scene, kind: EventKind) -> Vec<String> {
     let all: EventList = scene.control.get("/v1/events/history").await.unwrap();
     let events = all.events.into_iter().filter(|event| event.kind == kind);
     events.map(|event| event.message).collect()

@@ -122,7 +122,8 @@ impl ReadersScraped {
                     )
                 };
                 let of_reader: Vec<ReaderSeries> = topic.logs().filter_map(on).collect();
-                let safe_ms = of_reader.iter().filter_map(|one| {
+                let lagging = of_reader.iter().filter(|one| one.lag != Some(0));
+                let safe_ms = lagging.filter_map(|one| {
                     topic
                         .log(one.partition)?
                         .with_pass_view(later_ms, |view| view.lowest_safe_retention_ms(one.next))

@@ -324,7 +324,7 @@ impl RetentionPasses {
             match first {
                 FirstSegment::Young => continue,
                 FirstSegment::Old(end) if least.offset.is_some_and(|offset| offset < end) => {
-                    observation.is_kept = true;
+                    observation.is_kept |= least.offset < Some(log.data_end());
                     // The reader may be waiting at an open transaction.
                     observation.needs_survey |= bounds.last_stable_offset < end;
                     continue;
