@@ -30,10 +30,15 @@ pub(super) struct UnsurveyedLosses {
 }
 
 impl TrimController<'_> {
-    /// A topic is let go, because it is gone or has this other id now. No poll may have noticed that yet.
+    /// A topic is let go, because it is gone or has this other id now. No poll may have noticed that yet. If one
+    /// has, the memory is that of the new topic, and stays.
     pub fn end_topic(&self, topic: &str, managed: &TopicRecord, by: DeletedBy, new_id: Option<&str>) {
-        let known = self.cluster.states().update(topic, |state| state.readers.take());
-        if let Some(mut known) = known.filter(|known| new_id.is_none() || known.topic_id() != new_id) {
+        let known = self.cluster.states().update(topic, |state| {
+            state
+                .readers
+                .take_if(|known| new_id.is_none() || known.topic_id() != new_id)
+        });
+        if let Some(mut known) = known {
             let mut news = TopicNews::default();
             known.end(topic, &managed.readers, by, &mut news);
             self.report_news(topic, managed, news);

@@ -137,7 +137,8 @@ impl Manager {
             if !request.dry_run {
                 let id = format_id(metadata.id);
                 lifetimes.end_topic(topic, &managed, DeletedBy::Others, Some(&id));
-                managed.remembered.retain_positions(|_| false);
+                let is_of_new_topic = managed.remembered.topic_id == Some(id);
+                managed.remembered.retain_positions(|_| is_of_new_topic);
             }
             let why = ": another client has created it anew since it was last declared";
             return self.release(topic, managed, request, why).await;
