@@ -14,7 +14,7 @@ use crate::spec::Terms;
 use crate::world::{Shared, World};
 
 /// The guarantee's limit on the time from the last read of a value to the alteration that replaces it.
-const LAST_READ_MS: i64 = 15_000;
+pub(crate) const LAST_READ_MS: i64 = 15_000;
 /// The time within which a lowering that has overtaken a reader is rolled back, if nothing else goes wrong.
 const ROLLBACK_MS: i64 = 1_000;
 /// The same from the end of the last fault: the next poll, and the one after it.

@@ -134,3 +134,28 @@ fn compaction_does_not_end_during_a_conflict() {
         assert!(compacts(simulation));
     });
 }
+
+/// 1. A table gets an empty `cleanup.policy`, under which no limit has an effect.
+/// 2. Tidemark finds that `compact,delete` gives it no limit.
+/// 3. Another client sets `retention.ms`.
+/// 4. Tidemark sets the policy, and then takes the limit back.
+#[test]
+fn a_limit_that_another_client_sets_during_a_change_of_a_former_table_does_not_stay() {
+    let under = |cleanup_policy| Spec {
+        cleanup_policy: Some(cleanup_policy),
+        min_compaction_lag_days: Some(30),
+        ..UNLIMITED
+    };
+    for requests in 1..100 {
+        play(under("compact"), async |simulation| {
+            simulation.declare(under(""));
+            simulation.wait(20).await;
+            simulation.declare(under("compact,delete"));
+            after_requests(simulation, requests).await;
+            simulation.world().alter(ORDERS, 70);
+            simulation.wait(40).await;
+            let limits = simulation.world().cluster.image.limits(ORDERS).unwrap();
+            assert!(!limits.is_limited(), "{}", simulation.trace());
+        });
+    }
+}

@@ -4,6 +4,7 @@ use tidemark_core::settings::Overrides;
 use super::{Breach, Checked, Ledger, Sent, TopicLogs, Trim, any_passes};
 use crate::log::Limits;
 use crate::spec::Terms;
+use crate::writes::LAST_READ_MS;
 
 /// Whether a record from before this time is left.
 fn has_records(logs: &TopicLogs, before_ms: i64) -> bool {
@@ -36,11 +37,25 @@ impl Ledger {
         before: Limits,
         after: Limits,
     ) -> Checked {
-        let is_table = (before.compacts || (self.was_table && !sent.is_command)) && !before.is_limited();
+        let was_table = self.was_table && !sent.is_command && !self.is_competing_limit(sent, after);
+        let is_table = (before.compacts || was_table) && !before.is_limited();
         if is_table && after.is_limited() && has_records(logs, sent.checked_ms) {
             return Err(Breach::LimitedTable.because(format_args!("{after:?}")));
         }
         Ok(())
+    }
+
+    /// Whether another client has set these limits, where there were none, after the manager may have read the settings
+    /// of a former table ("Limit on a former table").
+    fn is_competing_limit(&self, sent: &Sent, limits: Limits) -> bool {
+        let values = |limits: Limits| (limits.retention_ms, limits.retention_bytes);
+        self.settings.windows(2).any(|change| {
+            let ((.., former), (at_ms, author, made)) = (&change[0], &change[1]);
+            *at_ms >= sent.checked_ms - LAST_READ_MS
+                && *author != Some(sent.process)
+                && values(limits.with(former)) == (i64::MAX, i64::MAX)
+                && values(limits.with(made)) == values(limits)
+        })
     }
 
     /// Trim skips a topic that is or was compacted.
