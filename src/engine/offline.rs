@@ -287,7 +287,7 @@ impl AtRest {
         }
         let mut verdict = decide(facts).verdict();
         record.describe(&mut verdict);
-        if let Some(warning) = forgotten_by_ignoring(&with_ignored, &desired.readers) {
+        if let Some(warning) = forgotten_by_ignoring(&with_ignored, &[], &desired.readers) {
             verdict.add_warning(warning);
         }
         verdict.changes = record.layers.changes_to(proposed);

@@ -115,3 +115,88 @@ fn histories_in_which_partitions_are_added_keep_the_guarantee() {
         play_with(Setup::traced(seed), 1, &troubles).assert_sound(&format!("seed {seed}"));
     }
 }
+
+/// `flink` has read its own partition, and the added one has records that are ten days old.
+async fn grow_beside_job(simulation: &mut Simulation) {
+    declare(simulation, NARROW).await;
+    start_job(simulation);
+    declare(simulation, MONTH).await;
+    fill_second_partition(simulation);
+    settle(simulation).await;
+}
+
+#[test]
+fn a_job_has_stopped_only_if_it_is_behind_on_a_partition_that_it_has_begun() {
+    Simulation::scene(async |simulation| {
+        grow_beside_job(simulation).await;
+        for (records, expiring) in [(0, 0), (1, 1)] {
+            simulation.world().produce(0, records, 0);
+            simulation.world().catch_up("billing", ORDERS);
+            settle(simulation).await;
+            let warnings = simulation.events(EventKind::HeadroomLow);
+            let is_of_job = |warning: &String| warning.contains("group flink has stopped");
+            assert!(
+                warnings.len() == expiring && warnings.iter().all(is_of_job),
+                "{warnings:?}"
+            );
+            let metrics = simulation.metrics();
+            let gauge = metrics
+                .lines()
+                .find(|line| line.starts_with("tidemark_readers_expiring{"));
+            assert!(gauge.unwrap().ends_with(&format!(" {expiring}")), "{gauge:?}");
+        }
+    });
+}
+
+#[test]
+fn ignoring_warns_of_a_job_until_it_has_begun_the_added_partition() {
+    for has_begun in [false, true] {
+        Simulation::scene(async |simulation| {
+            grow_beside_job(simulation).await;
+            if has_begun {
+                commit(simulation, "flink", 1);
+                settle(simulation).await;
+            }
+            assert_eq!(simulation.plan(MONTH).await.warnings, [""; 0]);
+            let ignoring = Spec {
+                ignored: Some("fl*"),
+                ..MONTH
+            };
+            let warnings = simulation.plan(ignoring).await.warnings;
+            declare(simulation, ignoring).await;
+            for (texts, words) in [
+                (warnings, "it forgets group flink"),
+                (simulation.events(EventKind::Released), "group flink is ignored"),
+            ] {
+                assert_eq!(texts.len(), usize::from(!has_begun), "{texts:?}");
+                assert!(texts.iter().all(|text| text.contains(words)), "{texts:?}");
+            }
+        });
+    }
+}
+
+/// Nothing is stored of a throw-away group.
+#[test]
+fn a_throw_away_job_counts_on_an_added_partition_until_a_restart_unless_it_is_required() {
+    const JOB: &str = "console-consumer-2";
+    for (required, restarts, reason) in [
+        (None, false, "SlowReader"),
+        (None, true, "Applied"),
+        (Some(JOB), true, "ReaderUnknown"),
+    ] {
+        Simulation::scene(async |simulation| {
+            declare(simulation, NARROW).await;
+            simulation.world().produce(0, 6, 10);
+            commit(simulation, JOB, 0);
+            settle(simulation).await;
+            declare(simulation, MONTH).await;
+            fill_second_partition(simulation);
+            settle(simulation).await;
+            if restarts {
+                simulation.restart();
+            }
+            declare(simulation, Spec { required, ..LOWERED }).await;
+            assert_ready(simulation, reason);
+        });
+    }
+}

@@ -26,6 +26,7 @@ mod histories;
 mod interrupted;
 mod keeping;
 mod lagging;
+mod markers;
 mod moved;
 mod once;
 mod outages;

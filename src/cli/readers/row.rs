@@ -107,7 +107,12 @@ impl PolledRows {
 }
 
 fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderRow {
-    let causes: Vec<String> = position.unknown.iter().map(ToString::to_string).collect();
+    let mut causes: Vec<String> = position.unknown.iter().map(ToString::to_string).collect();
+    if let Some(offset) = position.position.filter(|_| position.may_have_lost_one) {
+        causes.push(format!(
+            "lost at most 1: the deleted offset {offset} may have been a transaction's marker"
+        ));
+    }
     ReaderRow {
         topic: topic.to_owned(),
         partition: position.partition,

@@ -1,13 +1,23 @@
-//! What is said before and after a gone reader is forgotten because it is ignored.
+//! What is said before and after a reader that is only remembered is forgotten because it is ignored.
 use crate::contract::{MOST_READERS_LISTED, ReaderKind, ReadersPolicy};
 use crate::retention::{Reader, Reading, released_by_ignoring};
 use crate::telemetry::text;
 
-/// The warning of a plan whose `policy` ignores some of these `readers` where they are gone.
-pub fn forgotten_by_ignoring(readers: &[Reader], policy: &ReadersPolicy) -> Option<String> {
-    let mut forgotten = readers
-        .iter()
-        .filter(|reader| reader.positions.iter().any(|one| one.is_gone()) && policy.ignores(&reader.name));
+/// The warning of a plan whose `policy` ignores some of these `readers` where they are gone, or some of these `jobs`,
+/// which count on an added partition only by memory.
+pub fn forgotten_by_ignoring(readers: &[Reader], jobs: &[&Reader], policy: &ReadersPolicy) -> Option<String> {
+    let is_gone = |reader: &&Reader| reader.positions.iter().any(|one| one.is_gone());
+    let is_ignored = |reader: &&Reader| policy.ignores(&reader.name);
+    let jobs = Vec::from_iter(
+        jobs.iter()
+            .copied()
+            .filter(|job| is_ignored(job) && !is_gone(job)),
+    );
+    let whose = match jobs.is_empty() {
+        true => "gone readers",
+        false => "gone readers and of jobs that have not begun an added partition",
+    };
+    let mut forgotten = readers.iter().filter(is_gone).filter(is_ignored).chain(jobs);
     let named = forgotten.by_ref().take(MOST_READERS_LISTED);
     let mut named = Vec::from_iter(named.map(|one| format!("{} {}", one.kind.noun(), text::name(&one.name))));
     named.extend(
@@ -17,13 +27,22 @@ pub fn forgotten_by_ignoring(readers: &[Reader], policy: &ReadersPolicy) -> Opti
     );
     (!named.is_empty()).then(|| {
         format!(
-            "ignoring forgets the last positions of gone readers, and a revert does not bring them back; it forgets {}",
+            "ignoring forgets the last positions of {whose}, and a revert does not bring them back; it forgets {}",
             named.join(", ")
         )
     })
 }
 
-/// The message of the event `Released` for such a reader, which was to read these offsets of these partitions next.
+/// The message of the event `Released` for such a job.
+pub fn released_job(topic: &str, job: &str) -> String {
+    format!(
+        "{topic}: group {} is ignored, so it is forgotten on the added partitions that it has not begun, and a revert \
+         does not bring it back there; if it will read them, list it under readers.required",
+        text::name(job)
+    )
+}
+
+/// The message of the event `Released` for a gone reader, which was to read these offsets of these partitions next.
 pub fn released_with_positions(
     topic: &str,
     (kind, name): (ReaderKind, &str),

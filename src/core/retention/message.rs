@@ -282,7 +282,7 @@ impl GuardVerdict {
                 .map(|lost| lost.records)
                 .fold(0, i64::saturating_add);
             verdict.add_sentence(&format!(
-                "{} below the log start were deleted earlier",
+                "Earlier deletions took up to {} below the log start",
                 unread_records(lost)
             ));
         }

@@ -205,7 +205,11 @@ impl TopicSurvey {
 
     fn stopped_group(&self, reader: &ReaderSurvey, is_full: bool) -> Option<TopicFinding> {
         let (behind_ms, lost) = (reader.behind_ms().unwrap_or(0), reader.lost());
-        if reader.live != Some(false) || (behind_ms < STOPPED_AFTER_MS && lost == 0) {
+        let is_behind = match reader.positions.iter().any(|one| one.position.is_some()) {
+            true => reader.begun().any(|one| one.behind_ms >= Some(STOPPED_AFTER_MS)),
+            false => behind_ms >= STOPPED_AFTER_MS,
+        };
+        if reader.live != Some(false) || (!is_behind && lost == 0) {
             return None;
         }
         let mut message = format!("{} {} is stopped", reader.kind.noun(), text::name(&reader.name));

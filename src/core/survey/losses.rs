@@ -167,9 +167,10 @@ impl LossTracker {
                     let last = last.filter(|last| last.log_start <= offsets.log_start);
                     // A broker that stops during a poll leaves limits and sizes unknown.
                     let size_bytes = log.size_bytes.map(|size| log.above_start(size));
+                    let next = one.markers_end.filter(|_| !is_unknown).unwrap_or(position);
                     // Records may have gone between the log start and a position that was read after it.
                     let now = TrackedPosition {
-                        next: one.first_read.unwrap_or(position).max(offsets.log_start),
+                        next: one.first_read.unwrap_or(next).max(offsets.log_start),
                         position,
                         log_start: offsets.log_start,
                         former_start: last.map_or(0, |last| last.log_start),
@@ -204,7 +205,7 @@ impl LossTracker {
                         offsets,
                         certain,
                     };
-                    let (passed, lost) = deleted_ranges(last, position, now.log_start);
+                    let (passed, lost) = deleted_ranges(last, next, now.log_start);
                     let passed = passed.map(|offsets| loss(offsets, false));
                     if may_expire || may_have_skipped {
                         deletions.lost.extend(passed);

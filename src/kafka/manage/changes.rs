@@ -511,7 +511,11 @@ impl Manager {
         changed: &Changed,
     ) {
         let state = self.cluster.observer.fresh_state_with(topic).await.ok();
-        let lost = state.and_then(|state| lost_since(&changed.logs, &state, topic, &managed.readers));
+        let lost = state.and_then(|state| {
+            let mut lost = lost_since(&changed.logs, &state, topic, &managed.readers)?;
+            self.cluster.surveyor.drop_markers(&state, topic, &mut lost);
+            Some(lost)
+        });
         self.cluster
             .metrics
             .rolled_back(lost.as_ref().map(|lost| !lost.is_empty()));

@@ -345,7 +345,10 @@ impl Cluster {
         match checked {
             Ok((verdict, state)) => {
                 let before = self.settings(topic, |history| history.log_starts.clone());
-                let lost = before.overtaken(&state, topic, &managed.readers);
+                let mut lost = before.overtaken(&state, topic, &managed.readers);
+                if let Some(lost) = &mut lost {
+                    self.surveyor.drop_markers(&state, topic, lost);
+                }
                 let log_starts = LogStarts::for_topic(&state, topic, &managed.readers);
                 self.settings(topic, |history| history.accept_log_starts(log_starts));
                 let doubt = match before.passed(&state, topic) {

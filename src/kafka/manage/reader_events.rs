@@ -108,7 +108,7 @@ impl ReaderEvents {
         if !now.state.groups.is_unconfirmed() {
             for topic in &survey.topics {
                 if let Some(mut known) = states.part(&topic.name, |state| state.readers.as_deref_mut()) {
-                    known.note_survey(topic, survey.at_ms);
+                    known.note_survey(topic, &survey);
                 }
             }
             let deleted = self.losses.observe_deletions(&survey);

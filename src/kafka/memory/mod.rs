@@ -2,7 +2,6 @@
 //! deleted, and when records arrived. Pure: a [`TopicMemory`] takes a poll in, and returns what is to be reported.
 pub(crate) mod arrivals;
 mod losses;
-mod markers;
 pub(crate) mod mirrors;
 pub(crate) mod positions;
 pub(crate) mod purges;
@@ -14,17 +13,17 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{
-    LostOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets, released_with_positions,
+    LostOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets, released_job,
+    released_with_positions,
 };
 use tidemark_core::remembered::{LogEnds, Remembered};
 use tidemark_core::retention::{LastPosition, Reader, VanishedGroup};
-use tidemark_core::survey::{ReaderLoss, TopicSurvey};
+use tidemark_core::survey::{ReaderLoss, Survey, TopicSurvey};
 use tidemark_core::units::{DAY_MS, MINUTE_MS};
 use tidemark_log::fs::checkpoints::format_id;
 
 use self::arrivals::Arrivals;
 use self::losses::{describe_unread, loss, lost_with_topic};
-use self::markers::TrailingMarkers;
 use self::mirrors::GoneMirrors;
 use self::positions::{LastPositions, PolledPositions};
 use self::purges::TopicPurges;
@@ -32,6 +31,7 @@ use crate::client::TopicMetadata;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::observe::noted::NotedTopic;
 use crate::survey::expiring::COMMIT_EXPECTED_MS;
+use crate::survey::markers::TrailingMarkers;
 use crate::{ClusterState, LogOffsets};
 
 /// How often positions that have only moved are stored, ms. An old one keeps more.
@@ -272,6 +272,10 @@ impl TopicMemory {
         } = poll;
         let (readers, logs) = (poll.readers(), state.logs_of(topic));
         let polled = poll.positions(&readers, &logs);
+        for (partition, log) in &logs {
+            self.markers
+                .follow_log(*partition, log.log_start..log.high_watermark);
+        }
         if polled.has_all_since_ms.is_some() {
             self.partitions = logs.len();
             let ends = LogEnds {
@@ -308,6 +312,7 @@ impl TopicMemory {
                 unread.is_none_or(|unread| self.markers.leave_records_in(last.partition, &unread))
             };
             if !positions.iter().any(has_unread) {
+                Arc::make_mut(&mut self.positions).forget_released(group, positions);
                 continue;
             }
             let cause = *cause;
@@ -336,10 +341,14 @@ impl TopicMemory {
         let others = uncommitted
             .iter()
             .map(|one| (one.kind, one.name.clone(), one.next_offsets()));
-        for (kind, name, next) in groups.chain(others) {
+        let gone = groups.chain(others);
+        let gone = gone
+            .map(|(kind, name, next)| (released_with_positions(topic, (kind, &name), next, policy), name));
+        let jobs = found.ignored_jobs.iter();
+        for (message, name) in gone.chain(jobs.map(|job| (released_job(topic, job), job.to_string()))) {
             news.events.push(TopicEvent {
                 kind: EventKind::Released,
-                message: released_with_positions(topic, (kind, &name), next, policy),
+                message,
                 facts: EventFacts::Readers(vec![name]),
             });
         }
@@ -468,12 +477,12 @@ impl TopicMemory {
     }
 
     /// Takes from a survey what no poll shows: the markers at the log ends, and when retention reaches gone readers.
-    pub fn note_survey(&mut self, topic: &TopicSurvey, at_ms: i64) {
-        self.markers = TrailingMarkers::surveyed(topic);
-        self.mirrors.note_headrooms(topic, at_ms);
+    pub fn note_survey(&mut self, topic: &TopicSurvey, survey: &Survey) {
+        self.markers.follow(topic, survey.incomplete.is_empty());
+        self.mirrors.note_headrooms(topic, survey.at_ms);
         // The positions are shared with the checks, so a change copies them.
         if self.gone().next().is_some() {
-            Arc::make_mut(&mut self.positions).note_headrooms(topic, at_ms);
+            Arc::make_mut(&mut self.positions).note_headrooms(topic, survey.at_ms);
         }
     }
 

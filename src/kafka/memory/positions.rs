@@ -72,6 +72,8 @@ pub struct PositionNews {
     pub bounded: BTreeSet<Arc<str>>,
     /// The groups that were gone and are forgotten because they are ignored, with their next offsets by partition.
     pub ignored: BTreeMap<Arc<str>, Vec<(i32, i64)>>,
+    /// The jobs that are forgotten on added partitions because they are ignored.
+    pub ignored_jobs: Vec<Arc<str>>,
     /// The offsets that vanished groups have lost, or may have lost.
     pub lost: Vec<(GroupPartition, LostOffsets)>,
 }
@@ -108,12 +110,13 @@ impl LastPositions {
         for name in shown.keys() {
             groups.entry(Arc::clone(name)).or_default();
         }
-        let ignored = groups
-            .iter()
-            .filter(|(name, group)| group.is_gone() && !counts(name, poll.policy));
-        news.ignored = ignored
-            .map(|(name, group)| (Arc::clone(name), group.gone_offsets()))
-            .collect();
+        for (name, group) in groups.iter().filter(|(name, _)| !counts(name, poll.policy)) {
+            if group.is_gone() {
+                news.ignored.insert(Arc::clone(name), group.gone_offsets());
+            } else if shown.get(name).is_some_and(|job| group.is_awaited_beside(job)) {
+                news.ignored_jobs.push(Arc::clone(name));
+            }
+        }
         groups.retain(|name, _| counts(name, poll.policy));
         let mut has_skipped = false;
         for (name, group) in &mut groups {
@@ -350,6 +353,21 @@ impl LastPositions {
         let groups = self.groups.iter();
         let gone = groups.filter(|(_, group)| !group.positions.values().all(KnownPosition::is_present));
         gone.map(|(name, _)| name)
+    }
+
+    /// Stops following a deleted group at these positions, where it had no record to read.
+    pub fn forget_released(&mut self, group: &str, at: &[LastPosition]) {
+        let Some(group) = self.groups.get_mut(group) else {
+            return;
+        };
+        for LastPosition { partition, .. } in at {
+            if matches!(
+                group.positions.get(partition),
+                Some(KnownPosition::Released { .. })
+            ) {
+                group.positions.remove(partition);
+            }
+        }
     }
 
     /// Forgets the commits that the cluster has.

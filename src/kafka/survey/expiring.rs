@@ -70,8 +70,7 @@ impl StoppedGroups {
                         .ok()?
                         .offsets_retention_ms
                 });
-                let stopped_ms = group
-                    .behind_ms()
+                let stopped_ms = (group.begun().filter_map(|one| one.behind_ms).max())
                     .unwrap_or(0)
                     .max(survey.at_ms - standstill.since_ms);
                 let may_run = |kept_ms: i64| {
@@ -93,7 +92,7 @@ impl Standstill {
         Self {
             since_ms: same.map_or(now_ms, |same| same.since_ms),
             offsets,
-            behind_since_ms: (group.unread() > 0)
+            behind_since_ms: (group.begun().any(|one| one.unread > 0))
                 .then(|| same.and_then(|same| same.behind_since_ms).unwrap_or(now_ms)),
         }
     }

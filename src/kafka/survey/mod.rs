@@ -12,6 +12,7 @@ pub(crate) mod expiring;
 mod freed;
 pub(crate) mod in_the_way;
 mod limits;
+pub(crate) mod markers;
 pub(crate) mod next_records;
 pub(crate) mod positions;
 mod scan;
@@ -35,8 +36,10 @@ pub(crate) use self::ages::add_next_records;
 use self::deleted::add_deleted_bytes;
 use self::expiring::{COMMIT_EXPECTED_MS, StoppedGroups};
 use self::limits::TopicLimits;
+use self::markers::MarkersByTopic;
 use self::next_records::{NextRecords, UnreadFrom};
 use crate::ages::LifetimeSettings;
+use crate::apply::rollback::DeletedUnread;
 use crate::client::{ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use crate::observe::assumptions::{Assumption, assumptions};
 use crate::observe::growth;
@@ -123,6 +126,7 @@ struct SurveyMemory {
     /// What the last poll has left of its bytes.
     poll_bytes_left: Option<i64>,
     stopped: StoppedGroups,
+    markers: MarkersByTopic,
 }
 
 impl Surveyor {
@@ -134,6 +138,16 @@ impl Surveyor {
     /// Notes that a topic was compacted, for a time that no survey may have seen.
     pub(crate) fn note_compaction(&self, topic: &str, now_ms: i64) {
         Arc::make_mut(&mut self.memory.lock().next_records).follow_compaction([topic], now_ms);
+    }
+
+    /// Drops those of these losses on a topic of `state` in which surveys have seen no record.
+    pub(crate) fn drop_markers(&self, state: &ClusterState, topic: &Arc<str>, lost: &mut Vec<DeletedUnread>) {
+        if let Some(markers) = self.memory.lock().markers.get(state, topic) {
+            lost.retain(|one| {
+                let start = state.offsets(topic, one.partition).map(|log| log.start);
+                start.is_none_or(|end| markers.leave_records_in(one.partition, &(end - one.records..end)))
+            });
+        }
     }
 
     /// Polls the cluster and surveys the topics of `request`, or all but the internal ones, at the time of `clock`.
@@ -252,6 +266,7 @@ impl Surveyor {
         let unfetched = self
             .add_ages(&limit, state, request, &mut survey, &policies)
             .await;
+        self.memory.lock().markers.correct(state, &mut survey);
         Box::pin(add_deleted_bytes(&limit, state, &limits, depth, &mut survey)).await;
         if request.pace == SurveyPace::Poll {
             self.memory.lock().poll_bytes_left = Some(limit.bytes_left());

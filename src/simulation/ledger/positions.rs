@@ -225,8 +225,11 @@ impl Positions {
         present.for_each(|position| position.polls.clear());
     }
 
-    /// A new manager knows only what is stored.
+    /// A new manager knows only what is stored, and a throw-away group is not ("Throw-away job").
     pub fn restart(&mut self, now_ms: i64) {
+        for (_, position) in self.0.iter_mut().filter(|(group, _)| is_throwaway(group)) {
+            position.forget_polls();
+        }
         self.release(now_ms, |position, _| !position.is_stored());
         for position in self.0.values_mut() {
             (position.idle_polls, position.is_in_memory) = Default::default();

@@ -189,7 +189,13 @@ impl Reports {
                         && position.is_behind_since(poll.began_ms, last)
                 });
                 let owed = Owed::Loss(Arc::clone(group), start - 1, witness.map(|poll| poll.process));
-                self.owe(owed, partition, None, now_ms);
+                // Only a process that has seen the log reach it can tell the last offset from a marker ("Last offset").
+                let is_alone = start == 1 || !position.now().has_not_read(log.record(start - 2));
+                if !(is_alone && start == log.end()) {
+                    self.owe(owed, partition, None, now_ms);
+                } else if let Some(poll) = poll.filter(|poll| log.end_at(poll.began_ms) >= start - 1) {
+                    self.owe(owed, partition, Some(poll.process), now_ms);
+                }
             }
         }
         if let Some((poll, min_age_ms)) = poll.zip(poll.and_then(|poll| poll.min_age_ms)) {

@@ -204,7 +204,7 @@ fn what_is_below_the_log_start_is_reported_apart_and_refuses_nothing() {
     assert!(
         guard_verdict
             .message()
-            .contains("350 unread records below the log start were deleted earlier")
+            .contains("Earlier deletions took up to 350 unread records below the log start")
     );
 }
 

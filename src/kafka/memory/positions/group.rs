@@ -320,6 +320,18 @@ impl GroupMemory {
         self.is_job && self.positions.values().any(has_not_begun)
     }
 
+    /// Whether it has yet to begin a partition on which the cluster, which has `shown` it, does not count it.
+    pub fn is_awaited_beside(&self, shown: &Reader) -> bool {
+        self.positions
+            .keys()
+            .any(|partition| self.is_awaited_on(*partition, shown))
+    }
+
+    fn is_awaited_on(&self, partition: i32, shown: &Reader) -> bool {
+        self.positions.get(&partition).is_some_and(has_not_begun)
+            && shown.position(partition).state == PositionState::Absent
+    }
+
     /// Whether it counts on a partition where its commit is gone.
     pub fn is_gone(&self) -> bool {
         self.positions
@@ -337,13 +349,9 @@ impl GroupMemory {
 
     /// The positions at which the guard counts the group although a poll does not show them; `None` if there are none.
     pub fn unshown(&self, name: &Arc<str>, shown: Option<&Reader>, partitions: usize) -> Option<Reader> {
-        let unshown = |partition| {
-            let known = self.positions.get(&partition)?;
-            let is_awaited =
-                has_not_begun(known) && shown?.position(partition).state == PositionState::Absent;
-            is_awaited
-                .then(|| PositionState::Assigned.into())
-                .or(known.as_gone())
+        let unshown = |partition| match shown.is_some_and(|shown| self.is_awaited_on(partition, shown)) {
+            true => Some(PositionState::Assigned.into()),
+            false => self.positions.get(&partition)?.as_gone(),
         };
         let positions = (0..)
             .take(partitions)

@@ -1,0 +1,138 @@
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::remembered::{CommitState, Remembered, RememberedPosition};
+use tidemark_core::survey::{
+    LossTracker, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits,
+};
+
+use super::*;
+use crate::memory::{DeletedBy, TopicMemory, TopicNews};
+
+/// The offsets of a log, and the position and the lag of `billing`.
+type Poll = (Range<i64>, i64, i64);
+
+fn surveyed((log, next, lag): &Poll) -> TopicSurvey {
+    let offsets = OffsetSpan {
+        log_start: log.start,
+        high_watermark: log.end,
+    };
+    let mut position = PositionSurvey::default();
+    position.move_to(*next, offsets);
+    (position.lag, position.unread) = (Some(*lag), *lag);
+    TopicSurvey {
+        partitions: vec![PartitionSurvey::new(0, Ok(offsets))],
+        limits: Some(RetentionLimits::default()),
+        readers: vec![ReaderSurvey::new(ReaderKind::Group, "billing", vec![position])],
+        ..TopicSurvey::new("orders")
+    }
+}
+
+/// The offsets that a process reports after these polls, and what it shows as lost at the last.
+fn told(polls: &[Poll]) -> String {
+    let (mut markers, mut tracker) = (TrailingMarkers::default(), LossTracker::default());
+    let (mut reports, mut shown) = (String::new(), String::new());
+    for poll in polls {
+        let mut topic = surveyed(poll);
+        markers.follow(&topic, true);
+        markers.correct(&mut topic);
+        let position = &topic.readers[0].positions[0];
+        shown = match position.may_have_lost_one {
+            true => format!("shows {}, maybe 1", position.lost),
+            false => format!("shows {}", position.lost),
+        };
+        let deleted = tracker.observe_deletions(&Survey {
+            topics: vec![topic],
+            ..Survey::default()
+        });
+        for (verb, losses) in [("lost", deleted.lost), ("passed", deleted.passed)] {
+            reports.extend(losses.iter().map(|loss| format!("{verb} {:?}, ", loss.offsets)));
+        }
+    }
+    reports + &shown
+}
+
+#[test]
+fn offsets_that_were_seen_to_hold_no_record_are_no_loss() {
+    let histories: [&[Poll]; 5] = [
+        &[(0..6, 5, 0), (6..6, 5, 0), (6..6, 5, 0)],
+        // The next transaction comes, and its commit a poll later.
+        &[(0..6, 5, 0), (6..6, 5, 0), (6..12, 5, 5)],
+        &[(0..6, 5, 0), (0..12, 5, 5), (6..12, 11, 0), (12..12, 11, 0)],
+        // Aborted records follow the marker, before or after its deletion.
+        &[(0..6, 5, 0), (0..9, 5, 0), (9..9, 5, 0)],
+        &[(0..6, 5, 0), (6..6, 5, 0), (6..9, 5, 0), (9..9, 5, 0)],
+    ];
+    for polls in histories {
+        assert_eq!(told(polls), "shows 0", "{polls:?}");
+    }
+}
+
+#[test]
+fn one_offset_of_an_empty_log_that_went_unseen_is_only_a_bound() {
+    let histories: [&[Poll]; 3] = [
+        &[(6..6, 5, 0), (6..6, 5, 0)],
+        &[(6..6, 5, 0), (6..12, 5, 5)],
+        &[(6..6, 5, 0), (6..9, 5, 0), (9..9, 5, 0)],
+    ];
+    for polls in histories {
+        assert_eq!(told(polls), "shows 0, maybe 1", "{polls:?}");
+    }
+    let between_polls = [(0..0, 0, 0), (6..6, 5, 0)];
+    assert_eq!(told(&between_polls), "passed 0..6, shows 0, maybe 1");
+}
+
+#[test]
+fn a_record_is_a_loss_beside_any_marker() {
+    let histories: [(&[Poll], &str); 10] = [
+        (&[(0..6, 5, 1), (6..6, 5, 0)], "lost 5..6, shows 1"),
+        (&[(0..6, 3, 3), (6..6, 5, 0)], "lost 5..6, shows 1"),
+        (&[(0..5, 5, 0), (6..6, 5, 0)], "lost 5..6, shows 1"),
+        (&[(0..6, 4, 1), (6..6, 4, 0)], "lost 4..6, shows 2"),
+        (&[(0..6, 5, 0), (0..7, 5, 1), (7..7, 5, 0)], "lost 5..7, shows 2"),
+        (&[(0..6, 5, 0), (6..7, 5, 1), (7..7, 5, 0)], "lost 6..7, shows 2"),
+        (&[(6..6, 5, 0), (6..7, 5, 1), (7..7, 5, 0)], "lost 6..7, shows 2"),
+        // No process has seen these.
+        (&[(6..6, 4, 0)], "lost 4..6, shows 2"),
+        (&[(6..9, 5, 3)], "lost 5..6, shows 1"),
+        // A cut gives the offset of the marker to a record.
+        (
+            &[(0..6, 5, 0), (0..5, 5, 0), (0..6, 5, 1), (6..6, 5, 0)],
+            "lost 5..6, shows 1",
+        ),
+    ];
+    for (polls, expected) in histories {
+        assert_eq!(told(polls), expected, "{polls:?}");
+    }
+}
+
+#[test]
+fn a_run_is_forgotten_once_all_readers_are_known_to_have_left_it() {
+    for has_all_readers in [false, true] {
+        let mut markers = TrailingMarkers::default();
+        markers.follow(&surveyed(&(0..6, 5, 0)), true);
+        markers.follow(&surveyed(&(0..12, 11, 0)), has_all_readers);
+        assert_eq!(markers.leave_records_in(0, &(5..6)), has_all_readers);
+    }
+}
+
+#[test]
+fn a_gone_group_without_a_lag_loses_nothing_with_its_topic() {
+    for (lag, events) in [(0, 0), (1, 1)] {
+        let stored = Remembered {
+            topic_id: Some("id".to_owned()),
+            positions: vec![RememberedPosition {
+                group: "billing".to_owned(),
+                partition: 0,
+                offset: 9,
+                spread: None,
+                end: 10,
+                standing: CommitState::Vanished,
+            }],
+            ..Remembered::default()
+        };
+        let (policy, mut news) = (ReadersPolicy::default(), TopicNews::default());
+        let mut memory = TopicMemory::recalled(None, &stored, &policy);
+        memory.note_survey(&surveyed(&(0..10, 9, lag)), &Survey::default());
+        memory.end("orders", &policy, DeletedBy::Tidemark, &mut news);
+        assert_eq!((news.events.len(), news.with_topic.len()), (events, events));
+    }
+}

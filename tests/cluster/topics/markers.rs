@@ -1,0 +1,161 @@
+//! A consumer of committed records that has read everything stands before the marker of the last transaction.
+use std::ops::RangeInclusive;
+
+use serde_json::json;
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_kafka::client::{ClusterClient as _, TopicPartition};
+use tidemark_protocol::client::ClientRecord;
+
+use super::Site;
+use crate::support::ports::free_port;
+use crate::support::process::{ProcessGuard, Start};
+use crate::support::shell::ends_with;
+use crate::support::temp::TempDir;
+use crate::support::tidemark::{request, tidemark};
+use crate::support::transactions::open_transaction;
+use crate::support::wait::{TIMEOUT, eventually, until};
+
+const TOPIC: &str = "invoices";
+
+/// A process that polls the topic.
+struct Poller {
+    start: Start,
+    address: String,
+    home: TempDir,
+    process: ProcessGuard,
+}
+
+impl Poller {
+    fn start(site: &Site, line: &str) -> Self {
+        let (home, address) = (TempDir::new("markers"), format!("127.0.0.1:{}", free_port()));
+        let topic = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic", "metadata": {"name": TOPIC},
+            "spec": {"config": {"retention.ms": "30d"}}});
+        std::fs::create_dir(home.join("topics")).unwrap();
+        std::fs::write(home.join("topics/invoices.yaml"), topic.to_string()).unwrap();
+        let start = site.command(&format!("{line} {address}")).directory(home.path());
+        Self {
+            process: start.spawn(home.path()),
+            start,
+            address,
+            home,
+        }
+    }
+
+    fn restart(&mut self) {
+        self.process.kill();
+        self.process = self.start.spawn(self.home.path());
+    }
+
+    /// Waits until the series of this name has one of these values for a reader of the topic.
+    fn until(&self, name: &str, reader: &str, values: RangeInclusive<i32>) {
+        let (name, reader) = (
+            format!("tidemark_reader_{name}{{"),
+            format!(r#"reader="{reader}""#),
+        );
+        eventually(&format!("{name}{reader}}} {values:?}"), TIMEOUT, || {
+            // This has `run` poll at once. The exporter has no such route.
+            let _polled = request(&self.address, "POST", "/v1/retention/clock", None, None);
+            let page =
+                request(&self.address, "GET", "/metrics", None, None).map_err(|error| error.to_string())?;
+            let mut lines = page.body.lines().filter(|line| line.starts_with(&name));
+            let line = lines.find(|line| line.contains(TOPIC) && line.contains(&reader));
+            let found = line.and_then(|line| line.rsplit(' ').next()?.parse().ok());
+            let is_among = found.is_some_and(|found: f64| values.contains(&(found as i32)));
+            is_among.then_some(()).ok_or(format!("{line:?}"))
+        });
+    }
+
+    /// Waits for a poll that has this log start, and expects that `billing` has lost so many records.
+    fn assert_lost(&self, log_start: i32, records: i32) {
+        self.until("lost_records_total", "asleep", log_start..=log_start);
+        self.until("lost_records_total", "billing", records..=records);
+        self.until("possibly_lost_records_total", "billing", 0..=0);
+    }
+}
+
+fn await_lag(pollers: &[Poller], lags: RangeInclusive<i32>) {
+    for poller in pollers {
+        poller.until("lag_records", "billing", lags.clone());
+    }
+}
+
+/// Appends five records, and once the pollers have seen them, the marker that makes the log `end` there.
+fn transact(site: &Site, pollers: &[Poller], commits: bool, end: i32) {
+    let records = vec![ClientRecord::new(SystemClock::new().wall_ms(), "invoice"); 5];
+    let request =
+        site.until_taken(async |wire| open_transaction(wire, TOPIC, &records).await.ok_or("refused"));
+    await_lag(pollers, 5..=6);
+    let request = request.with_committed(commits);
+    assert_eq!(
+        site.until_taken(async |wire| wire.call(3, &request).await)
+            .error_code,
+        0
+    );
+    let partition = TopicPartition {
+        topic: TOPIC.into(),
+        partition: 0,
+    };
+    until("the marker", TIMEOUT, || {
+        let partitions = [partition.clone()].into();
+        let stable = site
+            .runtime
+            .block_on(site.client.last_stable_offsets(&partitions));
+        stable[&partition]
+            .as_ref()
+            .is_ok_and(|offset| *offset == i64::from(end))
+    });
+}
+
+pub fn are_no_loss_in_three_quiet_spells_and_after_a_restart(site: &Site) {
+    site.topic(TOPIC, 1, &[("retention.ms", "2592000000")]);
+    for group in ["billing", "asleep"] {
+        site.commit(group, TOPIC, 0, 0);
+    }
+    let lines = ["exporter --poll 1s --listen", "run --control"];
+    let mut pollers = lines.map(|line| Poller::start(site, line));
+    let readers = format!("readers {TOPIC} --group billing --below 1h");
+    let of_run = tidemark(readers.split(' ')).args(["--control", &pollers[1].address]);
+
+    for (marker, end) in [(5, 6), (11, 12), (17, 24)] {
+        transact(site, &pollers, true, marker + 1);
+        site.commit("billing", TOPIC, 0, marker.into());
+        await_lag(&pollers, 0..=0);
+        if end > marker + 1 {
+            transact(site, &pollers, false, end);
+            await_lag(&pollers, 0..=0);
+        }
+        site.delete_records(TOPIC, end.into());
+        pollers.iter().for_each(|one| one.assert_lost(end, 0));
+        let shown = of_run.run();
+        assert!(shown.contains("billing") && !shown.contains("lost"), "{shown}");
+        if marker == 11 {
+            pollers.iter_mut().for_each(Poller::restart);
+            pollers.iter().for_each(|one| one.assert_lost(end, 0));
+            for command in [&of_run, &site.command(&readers)] {
+                ends_with(command, 0, "lost at most 1: the deleted offset 11").unwrap();
+            }
+            let report = site.json(&format!("topics {TOPIC} --ignore-group asleep"));
+            assert_eq!(report["topics"][0]["lostRecords"], 0);
+            assert!(!report["findings"].to_string().contains("billing"), "{report}");
+        }
+    }
+    let logs = pollers.each_ref().map(|one| one.process.log()).concat();
+    assert!(!logs.contains("group billing"), "{logs}");
+
+    // A single record that they have seen unread is a loss.
+    site.produce(TOPIC, 0, [0, 0]);
+    await_lag(&pollers, 2..=2);
+    site.commit("billing", TOPIC, 0, 25);
+    await_lag(&pollers, 1..=1);
+    site.delete_records(TOPIC, 26);
+    pollers.iter().for_each(|one| one.assert_lost(26, 1));
+    ends_with(&of_run, 2, "lost 1").unwrap();
+
+    // So are two that go while no process runs.
+    pollers.iter_mut().for_each(|one| one.process.kill());
+    site.produce(TOPIC, 0, [0]);
+    site.delete_records(TOPIC, 27);
+    pollers.iter_mut().for_each(Poller::restart);
+    pollers.iter().for_each(|one| one.assert_lost(27, 2));
+    ends_with(&site.command(&readers), 2, "lost 2").unwrap();
+}
