@@ -13,9 +13,11 @@ annotations:
   artifacthub.io/operatorCapabilities: Seamless Upgrades
   artifacthub.io/changes: |
     - kind: fixed
-      description: No offset is used again after a node has failed
+      description: A reader that has read everything up to a transaction's marker raises no alert
     - kind: fixed
-      description: A full volume, a restore and a deleted namespace each have a way out
+      description: A job with one partition does not look stopped when another partition is added
+    - kind: fixed
+      description: TidemarkRecordsLost fires for a loss during a gap in the scrapes
   artifacthub.io/images: |
     - name: tidemark
       image: tidemark:0.7.2
