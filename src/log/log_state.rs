@@ -68,8 +68,8 @@ pub(crate) struct LogState {
     pub ends_with_data: bool,
     /// See [`PartitionLog::empty_tail`](crate::partition::PartitionLog::empty_tail).
     pub empty_tail: Range<i64>,
-    /// The last of those that was deleted before a later one took its place.
-    pub deleted_tail: Range<i64>,
+    /// The earlier ones that reach the log start, or may come to: those that end a segment.
+    pub former_tails: Vec<Range<i64>>,
     /// The log start at which the log was opened, if it was empty then.
     pub opened_empty_at: Option<i64>,
 }

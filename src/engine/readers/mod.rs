@@ -268,9 +268,10 @@ pub(crate) fn headroom_in(
     let bounds = log.bounds();
     let position =
         CountedPosition::of(position, false, bounds.log_end).filter(|position| !position.is_unknown())?;
-    let mut next = position.next_offset(bounds.log_start);
-    if log.records_at_most(next..bounds.high_watermark) == 0 {
-        next = next.max(bounds.high_watermark);
-    }
+    let next = position.next_offset(bounds.log_start);
+    let next = match log.records_at_most(next..bounds.high_watermark) {
+        0 => next.max(bounds.high_watermark),
+        _ => log.skip_empty_tail(next),
+    };
     Some(log.with_pass_view(now_ms, |view| view.headroom(rules, next)))
 }

@@ -41,9 +41,15 @@ impl PartitionLog {
                     None => bounds.log_start,
                 };
                 let former = std::mem::replace(&mut state.empty_tail, start..bounds.high_watermark);
-                // A reader stays before it until it has read the records that follow.
-                if former.start < bounds.log_start {
-                    state.deleted_tail = former;
+                // A reader stays in it until it has read the records that follow.
+                let profile = &state.segments.profile;
+                let next = profile
+                    .position_of(former.end)
+                    .and_then(|index| profile.get(index));
+                let ends_segment = next.is_some_and(|next| next.base_offset == former.end);
+                if former.end < start && (ends_segment || former.start < bounds.log_start) {
+                    state.former_tails.push(former);
+                    state.former_tails.retain(|tail| tail.end >= bounds.log_start);
                 }
             }
         }
@@ -62,18 +68,21 @@ impl PartitionLog {
         self.log.state.lock().opened_empty_at == Some(offset.saturating_add(1))
     }
 
-    /// The number of these offsets outside the [gaps](Self::gaps), or 0 if all are in the [empty tail](Self::empty_tail)
-    /// or in the last one that was deleted.
+    /// The end of the present or a former [empty tail](Self::empty_tail) that has `offset`, or else `offset`.
+    pub fn skip_empty_tail(&self, offset: i64) -> i64 {
+        let (last, state) = (self.empty_tail(), self.log.state.lock());
+        let mut tails = state.former_tails.iter().chain([&last]);
+        tails
+            .find(|tail| tail.contains(&offset))
+            .map_or(offset, |tail| tail.end)
+    }
+
+    /// The number of these offsets outside the [gaps](Self::gaps), or 0 if all are in one [empty tail](Self::skip_empty_tail).
     pub fn records_at_most(&self, offsets: Range<i64>) -> i64 {
-        let is_within = |tail: Range<i64>| tail.start <= offsets.start && offsets.end <= tail.end;
-        if offsets.is_empty() || is_within(self.empty_tail()) {
+        if offsets.is_empty() || self.skip_empty_tail(offsets.start) >= offsets.end {
             return 0;
         }
-        let state = self.log.state.lock();
-        match is_within(state.deleted_tail.clone()) {
-            true => 0,
-            false => state.segments.profile.gaps.count_outside(offsets),
-        }
+        self.log.state.lock().segments.profile.gaps.count_outside(offsets)
     }
 
     /// Largest timestamp, ms, of the first batch of data at or after `offset`; `None` if there is none, it

@@ -152,7 +152,7 @@ impl<'a> LogLoader<'a> {
             high_watermark: log_end,
             ends_with_data: false,
             empty_tail: 0..0,
-            deleted_tail: 0..0,
+            former_tails: Vec::new(),
             opened_empty_at: (log_start == log_end).then_some(log_start),
             first_unstable: producers.first_unstable_offset(),
             flushed: FlushState {

@@ -112,6 +112,35 @@ async fn aborted_records_at_the_end_raise_no_alarm() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_marker_that_expires_before_the_next_records_is_neither_danger_nor_loss() {
+    let mut scene = Scene::new().await;
+    let desired = Desired::new()
+        .set("retention.ms", 2 * DAY)
+        .set("segment.ms", HOUR);
+    scene.apply("t", &desired).await;
+    let marker = transact(&mut scene, true).await;
+    commit(&mut scene, marker).await;
+    scene.pass().await;
+    scene.clock.advance_ms(DAY);
+    transact(&mut scene, true).await;
+    for (ms, log_start, dangers, lost) in [
+        (DAY - HOUR / 2, 0, 0, 0),
+        (HOUR, 6, 0, 0),
+        (DAY - HOUR, 6, 1, 0),
+        (HOUR, 12, 1, 1),
+    ] {
+        scene.clock.advance_ms(ms);
+        scene.pass().await;
+        let found = (
+            scene.log_start("t", 0).await,
+            history(&scene, EventKind::HeadroomLow).await.len(),
+            history(&scene, EventKind::RecordsLost).await.len(),
+        );
+        assert_eq!(found, (log_start, dangers, lost));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn one_record_before_the_marker_is_kept_and_warned_of_until_it_is_read() {
     let mut scene = start().await;
     let marker = transact(&mut scene, true).await;
