@@ -12,6 +12,7 @@ use crate::apply::rollback::{DeletedUnread, lost_by};
 use crate::check::tightening::Tightening;
 use crate::observe::settings::SettingsByBroker;
 use crate::observe::state::ClusterState;
+use crate::survey::markers::TrailingMarkers;
 
 /// Defaults that a topic inherits and that were lowered. They show in the settings of no topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -146,27 +147,35 @@ impl LogStarts {
 
     /// A group that was live then, and had not read what is deleted by `now`. If it is past that, it has either caught
     /// up in time or was moved by `auto.offset.reset`.
-    pub fn passed(&self, now: &ClusterState, topic: &Arc<str>) -> Option<&str> {
+    pub(crate) fn passed(
+        &self,
+        now: &ClusterState,
+        topic: &Arc<str>,
+        markers: &TrailingMarkers,
+    ) -> Option<&str> {
         now.logs_of(topic).into_iter().find_map(|(partition, log)| {
             let (next, group) = self
                 .slowest_live
                 .get(usize::try_from(partition).ok()?)?
                 .as_ref()?;
-            (*next < log.log_start).then_some(&**group)
+            markers
+                .leave_records_in(partition, &(*next..log.log_start))
+                .then_some(&**group)
         })
     }
 
     /// What was deleted behind counted readers since then. A reader that a pass has overtaken has nothing more to
     /// lose, so no verdict names it. `None` where a reader or a log is unknown, then or now.
-    pub fn overtaken(
+    pub(crate) fn overtaken(
         &self,
         now: &ClusterState,
         topic: &Arc<str>,
         policy: &ReadersPolicy,
+        markers: &TrailingMarkers,
     ) -> Option<Vec<DeletedUnread>> {
         let mut readers = now.readers(topic);
         add_gone(&mut readers, &self.gone);
-        lost_by(readers, &self.logs, now, topic, policy)
+        lost_by(readers, (&self.logs, markers), now, topic, policy)
     }
 }
 

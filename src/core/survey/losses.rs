@@ -167,7 +167,7 @@ impl LossTracker {
                     let last = last.filter(|last| last.log_start <= offsets.log_start);
                     // A broker that stops during a poll leaves limits and sizes unknown.
                     let size_bytes = log.size_bytes.map(|size| log.above_start(size));
-                    let next = one.markers_end.filter(|_| !is_unknown).unwrap_or(position);
+                    let next = one.next_record.filter(|_| !is_unknown).unwrap_or(position);
                     // Records may have gone between the log start and a position that was read after it.
                     let now = TrackedPosition {
                         next: one.first_read.unwrap_or(next).max(offsets.log_start),
@@ -205,7 +205,12 @@ impl LossTracker {
                         offsets,
                         certain,
                     };
-                    let (passed, lost) = deleted_ranges(last, next, now.log_start);
+                    let first_unread = if one.lost > 0 { position } else { next };
+                    let (passed, mut lost) = deleted_ranges(last, first_unread, now.log_start);
+                    // A reader that is below the log start already loses nothing more with markers.
+                    lost.take_if(|_| {
+                        last.is_some_and(|last| last.position <= position && now.log_start <= last.next)
+                    });
                     let passed = passed.map(|offsets| loss(offsets, false));
                     if may_expire || may_have_skipped {
                         deletions.lost.extend(passed);

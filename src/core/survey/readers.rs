@@ -107,9 +107,9 @@ pub struct PositionSurvey {
     /// marker, so it is not among the lost ones.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub may_have_lost_one: bool,
-    /// The end of the offsets from its position on that are not taken for records.
+    /// The first offset of the log from its position on that is not known to be a marker or aborted, where that was asked.
     #[serde(skip)]
-    pub markers_end: Option<i64>,
+    pub next_record: Option<i64>,
     /// With `spec.trim`: bytes of one replica that are older than `olderThan` and kept for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_bytes: Option<i64>,

@@ -11,6 +11,7 @@ use tidemark_core::retention::{CountedPosition, Reader, counted_readers};
 use tidemark_core::write_intent::NotedLog;
 
 use crate::observe::state::ClusterState;
+use crate::survey::markers::TrailingMarkers;
 
 /// A manager retries for this long. The change then stays noted, and the next poll resumes it.
 const RETRY_FOR: Duration = Duration::from_secs(15);
@@ -109,13 +110,19 @@ pub fn lost_since(
     topic: &Arc<str>,
     policy: &ReadersPolicy,
 ) -> Option<Vec<DeletedUnread>> {
-    lost_by(state.readers(topic), noted, state, topic, policy)
+    lost_by(
+        state.readers(topic),
+        (noted, &TrailingMarkers::default()),
+        state,
+        topic,
+        policy,
+    )
 }
 
-/// As [`lost_since`], for these readers.
+/// As [`lost_since`], for these readers, and without the offsets that are known to be `markers`.
 pub(crate) fn lost_by(
     readers: Vec<Reader>,
-    noted: &[NotedLog],
+    (noted, markers): (&[NotedLog], &TrailingMarkers),
     state: &ClusterState,
     topic: &Arc<str>,
     policy: &ReadersPolicy,
@@ -134,12 +141,14 @@ pub(crate) fn lost_by(
                 return None;
             };
             let next = position.max(before.log_start);
-            (next < log.log_start).then(|| DeletedUnread {
-                reader: Arc::clone(&reader.reader.name),
-                partition,
-                records: log.log_start.saturating_sub(next),
-                moved_back: next < before.safe_from,
-            })
+            markers
+                .leave_records_in(partition, &(next..log.log_start))
+                .then(|| DeletedUnread {
+                    reader: Arc::clone(&reader.reader.name),
+                    partition,
+                    records: log.log_start.saturating_sub(next),
+                    moved_back: next < before.safe_from,
+                })
         }));
     }
     lost.sort_by_key(|lost| std::cmp::Reverse(lost.records));

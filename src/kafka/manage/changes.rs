@@ -22,7 +22,7 @@ use super::decide::{
 use super::objections::LoweringBasis;
 use super::{Manager, describe};
 use crate::apply::change::Changed;
-use crate::apply::rollback::describe_losses;
+use crate::apply::rollback::{describe_losses, lost_by};
 use crate::apply::steps::{Apply, ApplyOutcome};
 use crate::check::settings::SettingsChange;
 use crate::check::tightening::Tightening;
@@ -34,7 +34,7 @@ use crate::topic::state::TopicState;
 use crate::trim::compacted::{TableEdit, is_empty};
 use crate::write::Sender;
 use crate::write::permit::Permit;
-use crate::{CheckedChange, ClusterState, PlanError, check, lost_since};
+use crate::{CheckedChange, ClusterState, PlanError, check};
 
 /// The note on a lowering that has not gone in, and stays pending.
 pub(super) const CHECKED_AGAIN: &str = "It will be checked again";
@@ -512,9 +512,8 @@ impl Manager {
     ) {
         let state = self.cluster.observer.fresh_state_with(topic).await.ok();
         let lost = state.and_then(|state| {
-            let mut lost = lost_since(&changed.logs, &state, topic, &managed.readers)?;
-            self.cluster.surveyor.drop_markers(&state, topic, &mut lost);
-            Some(lost)
+            let before = (&changed.logs[..], &self.cluster.surveyor.markers(&state, topic));
+            lost_by(state.readers(topic), before, &state, topic, &managed.readers)
         });
         self.cluster
             .metrics

@@ -345,13 +345,11 @@ impl Cluster {
         match checked {
             Ok((verdict, state)) => {
                 let before = self.settings(topic, |history| history.log_starts.clone());
-                let mut lost = before.overtaken(&state, topic, &managed.readers);
-                if let Some(lost) = &mut lost {
-                    self.surveyor.drop_markers(&state, topic, lost);
-                }
+                let markers = self.surveyor.markers(&state, topic);
+                let lost = before.overtaken(&state, topic, &managed.readers, &markers);
                 let log_starts = LogStarts::for_topic(&state, topic, &managed.readers);
                 self.settings(topic, |history| history.accept_log_starts(log_starts));
-                let doubt = match before.passed(&state, topic) {
+                let doubt = match before.passed(&state, topic, &markers) {
                     Some(group) => Some(format!(
                         "group {} has either read or skipped the records that were deleted since the poll before",
                         text::name(group)

@@ -88,15 +88,17 @@ impl TrailingMarkers {
         known.map_or(offsets.start, |known| known.skip(offsets.start)) < offsets.end
     }
 
-    /// Takes the loss off each position that has lost no record.
+    /// Takes the loss off each position that has lost no record, and adds where its next record may be.
     fn correct(&self, topic: &mut TopicSurvey) {
         for one in topic.readers.iter_mut().flat_map(|reader| &mut reader.positions) {
-            if let Some((known, next)) = self.0.get(&one.partition).zip(one.position)
-                && known.skip(next) >= next.saturating_add(one.lost.max(1))
-            {
-                one.markers_end = Some(known.skip(next));
+            let Some((known, next)) = self.0.get(&one.partition).zip(one.position) else {
+                continue;
+            };
+            let first_left = next.saturating_add(one.lost);
+            if one.lost > 0 && known.skip(next) >= first_left {
                 (one.lost, one.may_have_lost_one) = (0, known.unseen == Some(next));
             }
+            one.next_record = Some(known.skip(first_left));
         }
     }
 }
@@ -124,8 +126,10 @@ impl MarkersByTopic {
         }
     }
 
-    pub fn get(&self, state: &ClusterState, topic: &str) -> Option<&TrailingMarkers> {
-        self.0.get(&key_of(state, topic)?)
+    /// Nothing is known of a topic that was not surveyed.
+    pub fn of_topic(&self, state: &ClusterState, topic: &str) -> TrailingMarkers {
+        let known = key_of(state, topic).and_then(|key| self.0.get(&key));
+        known.map_or_else(TrailingMarkers::default, Clone::clone)
     }
 }
 

@@ -36,10 +36,9 @@ pub(crate) use self::ages::add_next_records;
 use self::deleted::add_deleted_bytes;
 use self::expiring::{COMMIT_EXPECTED_MS, StoppedGroups};
 use self::limits::TopicLimits;
-use self::markers::MarkersByTopic;
+use self::markers::{MarkersByTopic, TrailingMarkers};
 use self::next_records::{NextRecords, UnreadFrom};
 use crate::ages::LifetimeSettings;
-use crate::apply::rollback::DeletedUnread;
 use crate::client::{ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use crate::observe::assumptions::{Assumption, assumptions};
 use crate::observe::growth;
@@ -140,14 +139,9 @@ impl Surveyor {
         Arc::make_mut(&mut self.memory.lock().next_records).follow_compaction([topic], now_ms);
     }
 
-    /// Drops those of these losses on a topic of `state` in which surveys have seen no record.
-    pub(crate) fn drop_markers(&self, state: &ClusterState, topic: &Arc<str>, lost: &mut Vec<DeletedUnread>) {
-        if let Some(markers) = self.memory.lock().markers.get(state, topic) {
-            lost.retain(|one| {
-                let start = state.offsets(topic, one.partition).map(|log| log.start);
-                start.is_none_or(|end| markers.leave_records_in(one.partition, &(end - one.records..end)))
-            });
-        }
+    /// What its surveys have seen of the markers of a topic of `state`.
+    pub(crate) fn markers(&self, state: &ClusterState, topic: &str) -> TrailingMarkers {
+        self.memory.lock().markers.of_topic(state, topic)
     }
 
     /// Polls the cluster and surveys the topics of `request`, or all but the internal ones, at the time of `clock`.

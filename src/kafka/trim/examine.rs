@@ -13,6 +13,7 @@ use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
 use crate::observe::timeline::{Milestone, Precision, Timelines, Wanted};
+use crate::survey::next_records::{NextRecord, UnreadFrom};
 
 /// So few offsets at the end of a log may all be transaction markers, which no reader commits past.
 const MAX_MARKERS: i64 = 64;
@@ -81,7 +82,8 @@ pub async fn examine(
         let bytes = sizes
             .largest(&key)
             .map(|bytes| bytes - deleted.get(&key).copied().unwrap_or(0));
-        (key, facts.map(|facts| conclude(&facts, bytes)))
+        let found = facts.map(|facts| conclude(&facts, bytes, has_read_all(client, &key, &facts)));
+        (key, found)
     };
     facts.into_iter().map(examined).collect()
 }
@@ -187,9 +189,22 @@ fn needs_next(facts: &TrimmableLog) -> bool {
     facts.next_step() == TrimStep::Peek || (is_behind && facts.high_watermark - position <= MAX_MARKERS)
 }
 
-fn conclude(facts: &TrimmableLog, bytes: Option<i64>) -> ExaminedPartition {
+/// Whether only markers and aborted records follow the least position, by the batch there or by the last survey.
+fn has_read_all(client: &impl ClusterClient, key: &TopicPartition, facts: &TrimmableLog) -> bool {
+    let from = UnreadFrom {
+        partition: key.clone(),
+        offset: facts.position(),
+        high_watermark: facts.high_watermark,
+    };
+    let surveyed = client
+        .memory()
+        .and_then(|memory| memory.next_records.lock().get(&from));
+    facts.next == Some(NextBatch::Nothing) || matches!(surveyed, Some(NextRecord::NothingBelow(_)))
+}
+
+fn conclude(facts: &TrimmableLog, bytes: Option<i64>, has_read_all: bool) -> ExaminedPartition {
     let mut floor = facts.floor().unwrap_or(facts.log_start);
-    if facts.next == Some(NextBatch::Nothing) {
+    if has_read_all {
         floor = floor.min(facts.position());
     }
     ExaminedPartition {

@@ -1,12 +1,16 @@
 //! A consumer of committed records that has read everything stands before the marker of the last transaction.
 use std::ops::RangeInclusive;
 
-use serde_json::json;
+use rustix::process::Signal;
+use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::client::{ClusterClient as _, TopicPartition};
-use tidemark_protocol::client::ClientRecord;
+use tidemark_protocol::admin::{ConfigEdit, ConfigOperation};
+use tidemark_protocol::client::{Client, ClientRecord};
 
 use super::Site;
+use crate::managing::counter;
+use crate::support::member::Member;
 use crate::support::ports::free_port;
 use crate::support::process::{ProcessGuard, Start};
 use crate::support::shell::ends_with;
@@ -15,10 +19,11 @@ use crate::support::tidemark::{request, tidemark};
 use crate::support::transactions::open_transaction;
 use crate::support::wait::{TIMEOUT, eventually, until};
 
-const TOPIC: &str = "invoices";
+const MONTH: (&str, &str) = ("retention.ms", "2592000000");
 
-/// A process that polls the topic.
+/// A process that polls a topic.
 struct Poller {
+    topic: &'static str,
     start: Start,
     address: String,
     home: TempDir,
@@ -26,15 +31,16 @@ struct Poller {
 }
 
 impl Poller {
-    fn start(site: &Site, line: &str) -> Self {
+    fn start(site: &Site, line: &str, (topic, spec): (&'static str, Value)) -> Self {
         let (home, address) = (TempDir::new("markers"), format!("127.0.0.1:{}", free_port()));
-        let topic = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic", "metadata": {"name": TOPIC},
-            "spec": {"config": {"retention.ms": "30d"}}});
+        let manifest = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic", "metadata": {"name": topic},
+            "spec": spec});
         std::fs::create_dir(home.join("topics")).unwrap();
-        std::fs::write(home.join("topics/invoices.yaml"), topic.to_string()).unwrap();
+        std::fs::write(home.join("topics/topic.yaml"), manifest.to_string()).unwrap();
         let start = site.command(&format!("{line} {address}")).directory(home.path());
         Self {
             process: start.spawn(home.path()),
+            topic,
             start,
             address,
             home,
@@ -46,6 +52,13 @@ impl Poller {
         self.process = self.start.spawn(self.home.path());
     }
 
+    fn get(&self, path: &str) -> Result<String, String> {
+        // This has `run` poll at once. The exporter has no such route.
+        let _polled = request(&self.address, "POST", "/v1/retention/clock", None, None);
+        let reply = request(&self.address, "GET", path, None, None);
+        Ok(reply.map_err(|error| error.to_string())?.body)
+    }
+
     /// Waits until the series of this name has one of these values for a reader of the topic.
     fn until(&self, name: &str, reader: &str, values: RangeInclusive<i32>) {
         let (name, reader) = (
@@ -53,12 +66,9 @@ impl Poller {
             format!(r#"reader="{reader}""#),
         );
         eventually(&format!("{name}{reader}}} {values:?}"), TIMEOUT, || {
-            // This has `run` poll at once. The exporter has no such route.
-            let _polled = request(&self.address, "POST", "/v1/retention/clock", None, None);
-            let page =
-                request(&self.address, "GET", "/metrics", None, None).map_err(|error| error.to_string())?;
-            let mut lines = page.body.lines().filter(|line| line.starts_with(&name));
-            let line = lines.find(|line| line.contains(TOPIC) && line.contains(&reader));
+            let page = self.get("/metrics")?;
+            let mut lines = page.lines().filter(|line| line.starts_with(&name));
+            let line = lines.find(|line| line.contains(self.topic) && line.contains(&reader));
             let found = line.and_then(|line| line.rsplit(' ').next()?.parse().ok());
             let is_among = found.is_some_and(|found: f64| values.contains(&(found as i32)));
             is_among.then_some(()).ok_or(format!("{line:?}"))
@@ -81,9 +91,10 @@ fn await_lag(pollers: &[Poller], lags: RangeInclusive<i32>) {
 
 /// Appends five records, and once the pollers have seen them, the marker that makes the log `end` there.
 fn transact(site: &Site, pollers: &[Poller], commits: bool, end: i32) {
+    let topic = pollers[0].topic;
     let records = vec![ClientRecord::new(SystemClock::new().wall_ms(), "invoice"); 5];
     let request =
-        site.until_taken(async |wire| open_transaction(wire, TOPIC, &records).await.ok_or("refused"));
+        site.until_taken(async |wire| open_transaction(wire, topic, &records).await.ok_or("refused"));
     await_lag(pollers, 5..=6);
     let request = request.with_committed(commits);
     assert_eq!(
@@ -92,7 +103,7 @@ fn transact(site: &Site, pollers: &[Poller], commits: bool, end: i32) {
         0
     );
     let partition = TopicPartition {
-        topic: TOPIC.into(),
+        topic: topic.into(),
         partition: 0,
     };
     until("the marker", TIMEOUT, || {
@@ -107,12 +118,14 @@ fn transact(site: &Site, pollers: &[Poller], commits: bool, end: i32) {
 }
 
 pub fn are_no_loss_in_three_quiet_spells_and_after_a_restart(site: &Site) {
-    site.topic(TOPIC, 1, &[("retention.ms", "2592000000")]);
+    const TOPIC: &str = "invoices";
+    site.topic(TOPIC, 1, &[MONTH]);
     for group in ["billing", "asleep"] {
         site.commit(group, TOPIC, 0, 0);
     }
     let lines = ["exporter --poll 1s --listen", "run --control"];
-    let mut pollers = lines.map(|line| Poller::start(site, line));
+    let mut pollers =
+        lines.map(|line| Poller::start(site, line, (TOPIC, json!({"config": {"retention.ms": "30d"}}))));
     let readers = format!("readers {TOPIC} --group billing --below 1h");
     let of_run = tidemark(readers.split(' ')).args(["--control", &pollers[1].address]);
 
@@ -158,4 +171,75 @@ pub fn are_no_loss_in_three_quiet_spells_and_after_a_restart(site: &Site) {
     pollers.iter_mut().for_each(Poller::restart);
     pollers.iter().for_each(|one| one.assert_lost(27, 2));
     ends_with(&site.command(&readers), 2, "lost 2").unwrap();
+}
+
+pub fn are_not_kept_for_a_reader_under_trim(site: &Site) {
+    const TOPIC: &str = "receipts";
+    site.topic(TOPIC, 1, &[MONTH]);
+    site.commit("billing", TOPIC, 0, 0);
+    let spec = json!({"config": {"retention.ms": "30d"}, "trim": {"olderThan": "1s"}, "readers": {"headroom": "0s"}});
+    let run = [Poller::start(site, "run --control", (TOPIC, spec))];
+    let await_trim = |expected: Value| {
+        eventually(&expected.to_string(), TIMEOUT, || {
+            let topic: Value = serde_json::from_str(&run[0].get("/v1/topics/receipts")?).unwrap();
+            let (trim, log) = (&topic["trim"], &topic["trim"]["partitions"][0]);
+            let found = json!([trim["reason"], log["logStart"], log["floorOffset"]]);
+            (found == expected).then_some(()).ok_or(found.to_string())
+        });
+    };
+    site.commit("audit", TOPIC, 0, 0);
+    transact(site, &run, true, 6);
+    site.commit("billing", TOPIC, 0, 5);
+    await_lag(&run, 0..=0);
+    transact(site, &run, false, 12);
+    await_trim(json!(["KeptForReader", 0, 12]));
+    site.commit("audit", TOPIC, 0, 5);
+    await_trim(json!(["Trimming", 5, 5]));
+}
+
+pub fn make_no_lowering_by_another_client_unsafe(site: &Site) {
+    for (topic, position, safe) in [("refunds", 5, 1), ("reminders", 4, 0)] {
+        site.topic(topic, 1, &[MONTH]);
+        site.commit("billing", topic, 0, 0);
+        let exporter = [Poller::start(
+            site,
+            "exporter --poll 1s --listen",
+            (topic, Value::Null),
+        )];
+        transact(site, &exporter, true, 6);
+        site.runtime.block_on(async {
+            let mut wire = Client::connect(&site.bootstrap, "test").await.unwrap();
+            let member = Member::join_consumer(&mut wire, topic, topic).await;
+            member.commit(&mut wire, position).await;
+        });
+        site.commit("billing", topic, 0, 5);
+        await_lag(&exporter, 0..=0);
+
+        // The records go before the next poll.
+        let [exporter] = exporter;
+        exporter.process.signal(Signal::STOP);
+        let lower = [ConfigEdit {
+            name: "retention.ms".to_owned(),
+            operation: ConfigOperation::Set,
+            value: Some("1".to_owned()),
+        }];
+        site.runtime
+            .block_on(site.client.alter_topic(topic, &lower, false))
+            .unwrap();
+        until("a retention pass", TIMEOUT, || {
+            site.json(&format!("topics {topic}"))["topics"][0]["sizeBytes"] == 0
+        });
+        exporter.process.signal(Signal::CONT);
+        let page = eventually("the lowering", TIMEOUT, || {
+            let page = exporter.get("/metrics")?;
+            let lowerings = counter(&page, "tidemark_retention_lowered_outside_total", topic);
+            (lowerings == 1).then_some(page).ok_or(lowerings.to_string())
+        });
+        assert_eq!(
+            counter(&page, "tidemark_retention_lowered_safely_total", topic),
+            safe,
+            "{}",
+            exporter.process.log()
+        );
+    }
 }

@@ -45,7 +45,7 @@ fn a_cluster_is_seen_as_it_is() {
         ("auto.create.topics.enable", "true"),
     ]);
     let site = Site::new(kafka.bootstrap());
-    let parts: [(&str, Part); 15] = [
+    let parts: [(&str, Part); 17] = [
         ("tutorial", tutorial::runs_as_written),
         ("table", advice::has_the_value_that_frees_what_it_says),
         ("random", advice::every_value_is_one_that_the_guard_accepts),
@@ -67,6 +67,14 @@ fn a_cluster_is_seen_as_it_is() {
         (
             "markers",
             markers::are_no_loss_in_three_quiet_spells_and_after_a_restart,
+        ),
+        (
+            "markers under trim",
+            markers::are_not_kept_for_a_reader_under_trim,
+        ),
+        (
+            "markers and lowerings",
+            markers::make_no_lowering_by_another_client_unsafe,
         ),
         ("exporter", exporter::counts_lowered_defaults_and_every_loss),
         // Last: it takes permissions away.

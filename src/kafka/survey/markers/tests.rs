@@ -105,6 +105,13 @@ fn a_record_is_a_loss_beside_any_marker() {
 }
 
 #[test]
+fn a_reader_that_has_lost_records_loses_no_more_with_aborted_ones() {
+    for (lag, expected) in [(0, "lost 3..8, shows 8"), (3, "lost 3..8, lost 8..11, shows 8")] {
+        assert_eq!(told(&[(8..8, 3, 0), (8..11, 3, lag), (11..11, 3, 0)]), expected);
+    }
+}
+
+#[test]
 fn a_run_is_forgotten_once_all_readers_are_known_to_have_left_it() {
     for has_all_readers in [false, true] {
         let mut markers = TrailingMarkers::default();
