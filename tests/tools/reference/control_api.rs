@@ -66,7 +66,7 @@ fn operations() -> Vec<Operation> {
         returns::<Vec<api::OwnedTopic>>("GET /v1/owners", "List the topics that a resource owns"),
         returns::<Vec<api::OwnedTopic>>("GET /v1/deletions", "List the topics whose `deletionDelay` is over"),
         returns::<api::EventList>("GET /v1/events/history", "List recent events").query::<api::EventQuery>(),
-        returns::<api::EngineEvent>("GET /v1/events", "Stream events, from now or after `Last-Event-ID`; the operator resumes with `?unreported`").sent_as("text/event-stream"),
+        returns::<api::EngineEvent>("GET /v1/events", "Stream events, from now or after `Last-Event-ID`; `?unreported` is for the operator alone, because it hands each event over once").sent_as("text/event-stream"),
         returns::<api::PassReport>("POST /v1/retention/pass", "Run a retention pass now"),
         returns::<api::PassReport>("POST /v1/retention/clock", "Confirm the wall clock and run a pass"),
         returns::<api::PassReport>("POST /v1/retention/state", "Confirm the state store and run a pass"),
