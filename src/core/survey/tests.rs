@@ -164,6 +164,25 @@ fn each_finding_has_its_cause_and_the_most_bytes_come_first() {
 }
 
 #[test]
+fn a_job_is_stopped_only_by_the_partitions_that_it_has_begun() {
+    for (position, is_stopped) in [(100, false), (90, true)] {
+        let mut job = group("job", position, DAY);
+        job.positions.push(PositionSurvey {
+            partition: 1,
+            unread: 6,
+            behind_ms: Some(DAY),
+            unknown: vec![UnknownCause::NoCommit],
+            ..PositionSurvey::default()
+        });
+        let found = kinds(topic(vec![job]));
+        assert_eq!(
+            found.iter().any(|(kind, _)| *kind == FindingKind::StoppedGroup),
+            is_stopped
+        );
+    }
+}
+
+#[test]
 fn the_size_limit_counts_at_the_rate_of_arrivals() {
     let after = |headroom_bytes, arrived| {
         let mut position = group("a", 90, DAY).positions.remove(0);

@@ -87,6 +87,19 @@ fn a_vanished_group_holds_trim_until_its_next_record_goes_and_each_loss_counts_o
 }
 
 #[test]
+fn a_deleted_group_before_a_marker_is_forgotten_and_an_expired_one_counts_on() {
+    for (day, counts_on) in [(2, false), (7, true)] {
+        let mut known = LastPositions::default();
+        poll(&mut known, 0, Some(2), 0..10);
+        poll(&mut known, 1, Some(9), 0..10);
+        let (_, positions) = poll(&mut known, day, None, 0..10).vanished.pop_first().unwrap();
+        known.forget_released("billing", &positions);
+        let news = poll(&mut known, 30, None, 12..12);
+        assert_eq!(!news.lost.is_empty(), counts_on);
+    }
+}
+
+#[test]
 fn only_a_commit_that_is_too_young_to_expire_was_deleted() {
     for (day, cause) in [(2, VanishCause::Deleted), (7, VanishCause::Unknown)] {
         let mut known = LastPositions::default();
