@@ -17,7 +17,7 @@ pub(crate) struct TrailingMarkers(BTreeMap<i32, LogMarkers>);
 
 #[derive(Debug, Clone, Default)]
 struct LogMarkers {
-    /// The last high watermark.
+    /// The highest high watermark. The survey for a request may bring an earlier one than the last poll.
     seen_end: Option<i64>,
     /// The offsets before which a reader has had no lag, from each start to its end.
     runs: BTreeMap<i64, i64>,
@@ -45,7 +45,7 @@ impl TrailingMarkers {
         if log.is_empty() && known.seen_end.is_none_or(|end| end < last) {
             known.unseen = Some(last);
         }
-        known.seen_end = Some(log.end);
+        known.seen_end = known.seen_end.max(Some(log.end));
     }
 
     /// Takes in a topic whose lags are known. A run is kept until no reader stands in it, which only a survey that

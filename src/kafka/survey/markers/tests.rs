@@ -82,7 +82,7 @@ fn one_offset_of_an_empty_log_that_went_unseen_is_only_a_bound() {
 
 #[test]
 fn a_record_is_a_loss_beside_any_marker() {
-    let histories: [(&[Poll], &str); 10] = [
+    let histories: [(&[Poll], &str); 11] = [
         (&[(0..6, 5, 1), (6..6, 5, 0)], "lost 5..6, shows 1"),
         (&[(0..6, 3, 3), (6..6, 5, 0)], "lost 5..6, shows 1"),
         (&[(0..5, 5, 0), (6..6, 5, 0)], "lost 5..6, shows 1"),
@@ -90,6 +90,8 @@ fn a_record_is_a_loss_beside_any_marker() {
         (&[(0..6, 5, 0), (0..7, 5, 1), (7..7, 5, 0)], "lost 5..7, shows 2"),
         (&[(0..6, 5, 0), (6..7, 5, 1), (7..7, 5, 0)], "lost 6..7, shows 2"),
         (&[(6..6, 5, 0), (6..7, 5, 1), (7..7, 5, 0)], "lost 6..7, shows 2"),
+        // The second survey is of an earlier poll.
+        (&[(0..6, 5, 1), (0..3, 3, 0), (6..6, 5, 0)], "lost 5..6, shows 1"),
         // No process has seen these.
         (&[(6..6, 4, 0)], "lost 4..6, shows 2"),
         (&[(6..9, 5, 3)], "lost 5..6, shows 1"),
