@@ -118,7 +118,7 @@ fn transact(site: &Site, pollers: &[Poller], commits: bool, end: i32) {
 }
 
 pub fn are_no_loss_in_three_quiet_spells_and_after_a_restart(site: &Site) {
-    const TOPIC: &str = "invoices";
+    const TOPIC: &str = "payouts";
     site.topic(TOPIC, 1, &[MONTH]);
     for group in ["billing", "asleep"] {
         site.commit(group, TOPIC, 0, 0);
@@ -198,7 +198,7 @@ pub fn are_not_kept_for_a_reader_under_trim(site: &Site) {
 }
 
 pub fn make_no_lowering_by_another_client_unsafe(site: &Site) {
-    for (topic, position, safe) in [("refunds", 5, 1), ("reminders", 4, 0)] {
+    for (topic, position, safe) in [("credits", 5, 1), ("reminders", 4, 0)] {
         site.topic(topic, 1, &[MONTH]);
         site.commit("billing", topic, 0, 0);
         let exporter = [Poller::start(
