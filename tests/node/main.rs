@@ -91,6 +91,8 @@ spec:
 "#,
         node.volume().display()
     ));
+    // The scheduler may not try again for five minutes if it has found no volume that is available.
+    node.shell("kubectl wait --for=jsonpath='{.status.phase}'=Available persistentvolume/disk --timeout=3m");
 }
 
 fn install_as_the_manual_says(node: &Node) {
