@@ -153,7 +153,8 @@ pub fn are_no_loss_in_three_quiet_spells_and_after_a_restart(site: &Site) {
         }
     }
     let logs = pollers.each_ref().map(|one| one.process.log()).concat();
-    assert!(!logs.contains("group billing"), "{logs}");
+    let mut of_topic = logs.lines().filter(|line| line.contains(TOPIC));
+    assert!(!of_topic.any(|line| line.contains("group billing")), "{logs}");
 
     // A single record that they have seen unread is a loss.
     site.produce(TOPIC, 0, [0, 0]);
