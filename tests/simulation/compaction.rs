@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use tidemark_core::contract::EventKind;
 use tidemark_simulation::cluster::ORDERS;
-use tidemark_simulation::log::{DAY_MS, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS};
+use tidemark_simulation::log::{DAY_MS, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES};
 use tidemark_simulation::{Fault, Moment, Simulation, Spec};
 
 use crate::common::{UNTRIMMED, after_requests, commit, play, spoil_next_write};
@@ -156,6 +156,32 @@ fn a_limit_that_another_client_sets_during_a_change_of_a_former_table_does_not_s
             simulation.wait(40).await;
             let limits = simulation.world().cluster.image.limits(ORDERS).unwrap();
             assert!(!limits.is_limited(), "{}", simulation.trace());
+        });
+    }
+}
+
+/// 1. A table has a size limit without effect, for which the check will block the policy `delete`.
+/// 2. Another client removes the limit, so the check allows the policy.
+/// 3. Tidemark has to remember the table all the same, or trim would delete its latest values.
+#[test]
+fn a_table_is_remembered_if_another_client_removes_its_limit_while_compaction_ends() {
+    for requests in 1..100 {
+        play(TABLE, async |simulation| {
+            commit(simulation, "billing", 10);
+            simulation.world().set(ORDERS, RETENTION_BYTES, 1 << 21);
+            simulation.wait(20).await;
+            simulation.declare(UNLIMITED);
+            after_requests(simulation, requests).await;
+            simulation.world().set(ORDERS, RETENTION_BYTES, -1);
+            simulation.wait(120).await;
+            // The edit only delays the change.
+            assert!(!compacts(simulation), "{}", simulation.trace());
+            assert_ready(simulation, "Applied");
+
+            simulation.declare(UNLIMITED.trimmed_after(5));
+            simulation.wait(60).await;
+            assert_eq!(simulation.log_start(0), 0, "{}", simulation.trace());
+            assert_ready(simulation, "CompactedData");
         });
     }
 }

@@ -13,7 +13,9 @@ use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource, Conf
 use tokio::time::{Instant, timeout_at};
 
 use super::permit::{AlterKind, Permit, Write};
+use crate::check::prover::{RETENTION_BYTES, RETENTION_MS};
 use crate::client::{ClusterClient, ClusterDescription, ClusterError, Setting};
+use crate::edits::CLEANUP_POLICY;
 
 /// How long a broker may take to report the values. A raise or a rollback is most needed when brokers are in trouble,
 /// so it goes on without the word of a slower one, once any broker has responded.
@@ -42,9 +44,9 @@ impl ReplacedValues {
     ) -> Result<Self, ClusterError> {
         let (mut topics, mut keys) = (BTreeSet::new(), BTreeSet::new());
         for permit in permits.iter().filter(|permit| permit.replaces().is_some()) {
-            for edit in permit.edits().iter().filter(|edit| is_deciding(&edit.name)) {
+            for key in expected_keys(permit) {
                 topics.insert(permit.topic());
-                keys.insert(edit.name.as_str());
+                keys.insert(key);
             }
         }
         let mut values = Self::default();
@@ -86,12 +88,13 @@ impl ReplacedValues {
         let (Write::Alter(alteration, _), Some(expected)) = (permit.write(), permit.replaces()) else {
             return Some(edits);
         };
+        let keys = expected_keys(permit);
         for present in self.settings.get(permit.topic()).into_iter().flatten() {
             let own = (present.value.clone()).filter(|_| present.source == Some(ConfigSource::DynamicTopic));
-            let edit = edits.iter_mut().find(|edit| edit.name == present.name);
-            let Some(edit) = edit.filter(|edit| expected.get(&edit.name) != own.as_ref()) else {
+            if !keys.contains(&present.name.as_str()) || expected.get(&present.name) == own.as_ref() {
                 continue;
-            };
+            }
+            let edit = edits.iter_mut().find(|edit| edit.name == present.name)?;
             let after = edit.value.as_ref().or(present.inherited.as_ref());
             let lowers = !keeps_as_long(&edit.name, present.value.as_deref(), after.map(String::as_str));
             match alteration {
@@ -110,4 +113,14 @@ impl ReplacedValues {
         }
         Some(edits)
     }
+}
+
+/// The settings that a permit expects to find unchanged. The limits decide whether a new policy leaves a former table.
+fn expected_keys(permit: &Permit) -> Vec<&str> {
+    let edited = permit.edits().iter().map(|edit| edit.name.as_str());
+    let mut keys = Vec::from_iter(edited.filter(|key| is_deciding(key)));
+    if matches!(permit.write(), Write::Alter(AlterKind::Lower, _)) && keys.contains(&CLEANUP_POLICY) {
+        keys.extend([RETENTION_MS, RETENTION_BYTES]);
+    }
+    keys
 }
