@@ -16,7 +16,7 @@ configurations:
   - names.yaml
 images:
   - name: tidemark
-    newTag: 0.7.2
+    newTag: 0.8.0
 resources:
   - namespace.yaml
   - rbac.yaml

@@ -28,11 +28,27 @@
 //! assert_eq!(tidemark::parse_duration_ms(&retention), Ok(604_800_000));
 //! ```
 //!
+//! The types of [`contract`] grow: a release may add a field to a struct, or a variant to an enum. Build a struct with
+//! `..Default::default()`, end its patterns with `..`, and give every `match` a last arm.
+//!
+//! ```
+//! use tidemark::contract::{DesiredTopic, Outcome};
+//!
+//! let desired = DesiredTopic {
+//!     partitions: Some(3),
+//!     ..Default::default()
+//! };
+//! let DesiredTopic { partitions, .. } = desired;
+//! assert_eq!(partitions, Some(3));
+//!
+//! let is_accepted = |outcome| match outcome {
+//!     Outcome::Applied | Outcome::Unchanged => true,
+//!     _ => false,
+//! };
+//! assert!(!is_accepted(Outcome::Refused));
+//! ```
+//!
 //! The code is in the crates below `src/`, whose own paths may change with any release. Depend on this one.
-mod released;
-
-#[doc(hidden)]
-pub use released::*;
 #[doc(inline)]
 pub use {
     tidemark_core::contract,

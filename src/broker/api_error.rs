@@ -30,7 +30,7 @@ impl ApiError {
         Self::new(code, message)
     }
 
-    pub fn unknown_topic(name: &str) -> Self {
+    pub(crate) fn unknown_topic(name: &str) -> Self {
         Self::new(
             ErrorCode::UnknownTopicOrPartition,
             format!("This server does not host the topic {}.", text::name(name)),
@@ -38,7 +38,7 @@ impl ApiError {
     }
 
     /// The topic exists, the partition does not.
-    pub fn unknown_partition(name: &str, partition: i32) -> Self {
+    pub(crate) fn unknown_partition(name: &str, partition: i32) -> Self {
         Self::new(
             ErrorCode::UnknownTopicOrPartition,
             format!("This server does not host partition {partition} of topic {name}."),
@@ -65,7 +65,7 @@ const fn append_code(error: &AppendError) -> ErrorCode {
     }
 }
 
-pub const fn read_code(error: &ReadError) -> ErrorCode {
+pub(crate) const fn read_code(error: &ReadError) -> ErrorCode {
     match error {
         ReadError::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange,
         // Not retriable: the bytes do not come back. The consumer can seek behind them.

@@ -20,7 +20,6 @@ use tidemark_net::connection_limit::network_of;
 use tidemark_net::principal::Principal;
 use tidemark_protocol::creator::Creator;
 use tidemark_protocol::error_code::ErrorCode;
-pub use tidemark_protocol::schema::TOPIC_IDS_SINCE;
 use uuid::Uuid;
 
 use crate::api_error::ApiError;

@@ -9,7 +9,7 @@ pub mod apis;
 pub mod authentication;
 pub mod authorization;
 pub mod broker;
-pub mod connection;
+mod connection;
 mod fetch;
 pub mod group_coordinator;
 pub mod groups;

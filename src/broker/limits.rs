@@ -1,6 +1,6 @@
 //! Limits on the memory that clients can make this process hold, and the budget that frames are charged to.
 //!
-//! A frame larger than [`FREE_FRAME_BYTES`] waits for its share of a budget before memory is allocated for
+//! A frame larger than `FREE_FRAME_BYTES` waits for its share of a budget before memory is allocated for
 //! it. Very large frames have a budget of their own, so that they delay only each other. What a frame is
 //! decoded into is charged to pools of its own, after the frame: a request that holds a share of them waits
 //! for no other charge, which excludes deadlocks.
@@ -15,15 +15,15 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Frames up to this size are not charged: each connection has one, which [`CONNECTION_BYTES`] includes.
-pub const FREE_FRAME_BYTES: usize = 8 << 10;
+pub(crate) const FREE_FRAME_BYTES: usize = 8 << 10;
 
 /// What a connection may hold without a charge: its own state, its input buffer, a free frame and a free
 /// response.
-pub const CONNECTION_BYTES: usize = 40 << 10;
+pub(crate) const CONNECTION_BYTES: usize = 40 << 10;
 
 /// The same where a listener has TLS or SASL: besides that, a record before and after decryption, and either
 /// [`UNAUTHENTICATED_BYTES`] or the part of a response that is encrypted and not sent.
-pub const SECURED_CONNECTION_BYTES: usize = 160 << 10;
+pub(crate) const SECURED_CONNECTION_BYTES: usize = 160 << 10;
 
 /// What a peer may send in all for a TLS handshake, and again for a SASL authentication.
 pub const UNAUTHENTICATED_BYTES: usize = 64 << 10;
@@ -32,22 +32,22 @@ pub const UNAUTHENTICATED_BYTES: usize = 64 << 10;
 pub const AUTHENTICATION_TIME: Duration = Duration::from_secs(30);
 
 /// Frames up to this size have a budget of their own; most frames are.
-pub const SMALL_FRAME_BYTES: usize = 64 << 10;
+pub(crate) const SMALL_FRAME_BYTES: usize = 64 << 10;
 
 /// Frames beyond this size are charged to the budget for large ones.
-pub const LARGE_FRAME_BYTES: usize = 2 << 20;
+pub(crate) const LARGE_FRAME_BYTES: usize = 2 << 20;
 
 /// The lowest rate at which a frame may arrive while others wait for its memory: complete frames, which need
 /// it briefly, come first.
-pub const CONTESTED_BYTES_PER_SECOND: u64 = 1 << 20;
+pub(crate) const CONTESTED_BYTES_PER_SECOND: u64 = 1 << 20;
 
 /// The charge of a decoded element, bytes: about what it takes in a request and its response.
-pub const ELEMENT_BYTES: usize = 256;
+pub(crate) const ELEMENT_BYTES: usize = 256;
 /// A request with up to so many elements is not charged for them.
 pub(crate) const FREE_ELEMENTS: usize = FREE_FRAME_BYTES / ELEMENT_BYTES;
 
 /// Batches that decompress to at most this are checked several at a time, larger ones one at a time.
-pub const SEVERAL_CHECK_BYTES: usize = 8 << 20;
+pub(crate) const SEVERAL_CHECK_BYTES: usize = 8 << 20;
 
 /// How many of the smaller ones are checked at a time.
 const SEVERAL_CHECKS: usize = 4;
@@ -69,16 +69,16 @@ pub struct Limits {
     pub connection_bytes: usize,
     /// How long a connection may take to authenticate.
     pub authentication: Duration,
-    /// Bytes of frames up to [`SMALL_FRAME_BYTES`] in flight; as many again of those up to
-    /// [`LARGE_FRAME_BYTES`].
+    /// Bytes of frames up to `SMALL_FRAME_BYTES` in flight; as many again of those up to
+    /// `LARGE_FRAME_BYTES`.
     pub frame_budget_bytes: usize,
     /// Bytes of larger frames in flight; at least `max_frame_bytes`.
     pub large_frame_budget_bytes: usize,
     /// Bytes of buffers that producers reuse; beyond that, each of their requests is allocated anew.
     pub producer_buffer_bytes: usize,
-    /// Bytes of waiting fetches beyond [`FREE_FRAME_BYTES`]; one that exceeds them is answered at once.
+    /// Bytes of waiting fetches beyond `FREE_FRAME_BYTES`; one that exceeds them is answered at once.
     pub parked_budget_bytes: usize,
-    /// Bytes of responses beyond [`FREE_FRAME_BYTES`] that are being sent; beyond that, a peer must read its
+    /// Bytes of responses beyond `FREE_FRAME_BYTES` that are being sent; beyond that, a peer must read its
     /// response within `crowded_write`.
     pub answer_budget_bytes: usize,
     /// Bytes of such further responses; beyond that the connection is closed.
@@ -95,7 +95,7 @@ pub struct Limits {
     pub frame_deadline: Duration,
     /// The lowest rate at which a frame may arrive.
     pub slowest_bytes_per_second: u64,
-    /// How far a frame may fall behind [`CONTESTED_BYTES_PER_SECOND`] while others wait for the memory that
+    /// How far a frame may fall behind `CONTESTED_BYTES_PER_SECOND` while others wait for the memory that
     /// it is charged for.
     pub contested_delay: Duration,
     /// The connection of a client that reads nothing of its response for this long is closed.
@@ -214,13 +214,13 @@ impl Limits {
 
     /// Whether a frame of which `received` bytes came within `elapsed` gives way to others that wait for
     /// memory.
-    pub fn gives_way(&self, received: usize, elapsed: Duration) -> bool {
+    pub(crate) fn gives_way(&self, received: usize, elapsed: Duration) -> bool {
         let micros = (received as u64).saturating_mul(1_000_000) / CONTESTED_BYTES_PER_SECOND;
         elapsed > self.contested_delay.saturating_add(Duration::from_micros(micros))
     }
 
     /// How long a frame of `size` bytes may take from its first byte to its last.
-    pub fn frame_time(&self, size: usize) -> Duration {
+    pub(crate) fn frame_time(&self, size: usize) -> Duration {
         let seconds = (size as u64)
             .checked_div(self.slowest_bytes_per_second)
             .unwrap_or(0);
@@ -268,7 +268,7 @@ pub struct AnswerBudget {
 
 impl AnswerBudget {
     /// For a response that is built at the same time as others.
-    pub fn ordinary(budget: &Arc<Budget>) -> Self {
+    pub(crate) fn ordinary(budget: &Arc<Budget>) -> Self {
         Self {
             max_bytes: budget.ordinary_answer,
             budget: Arc::clone(budget),
@@ -282,7 +282,7 @@ impl AnswerBudget {
         before.saturating_add(bytes) <= self.max_bytes
     }
 
-    pub fn is_exceeded(&self) -> bool {
+    pub(crate) fn is_exceeded(&self) -> bool {
         self.taken.load(Ordering::Relaxed) > self.max_bytes
     }
 
@@ -292,7 +292,7 @@ impl AnswerBudget {
     }
 
     /// Waits until no other large response is built; returns the budget for one.
-    pub async fn alone(&self) -> (Self, Charge) {
+    pub(crate) async fn alone(&self) -> (Self, Charge) {
         let large = Self {
             budget: Arc::clone(&self.budget),
             max_bytes: self.budget.large_answer,
@@ -385,18 +385,18 @@ impl Budget {
     }
 
     /// A charge for a buffer of `bytes` that a producer reuses, unless the budget is exhausted.
-    pub fn producer_buffer(&self, bytes: usize) -> Option<Charge> {
+    pub(crate) fn producer_buffer(&self, bytes: usize) -> Option<Charge> {
         self.producer_buffers.try_charge(bytes)
     }
 
     /// Whether a producer may have a larger buffer: half of the budget is for those who have none.
-    pub fn has_spare_producer_buffers(&self) -> bool {
+    pub(crate) fn has_spare_producer_buffers(&self) -> bool {
         let pool = &self.producer_buffers;
         pool.semaphore.available_permits() > pool.kib as usize / 2
     }
 
     /// A charge for a request of `bytes` that waits, unless the budget is exhausted.
-    pub fn park(&self, bytes: usize) -> Option<Charge> {
+    pub(crate) fn park(&self, bytes: usize) -> Option<Charge> {
         if bytes <= FREE_FRAME_BYTES {
             Some(Charge(None))
         } else {
@@ -414,13 +414,13 @@ impl Budget {
     }
 
     /// A charge for a response of `bytes` beyond that budget. The largest takes the whole pool.
-    pub fn crowded(&self, bytes: usize) -> Option<Charge> {
+    pub(crate) fn crowded(&self, bytes: usize) -> Option<Charge> {
         self.crowded
             .try_charge(bytes.min(self.crowded.kib as usize * 1024))
     }
 
     /// Waits for the charge of a request with `count` elements.
-    pub async fn charge_elements(&self, count: usize) -> Charge {
+    pub(crate) async fn charge_elements(&self, count: usize) -> Charge {
         let bytes = count.saturating_mul(ELEMENT_BYTES);
         if count <= FREE_ELEMENTS {
             Charge(None)

@@ -11,10 +11,11 @@ use futures::future::BoxFuture;
 use kafka_protocol::protocol::{HeaderVersion, Request};
 use tidemark_core::access::Operation;
 use tidemark_protocol::byte_reader::{MAX_ELEMENTS, MalformedRequest, RepeatedNames};
-use tidemark_protocol::codec::{CallError, MessageCodec};
+use tidemark_protocol::codec::{self, CallError};
 use tidemark_protocol::error_code::ErrorCode;
 use tidemark_protocol::schema::{RequestShape, Schema, TOPIC_IDS_SINCE};
 use tidemark_protocol::{frame, schema};
+use uuid::Uuid;
 
 use crate::authorization::Permissions;
 use crate::group_coordinator::{ClientIdentity, GroupCoordinator, RequestContext};
@@ -48,7 +49,7 @@ impl Call {
     }
 
     /// [`Permissions::check_group`] with the topics that the group reads now.
-    pub fn check_group(
+    pub(crate) fn check_group(
         &self,
         groups: &impl GroupCoordinator,
         operation: Operation,
@@ -59,12 +60,16 @@ impl Call {
     }
 
     /// The name of a topic of OffsetCommit or OffsetFetch, see [`TOPIC_IDS_SINCE`].
-    pub fn topic_name(&self, groups: &impl GroupCoordinator, named: &str) -> Result<Arc<str>, ErrorCode> {
+    pub fn topic_name(
+        &self,
+        groups: &impl GroupCoordinator,
+        name: &str,
+        id: Uuid,
+    ) -> Result<Arc<str>, ErrorCode> {
         if self.version < TOPIC_IDS_SINCE {
-            return Ok(named.into());
+            return Ok(name.into());
         }
-        let name = named.parse().ok().and_then(|id| groups.topic_name(id));
-        name.ok_or(ErrorCode::UnknownTopicId)
+        groups.topic_name(id).ok_or(ErrorCode::UnknownTopicId)
     }
 }
 
@@ -202,7 +207,7 @@ impl<S: Send + Sync + 'static> ApiEntry<S> {
 
 fn decodes<R: Request>(version: i16, body: &[u8]) -> Result<usize, CallError> {
     let mut body = Bytes::copy_from_slice(body);
-    MessageCodec::request::<R>(version).decode::<R>(&mut body)?;
+    codec::decode::<R>(&mut body, version)?;
     Ok(body.len())
 }
 
@@ -213,7 +218,7 @@ where
     A: Future<Output = R::Response>,
 {
     let (version, correlation_id) = (call.version, call.correlation_id);
-    let request = MessageCodec::request::<R>(version).decode(&mut body)?;
+    let request = codec::decode(&mut body, version)?;
     drop(body);
     let response = handle(service, call, request).await;
     encode::<R>(&response, version, correlation_id)
@@ -227,12 +232,16 @@ where
     A: Future<Output = R::Response>,
 {
     let (version, correlation_id) = (call.version, call.correlation_id);
-    let codec = MessageCodec::request::<R>(version);
     // The frame is needed to the end.
     let _frame = std::mem::take(&mut call.charges);
     let (client, permissions) = (Arc::clone(&call.client), call.permissions.clone());
     let counted = call.answer.clone();
-    let response = handle(Arc::clone(&service), call, codec.decode(&mut body.clone())?).await;
+    let response = handle(
+        Arc::clone(&service),
+        call,
+        codec::decode(&mut body.clone(), version)?,
+    )
+    .await;
     if !counted.is_exceeded() {
         return encode::<R>(&response, version, correlation_id);
     }
@@ -246,7 +255,7 @@ where
         charges: Vec::new(),
         answer: counted.clone(),
     };
-    let response = handle(service, call, codec.decode(&mut body.clone())?).await;
+    let response = handle(service, call, codec::decode(&mut body.clone(), version)?).await;
     if counted.is_exceeded() {
         return Err(CallError::TooLarge);
     }
@@ -256,7 +265,7 @@ where
 pub(crate) fn encode<R: Request>(response: &R::Response, version: i16, correlation_id: i32) -> ResponseFrame {
     let mut out = BytesMut::new();
     let start = frame::start_response(&mut out, correlation_id, R::Response::header_version(version));
-    MessageCodec::response::<R>(version).encode(response, &mut out)?;
+    codec::encode(response, version, &mut out)?;
     frame::finish_response(&mut out, start, 0)?;
     Ok(out)
 }

@@ -64,14 +64,14 @@ impl<S: Broker> Server<S> {
     }
 
     /// Logs why a request of `api` gets KAFKA_STORAGE_ERROR: few clients show more than that code.
-    pub fn log_storage_error(&self, api: &str, error: &LogError) {
+    pub(crate) fn log_storage_error(&self, api: &str, error: &LogError) {
         if let Some(suppressed) = self.storage_errors.pass(self.service.clock().monotonic()) {
             tracing::warn!(api, %error, suppressed, "a request failed on the files of a partition");
         }
     }
 
     /// A server that draws on the same budgets.
-    pub fn for_listener(&self, service: Arc<S>, security: ListenerSecurity) -> Arc<Self> {
+    pub(crate) fn for_listener(&self, service: Arc<S>, security: ListenerSecurity) -> Arc<Self> {
         Arc::new(Self {
             service,
             security,

@@ -65,7 +65,7 @@ pub fn topic_names() -> ArgValueCandidates {
 }
 
 /// Names of Topics, from the same places.
-pub fn resource_names() -> ArgValueCandidates {
+pub(crate) fn resource_names() -> ArgValueCandidates {
     ArgValueCandidates::new(|| candidates(names(|topic| topic.metadata.name.clone().unwrap_or_default())))
 }
 

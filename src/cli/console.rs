@@ -14,7 +14,7 @@ use http::HeaderName;
 use tidemark_console::access::ConsoleAccess;
 use tidemark_console::manifests::ManifestFolder;
 use tidemark_console::network::Cidr;
-use tidemark_console::serve::{ConsoleContent, ConsoleExtras, serve_with};
+use tidemark_console::serve::{ConsoleContent, ConsoleExtras, serve};
 use tidemark_operator::read_api::ApiRoutes;
 use tidemark_operator::source::directory::scan;
 use tokio::net::TcpListener;
@@ -123,7 +123,7 @@ impl ConsoleFlags {
     ///
     /// # Errors
     /// The address cannot be used.
-    pub async fn bind_before_token(&self) -> anyhow::Result<Option<BoundConsole>> {
+    pub(crate) async fn bind_before_token(&self) -> anyhow::Result<Option<BoundConsole>> {
         if let Err(error) = self.check_token() {
             tracing::warn!(
                 error = format!("{error:#}"),
@@ -187,7 +187,7 @@ impl BoundConsole {
     ///
     /// # Errors
     /// The port cannot be used.
-    pub async fn local(port: u16) -> anyhow::Result<Self> {
+    pub(crate) async fn local(port: u16) -> anyhow::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
         let listener = listener.with_context(|| format!("--port {port}: listen for the console"))?;
         Ok(Self {
@@ -200,28 +200,28 @@ impl BoundConsole {
 
     /// The same with these routes of the read-only API, behind the console's check of who asks.
     #[must_use]
-    pub fn with_api(mut self, routes: ApiRoutes) -> Self {
+    pub(crate) fn with_api(mut self, routes: ApiRoutes) -> Self {
         self.extras.api = routes;
         self
     }
 
     /// The same with the invalid manifests of this directory, or of this file.
     #[must_use]
-    pub fn with_manifests(mut self, manifests: &Path) -> Self {
+    pub(crate) fn with_manifests(mut self, manifests: &Path) -> Self {
         self.extras.manifests = Some(Arc::new(ManifestFolder::new(manifests)));
         self
     }
 
     /// The same with the flags that its commands need to ask the main storage; without any they name a broker.
     #[must_use]
-    pub fn with_plan_flags(mut self, flags: &str) -> Self {
+    pub(crate) fn with_plan_flags(mut self, flags: &str) -> Self {
         self.extras.plan_flags = (!flags.is_empty()).then(|| flags.to_owned());
         self
     }
 
     /// Serves in a task of its own until `stop`.
     pub fn spawn(self, content: ConsoleContent, stop: &CancellationToken) -> JoinHandle<()> {
-        tokio::spawn(serve_with(
+        tokio::spawn(serve(
             self.listener,
             content,
             self.extras,

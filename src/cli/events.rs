@@ -81,23 +81,15 @@ impl EventsCommand {
         let client = self.engine.client()?;
         Backend::Engine(&self.engine).announce();
         runtime()?
-            .block_on(self.view.show(&client))
+            .block_on(self.view.show(&[&client]))
             .map_err(|error| self.engine.helped(error))
     }
 }
 
 impl EventsView {
-    /// Prints the events of an engine, or of a Kafka cluster behind a control API.
-    ///
-    /// # Errors
-    /// When it does not answer or ends the stream, or a name matches no topic.
-    pub async fn show(&self, client: &ControlClient) -> anyhow::Result<ExitStatus> {
-        self.show_sources(&[client]).await
-    }
-
     /// Prints the events of several sources: the history of each as one block, then their new events as they
     /// come.
-    pub(crate) async fn show_sources(&self, sources: &[&ControlClient]) -> anyhow::Result<ExitStatus> {
+    pub(crate) async fn show(&self, sources: &[&ControlClient]) -> anyhow::Result<ExitStatus> {
         // Before the history, so that none is missed between the two.
         let live = try_join_all(sources.iter().filter(|_| self.watch).map(|source| source.watch())).await?;
         let histories = sources.iter().map(|source| source.get("/v1/events/history"));

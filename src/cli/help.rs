@@ -51,7 +51,6 @@ const STORAGE: Flags = &[
     "identity",
     "adopt-identity",
     "memory",
-    "old-metric-names",
 ];
 const AUTHENTICATION: Flags = &[
     "tls-client-ca",

@@ -94,12 +94,7 @@ impl Inspect {
             ))
         });
         let report = |progress| reported.send_modify(|latest| *latest = Some(progress));
-        Ok(inspect::inspect_with_progress(
-            &DiskFiles,
-            &self.directory,
-            depth,
-            &report,
-        )?)
+        Ok(inspect::inspect(&DiskFiles, &self.directory, depth, &report)?)
     }
 
     fn settings(&self) -> anyhow::Result<TopicSettings> {

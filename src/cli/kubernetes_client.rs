@@ -1,14 +1,13 @@
 //! A client of the API server that takes a proxy where kubectl does.
 //!
-//! `kube` reads `HTTPS_PROXY` too, but compares `NO_PROXY` with the address of the proxy instead of that of the
-//! API server, and sends requests for loopback addresses through it.
-use std::net::IpAddr;
-
+//! `kube` reads `HTTPS_PROXY` too, but unlike kubectl it sends requests for loopback addresses through it, applies
+//! `NO_PROXY` to the `proxy-url` of a kubeconfig, and does not let a domain in that list cover its subdomains.
 use anyhow::Context as _;
 use http::Uri;
 use hyper_util::client::proxy::matcher::Matcher;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
+use tidemark_net::web::is_loopback;
 
 /// The configuration of a context of the kubeconfig; of the current one without a name.
 pub(crate) async fn config(kubeconfig: Kubeconfig, context: Option<String>) -> anyhow::Result<Config> {
@@ -57,8 +56,7 @@ fn variable(name: &str) -> Option<String> {
 /// Whether requests for `server` go through the proxy of the environment, given `NO_PROXY`.
 fn is_proxied(server: &Uri, excluded: &str) -> bool {
     let Some(host) = server.host() else { return false };
-    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
-    if host == "localhost" || address.is_ok_and(|address| address.is_loopback()) {
+    if is_loopback(host) {
         return false;
     }
     // Go's forms that the matcher lacks: `*` for addresses, `*.example.com`, and `host:port`.
@@ -71,7 +69,10 @@ fn is_proxied(server: &Uri, excluded: &str) -> bool {
         let entry = entry.trim_start_matches('*');
         hosts.push(entry.strip_suffix(&port).unwrap_or(entry));
     }
-    let matcher = Matcher::builder().all("http://proxy").no(hosts.join(",")).build();
+    let matcher = Matcher::builder()
+        .all("http://proxy")
+        .no(hosts.join(","))
+        .build_lossy();
     matcher.intercept(server).is_some()
 }
 

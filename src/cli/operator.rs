@@ -194,7 +194,7 @@ impl Operator {
             let listener = read_api_listener(address, self.read_api_token_file.as_deref()).await?;
             let of_engine = engine.clone().map(read_api::routes).unwrap_or_default();
             let routes = of_engine.merge(clusters.clone());
-            tokio::spawn(read_api::serve_routes(
+            tokio::spawn(read_api::serve(
                 listener,
                 routes,
                 self.read_api_token_file,

@@ -177,7 +177,7 @@ impl<'a> SurveySource<'a> {
     }
 
     /// What to say where it has no topic at all.
-    pub fn without_topics(&self) -> String {
+    pub(crate) fn without_topics(&self) -> String {
         match self.connection {
             SurveyConnection::Engine(..) => format!("{} has no topics", self.name()),
             SurveyConnection::Kafka(..) => format!(

@@ -12,6 +12,7 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::{Extension, Form};
 use parking_lot::Mutex;
 use serde::Deserialize;
+use tidemark_net::secret::read_token;
 use tidemark_net::web;
 
 use super::network::Cidr;
@@ -51,8 +52,8 @@ impl BrowserSessions {
     }
 
     fn token(&self) -> Option<String> {
-        let text = std::fs::read_to_string(self.access.token_file.as_ref()?).ok()?;
-        Some(text.trim().to_owned()).filter(|token| !token.is_empty())
+        let token = read_token(self.access.token_file.as_ref()?).ok()?;
+        Some(token.expose().to_owned()).filter(|token| !token.is_empty())
     }
 
     fn admits(&self, peer: IpAddr, headers: &HeaderMap) -> bool {

@@ -68,13 +68,13 @@ impl PageAddress {
     }
 
     /// This page with these parameters of another one.
-    pub fn keeping(&self, other: &Self, keys: &[&str]) -> Self {
+    pub(crate) fn keeping(&self, other: &Self, keys: &[&str]) -> Self {
         keys.iter()
             .fold(self.clone(), |address, key| address.with(key, other.get(key)))
     }
 
     /// The parameters as hidden fields of a form.
-    pub fn hidden_fields(&self) -> Markup {
+    pub(crate) fn hidden_fields(&self) -> Markup {
         html! {
             span hidden { @for (key, value) in &self.query { input type="hidden" name=(key) value=(value); } }
         }

@@ -1,7 +1,7 @@
 //! The console: pages that show segments, readers and what a change would delete.
 //!
 //! It is read-only: topics are changed in Git, and it reaches a storage only through
-//! [`InspectStorage`](tidemark_operator::backend::inspect::InspectStorage). The [`sandbox`] acts on its own engine.
+//! [`InspectStorage`](tidemark_core::storage::inspect::InspectStorage). The [`sandbox`] acts on its own engine.
 //!
 //! | part | what it does |
 //! |---|---|

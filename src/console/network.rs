@@ -2,39 +2,27 @@
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use ipnet::IpNet;
+
 /// A range such as `10.0.0.0/8`, or one address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Cidr {
-    address: IpAddr,
-    prefix: u32,
-}
+pub struct Cidr(IpNet);
 
 impl Cidr {
     /// Whether the address is in the range. An IPv4-mapped address counts as IPv4.
     pub fn contains(self, peer: IpAddr) -> bool {
-        let common = match (self.address, peer.to_canonical()) {
-            (IpAddr::V4(ours), IpAddr::V4(peer)) => (ours.to_bits() ^ peer.to_bits()).leading_zeros(),
-            (IpAddr::V6(ours), IpAddr::V6(peer)) => (ours.to_bits() ^ peer.to_bits()).leading_zeros(),
-            _ => return false,
-        };
-        common >= self.prefix
+        self.0.contains(&peer.to_canonical())
     }
 }
 
 impl FromStr for Cidr {
-    type Err = String;
+    type Err = &'static str;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let (address, prefix) = text
-            .split_once('/')
-            .map_or((text, None), |(address, prefix)| (address, Some(prefix)));
-        let address: IpAddr = address
-            .parse()
-            .map_err(|_| "an IP address or a range, such as 10.0.0.0/8")?;
-        let bits = if address.is_ipv4() { 32 } else { 128 };
-        match prefix.map_or(Ok(bits), str::parse) {
-            Ok(prefix) if (1..=bits).contains(&prefix) => Ok(Self { address, prefix }),
-            _ => Err(format!("the prefix length must be 1 to {bits}")),
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)) {
+            Ok(range) if range.prefix_len() == 0 => Err("the prefix length must be at least 1"),
+            Ok(range) => Ok(Self(range)),
+            Err(_) => Err("an IP address or a range, such as 10.0.0.0/8"),
         }
     }
 }

@@ -34,12 +34,12 @@ impl LimitField {
     }
 
     /// Whether it overrides the topic's value on the partition that is shown.
-    pub fn is_override(self) -> bool {
+    pub(crate) fn is_override(self) -> bool {
         self.key() != self.parameter
     }
 
     /// Whether it is a duration, and not a size.
-    pub fn is_age(self) -> bool {
+    pub(crate) fn is_age(self) -> bool {
         self.key() == "retention.ms"
     }
 

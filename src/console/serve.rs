@@ -102,16 +102,6 @@ type Served = State<Arc<Console>>;
 pub async fn serve(
     listener: TcpListener,
     content: ConsoleContent,
-    access: ConsoleAccess,
-    stop: CancellationToken,
-) {
-    serve_with(listener, content, ConsoleExtras::default(), access, stop).await;
-}
-
-/// As [`serve`], with extras.
-pub async fn serve_with(
-    listener: TcpListener,
-    content: ConsoleContent,
     extras: ConsoleExtras,
     access: ConsoleAccess,
     stop: CancellationToken,

@@ -14,14 +14,14 @@ pub struct SliderStop {
 }
 
 /// Values of `retention.ms` for a pass at `at_ms`, highest first: the first deletes nothing.
-pub fn by_age(segments: &[ObservedSegment], at_ms: i64) -> Vec<SliderStop> {
+pub(crate) fn by_age(segments: &[ObservedSegment], at_ms: i64) -> Vec<SliderStop> {
     let stamped = segments.iter().filter(|segment| segment.largest_timestamp >= 0);
     let ages = stamped.map(|segment| at_ms.saturating_sub(segment.largest_timestamp));
     between(&ages.collect::<Vec<_>>(), DURATION_UNITS)
 }
 
 /// Values of `retention.bytes`, highest first. A segment goes if the later ones alone reach the limit.
-pub fn by_size(segments: &[ObservedSegment]) -> Vec<SliderStop> {
+pub(crate) fn by_size(segments: &[ObservedSegment]) -> Vec<SliderStop> {
     let sizes = segments
         .iter()
         .map(|segment| segment.size_bytes)
@@ -111,7 +111,7 @@ mod tests {
                 ProjectedPartition::of(&view, CheckPeriod { now_ms, headroom_ms }).start_proposed
             };
             let view = PassView::new(&profile, 7..log_end, now_ms);
-            let listed = segment_list::list(&view, &in_force, &SegmentQuery::default());
+            let listed = segment_list::list(&view, &in_force, i64::MIN, &SegmentQuery::default());
             let stops = if is_age { by_age(&listed, now_ms + headroom_ms) } else { by_size(&listed) };
             let outcomes: Vec<i64> = stops.iter().map(|stop| would_be_start(stop.value)).collect();
             prop_assert!(outcomes.is_sorted_by(|one, next| one < next), "{outcomes:?}");

@@ -2,9 +2,9 @@
 use tidemark_core::contract::ObservedSegment;
 
 /// The most bars of a picture; the storage joins neighbours where there are more segments.
-pub const MOST_BARS: usize = 400;
+pub(crate) const MOST_BARS: usize = 400;
 /// The most readers with a mark.
-pub const MOST_MARKS: usize = 12;
+pub(crate) const MOST_MARKS: usize = 12;
 
 /// What the width of a segment stands for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,7 +66,7 @@ impl<'a> Timeline<'a> {
     }
 
     /// Each segment with the places where it begins and ends.
-    pub fn bars(&self) -> impl Iterator<Item = (&'a ObservedSegment, f64, f64)> {
+    pub(crate) fn bars(&self) -> impl Iterator<Item = (&'a ObservedSegment, f64, f64)> {
         let place = move |index: usize| match self.length() {
             0 => index as f64 / self.segments.len() as f64 * 100.0,
             length => self.edges[index].saturating_sub(self.edges[0]) as f64 / length as f64 * 100.0,
@@ -134,6 +134,7 @@ pub(super) mod tests {
         let listed = segment_list::list(
             &view,
             &rules,
+            i64::MIN,
             &SegmentQuery::joined(MOST_BARS, readers.iter().copied()),
         );
         assert!(listed.len() <= MOST_BARS);

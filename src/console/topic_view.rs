@@ -5,8 +5,8 @@ use tidemark_core::contract::{
     ObservedPartition, ObservedReader, ObservedTopic, PartitionTrim, PartitionVerdict, ReaderList,
     ReaderPosition, SegmentList, Verdict,
 };
+use tidemark_core::storage::inspect::ClusterSurvey;
 use tidemark_core::survey::TopicSurvey;
-use tidemark_operator::backend::inspect::ClusterSurvey;
 
 use super::address::PageAddress;
 use super::question::WhatIf;
@@ -66,11 +66,11 @@ impl TopicView {
     }
 
     /// Whether a reader is where an open transaction stops `read_committed` consumers.
-    pub fn is_at_open_transaction(&self, on: &ReaderPosition) -> bool {
+    pub(crate) fn is_at_open_transaction(&self, on: &ReaderPosition) -> bool {
         on.position.is_some() && on.position == self.partition.last_stable_offset
     }
 
-    pub fn axis(&self) -> Axis {
+    pub(crate) fn axis(&self) -> Axis {
         let asked = Axis::ALL
             .iter()
             .find(|(_, name)| *name == self.address.get("axis"));
@@ -82,7 +82,7 @@ impl TopicView {
     }
 
     /// Whether a layer of the picture is on: `readers` or `pending`.
-    pub fn shows(&self, layer: &str) -> bool {
+    pub(crate) fn shows(&self, layer: &str) -> bool {
         self.address.get(layer) != "off"
     }
 
@@ -96,7 +96,7 @@ impl TopicView {
     }
 
     /// Whether that verdict is on the deletion of the topic.
-    pub fn shows_deletion(&self) -> bool {
+    pub(crate) fn shows_deletion(&self) -> bool {
         self.answer.is_none()
             && self.shows("pending")
             && self
@@ -107,7 +107,7 @@ impl TopicView {
     }
 
     /// What that verdict does to the partition, if it moves its log start.
-    pub fn projected(&self) -> Option<&PartitionVerdict> {
+    pub(crate) fn projected(&self) -> Option<&PartitionVerdict> {
         let mut partitions = self.verdict()?.partitions.iter();
         partitions.find(|one| one.partition == self.partition.partition && one.would_be_start > one.log_start)
     }
@@ -123,7 +123,7 @@ impl TopicView {
     }
 
     /// The readers that the picture marks, with their offsets.
-    pub fn marks(&self) -> Vec<(&ObservedReader, i64)> {
+    pub(crate) fn marks(&self) -> Vec<(&ObservedReader, i64)> {
         let known = self
             .positions()
             .into_iter()

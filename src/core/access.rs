@@ -5,15 +5,15 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::keys;
 use crate::telemetry::text;
+use crate::telemetry::text::shortened;
 
 /// The most rules of a topic.
 pub const MOST_RULES: usize = 128;
 /// The most groups of a rule.
-pub const MOST_GROUPS: usize = 32;
+pub(crate) const MOST_GROUPS: usize = 32;
 /// The most transactional ids of a rule.
-pub const MAX_TRANSACTIONAL_IDS: usize = 32;
+pub(crate) const MAX_TRANSACTIONAL_IDS: usize = 32;
 /// The longest principal, group or transactional id of a rule, characters.
 pub const LONGEST_NAME: usize = 256;
 /// The longest [`summary`], characters.
@@ -138,7 +138,7 @@ impl AccessRule {
     pub fn check(&self) -> Result<(), InvalidRule> {
         let invalid = |field, message| Err(InvalidRule { field, message });
         if self.principal.strip_prefix("User:").is_none_or(str::is_empty) {
-            let value = keys::shortened(&self.principal);
+            let value = shortened(&self.principal);
             return invalid(
                 "principal",
                 format!("{value}: must be User:NAME, such as User:checkout"),
@@ -162,7 +162,7 @@ impl AccessRule {
             .into_iter()
             .flat_map(|(field, list, _)| list.iter().map(move |pattern| (field, pattern)));
         for (field, pattern) in listed.chain([("principal", &self.principal)]) {
-            let value = keys::shortened(pattern);
+            let value = shortened(pattern);
             if !(1..=LONGEST_NAME).contains(&pattern.chars().count()) {
                 return invalid(
                     field,

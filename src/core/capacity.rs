@@ -45,17 +45,6 @@ impl VolumeDemand {
             self.segment_bytes > volume_bytes,
         )
     }
-
-    /// Whether this has another verdict than `reported`, or differs from it by more than a tenth.
-    #[deprecated(
-        since = "0.7.2",
-        note = "a status has no sum; compare the results of `exceeds`"
-    )]
-    pub fn outdates(self, reported: Self, volume_bytes: i64) -> bool {
-        let verdict = |demand: Self| (demand.exceeds(volume_bytes), demand.unlimited_partitions > 0);
-        let change = self.worst_case_bytes.saturating_sub(reported.worst_case_bytes);
-        verdict(self) != verdict(reported) || change.saturating_abs() > reported.worst_case_bytes / 10
-    }
 }
 
 /// A topic of an engine: `GET /v1/topics/{topic}`.

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use super::contract::{EngineEvent, EventKind};
 
 /// The most events that are kept.
-pub const MOST_EVENTS: usize = 10_000;
+pub(crate) const MOST_EVENTS: usize = 10_000;
 /// The most bytes of their messages, which contain names that clients choose.
 const MOST_BYTES: usize = 4 << 20;
 /// Trim goes on for ever, so its records get this part of both bounds and push no more other events out.

@@ -15,7 +15,7 @@ use crate::settings::{CleanupPolicy, Overrides, TimestampType, TopicSettings};
 use crate::units::show_duration_ms;
 
 mod advice;
-pub use advice::MaxAgeAdvice;
+pub(crate) use advice::MaxAgeAdvice;
 
 /// The least `maxAge` that a spec may declare, ms.
 pub const MIN_MAX_AGE_MS: i64 = 1_000;

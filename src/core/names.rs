@@ -8,7 +8,7 @@ pub const MAX_LENGTH: usize = 249;
 pub const PATTERN: &str = "^[a-zA-Z0-9._-]+$";
 
 /// Topics that Kafka keeps for itself.
-pub const INTERNAL: &[&str] = &[
+pub(crate) const INTERNAL: &[&str] = &[
     "__consumer_offsets",
     "__transaction_state",
     "__share_group_state",

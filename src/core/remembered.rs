@@ -240,6 +240,3 @@ pub enum CommitState {
     // It is gone, and only the losses of the group are still counted.
     Released,
 }
-
-/// The name that [`CommitState`] had up to release 0.4.0.
-pub type Standing = CommitState;

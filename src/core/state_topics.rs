@@ -69,7 +69,7 @@ impl StateOwner {
     }
 
     /// The required settings that these values do not meet, as `key=value`.
-    pub fn unmet<'a>(self, values: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<String> {
+    pub(crate) fn unmet<'a>(self, values: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<String> {
         let wrong = values.into_iter();
         let wrong = wrong.filter(|(key, value)| self.accepts(key, value) == Some(false));
         let keys = Vec::from_iter(wrong.map(|(key, _)| key));
@@ -79,7 +79,7 @@ impl StateOwner {
 
     /// The required settings that a new topic with these overrides does not meet, as `key=value`, on brokers
     /// that have Kafka's defaults.
-    pub fn unmet_by_new(self, config: &Overrides) -> Vec<String> {
+    pub(crate) fn unmet_by_new(self, config: &Overrides) -> Vec<String> {
         let defaults = [
             (POLICY, "delete"),
             ("retention.ms", "604800000"),
@@ -94,12 +94,12 @@ impl StateOwner {
     }
 
     /// Whether its topic of this name needs a single partition, because the order of all records matters.
-    pub fn needs_one_partition(self, name: &str) -> bool {
+    pub(crate) fn needs_one_partition(self, name: &str) -> bool {
         self != Self::Connect || name.to_ascii_lowercase().contains("config")
     }
 
     /// A clause on the `unmet` settings; `None` without any.
-    pub fn complaint(self, unmet: &[String]) -> Option<String> {
+    pub(crate) fn complaint(self, unmet: &[String]) -> Option<String> {
         let what = match self {
             Self::SchemaRegistry => "the topic of a schema registry",
             Self::Connect => "a topic of Kafka Connect",

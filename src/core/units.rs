@@ -119,7 +119,7 @@ pub fn parse_bytes(text: &str) -> Result<i64, InvalidUnit> {
 ///
 /// # Errors
 /// [`InvalidUnit`], whose text follows the field and the value as written.
-pub fn parse_count(text: &str) -> Result<i64, InvalidUnit> {
+pub(crate) fn parse_count(text: &str) -> Result<i64, InvalidUnit> {
     parse(text, &[], "", |text| {
         Some(meant(text, |unit| unit.is_empty().then_some(1))?.to_string())
     })

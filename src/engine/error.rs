@@ -39,12 +39,6 @@ pub enum EngineError {
     /// A control address that other machines can reach, without a token.
     #[error("the control address {address} is not loopback; it needs a bearer token (--control-token-file)")]
     TokenRequired { address: std::net::SocketAddr },
-    /// Never returned: such an address is served, with a warning. Programs may still match it.
-    #[error(
-        "the control address {address} is not loopback; it needs TLS (--tls-cert and --tls-key), or \
-         --control-plaintext where the network is encrypted by other means"
-    )]
-    TlsRequired { address: std::net::SocketAddr },
     /// The settings or files for TLS and SASL are invalid.
     #[error("{0}")]
     Authentication(String),
@@ -70,7 +64,6 @@ impl EngineError {
             Self::Defaults(_)
             | Self::Listen { .. }
             | Self::TokenRequired { .. }
-            | Self::TlsRequired { .. }
             | Self::Authentication(_)
             | Self::Thread { .. } => None,
         }

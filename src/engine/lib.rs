@@ -24,7 +24,7 @@ pub mod guard;
 pub mod observe;
 pub mod offline;
 mod readers;
-pub mod refusal;
+mod refusal;
 mod resources;
 mod start;
 pub mod state;

@@ -90,7 +90,7 @@ impl Refusal {
     }
 
     /// The message for a Kafka client; for settings the field prefix of the control API is left out.
-    pub fn client_message(&self) -> String {
+    pub(crate) fn client_message(&self) -> String {
         match self {
             Self::InvalidConfig { message, .. } => message.clone(),
             other => other.to_string(),

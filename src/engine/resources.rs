@@ -39,7 +39,7 @@ pub(crate) struct Resources {
 
 impl Resources {
     /// Raises the limit of open files as far as it goes, and shares out what there is.
-    pub fn share_out(config: &EngineConfig) -> Self {
+    pub(crate) fn share_out(config: &EngineConfig) -> Self {
         let memory = config
             .memory
             .or_else(tidemark_platform::memory_limit)

@@ -9,7 +9,6 @@ use tidemark_log::fs::{checkpoints, names};
 use tidemark_log::partition::PartitionLog;
 use tokio_util::sync::CancellationToken;
 
-use crate::state::format_mark;
 use crate::{Engine, EngineError, threads};
 
 /// What runs, and has to end at a stop.
@@ -72,7 +71,6 @@ fn close(engine: &Engine) {
     engine
         .state_check
         .advance(&engine.directory, &engine.topics.store);
-    format_mark::remove_if_needless(&engine.topics, &engine.guard.pending, &engine.state_check);
     if are_online && are_closed && has_epochs {
         let marker = engine.directory.logs().join(names::CLEAN_SHUTDOWN);
         match checkpoints::mark_clean_shutdown(engine.topics.opener.files.as_ref(), &marker) {

@@ -222,7 +222,6 @@ impl<'a> Wiring<'a> {
         };
         let host = Arc::new(EngineTransactionHost {
             catalog: Arc::clone(&self.catalog),
-            directory: Arc::downgrade(&self.directory),
             producer_ids: Arc::clone(&self.producer_ids),
             clock_guard: Arc::clone(&self.clock_guard),
         });
@@ -291,7 +290,6 @@ impl<'a> Wiring<'a> {
         TopicRegistry {
             config: Arc::clone(&self.config),
             catalog: Arc::clone(&self.catalog),
-            directory: Arc::clone(&self.directory),
             store: self.store.clone(),
             checkpoints: Checkpoints::new(
                 self.directory.logs(),

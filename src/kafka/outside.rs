@@ -25,7 +25,7 @@ pub struct LoweredDefaults {
 
 /// What the defaults of the brokers, or a replica on another broker, have lowered for a topic with the overrides
 /// of `now`.
-pub fn lowered_defaults(before: &SettingsByBroker, now: &SettingsByBroker) -> Option<LoweredDefaults> {
+pub(crate) fn lowered_defaults(before: &SettingsByBroker, now: &SettingsByBroker) -> Option<LoweredDefaults> {
     if now
         .paired_with(before)
         .all(|(before, now)| before.broker == now.broker)
@@ -140,7 +140,7 @@ impl LogStarts {
     }
 
     /// Whether records were deleted since then.
-    pub fn has_moved(&self, now: &ClusterState, topic: &Arc<str>) -> bool {
+    pub(crate) fn has_moved(&self, now: &ClusterState, topic: &Arc<str>) -> bool {
         let mut logs = now.logs_of(topic).into_iter().zip(&self.logs);
         logs.any(|((_, log), before)| log.log_start > before.log_start)
     }

@@ -160,26 +160,12 @@ pub struct TopicPlanner<'a, C> {
 }
 
 impl<C: ClusterClient> TopicPlanner<'_, C> {
-    /// All that an apply of `desired` to a managed topic would report.
+    /// All that an apply of `desired` would report. The spec so far is `known` from the topic's record or from an
+    /// earlier manifest.
     ///
     /// # Errors
     /// A value is invalid, or a broker that has to be asked does not answer.
     pub async fn plan(
-        &self,
-        topic: &Arc<str>,
-        managed: &ManagedTopic,
-        desired: &DesiredTopic,
-    ) -> Result<Verdict, PlanError> {
-        self.plan_known(topic, KnownSpec::from_managed(managed), desired)
-            .await
-    }
-
-    /// All that an apply of `desired` would report for a topic whose spec is known from elsewhere, such as an
-    /// earlier manifest.
-    ///
-    /// # Errors
-    /// As [`Self::plan`].
-    pub async fn plan_known(
         &self,
         topic: &Arc<str>,
         known: KnownSpec<'_>,

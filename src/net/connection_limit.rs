@@ -75,7 +75,7 @@ impl ConnectionLimit {
     }
 
     /// A permit for a connection from `address`, unless that exceeds the limit.
-    pub fn try_acquire(self: &Arc<Self>, address: IpAddr) -> Option<ConnectionPermit> {
+    pub(crate) fn try_acquire(self: &Arc<Self>, address: IpAddr) -> Option<ConnectionPermit> {
         let address = network_of(address);
         let mut open = self.open.lock();
         if !open

@@ -6,5 +6,6 @@ pub mod http_client;
 pub mod principal;
 pub mod reload_status;
 pub mod secret;
+pub mod text;
 pub mod tls;
 pub mod web;

@@ -6,6 +6,8 @@ use std::path::Path;
 
 use zeroize::Zeroizing;
 
+use crate::text;
+
 /// Bytes that a file with certificates, keys, a token or settings may have.
 pub const LARGEST_FILE: usize = 1 << 20;
 
@@ -17,6 +19,18 @@ impl Secret {
     /// Hides `text`.
     pub fn new(text: impl Into<String>) -> Self {
         Self(Zeroizing::new(text.into()))
+    }
+
+    /// The secret in the content of a file, without the line end and the blank lines that an editor leaves after it.
+    ///
+    /// # Errors
+    /// The content is no text. Different secrets would be read as the same one.
+    pub fn decode(content: &[u8]) -> Result<Self, &'static str> {
+        let text = Zeroizing::new(text::decode(content).into_owned());
+        if text.contains(char::REPLACEMENT_CHARACTER) {
+            return Err("is not valid UTF-8");
+        }
+        Ok(Self::new(text::without_blank_lines(&text)))
     }
 
     /// The text, to be sent or compared.
@@ -45,5 +59,33 @@ pub fn read_small(file: &Path) -> Result<Vec<u8>, String> {
             Err(format!("{} is larger than {LARGEST_FILE} bytes", file.display()))
         }
         Ok(_) => Ok(content),
+    }
+}
+
+/// Reads the password in a file, as [`Secret::decode`] does.
+///
+/// # Errors
+/// It cannot be read, is too large or is no text; the error names it.
+pub fn read_password(file: &Path) -> Result<Secret, String> {
+    let content = Zeroizing::new(read_small(file)?);
+    Secret::decode(&content).map_err(|problem| format!("{} {problem}", file.display()))
+}
+
+/// Reads the token in a file, without the blanks around it.
+///
+/// # Errors
+/// As [`read_password`].
+pub fn read_token(file: &Path) -> Result<Secret, String> {
+    Ok(Secret::new(read_password(file)?.expose().trim()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bytes_that_are_no_text_are_no_secret() {
+        assert_eq!(Secret::decode(b"a\xff"), Err("is not valid UTF-8"));
+        assert_eq!(Secret::decode("aÿ\n".as_bytes()), Ok(Secret::new("aÿ")));
     }
 }

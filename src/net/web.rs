@@ -21,6 +21,12 @@ pub fn is_same(one: &str, other: &str) -> bool {
     one.as_bytes().ct_eq(other.as_bytes()).into()
 }
 
+/// Whether the host of a URL is this machine: `localhost`, or a loopback address with or without brackets.
+pub fn is_loopback(host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    host == "localhost" || address.is_ok_and(|address| address.is_loopback())
+}
+
 /// Whether `authority` names this machine, or one of `hosts`.
 fn is_ours(authority: &str, hosts: &[String]) -> bool {
     let host = match authority.parse::<SocketAddr>() {
@@ -30,13 +36,7 @@ fn is_ours(authority: &str, hosts: &[String]) -> bool {
             _ => authority.to_owned(),
         },
     };
-    let address = host
-        .trim_start_matches('[')
-        .trim_end_matches(']')
-        .parse::<IpAddr>();
-    host == "localhost"
-        || address.is_ok_and(|address| address.is_loopback())
-        || hosts.iter().any(|known| known.eq_ignore_ascii_case(&host))
+    is_loopback(&host) || hosts.iter().any(|known| known.eq_ignore_ascii_case(&host))
 }
 
 /// Why a request is refused that a page of another site may have made: its host is a name that is not ours

@@ -45,7 +45,7 @@ impl<K: Hash + Eq + Clone> Backoff<K> {
 }
 
 /// Endless delays that double from `first` to `longest`, each shortened by up to a half.
-pub fn doubling(first: Duration, longest: Duration) -> ExponentialBuilder {
+pub(crate) fn doubling(first: Duration, longest: Duration) -> ExponentialBuilder {
     // backon adds the jitter, which is at most as long as the delay.
     ExponentialBuilder::new()
         .with_min_delay(first / 2)
@@ -55,7 +55,7 @@ pub fn doubling(first: Duration, longest: Duration) -> ExponentialBuilder {
 }
 
 /// A time within a tenth of `around`, so that what started together does not stay together.
-pub fn spread(around: Duration) -> Duration {
+pub(crate) fn spread(around: Duration) -> Duration {
     around.mul_f64(0.9 + 0.2 * fastrand::f64())
 }
 

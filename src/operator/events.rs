@@ -176,7 +176,7 @@ pub(crate) fn min_age_weakened(warning: &str) -> TopicEvent {
     TopicEvent::warning("MinAgeWeakened", "Apply", warning)
 }
 
-pub fn deletion_blocked(verdict: &Verdict) -> TopicEvent {
+pub(crate) fn deletion_blocked(verdict: &Verdict) -> TopicEvent {
     deletion_held(&verdict.message)
 }
 

@@ -61,7 +61,7 @@ pub enum LeaseRole {
 pub struct Elector {
     pub api: Api<Lease>,
     pub name: String,
-    /// The name of this process, such as that of its pod. [`Self::run`] makes it unique.
+    /// The name of this process, such as that of its pod. `Self::run` makes it unique.
     pub identity: String,
     pub times: LeaseTimes,
     pub metrics: OperatorMetrics,
@@ -73,14 +73,9 @@ pub struct Elector {
 
 impl Elector {
     /// Keeps `role` up to date. After `stop` a holder goes on renewing until `done` reports the end of all
-    /// writes, and then releases the lease.
-    pub async fn run(self, role: watch::Sender<LeaseRole>, stop: CancellationToken, done: CancellationToken) {
-        self.run_with(role, Leadership::default(), stop, done).await;
-    }
-
-    /// The same, with until when the lease is held in `leadership`. A process that stood still may write before
-    /// `role` is up to date.
-    pub(crate) async fn run_with(
+    /// writes, and then releases the lease. `leadership` says until when the lease is held, because a process that
+    /// stood still may write before `role` is up to date.
+    pub(crate) async fn run(
         mut self,
         role: watch::Sender<LeaseRole>,
         leadership: Leadership,
@@ -199,7 +194,7 @@ impl Elector {
 
     fn spec_as_holder(&self, transitions: i32) -> LeaseSpec {
         #[expect(clippy::expect_used, reason = "no system clock is beyond the year 9999")]
-        let now = jiff::Timestamp::from_millisecond(self.clock.wall_ms()).expect("a valid time");
+        let now = k8s_openapi::jiff::Timestamp::from_millisecond(self.clock.wall_ms()).expect("a valid time");
         let now = MicroTime(now);
         LeaseSpec {
             holder_identity: Some(self.identity.clone()),

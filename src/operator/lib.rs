@@ -6,7 +6,7 @@
 pub mod admission;
 pub mod api_error;
 pub mod backend;
-pub mod backoff;
+mod backoff;
 pub mod events;
 mod figures;
 pub mod lease;
@@ -19,7 +19,7 @@ pub mod read_api;
 pub mod reconcile;
 pub mod resource;
 pub mod source;
-pub mod status;
+mod status;
 mod status_of_capacity;
 mod status_of_trim;
 pub mod strimzi;

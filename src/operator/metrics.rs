@@ -123,12 +123,12 @@ impl Drop for RunningReconciliation<'_> {
 
 impl OperatorMetrics {
     /// A reconciliation begins.
-    pub fn reconcile_began(&self) {
+    pub(crate) fn reconcile_began(&self) {
         self.running.inc();
     }
 
     /// A reconciliation has ended.
-    pub fn reconcile_ended(&self, result: &'static str, took: Duration) {
+    pub(crate) fn reconcile_ended(&self, result: &'static str, took: Duration) {
         self.running.dec();
         self.reconciles
             .get_or_create(&ResultLabel {
@@ -159,7 +159,7 @@ impl OperatorMetrics {
     }
 
     /// How many manifests have a validation error.
-    pub fn invalid_manifests(&self, count: usize) {
+    pub(crate) fn invalid_manifests(&self, count: usize) {
         self.manifest_errors.set(i64::try_from(count).unwrap_or(i64::MAX));
     }
 

@@ -12,7 +12,7 @@ use crate::resource::topic::Topic;
 const BEGIN: &str = ". Note: ";
 
 /// Notes to append to a message; empty where there are none.
-pub fn appended(storage: StorageKind, desired: &DesiredTopic) -> String {
+pub(crate) fn appended(storage: StorageKind, desired: &DesiredTopic) -> String {
     let single_copy = spec_rules::single_copy(desired).filter(|_| storage == StorageKind::Engine);
     let notes = for_topic(storage, desired).into_iter().chain(single_copy);
     notes.map(|note| format!("{BEGIN}{note}")).collect()
@@ -20,7 +20,7 @@ pub fn appended(storage: StorageKind, desired: &DesiredTopic) -> String {
 
 /// Notes to append to a message: what the rules have to say about the trim of a topic, for as long as that is
 /// declared.
-pub fn of_trim(found: &ObservedTopic, desired: &DesiredTopic) -> String {
+pub(crate) fn of_trim(found: &ObservedTopic, desired: &DesiredTopic) -> String {
     let Some(trim) = desired.trim else {
         return String::new();
     };
@@ -53,7 +53,7 @@ pub fn of_trim(found: &ObservedTopic, desired: &DesiredTopic) -> String {
 
 /// What stores the topic of a Topic. Only a topic that is `found` tells whether a directory of manifests is
 /// applied to a Kafka cluster.
-pub fn storage_of(topic: &Topic, found: Option<&ObservedTopic>) -> StorageKind {
+pub(crate) fn storage_of(topic: &Topic, found: Option<&ObservedTopic>) -> StorageKind {
     if topic.cluster().is_some() || found.is_some_and(|found| found.replicas.is_some()) {
         return StorageKind::Kafka;
     }
@@ -86,7 +86,7 @@ pub fn for_topic(storage: StorageKind, desired: &DesiredTopic) -> Vec<String> {
 
 /// The note that `minAge` was lowered or removed, unless `message` says that. It stays until the next edit of the Topic,
 /// or until `minAge` is raised.
-pub fn of_min_age(topic: &Topic, plan: &ReconcilePlan, message: &str) -> String {
+pub(crate) fn of_min_age(topic: &Topic, plan: &ReconcilePlan, message: &str) -> String {
     let is_raised = plan
         .desired
         .as_ref()
@@ -104,7 +104,7 @@ pub fn of_min_age(topic: &Topic, plan: &ReconcilePlan, message: &str) -> String 
 }
 
 /// The sentence of a message of `RetentionApplied` which says that `minAge` was lowered or removed.
-pub fn weakened_min_age(message: &str) -> Option<&str> {
+pub(crate) fn weakened_min_age(message: &str) -> Option<&str> {
     let sentences = message.split(". ");
     let mut remarks = sentences.filter_map(|one| {
         one.strip_prefix("Note: ")
@@ -113,7 +113,7 @@ pub fn weakened_min_age(message: &str) -> Option<&str> {
     remarks.find(|remark| remark.starts_with("minAge ") && remark.contains("protect"))
 }
 
-pub fn without(message: &str) -> &str {
+pub(crate) fn without(message: &str) -> &str {
     message
         .find(BEGIN)
         .and_then(|at| message.get(..at))

@@ -12,7 +12,7 @@ use tidemark_core::keys::effects::{decide_alike, deciding_overrides};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, SpecRejection};
-pub use tidemark_core::storage::DRIFT_REQUEST;
+use tidemark_core::storage::DRIFT_REQUEST;
 use tidemark_core::storage::blocked_by_storage;
 
 use crate::backend::storage::StorageError;
@@ -208,7 +208,7 @@ impl ReconcilePlan {
     }
 
     /// Blocks a deletion of data that cannot be confirmed.
-    pub fn delete_nothing(&mut self, why: &str) {
+    pub(crate) fn delete_nothing(&mut self, why: &str) {
         let deletes = |action: &PlannedAction| matches!(action, PlannedAction::Delete(request) if request.policy != Some(DeletionPolicy::Retain) || request.delay_ms.is_some());
         if self.actions.iter().any(deletes) {
             let message = format!(
@@ -328,7 +328,7 @@ fn blocked_by_observation(
 }
 
 /// Why nothing can be applied after this error.
-pub fn blocked_by_error(error: &StorageError) -> NotApplied {
+pub(crate) fn blocked_by_error(error: &StorageError) -> NotApplied {
     error.not_applied()
 }
 
@@ -427,7 +427,7 @@ pub(crate) fn deletion_awaits_storage(topic: &Topic) -> bool {
     topic.deletion_policy() == DeletionPolicy::Delete || may_be_delayed(topic)
 }
 
-pub fn has_finalizer(topic: &Topic) -> bool {
+pub(crate) fn has_finalizer(topic: &Topic) -> bool {
     let mut finalizers = topic.metadata.finalizers.iter().flatten();
     finalizers.any(|finalizer| finalizer == FINALIZER)
 }

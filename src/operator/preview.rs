@@ -83,7 +83,7 @@ pub async fn deletion(
 
 /// The verdict on the deletion of a Topic that may have `spec.deletionDelay`, from that on deleting its topic now. With
 /// a delay no reader blocks the deletion of the resource.
-pub fn if_delayed(topic: &Topic, mut verdict: Verdict) -> Verdict {
+pub(crate) fn if_delayed(topic: &Topic, mut verdict: Verdict) -> Verdict {
     let delay_ms = desired::deletion_delay_ms(topic).ok().flatten();
     let Some(delay_ms) = delay_ms.filter(|_| verdict.verdict != Outcome::Unchanged) else {
         return verdict;

@@ -38,7 +38,7 @@ impl Drop for ReadinessHold {
 
 impl Readiness {
     /// Topics have been listed, or this process is a standby.
-    pub fn set_ready(&self, ready: bool) {
+    pub(crate) fn set_ready(&self, ready: bool) {
         self.ready.store(ready, Ordering::Relaxed);
     }
 

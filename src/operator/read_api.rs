@@ -19,6 +19,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use http_body_util::BodyExt as _;
 use tidemark_net::accept::accept;
+use tidemark_net::secret::read_token;
 use tidemark_net::{http, web};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -45,18 +46,8 @@ struct ReadApi {
     permits: Arc<Semaphore>,
 }
 
-/// Serves until `stop`. Without a token file, only requests to a loopback name are answered.
+/// Serves `routes` until `stop`. Without a token file, only requests to a loopback name are answered.
 pub async fn serve(
-    listener: TcpListener,
-    engine: Arc<ControlClient>,
-    token_file: Option<PathBuf>,
-    stop: CancellationToken,
-) {
-    serve_routes(listener, routes(engine), token_file, stop).await;
-}
-
-/// As [`serve`], for these routes.
-pub async fn serve_routes(
     listener: TcpListener,
     routes: Router,
     token_file: Option<PathBuf>,
@@ -138,10 +129,8 @@ impl ReadApi {
 
 fn admits(token_file: Option<PathBuf>, headers: &HeaderMap) -> bool {
     match token_file {
-        Some(file) => {
-            let token = std::fs::read_to_string(file).unwrap_or_default();
-            !token.trim().is_empty() && web::has_token(headers, token.trim())
-        }
+        Some(file) => read_token(&file)
+            .is_ok_and(|token| !token.expose().is_empty() && web::has_token(headers, token.expose())),
         None => web::foreign(headers).is_none(),
     }
 }
@@ -179,7 +168,12 @@ mod tests {
         let engine = Arc::new(ControlClient::new(&address, None).unwrap());
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        tokio::spawn(serve(listener, engine, token_file, CancellationToken::new()));
+        tokio::spawn(serve(
+            listener,
+            routes(engine),
+            token_file,
+            CancellationToken::new(),
+        ));
         (format!("http://{address}/api"), asked)
     }
 

@@ -43,7 +43,7 @@ impl<S: Storage> Reconciler<S> {
     }
 
     /// Reconciles a Topic, which `us` identifies as an owner. For `figures_after` from now the status is not
-    /// written for positions and counts alone, see [`FIGURES_EVERY`].
+    /// written for positions and counts alone, see `FIGURES_EVERY`.
     pub async fn reconcile(
         &self,
         topic: &Topic,
@@ -136,7 +136,7 @@ impl Reconciliation {
 }
 
 /// Shortest time between two writes of a status in which only positions and counts of records differ.
-pub const FIGURES_EVERY: Duration = Duration::from_secs(10);
+pub(crate) const FIGURES_EVERY: Duration = Duration::from_secs(10);
 
 #[cfg(test)]
 mod tests;

@@ -4,7 +4,7 @@
 //! A status is computed from observed facts each time. Three things cannot be observed and are carried over:
 //! transition times, the reason of a change that was applied earlier, and the last known facts while the
 //! engine does not answer.
-use jiff::Timestamp;
+use k8s_openapi::jiff::Timestamp;
 use tidemark_core::capacity::VolumeDemand;
 use tidemark_core::contract::{
     DesiredTopic, InForce, NotApplied, ObservedTopic, Outcome, PendingChange, ProblemCode, ValueSource,
@@ -13,13 +13,12 @@ use tidemark_core::contract::{
 use tidemark_core::reason::{Progress, Reason};
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::spec_rules;
+use tidemark_core::storage::DRIFT_REQUEST;
 use tidemark_core::telemetry::text;
 use tidemark_core::trim::list_readers;
 use tidemark_core::units;
 
-use super::plan::{
-    DRIFT_REQUEST, Observation, PAUSED_MESSAGE, ReconcilePlan, blocked_by_error, differences, is_in_force,
-};
+use super::plan::{Observation, PAUSED_MESSAGE, ReconcilePlan, blocked_by_error, differences, is_in_force};
 use super::status_of_capacity::{capacity, fits, number};
 use super::{notes, status_of_trim};
 use crate::backend::storage::StorageError;
@@ -100,12 +99,8 @@ pub(crate) const DRIFT_LEAD: &str = "Drift: ";
 /// Settings that are listed whatever their source.
 const ALWAYS_SHOWN: &[&str] = &["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
 
-pub fn status(facts: &Facts<'_>) -> TopicStatus {
-    status_on_volume(facts, None)
-}
-
 /// The status, given what all topics can take of the engine's volume.
-pub(crate) fn status_on_volume(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> TopicStatus {
+pub(crate) fn status(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> TopicStatus {
     let before = facts.topic.status.clone().unwrap_or_default();
     let unreachable = facts.is_unreachable();
     let mut status = TopicStatus {

@@ -34,7 +34,7 @@ fn segment_bytes(found: &ObservedTopic, partition: i32) -> i64 {
 
 /// The condition `CapacityOk`, given what `all` topics can take. A topic without a size limit has it only if its segments
 /// exceed the volume. The message has no figure of other topics, which each of their edits would outdate.
-pub fn fits(found: &ObservedTopic, all: Option<VolumeDemand>) -> Option<Finding> {
+pub(crate) fn fits(found: &ObservedTopic, all: Option<VolumeDemand>) -> Option<Finding> {
     let capacity = capacity(found)?;
     let (worst, volume) = (capacity.worst_case_bytes, capacity.volume_bytes);
     let all = all.filter(|_| worst.is_some());

@@ -214,7 +214,7 @@ impl<'a> ByteReader<'a> {
     }
 
     /// The bytes of a nullable string, whatever they are.
-    pub fn nullable_text(&mut self) -> Result<Option<&'a [u8]>, MalformedRequest> {
+    pub(crate) fn nullable_text(&mut self) -> Result<Option<&'a [u8]>, MalformedRequest> {
         let length = if self.flexible {
             self.compact_length()?
         } else {

@@ -23,7 +23,7 @@ use kafka_protocol::records::{
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpStream, ToSocketAddrs};
 
-use crate::codec::MessageCodec;
+use crate::codec;
 
 /// The largest response that is read unless another limit is set, in bytes.
 const LARGEST_RESPONSE: usize = 128 << 20;
@@ -181,9 +181,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// caller's to read.
     pub async fn call<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response, ClientError> {
         let mut body = self.exchange(R::KEY, version, request).await?;
-        MessageCodec::response::<R>(version)
-            .decode(&mut body)
-            .map_err(protocol_error)
+        codec::decode(&mut body, version).map_err(protocol_error)
     }
 
     /// Sends `request` as one of API `key` and waits for the body of its response, which nothing has checked
@@ -248,9 +246,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         header
             .encode(&mut frame, R::header_version(version))
             .map_err(protocol_error)?;
-        MessageCodec::request::<R>(version)
-            .encode(request, &mut frame)
-            .map_err(protocol_error)?;
+        codec::encode(request, version, &mut frame).map_err(protocol_error)?;
         let length = u32::try_from(frame.len() - 4).map_err(protocol_error)?;
         frame[..4].copy_from_slice(&length.to_be_bytes());
         self.stream.write_all(&frame).await?;

@@ -8,11 +8,11 @@ use futures::{FutureExt as _, StreamExt as _};
 use tidemark_core::contract::{OwnedTopic, Owner};
 use tidemark_core::storage::Storage as _;
 use tidemark_kafka::Leadership;
-use tidemark_kafka::apply::managed::{ManagedTopic, ManagedTopics};
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::observe::observer::{POLL_INTERVAL, until_next_poll};
-use tidemark_operator::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, delete_due};
+use tidemark_kafka::{ManagedTopic, ManagedTopics};
+use tidemark_operator::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, request_due};
 use tidemark_operator::reconcile::{Existence, Finalizer, Next, Owners, Reconciler, Removal};
 use tidemark_operator::resource::reader_rules::TopicDefaults;
 use tidemark_operator::resource::topic::FINALIZER;
@@ -188,7 +188,7 @@ impl Host {
                     .policy()
                     .unwrap()))
             };
-            delete_due(storage, check_undeclared).await;
+            request_due(storage, check_undeclared).await;
         }
     }
 

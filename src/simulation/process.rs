@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use tidemark_core::contract::EngineEvent;
 use tidemark_core::contract::EventKind;
 use tidemark_core::telemetry::clock::{Clock, Uptime};
-use tidemark_kafka::apply::managed::{DurableTopics, ManagedTopic, NotDurable};
+use tidemark_kafka::{DurableTopics, ManagedTopic, NotDurable};
 use tidemark_kafka::{EventFacts, EventListener};
 use tidemark_protocol::admin::ConfigEdit;
 use tokio::time::{Instant, sleep};

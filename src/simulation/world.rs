@@ -7,7 +7,7 @@ use std::time::Duration;
 use tidemark_core::contract::EngineEvent;
 use tidemark_core::random::Random;
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::apply::managed::ManagedTopic;
+use tidemark_kafka::ManagedTopic;
 use tidemark_operator::resource::topic::Topic;
 use uuid::Uuid;
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned, crypto};
+use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use super::certificates::Certificates;
 use super::kafka::Kafka;
@@ -130,7 +130,7 @@ impl LoginBroker {
     pub fn token_server(&self, has_tls: bool) -> String {
         let both = self.certificates.file("broker-both.pem");
         let chain = vec![CertificateDer::from_pem_file(&both).unwrap()];
-        let tls = ServerConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
+        let tls = ServerConfig::builder_with_provider(Arc::new(tidemark_net::tls::provider()))
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()
@@ -196,12 +196,7 @@ fn make_broker_certificates(certificates: &Certificates) {
 
 fn issue(stream: impl Read + Write) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
-    let head = read_head(&mut stream)?;
-    let length = head
-        .lines()
-        .find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
-    let mut form = vec![0; length.unwrap_or(0)];
-    stream.read_exact(&mut form)?;
+    let (head, form) = read_request(&mut stream)?;
     // app:s3cret
     let wish = form.strip_prefix(b"grant_type=client_credentials&");
     let is_right =
@@ -229,23 +224,37 @@ pub fn sts_server() -> String {
 
 fn assume_role(stream: impl Read + Write) -> io::Result<()> {
     let mut stream = BufReader::new(stream);
-    let head = read_head(&mut stream)?;
+    let (head, form) = read_request(&mut stream)?;
+    let request = head + &String::from_utf8_lossy(&form) + "&";
     let parts = [
-        "&ExternalId=ext-1&RoleArn=reader&RoleSessionName=guard&",
-        "Credential=ROLEKEYID%2F",
-        "%2Fus-east-2%2Fsts%2F",
+        "&ExternalId=ext-1&",
+        "&RoleArn=reader&",
+        "&RoleSessionName=guard&",
+        "Credential=ROLEKEYID/",
+        "/us-east-2/sts/",
     ];
-    if !parts.iter().all(|part| head.contains(part)) {
-        return respond(stream.get_mut(), 403, "<Code>AccessDenied</Code>");
+    if !parts.iter().all(|part| request.contains(part)) {
+        let denied = "<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>";
+        return respond(stream.get_mut(), 403, denied);
     }
-    let key = format!("<AccessKeyId>ASSUMED</AccessKeyId><SecretAccessKey>{AWS_SECRET}</SecretAccessKey>");
+    let key = format!(
+        "<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>ASSUMED</AccessKeyId>\
+         <SecretAccessKey>{AWS_SECRET}</SecretAccessKey><SessionToken>assumed</SessionToken>\
+         <Expiration>2100-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>"
+    );
     respond(stream.get_mut(), 200, &key)
 }
 
-fn read_head(stream: &mut impl BufRead) -> io::Result<String> {
+/// The head and the body.
+fn read_request(stream: &mut impl BufRead) -> io::Result<(String, Vec<u8>)> {
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") && stream.read_line(&mut head)? > 0 {}
-    Ok(head)
+    let length = head
+        .lines()
+        .find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+    let mut body = vec![0; length.unwrap_or(0)];
+    stream.read_exact(&mut body)?;
+    Ok((head, body))
 }
 
 fn respond(stream: &mut impl Write, status: u16, body: &str) -> io::Result<()> {

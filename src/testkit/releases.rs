@@ -1,4 +1,4 @@
-//! The records of releases in `tests/releases/NAME/`: what each offered, a fact a line, and what it stored.
+//! The records in `tests/releases/`: what the docs show, a fact a line, and what each release stored.
 //!
 //! The code that compares this build with the records also writes them, when `tests/releases/record` points
 //! it at the binary and the checkout of a release.
@@ -17,8 +17,9 @@ use tidemark_protocol::client::{Client, ClientRecord};
 use super::many_topics::{commit_all, create_topics, produce};
 use super::peers::{checkout, source};
 use super::process::Start;
+use super::temp::TempDir;
 
-/// Statements about a release that every later one has to make too.
+/// Statements that a build has to make.
 pub type Facts = BTreeSet<String>;
 
 /// Fields whose values programs branch on. Of all others only the type is a fact.
@@ -26,6 +27,12 @@ pub const DISCRIMINANTS: [&str; 6] = ["apiVersion", "code", "kind", "reason", "t
 
 /// The file of `--readers` in a recorded directory.
 pub const RULES_FILE: &str = "readers.yaml";
+
+/// What a release itself found in a recorded directory.
+const FACTS_FILE: &str = "facts.txt";
+
+/// The time at which a directory was recorded, in ms since 1970.
+pub const CLOCK_FILE: &str = "clock";
 
 /// The groups and partitions of a topic that has too many positions to store each by itself.
 pub const WIDE_GROUPS: usize = 41;
@@ -77,21 +84,34 @@ pub fn records(name: &str) -> Vec<PathBuf> {
     files
 }
 
-/// Fails unless this build has every fact that a release has recorded in its file `name`. While a release is
+/// Fails unless this build has every fact in the file `name` of `tests/releases/documented`. While a release is
 /// being recorded, writes that file instead.
 #[track_caller]
 pub fn hold(name: &str, facts_of: impl FnOnce(&Build) -> Facts) {
-    if let Some((build, folder)) = recording() {
-        return write_facts(&folder.join(name), &facts_of(&build));
+    let record = source("tests/releases/documented").join(name);
+    if let Some((build, _)) = recording() {
+        return write_facts(&record, &facts_of(&build));
     }
-    let facts = facts_of(&Build::current());
-    for record in records(name) {
-        assert_holds(&record, &facts);
-    }
+    assert_holds(&record, &record, &facts_of(&Build::current()));
+}
+
+/// Fails unless this build finds all that the release found in `archive`, which is unpacked in `home`.
+#[track_caller]
+pub fn assert_finds(archive: &Path, home: &Path, facts: &Facts) {
+    assert_holds(archive, &home.join(FACTS_FILE), facts);
+}
+
+/// Adds what the release has found in a directory to its archive.
+#[track_caller]
+pub fn add_facts(archive: &Path, facts: &Facts) {
+    let home = TempDir::new("archive");
+    unpack(archive, home.path());
+    write_facts(&home.join(FACTS_FILE), facts);
+    pack(home.path(), archive);
 }
 
 #[track_caller]
-pub fn write_facts(record: &Path, facts: &Facts) {
+fn write_facts(record: &Path, facts: &Facts) {
     assert!(!facts.is_empty(), "nothing to record in {}", record.display());
     let lines: String = facts.iter().flat_map(|fact| [fact, "\n"]).collect();
     fs::write(record, lines).expect("a file of the source tree");
@@ -99,13 +119,13 @@ pub fn write_facts(record: &Path, facts: &Facts) {
 
 /// Fails unless each line of `record` is among the facts.
 #[track_caller]
-pub fn assert_holds(record: &Path, facts: &Facts) {
+fn assert_holds(origin: &Path, record: &Path, facts: &Facts) {
     let recorded = fs::read_to_string(record).expect("a record");
     let broken = broken(&recorded, facts);
     assert!(
         broken.is_empty(),
         "this build breaks {}:\n{}",
-        record.display(),
+        origin.display(),
         broken.join("\n")
     );
 }
@@ -144,16 +164,6 @@ fn accepts_as_much(fact: &str, recorded: &str) -> bool {
             (name.starts_with("min") && now <= before) || (name.starts_with("max") && now >= before);
         Some(name == name_before && is_wider)
     };
-    // A limit reserves nothing, so a pod that ran under a lower one is scheduled as before. The upgrade page names quotas.
-    let limit = |fact: &str| {
-        fact.strip_prefix("chart value .operator.resources.limits.memory = \"")?
-            .strip_suffix("Mi\"")?
-            .parse::<u32>()
-            .ok()
-    };
-    if let Some((now, before)) = limit(fact).zip(limit(recorded)) {
-        return now >= before;
-    }
     [" bounds [", " requires ["].into_iter().any(|kind| {
         listed(fact, kind)
             .zip(listed(recorded, kind))
@@ -270,7 +280,7 @@ pub async fn create_wide(bootstrap: &str, name: &str, groups: usize) {
     }
 }
 
-/// Writes `data`, `topics` and the rules of `home` to a `.tar.zst`, with the times of the files.
+/// Writes `data`, `topics`, and the rules, the clock and the facts of `home` to a `.tar.zst`, with the times of the files.
 #[track_caller]
 pub fn pack(home: &Path, archive: &Path) {
     let write = || {
@@ -278,7 +288,11 @@ pub fn pack(home: &Path, archive: &Path) {
         for folder in ["data", "topics"] {
             tar.append_dir_all(folder, home.join(folder))?;
         }
-        tar.append_path_with_name(home.join(RULES_FILE), RULES_FILE)?;
+        for file in [RULES_FILE, CLOCK_FILE, FACTS_FILE] {
+            if home.join(file).exists() {
+                tar.append_path_with_name(home.join(file), file)?;
+            }
+        }
         tar.into_inner()?.finish()
     };
     write().unwrap_or_else(|e| panic!("cannot write {}: {e}", archive.display()));
@@ -288,6 +302,22 @@ pub fn pack(home: &Path, archive: &Path) {
 pub fn unpack(archive: &Path, home: &Path) {
     let read = || tar::Archive::new(zstd::Decoder::new(File::open(archive)?)?).unpack(home);
     read().unwrap_or_else(|e| panic!("cannot unpack {}: {e}", archive.display()));
+}
+
+/// The file with the Topics and KafkaClusters that a release stored, as compressed JSON.
+pub const RESOURCES: &str = "resources.json.zst";
+
+#[track_caller]
+pub fn read_resources(file: &Path) -> String {
+    let read = || std::io::read_to_string(zstd::Decoder::new(File::open(file)?)?);
+    read().unwrap_or_else(|e| panic!("cannot read {}: {e}", file.display()))
+}
+
+#[track_caller]
+pub fn write_resources(file: &Path, resources: &Value) {
+    let text = format!("{resources:#}\n");
+    let write = || zstd::stream::copy_encode(text.as_bytes(), File::create(file)?, 19);
+    write().unwrap_or_else(|e| panic!("cannot write {}: {e}", file.display()));
 }
 
 /// The types, labels and buckets on a page of metrics, by the names that queries use.

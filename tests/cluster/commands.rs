@@ -1,7 +1,7 @@
 //! The commands as a user types them: those of the README, plans of a pull request, and wrong addresses.
 use std::net::TcpListener;
 
-use tidemark_kafka::apply::managed::ManagedTopics;
+use tidemark_kafka::ManagedTopics;
 
 use crate::support::ports::free_port;
 use crate::support::process::Start;

@@ -4,7 +4,7 @@ use std::fs;
 
 use kafka_protocol::messages::{CreateDelegationTokenRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::StrBytes;
-use tidemark_kafka::client::{ClusterClient as _, CommandConfig, KafkaClient};
+use tidemark_kafka::client::{ClientProperties, ClusterClient as _, KafkaClient};
 use tidemark_net::tls::server_tls::{ServerTls, ServerTlsConfig};
 use tidemark_net::tls::store::{self, Passwords};
 use tidemark_protocol::client::Client;
@@ -322,7 +322,7 @@ fn certificates_of_brokers(broker: &LoginBroker) {
             ),
         )
         .unwrap();
-        let client = KafkaClient::new(CommandConfig::read(address, &file).unwrap().options);
+        let client = KafkaClient::with_connector(ClientProperties::read(address, &file).unwrap().connector);
         runtime
             .block_on(client.describe_cluster())
             .map(drop)

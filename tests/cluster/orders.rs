@@ -6,11 +6,12 @@ use std::time::Duration;
 use tidemark_core::contract::{DesiredTopic, Owner, Verdict, WhenNone};
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
-use tidemark_kafka::apply::change::overrides;
-use tidemark_kafka::apply::managed::ManagedTopics;
-use tidemark_kafka::apply::steps::{Note, edits};
+use tidemark_core::write_intent::WriteIntent;
+use tidemark_kafka::ManagedTopics;
 use tidemark_kafka::client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
-use tidemark_operator::backend::kafka::ClusterStorage;
+use tidemark_kafka::edits;
+use tidemark_kafka::manage::ClusterStorage;
+use tidemark_kafka::observe::settings::overrides;
 use tidemark_operator::backend::storage::Storage;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
@@ -113,7 +114,7 @@ impl Orders {
     }
 
     /// The note of a change that was not ended.
-    pub fn note(&self) -> Option<Note> {
+    pub fn note(&self) -> Option<WriteIntent> {
         self.managed().get("orders").note
     }
 

@@ -1,5 +1,5 @@
-//! The promises of a release on a Kafka cluster: the JSON of its commands, the metrics of its exporter, and
-//! the `./data` of `run --kafka`.
+//! The two promises on a Kafka cluster: the JSON of the commands, the metrics of the exporter, and the `./data` of
+//! `run --kafka` that each release stored.
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::apply::change::overrides;
-use tidemark_kafka::apply::managed::ManagedTopics;
+use tidemark_kafka::ManagedTopics;
 use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka::observe::settings::overrides;
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
@@ -21,9 +21,9 @@ use crate::support::many_topics::{commit_all, produce};
 use crate::support::ports::free_port;
 use crate::support::process::ProcessGuard;
 use crate::support::releases::{
-    Build, Facts, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, commit_as_monthly, create_wide, delete_monthly,
-    has_bounds, has_gone_readers, has_lifetimes, hold, metrics, pack, recording, records, shape, unpack,
-    values, write_facts,
+    Build, Facts, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, add_facts, commit_as_monthly, create_wide,
+    delete_monthly, has_bounds, has_gone_readers, has_lifetimes, hold, metrics, pack, recording, records,
+    shape, unpack, values,
 };
 use crate::support::temp::TempDir;
 use crate::support::tidemark::request;
@@ -529,8 +529,8 @@ fn record(build: &Build, folder: &Path) {
         .tidemark(["status", "-o", "json"])
         .directory(scene.home.path())
         .run();
-    write_facts(
-        &folder.join("run-kafka.txt"),
+    add_facts(
+        &folder.join("run-kafka.tar.zst"),
         &values("", &serde_json::from_str(&status).unwrap()),
     );
 }

@@ -6,8 +6,8 @@ use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, GroupId, TopicName
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, Outcome, TrimPolicy, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::client::{ClusterClient as _, CommandConfig, KafkaClient};
-use tidemark_operator::backend::kafka::ClusterStorage;
+use tidemark_kafka::client::{ClientProperties, ClusterClient as _, KafkaClient};
+use tidemark_kafka::manage::ClusterStorage;
 use tidemark_operator::backend::storage::{Storage as _, StorageError};
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::Client;
@@ -88,7 +88,7 @@ pub async fn each_is_named_and_enough(admin: &str, scram: Login<'_>, mutual_tls:
     beside_a_group_on_another_topic(admin, &orders, &command(PLAN, scram, &file)).await;
     beside_a_mirror(admin, &orders, &command(PLAN, scram, &file)).await;
 
-    let client = KafkaClient::new(CommandConfig::read(scram.0, &file).unwrap().options);
+    let client = KafkaClient::with_connector(ClientProperties::read(scram.0, &file).unwrap().connector);
     to_manage(admin, &orders, client).await;
 }
 

@@ -2,7 +2,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use tidemark_kafka::client::{ClusterClient, ClusterError, CommandConfig, KafkaClient};
+use tidemark_kafka::client::{ClientProperties, ClusterClient, ClusterError, KafkaClient};
 
 use crate::certificates::Certificates;
 use crate::support::kafka::{CLUSTER_ID, Kafka};
@@ -75,9 +75,9 @@ fn broker(certificates: &Certificates, sasl: &str, tls: &str) -> Kafka {
 fn client(address: &str, directory: &Path, properties: &str) -> KafkaClient {
     let file = directory.join("client.properties");
     std::fs::write(&file, properties).unwrap();
-    let config = CommandConfig::read(address, &file).unwrap();
+    let config = ClientProperties::read(address, &file).unwrap();
     assert_eq!(config.ignored, Vec::<String>::new());
-    KafkaClient::new(config.options)
+    KafkaClient::with_connector(config.connector)
 }
 
 #[tokio::test(flavor = "multi_thread")]

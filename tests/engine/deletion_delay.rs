@@ -3,7 +3,7 @@ use serde_json::json;
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Outcome, Owner, ProblemCode};
 use tidemark_core::reason::Reason;
 use tidemark_operator::backend::storage::Storage as _;
-use tidemark_operator::reconcile::due_deletions::delete_due;
+use tidemark_operator::reconcile::due_deletions::request_due;
 
 use crate::doors::{POLICY_VIOLATION, delete_topic};
 use crate::scene::{DAY, Desired, HOUR, Scene, T, owner};
@@ -34,7 +34,7 @@ async fn pruned(position: i64) -> Scene {
 
 /// Whether the topic is there after what an operator does where no Topic declares it.
 async fn stays(scene: &Scene) -> bool {
-    delete_due(&scene.control, |_| async { Ok(Default::default()) }).await;
+    request_due(&scene.control, |_| async { Ok(Default::default()) }).await;
     scene.control.observe("t").await.unwrap().is_some()
 }
 

@@ -91,13 +91,14 @@ async fn no_reader_is_left_out_and_what_is_left_out_is_counted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn old_names_are_there_unless_switched_off() {
-    let mut scene = Scene::read_to("g", 25, &Desired::new()).await;
-    let old = "group_lag{topic=\"t\",partition=\"0\",group=\"g\"} 75\n";
-    assert!(scene.metrics().await.contains(&format!("\n{old}")));
-    scene.restart(|config| config.old_metric_names = false).await;
+async fn every_metric_has_the_prefix() {
+    let scene = Scene::read_to("g", 25, &Desired::new()).await;
     let metrics = scene.metrics().await;
-    assert!(!metrics.contains(&format!("\n{old}")), "{metrics}");
-    let new = "tidemark_reader_lag_records{topic=\"t\",partition=\"0\",reader=\"g\",kind=\"group\"} 75\n";
-    assert!(metrics.contains(new), "{metrics}");
+    let lag = "tidemark_reader_lag_records{topic=\"t\",partition=\"0\",reader=\"g\",kind=\"group\"} 75\n";
+    assert!(metrics.contains(lag), "{metrics}");
+    let mut names = metrics.lines().filter_map(|line| line.strip_prefix("# TYPE "));
+    assert!(
+        names.all(|name| name.starts_with("tidemark_") || name.starts_with("process_")),
+        "{metrics}"
+    );
 }

@@ -142,6 +142,7 @@ fn compare(logs: &Path, expected: &Expected) {
             verify: true,
             ..Depth::default()
         },
+        &|_| {},
     )
     .expect("a report");
     assert!(report.is_sound(), "{report:#?}");

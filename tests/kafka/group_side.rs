@@ -19,14 +19,15 @@ use kafka_protocol::messages::offset_fetch_request::{
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Request, StrBytes};
+use tidemark_broker::apis::topic_name;
 use tidemark_protocol::client::Client;
-use tidemark_protocol::schema::TOPIC_IDS_SINCE;
+use uuid::Uuid;
 
 use crate::groups::{Step, Who};
 use crate::support::wait::TIMEOUT;
 
 /// The id of no topic.
-const MISSING: uuid::Uuid = uuid::Uuid::from_u128(7);
+const MISSING: Uuid = Uuid::from_u128(7);
 
 fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
@@ -36,8 +37,9 @@ fn group_id(group: &str) -> GroupId {
     GroupId(text(group))
 }
 
-fn topic_name(topic: &str) -> TopicName {
-    TopicName(text(topic))
+/// A response of OffsetCommit or OffsetFetch has one of the two.
+fn named(name: &str, id: Uuid) -> String {
+    if id.is_nil() { name.into() } else { id.to_string() }
 }
 
 fn subscription(topic: &str) -> Bytes {
@@ -53,7 +55,7 @@ pub struct Side {
     kafka: Client,
     /// Role -> member id, and epoch or generation.
     members: BTreeMap<&'static str, (String, i32)>,
-    topic_id: uuid::Uuid,
+    topic_id: Uuid,
 }
 
 impl Side {
@@ -62,7 +64,7 @@ impl Side {
             bootstrap: bootstrap.to_owned(),
             kafka: Client::connect(bootstrap, "scripted").await.unwrap(),
             members: BTreeMap::new(),
-            topic_id: uuid::Uuid::nil(),
+            topic_id: Uuid::nil(),
         };
         let topic = CreatableTopic::default()
             .with_name(topic_name("t"))
@@ -196,13 +198,8 @@ impl Side {
         text
     }
 
-    /// A topic as a request of this version of OffsetCommit or OffsetFetch names it.
-    fn topic(&self, name: &str, version: i16) -> TopicName {
-        match name {
-            _ if version < TOPIC_IDS_SINCE => topic_name(name),
-            "t" => topic_name(&self.topic_id.to_string()),
-            _ => topic_name(&MISSING.to_string()),
-        }
+    fn id_of(&self, name: &str) -> Uuid {
+        if name == "t" { self.topic_id } else { MISSING }
     }
 
     fn member(&self, who: Who) -> (StrBytes, i32) {
@@ -261,7 +258,8 @@ impl Side {
                     .with_committed_leader_epoch(if version >= 6 { 3 } else { -1 })
                     .with_committed_metadata(note.map(|length| text(&"x".repeat(length))));
                 let topic = OffsetCommitRequestTopic::default()
-                    .with_name(self.topic(topic, version))
+                    .with_name(topic_name(topic))
+                    .with_topic_id(self.id_of(topic))
                     .with_partitions(vec![position]);
                 let request = OffsetCommitRequest::default()
                     .with_group_id(group_id(group))
@@ -272,7 +270,13 @@ impl Side {
                 let reply = self.call(version, &request).await?;
                 let topics = reply.topics.iter().flat_map(|topic| {
                     let partitions = topic.partitions.iter();
-                    partitions.map(|of| code(&topic.name, of.partition_index, of.error_code))
+                    partitions.map(|of| {
+                        code(
+                            &named(&topic.name, topic.topic_id),
+                            of.partition_index,
+                            of.error_code,
+                        )
+                    })
                 });
                 Ok(self.shown(join(topics)))
             }
@@ -543,7 +547,8 @@ impl Side {
         if version >= 8 {
             let topics = ["t", "missing"].map(|name| {
                 OffsetFetchRequestTopics::default()
-                    .with_name(self.topic(name, version))
+                    .with_name(topic_name(name))
+                    .with_topic_id(self.id_of(name))
                     .with_partition_indexes(vec![0, 1, 2, 3])
             });
             let mut asked = OffsetFetchRequestGroup::default()
@@ -564,7 +569,7 @@ impl Side {
                     let at = (of.committed_offset, of.committed_leader_epoch);
                     position(of.partition_index, at, of.error_code, of.metadata.as_deref())
                 });
-                format!("{} [{}]", &*topic.name, join(partitions))
+                format!("{} [{}]", named(&topic.name, topic.topic_id), join(partitions))
             });
             return Ok(self.shown(shown + &join(topics)));
         }

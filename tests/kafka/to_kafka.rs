@@ -336,7 +336,7 @@ fn partition_report(directory: &Path) -> PartitionReport {
         verify: true,
         ..Depth::default()
     };
-    let report = inspect::inspect(&DiskFiles, directory, depth).expect("a report");
+    let report = inspect::inspect(&DiskFiles, directory, depth, &|_| {}).expect("a report");
     assert!(report.is_sound(), "{report:#?}");
     report.partitions.into_iter().next().expect("one partition")
 }

@@ -350,6 +350,7 @@ fn acknowledged_records_survive_being_killed_at_any_moment() {
                 verify: true,
                 ..Depth::default()
             },
+            &|_| {},
         )
         .unwrap();
         assert!(report.is_sound(), "after kill {kill}: {report:#?}");

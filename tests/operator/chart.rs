@@ -159,14 +159,6 @@ fn compare(overlay: &str, args: &[&str]) {
     expected.remove(r#""Namespace" "tidemark""#).expect("a namespace");
 
     let mut charted = objects(&template("tidemark", args).arg("--no-hooks").run());
-    // The one difference: alerts on the old names of metrics are older than the chart.
-    if let Some(set) = charted.get_mut(r#""StatefulSet" "tidemark""#) {
-        let engine = &mut set["spec"]["template"]["spec"]["initContainers"][0];
-        let variables = engine["env"].as_array_mut().expect("a list");
-        let switch = serde_json::json!({"name": "TIDEMARK_OLD_METRIC_NAMES", "value": "false"});
-        let place = variables.iter().position(|variable| *variable == switch);
-        variables.remove(place.expect("the switch"));
-    }
     for (name, object) in &mut charted {
         let once = [
             "ClusterRole",

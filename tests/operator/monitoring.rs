@@ -42,8 +42,7 @@ fn monitoring_is_taken_and_names_what_there_is() {
     kube.shell(&script("apply -k deploy/monitoring"));
     the_service_is_found(&kube);
 
-    // The old names break Prometheus' naming rules; tests/releases holds them.
-    let Secured { home, engine, .. } = Secured::start(&["--old-metric-names=false"]);
+    let Secured { home, engine, .. } = Secured::start(&[]);
     let operator = Operator::start(&kube, engine.control());
     everything_happens_once(&kube, &engine);
     until("Topics to be counted", TIMEOUT, || {
@@ -60,7 +59,7 @@ fn monitoring_is_taken_and_names_what_there_is() {
     };
     let (of_engine, of_operator) = (page("/engine/metrics"), page("/metrics"));
     let of_cluster = ClusterMetrics::new("any", Arc::default());
-    of_cluster.lowered_outside(&"orders".into());
+    of_cluster.count_lowering(&"orders".into(), false);
     of_cluster.set_holds(vec![HeldTopic {
         topic: "orders".into(),
         resource: "kafka/orders".into(),

@@ -2,7 +2,7 @@
 //! its operator reconciles them.
 use std::path::Path;
 
-use jiff::Timestamp;
+use k8s_openapi::jiff::Timestamp;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, FindCoordinatorRequest, TopicName};
 use serde_json::{Value, json};
@@ -16,7 +16,8 @@ use crate::support::kube::KubeApi;
 use crate::support::ports::free_port;
 use crate::support::process::ProcessGuard;
 use crate::support::releases::{
-    Build, WIDE_GROUPS, commit_as_monthly, create_wide, delete_monthly, recording, records, values,
+    Build, RESOURCES, WIDE_GROUPS, commit_as_monthly, create_wide, delete_monthly, read_resources, recording,
+    records, values, write_resources,
 };
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request};
@@ -30,17 +31,15 @@ fn stored_resources_are_kept_whole_and_reconciled() {
     let (kube, kafka) = (KubeApi::start(), Kafka::start(&[]));
     kube.kubectl(["create", "namespace", NAMESPACE]).run();
     if let Some((build, folder)) = recording() {
-        return record(&build, &kube, &kafka, &folder.join("resources.json"));
+        return record(&build, &kube, &kafka, &folder.join(RESOURCES));
     }
     let build = Build::current();
     install_crds(&build, &kube);
     let mut stored: Vec<Value> = Vec::new();
-    for file in records("resources.json") {
+    for file in records(RESOURCES) {
         let release = file.parent().and_then(Path::file_name).unwrap().to_string_lossy();
         // Names get the release as a suffix, so that those of all releases fit into one namespace.
-        let text = std::fs::read_to_string(&file)
-            .unwrap()
-            .replace("-stored", &format!("-{release}"));
+        let text = read_resources(&file).replace("-stored", &format!("-{release}"));
         let text = with_new_topic_ids(text.replace("BOOTSTRAP", kafka.bootstrap()), &kafka);
         stored.extend(serde_json::from_str::<Vec<Value>>(&text).unwrap());
     }
@@ -308,7 +307,7 @@ fn record(build: &Build, kube: &KubeApi, kafka: &Kafka, file: &Path) {
             !["creationTimestamp", "generation", "resourceVersion", "uid"].contains(&&**field)
         });
     }
-    std::fs::write(file, format!("{:#}\n", list["items"])).unwrap();
+    write_resources(file, &list["items"]);
 }
 
 /// Lowers a Topic from a week to a day while `billing` has not read records that are two days old.

@@ -1,8 +1,8 @@
 //! What the API server refuses by itself, with which words, and what `kubectl explain` reports.
 use serde_json::{Value, json};
 use tidemark_core::keys::{ConfigType, TOPIC_KEYS, Unit};
+use tidemark_core::keys::{allowed, spec_range};
 use tidemark_operator::resource::crd;
-use tidemark_operator::resource::schema::{allowed, spec_range};
 
 use crate::running::{NAMESPACE, kubectl, manifest};
 use crate::support::kube::KubeApi;

@@ -122,7 +122,7 @@ fn no_file_outgrows_its_reader() {
         for file in rust_files(&root().join(directory)) {
             let lines = fs::read_to_string(&file).unwrap().lines().count();
             // A release's paths are recorded by a program.
-            if lines > LONGEST_FILE && !file.ends_with("rust_paths.rs") {
+            if lines > LONGEST_FILE {
                 long.push(format!("{lines} lines: {}", file.display()));
             }
         }

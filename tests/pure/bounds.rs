@@ -220,7 +220,7 @@ impl Case {
             .map(|replica| (settings(before), settings(replica.rules)))
             .collect();
         let check = ReaderCheck {
-            lowering: Lowering::of(&brokers).unwrap(),
+            lowering: Lowering::limits(&brokers),
             now_ms: T,
             headroom_ms: random.pick(&[0, 0, 50, 400]),
         };

@@ -6,7 +6,7 @@ use kafka_protocol::messages::{
     AddPartitionsToTxnRequest, DescribeTransactionsRequest, EndTxnRequest, FetchRequest,
     InitProducerIdRequest, TopicName, TransactionalId,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 
 use crate::clients::{Connection, DAY_MS, text};
@@ -53,9 +53,8 @@ pub fn populate(site: &Site) {
     }
 }
 
-pub fn is_format_two(opened: &Opened) -> bool {
-    let identity = std::fs::read(opened.home.join("data/identity.json")).unwrap();
-    serde_json::from_slice::<Value>(&identity).unwrap()["formatVersion"] == 2
+pub fn is_recorded(opened: &Opened) -> bool {
+    opened.home.join("topics/compacted.yaml").exists()
 }
 
 pub fn transactions_go_on(opened: &mut Opened) {

@@ -1,5 +1,5 @@
-//! The two promises of a release: a program written against it keeps working, and what it stored opens whole.
-//! Each folder with the name of a release has its records; `tests/releases/record` writes one.
+//! The two promises: a program that follows the user docs keeps working, and what any release stored opens whole.
+//! `documented/` lists what the docs show, and each folder with the name of a release has its stored data.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -12,6 +12,7 @@ mod clients;
 mod format_two;
 mod gaps;
 mod gone_readers;
+mod library;
 mod lifetimes;
 mod per_partition;
 mod site;

@@ -2,7 +2,7 @@
 //!
 //! Records age and commits expire, so a directory is opened in this process, with a clock that stands at the
 //! time of its recording.
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
@@ -14,9 +14,9 @@ use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_engine::Engine;
 use tidemark_engine::config::EngineConfig;
-use tidemark_kafka::apply::managed::ManagedTopics;
+use tidemark_kafka::ManagedTopics;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::reconcile::due_deletions::delete_due;
+use tidemark_operator::reconcile::due_deletions::request_due;
 use tidemark_operator::resource::kafka_cluster::KafkaCluster;
 use tidemark_operator::resource::reader_rules::ReaderRules;
 use tidemark_operator::resource::topic::Topic;
@@ -29,8 +29,9 @@ use crate::site::{Site, declare, manifest, status_file, until_reason};
 use crate::support::manual_clock::ManualClock;
 use crate::support::power_loss::set_page_cache;
 use crate::support::releases::{
-    Build, Facts, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, assert_holds, has_bounds, has_gone_readers,
-    has_lifetimes, leaves, pack, recording, records, unpack, values, write_facts,
+    Build, CLOCK_FILE, Facts, RESOURCES, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, add_facts, assert_finds,
+    has_bounds, has_gone_readers, has_lifetimes, leaves, pack, read_resources, recording, records, unpack,
+    values,
 };
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request, tidemark};
@@ -80,7 +81,7 @@ impl Opened {
     fn with_page_cache(archive: &Path, home: TempDir, page_cache: &str) -> Self {
         unpack(archive, home.path());
         set_page_cache(&home.join("data"), page_cache);
-        let recorded_ms = std::fs::read_to_string(sibling(archive, "clock")).unwrap();
+        let recorded_ms = std::fs::read_to_string(home.join(CLOCK_FILE)).unwrap();
         let clock = Arc::new(ManualClock::at(recorded_ms.trim().parse().unwrap()));
         let mut config = EngineConfig::new(home.join("data"));
         config.listen = ([127, 0, 0, 1], 0).into();
@@ -114,7 +115,9 @@ impl Opened {
     pub fn request_due_deletions(&self) -> bool {
         self.runtime.block_on(async {
             let storage = ControlClient::new(&self.control(), None).unwrap();
-            delete_due(&storage, |_| async { Ok(Default::default()) }).await
+            !request_due(&storage, |_| async { Ok(Default::default()) })
+                .await
+                .is_empty()
         })
     }
 
@@ -153,11 +156,6 @@ impl Drop for Opened {
     }
 }
 
-/// `stopped.txt` for `stopped.tar.zst`.
-fn sibling(archive: &Path, extension: &str) -> PathBuf {
-    archive.with_extension("").with_extension(extension)
-}
-
 fn get(control: &str, path: &str) -> Value {
     request(control, "GET", path, None, None).unwrap().json(200)
 }
@@ -179,15 +177,13 @@ fn open_whole(name: &str, end: fn(&mut Tidemark)) {
     for archive in records(name) {
         // Reading makes a reader, so each part has a copy of its own.
         let mut opened = Opened::new(&archive);
-        assert_holds(
-            &sibling(&archive, "txt"),
-            &content(&opened.control(), &mut opened.kafka),
-        );
+        let found = content(&opened.control(), &mut opened.kafka);
+        assert_finds(&archive, opened.home.path(), &found);
         let mut opened = Opened::new(&archive);
         the_producer_goes_on(&mut opened);
         pending_changes_wait_for_their_readers(&mut opened);
         the_kept_topic_is_guarded_and_handed_back(&mut opened);
-        if format_two::is_format_two(&opened) {
+        if format_two::is_recorded(&opened) {
             let mut opened = Opened::new(&archive);
             format_two::transactions_go_on(&mut opened);
             format_two::trim_waits_for_its_reader(&mut opened);
@@ -241,9 +237,9 @@ fn record(build: &Build, archive: &Path, end: fn(&mut Tidemark)) {
     let mut before_stop = split(site.run.control());
     before_stop.retain(|fact| fact.contains(" .pending.") || fact.contains(" .inForce."));
     end(&mut site.run);
-    pack(site.home.path(), archive);
     let now_ms = SystemClock::new().wall_ms();
-    std::fs::write(sibling(archive, "clock"), format!("{now_ms}\n")).unwrap();
+    std::fs::write(site.home.join(CLOCK_FILE), format!("{now_ms}\n")).unwrap();
+    pack(site.home.path(), archive);
     let engine = Tidemark::engine_by(build.tidemark(["engine"]), site.home.path(), &[]);
     let after_start = split(engine.control());
     let mut content = content(engine.control(), &mut Connection::open(engine.bootstrap()));
@@ -251,7 +247,7 @@ fn record(build: &Build, archive: &Path, end: fn(&mut Tidemark)) {
     content.extend(before_stop);
     // Explanations are for people. They are not in `NOT_STORED`, because the record of 0.3.0 has some.
     content.retain(|fact| !fact.contains(".explanation."));
-    write_facts(&sibling(archive, "txt"), &content);
+    add_facts(archive, &content);
 }
 
 /// All that an engine shows of its data directory.
@@ -286,7 +282,7 @@ fn content(control: &str, kafka: &mut Connection) -> Facts {
     let metrics = request(control, "GET", "/metrics", None, None).unwrap().body;
     let losses = metrics
         .lines()
-        .filter(|line| line.contains("loss_accepted_records_total{"));
+        .filter(|line| line.starts_with("tidemark_loss_accepted_records_total{"));
     facts.extend(losses.filter(|line| !line.ends_with(" 0")).map(str::to_owned));
     for topic in &topics {
         let log_start = get(control, &format!("/v1/topics/{topic}"))["partitions"][0]["logStart"].as_i64();
@@ -414,7 +410,7 @@ fn directories_of_run_with_kafka_are_read_whole() {
         unpack(&archive, home.path());
         let status = tidemark(["status", "--data", "data", "-o", "json"]).directory(home.path());
         let status = serde_json::from_str(&status.run()).unwrap();
-        assert_holds(&sibling(&archive, "txt"), &values("", &status));
+        assert_finds(&archive, home.path(), &values("", &status));
 
         let managed = ManagedTopics::open(&home.join("data/cluster.store")).unwrap();
         assert!(managed.get("blocked").pending.is_some());
@@ -453,8 +449,8 @@ fn directories_of_run_with_kafka_are_read_whole() {
 /// `tests/operator/releases.rs` records these resources, and has an API server and an operator take them.
 #[test]
 fn stored_resources_are_read_whole() {
-    for file in records("resources.json") {
-        let resources: Vec<Value> = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+    for file in records(RESOURCES) {
+        let resources: Vec<Value> = serde_json::from_str(&read_resources(&file)).unwrap();
         for stored in resources {
             let read = if stored["kind"] == "Topic" {
                 json!(serde_json::from_value::<Topic>(stored.clone()).unwrap())

@@ -1,7 +1,7 @@
 //! Replacing the binary, in either direction, deletes nothing.
 use std::path::Path;
 
-use redb::{ReadableDatabase as _, TableDefinition};
+use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
 use serde_json::Value;
 use tidemark_log::store::{Batch, Store, Table};
 
@@ -50,17 +50,17 @@ fn every_file_gets_a_format_version_and_a_newer_one_is_refused() {
     let home = site.home.path();
     let run = "run --topics topics --data data --listen 127.0.0.1:0 --control 127.0.0.1:0";
     let plan = "plan -f topics/orders.yaml --data data";
-    for (file, commands) in [
-        ("identity.json", &[run, plan][..]),
-        ("events.jsonl", &[run]),
-        ("status/format.json", &[run, "status --data data"]),
+    for (file, version, commands) in [
+        ("identity.json", 2, &[run, plan][..]),
+        ("events.jsonl", 1, &[run]),
+        ("status/format.json", 1, &[run, "status --data data"]),
     ] {
         let path = home.join("data").join(file);
         let written = std::fs::read_to_string(&path).unwrap();
         let first = serde_json::Deserializer::from_str(&written)
             .into_iter::<Value>()
             .next();
-        assert_eq!(first.unwrap().unwrap()["formatVersion"], 1, "{file}");
+        assert_eq!(first.unwrap().unwrap()["formatVersion"], version, "{file}");
         let newer = "{\"formatVersion\": 9, \"anything\": \"else\"}\n";
         std::fs::write(&path, newer).unwrap();
         commands
@@ -82,13 +82,17 @@ fn every_file_gets_a_format_version_and_a_newer_one_is_refused() {
 }
 
 #[test]
-fn a_store_without_a_format_version_gets_one() {
+fn a_start_writes_the_present_format_versions() {
     let home = TempDir::new("unversioned");
     unpack(&source("tests/releases/fba6dad/stopped.tar.zst"), home.path());
     let store = home.join("data/state.redb");
-    assert_eq!(version_of(&store), None);
+    let of_identity = || {
+        let identity = std::fs::read(home.join("data/identity.json")).unwrap();
+        serde_json::from_slice::<Value>(&identity).unwrap()["formatVersion"].as_u64()
+    };
+    assert_eq!((version_of(&store), of_identity()), (None, Some(1)));
     Tidemark::engine(home.path(), &[]).stop();
-    assert_eq!(version_of(&store), Some(1));
+    assert_eq!((version_of(&store), of_identity()), (Some(1), Some(2)));
 }
 
 #[tokio::test]

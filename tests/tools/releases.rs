@@ -1,4 +1,4 @@
-//! The kustomize paths and the chart of a release render the same objects, and nothing changes in them that
+//! The kustomize paths and the chart render the recorded objects, and nothing changes in them that
 //! an API server refuses to update.
 use std::path::Path;
 

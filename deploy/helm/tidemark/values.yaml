@@ -1,5 +1,5 @@
 # Values of the chart. With none of them set, the chart gives the same objects as `kubectl apply -k deploy/cluster` and
-# `kubectl apply -k deploy/`, but for engine.oldMetricNames. A key that is not in here is refused.
+# `kubectl apply -k deploy/`. A key that is not in here is refused.
 
 # NAME, which the names of all objects begin with; at most 52 characters. When empty it is RELEASE-tidemark, or RELEASE if that contains
 # `tidemark`; a longer one is cut and gets a hash. The claim is named after it: another NAME starts with an empty volume.
@@ -28,8 +28,6 @@ engine:
   advertise: ""
   # When a record is on disk: page-cache, or interval=TIME. There is one copy: what a machine that stops has not flushed is gone.
   durability: interval=1s
-  # Export the engine's metrics also under their names without the prefix tidemark_.
-  oldMetricNames: false
   # Further arguments of `tidemark engine`: [--auto-create-topics]
   args: []
   # Further environment variables of the container: [{name: TIDEMARK_HEADROOM_ALERT, value: 2h}]

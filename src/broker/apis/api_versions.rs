@@ -21,7 +21,7 @@ const WITH_BROKER: i16 = 5;
 /// The longest name and version of software that are remembered, bytes.
 const LONGEST_SOFTWARE: usize = 100;
 
-pub fn entry<S>() -> ApiEntry<S> {
+pub(crate) fn entry<S>() -> ApiEntry<S> {
     ApiEntry {
         key: KEY,
         name: "ApiVersions",
@@ -57,7 +57,7 @@ fn read(version: i16, body: &[u8]) -> Result<Introduction<'_>, MalformedRequest>
 }
 
 /// The client's software as `name/version`, if it names one that Kafka would accept.
-pub fn software(version: i16, body: &[u8]) -> Option<String> {
+pub(crate) fn software(version: i16, body: &[u8]) -> Option<String> {
     let (name, release) = read(version, body).ok()?.software?;
     let fits = name.len().saturating_add(release.len()) < LONGEST_SOFTWARE;
     (fits && is_software_word(name) && is_software_word(release)).then(|| format!("{name}/{release}"))
@@ -85,7 +85,7 @@ pub fn answer<S: Broker>(broker: &S, table: &ApiTable<S>, call: &Call, body: &[u
 }
 
 /// Answers a version that is not served: in version 0, with the versions of this API that are.
-pub fn unsupported<S>(table: &ApiTable<S>, correlation_id: i32) -> ResponseFrame {
+pub(crate) fn unsupported<S>(table: &ApiTable<S>, correlation_id: i32) -> ResponseFrame {
     let own = table.entries().iter().filter(|entry| entry.key == KEY);
     write(own, 0, correlation_id, Some(ErrorCode::UnsupportedVersion), false)
 }

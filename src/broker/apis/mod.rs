@@ -19,7 +19,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use kafka_protocol::messages::TopicName;
-use kafka_protocol::protocol::{Encodable, Message, StrBytes};
+use kafka_protocol::protocol::{Encodable, StrBytes};
 use tidemark_protocol::error_code::ErrorCode;
 use tidemark_protocol::schema::requests;
 
@@ -83,10 +83,10 @@ fn repeated<K: Eq + Hash + Clone>(keys: impl IntoIterator<Item = K>) -> HashSet<
 }
 
 /// About what a part of a response takes in memory, for [`crate::registry::Call::answer`].
-pub fn weight<M: Encodable + Message>(part: &M, version: i16) -> usize {
+pub(crate) fn weight(part: &impl Encodable, version: i16) -> usize {
     /// Strings and arrays have headers of 32 bytes and more that are one byte on the wire.
     const SPREAD: usize = 5;
-    part.compute_size(version.min(M::VERSIONS.max))
+    part.compute_size(version)
         .unwrap_or(0)
         .saturating_mul(SPREAD)
         .saturating_add(256)
@@ -121,7 +121,7 @@ pub fn all<S: Broker>() -> Vec<ApiEntry<S>> {
 }
 
 /// The APIs that a [`Broker`] answers.
-pub fn broker_apis<S: Broker>() -> Vec<ApiEntry<S>> {
+pub(crate) fn broker_apis<S: Broker>() -> Vec<ApiEntry<S>> {
     let mut entries = entries! {
         "ListOffsets" 1..=11 LIST_OFFSETS list_offsets::handle;
         "Metadata" 0..=13 METADATA metadata::handle, counted;
@@ -162,7 +162,7 @@ pub fn broker_apis<S: Broker>() -> Vec<ApiEntry<S>> {
 }
 
 /// The APIs that a [`GroupCoordinator`] answers.
-pub fn group_apis<G: GroupCoordinator>() -> Vec<ApiEntry<G>> {
+pub(crate) fn group_apis<G: GroupCoordinator>() -> Vec<ApiEntry<G>> {
     entries! {
         "OffsetCommit" 2..=10 OFFSET_COMMIT offset_commit::handle;
         "OffsetFetch" 1..=10 OFFSET_FETCH offset_fetch::handle, counted;

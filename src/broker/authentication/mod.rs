@@ -1,4 +1,4 @@
 //! Who a Kafka client is: SASL, and the errors and log of authentications.
-pub mod authentication_error;
+pub(crate) mod authentication_error;
 pub(crate) mod authentication_log;
 pub mod sasl;

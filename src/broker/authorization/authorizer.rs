@@ -60,12 +60,12 @@ impl Authorizer {
     }
 
     /// Whether the topic names the group, for any principal.
-    pub fn names_group(&self, topic: TopicRef<'_>, group: &str) -> bool {
+    pub(crate) fn names_group(&self, topic: TopicRef<'_>, group: &str) -> bool {
         self.rules.read().names_group(topic, group)
     }
 
     /// Whether the principal may read the topic as a member of the group.
-    pub fn may_subscribe(&self, principal: &Principal, group: &str, topic: TopicRef<'_>) -> bool {
+    pub(crate) fn may_subscribe(&self, principal: &Principal, group: &str, topic: TopicRef<'_>) -> bool {
         let principal = self.effective(principal);
         self.is_super_user(principal)
             || self

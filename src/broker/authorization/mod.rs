@@ -9,4 +9,5 @@ mod permissions;
 mod rule_table;
 
 pub use self::authorizer::{AuthorizationConfig, Authorizer};
-pub use self::permissions::{GroupTopics, Permissions};
+pub(crate) use self::permissions::GroupTopics;
+pub use self::permissions::Permissions;

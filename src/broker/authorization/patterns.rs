@@ -25,7 +25,7 @@ impl<T: Default + PartialEq> PatternMap<T> {
     }
 
     /// The values of all patterns that match the name.
-    pub fn matching<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a T> {
+    pub(crate) fn matching<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a T> {
         let ends = name.char_indices().map(|(at, _)| at).chain([name.len()]);
         let prefixes = ends
             .take(access::LONGEST_NAME)

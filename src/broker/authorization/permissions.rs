@@ -62,26 +62,26 @@ impl Permissions {
     }
 
     /// Whether anything can be denied.
-    pub fn is_restricted(&self) -> bool {
+    pub(crate) fn is_restricted(&self) -> bool {
         self.authorizer.is_some()
     }
 
-    pub fn may_topic(&self, operation: Operation, topic: &str) -> bool {
+    pub(crate) fn may_topic(&self, operation: Operation, topic: &str) -> bool {
         self.allows(|rules, principal| rules.allows_on_topic(principal, operation, topic))
     }
 
-    pub fn check_topic(&self, operation: Operation, topic: &str) -> Result<(), ErrorCode> {
+    pub(crate) fn check_topic(&self, operation: Operation, topic: &str) -> Result<(), ErrorCode> {
         let resource = || format!("topic {}", text::name(topic));
         self.check(self.may_topic(operation, topic), operation, resource)
             .ok_or(ErrorCode::TopicAuthorizationFailed)
     }
 
     /// Whether the client may do this with the group on one topic.
-    pub fn may_reader(&self, operation: Operation, group: &str, topic: TopicRef<'_>) -> bool {
+    pub(crate) fn may_reader(&self, operation: Operation, group: &str, topic: TopicRef<'_>) -> bool {
         self.allows(|rules, principal| rules.allows_on_reader(principal, operation, group, topic))
     }
 
-    pub fn check_reader(
+    pub(crate) fn check_reader(
         &self,
         operation: Operation,
         group: &str,
@@ -98,7 +98,12 @@ impl Permissions {
 
     /// Whether the client may do this with the group as a whole: a topic allows it, and so does each topic
     /// that the group belongs to. `topics` is called only where it matters.
-    pub fn may_group(&self, operation: Operation, group: &str, topics: impl FnOnce() -> GroupTopics) -> bool {
+    pub(crate) fn may_group(
+        &self,
+        operation: Operation,
+        group: &str,
+        topics: impl FnOnce() -> GroupTopics,
+    ) -> bool {
         self.may_somewhere(operation, group)
             && self
                 .owners(group, topics)
@@ -106,7 +111,7 @@ impl Permissions {
                 .all(|topic| self.may_reader(operation, group, TopicRef(topic)))
     }
 
-    pub fn check_group(
+    pub(crate) fn check_group(
         &self,
         operation: Operation,
         group: &str,
@@ -121,7 +126,12 @@ impl Permissions {
     }
 
     /// Checks that one topic allows this with the transactional id.
-    pub fn check_writer(&self, operation: Operation, id: &str, topic: TopicRef<'_>) -> Result<(), ErrorCode> {
+    pub(crate) fn check_writer(
+        &self,
+        operation: Operation,
+        id: &str,
+        topic: TopicRef<'_>,
+    ) -> Result<(), ErrorCode> {
         let is_allowed =
             self.allows(|rules, principal| rules.allows_on_writer(principal, operation, id, topic));
         let resource = || {
@@ -138,7 +148,7 @@ impl Permissions {
     /// Whether the client may do this with a transactional id: a topic allows it, and so does each topic that
     /// the id belongs to. As with a group, those are the `written` topics that still name it, or all of them
     /// if none does: no Topic lets a client fence the producers of another.
-    pub fn may_transactional_id(
+    pub(crate) fn may_transactional_id(
         &self,
         operation: Operation,
         id: &str,
@@ -160,7 +170,7 @@ impl Permissions {
         })
     }
 
-    pub fn check_transactional_id(
+    pub(crate) fn check_transactional_id(
         &self,
         operation: Operation,
         id: &str,
@@ -176,13 +186,13 @@ impl Permissions {
     }
 
     /// Operations on the cluster are for super users.
-    pub fn check_cluster(&self, operation: Operation) -> Result<(), ErrorCode> {
+    pub(crate) fn check_cluster(&self, operation: Operation) -> Result<(), ErrorCode> {
         self.check(!self.is_restricted(), operation, || "cluster".to_owned())
             .ok_or(ErrorCode::ClusterAuthorizationFailed)
     }
 
     /// A client that may write to any topic may be an idempotent producer (KIP-679).
-    pub fn check_idempotent_write(&self) -> Result<(), ErrorCode> {
+    pub(crate) fn check_idempotent_write(&self) -> Result<(), ErrorCode> {
         self.check(self.allows(RuleTable::allows_any_write), Operation::Write, || {
             "any topic".to_owned()
         })
@@ -190,17 +200,17 @@ impl Permissions {
     }
 
     /// The authorized operations of a topic as a bit field (KIP-430).
-    pub fn topic_operations(&self, topic: &str) -> i32 {
+    pub(crate) fn topic_operations(&self, topic: &str) -> i32 {
         self.bits(TOPIC_OPERATIONS, |operation| self.may_topic(operation, topic))
     }
 
-    pub fn group_operations(&self, group: &str, topics: impl Fn() -> GroupTopics) -> i32 {
+    pub(crate) fn group_operations(&self, group: &str, topics: impl Fn() -> GroupTopics) -> i32 {
         self.bits(GROUP_OPERATIONS, |operation| {
             self.may_group(operation, group, &topics)
         })
     }
 
-    pub fn cluster_operations(&self) -> i32 {
+    pub(crate) fn cluster_operations(&self) -> i32 {
         self.bits(CLUSTER_OPERATIONS, |_| false)
     }
 

@@ -27,7 +27,7 @@ struct RuleCounts {
 }
 
 impl RuleTable {
-    pub fn rules_for(&self, topic: &str) -> &[AccessRule] {
+    pub(crate) fn rules_for(&self, topic: &str) -> &[AccessRule] {
         self.by_topic.get(topic).map_or(&[], |rules| rules)
     }
 
@@ -70,13 +70,13 @@ impl RuleTable {
         }
     }
 
-    pub fn allows_on_topic(&self, principal: &str, operation: Operation, topic: &str) -> bool {
+    pub(crate) fn allows_on_topic(&self, principal: &str, operation: Operation, topic: &str) -> bool {
         let mut rules = self.rules_for(topic).iter();
         rules.any(|rule| rule.is_for(principal) && rule.allows(operation))
     }
 
     /// Whether `topic` allows the operation on the group.
-    pub fn allows_on_reader(
+    pub(crate) fn allows_on_reader(
         &self,
         principal: &str,
         operation: Operation,
@@ -89,7 +89,7 @@ impl RuleTable {
     }
 
     /// Whether any topic allows the operation on the group.
-    pub fn allows_on_group(&self, principal: &str, operation: Operation, group: &str) -> bool {
+    pub(crate) fn allows_on_group(&self, principal: &str, operation: Operation, group: &str) -> bool {
         let of_principal = self.by_principal.matching(principal);
         let of_group = of_principal.flat_map(|counts| counts.groups.matching(group));
         let mut counts = of_group.flat_map(|counts| counts.iter().zip(Operation::OF_GROUPS));
@@ -97,7 +97,7 @@ impl RuleTable {
     }
 
     /// Whether `topic` allows the operation on the transactional id.
-    pub fn allows_on_writer(
+    pub(crate) fn allows_on_writer(
         &self,
         principal: &str,
         operation: Operation,
@@ -112,7 +112,7 @@ impl RuleTable {
     }
 
     /// Whether any topic allows the operation on the transactional id.
-    pub fn allows_on_transactional_id(&self, principal: &str, operation: Operation, id: &str) -> bool {
+    pub(crate) fn allows_on_transactional_id(&self, principal: &str, operation: Operation, id: &str) -> bool {
         let of_principal = self.by_principal.matching(principal);
         let of_id = of_principal.flat_map(|counts| counts.transactional_ids.matching(id));
         let mut counts = of_id.flat_map(|counts| counts.iter().zip(Operation::OF_TRANSACTIONAL_IDS));
@@ -120,20 +120,20 @@ impl RuleTable {
     }
 
     /// Whether the topic names the transactional id, for any principal.
-    pub fn names_transactional_id(&self, TopicRef(topic): TopicRef<'_>, id: &str) -> bool {
+    pub(crate) fn names_transactional_id(&self, TopicRef(topic): TopicRef<'_>, id: &str) -> bool {
         self.rules_for(topic)
             .iter()
             .any(|rule| rule.names_transactional_id(id))
     }
 
-    pub fn allows_any_write(&self, principal: &str) -> bool {
+    pub(crate) fn allows_any_write(&self, principal: &str) -> bool {
         self.by_principal
             .matching(principal)
             .any(|counts| counts.write > 0)
     }
 
     /// Whether the topic names the group, for any principal.
-    pub fn names_group(&self, TopicRef(topic): TopicRef<'_>, group: &str) -> bool {
+    pub(crate) fn names_group(&self, TopicRef(topic): TopicRef<'_>, group: &str) -> bool {
         self.rules_for(topic).iter().any(|rule| rule.names_group(group))
     }
 }

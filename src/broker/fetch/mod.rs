@@ -49,7 +49,7 @@ const MIN: i16 = 4;
 /// The newest version served.
 const MAX: i16 = 18;
 
-pub fn entry<S>() -> ApiEntry<S> {
+pub(crate) fn entry<S>() -> ApiEntry<S> {
     ApiEntry {
         key: 1,
         name: "Fetch",

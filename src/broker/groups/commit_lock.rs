@@ -20,7 +20,7 @@ impl CommitLock {
     }
 
     /// [`Self::shared`] where no change is under way; `None` where the caller would have to wait for one.
-    pub fn try_shared(&self) -> Option<RwLockReadGuard<'_, ()>> {
+    pub(crate) fn try_shared(&self) -> Option<RwLockReadGuard<'_, ()>> {
         self.0.try_read()
     }
 

@@ -16,7 +16,7 @@ use kafka_protocol::messages::{
     SyncGroupRequest, SyncGroupResponse,
 };
 use parking_lot::Mutex;
-use tidemark_protocol::codec::MessageCodec;
+use tidemark_protocol::codec;
 use tidemark_protocol::error_code;
 use tidemark_protocol::error_code::ErrorCode;
 use tidemark_protocol::schema::sample::sample;
@@ -282,9 +282,7 @@ async fn full_answers_can_be_written_at_every_version() {
 
     fn body<R: Request>(request: R, version: i16) -> Vec<u8> {
         let mut bytes = bytes::BytesMut::new();
-        MessageCodec::request::<R>(version)
-            .encode(&request, &mut bytes)
-            .unwrap();
+        codec::encode(&request, version, &mut bytes).unwrap();
         bytes.to_vec()
     }
 

@@ -7,7 +7,7 @@ use tidemark_protocol::creator::Creator;
 use uuid::Uuid;
 
 /// Stands for every topic.
-pub const ALL_TOPICS: Uuid = Uuid::nil();
+pub(crate) const ALL_TOPICS: Uuid = Uuid::nil();
 
 /// The bytes that one client holds, and whose share they use.
 #[derive(Debug)]
@@ -54,17 +54,17 @@ impl FetcherMemory {
     }
 
     /// A position on the topic was dropped.
-    pub fn note_overflow(&self, topic_id: Uuid, now_ms: i64) {
+    pub(crate) fn note_overflow(&self, topic_id: Uuid, now_ms: i64) {
         self.overflows.lock().insert(topic_id, now_ms);
     }
 
     /// Whether the topic may have readers that are not known.
-    pub fn has_overflowed(&self, topic_id: Uuid) -> bool {
+    pub(crate) fn has_overflowed(&self, topic_id: Uuid) -> bool {
         let overflows = self.overflows.lock();
         overflows.contains_key(&topic_id) || overflows.contains_key(&ALL_TOPICS)
     }
 
-    pub fn overflowed_topics(&self) -> Vec<Uuid> {
+    pub(crate) fn overflowed_topics(&self) -> Vec<Uuid> {
         self.overflows.lock().keys().copied().collect()
     }
 

@@ -166,7 +166,7 @@ impl Fetchers {
     }
 
     /// Whether a client fetched from a new partition or a lower offset since the last call.
-    pub fn take_changed(&self) -> bool {
+    pub(crate) fn take_changed(&self) -> bool {
         self.changed.swap(false, Ordering::Relaxed)
     }
 
@@ -203,7 +203,7 @@ impl Fetchers {
     }
 
     /// Moves positions beyond the log end to the log start: records appended there are new.
-    pub fn reset_beyond_end(&self, log_end: impl Fn(Uuid, i32) -> Option<i64>) {
+    pub(crate) fn reset_beyond_end(&self, log_end: impl Fn(Uuid, i32) -> Option<i64>) {
         for shard in &self.shards {
             for source in shard.lock().sources.values_mut() {
                 let live = source
@@ -306,7 +306,7 @@ impl Fetchers {
         (!moved.is_empty()).then(|| (Arc::clone(&source.name), moved))
     }
 
-    pub fn disconnected(&self, client: &ClientIdentity) {
+    pub(crate) fn disconnected(&self, client: &ClientIdentity) {
         let mut shard = self.shard(client).lock();
         if let Some(source) = shard.sources.get_mut(&key(client))
             && let Some(connection) = source.connections.get_mut(&client.connection)
@@ -317,7 +317,7 @@ impl Fetchers {
 
     /// A member of a group that reads the topics uses this client, so the client's fetches belong to the
     /// group.
-    pub fn attribute<'a>(
+    pub(crate) fn attribute<'a>(
         &self,
         client: &ClientIdentity,
         member: &MemberKey,
@@ -355,7 +355,7 @@ impl Fetchers {
         }
     }
 
-    /// The fetchers of a topic; `now_ms` is monotonic, as in [`Self::attribute`] and [`Self::sweep`].
+    /// The fetchers of a topic; `now_ms` is monotonic, as in `Self::attribute` and [`Self::sweep`].
     pub fn on(&self, topic: &str, topic_id: Uuid, now_ms: i64) -> Vec<Fetcher> {
         let since_ms = now_ms.saturating_sub(RETENTION_MS);
         let mut found = Vec::new();

@@ -4,6 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
+pub(crate) use kafka_protocol::messages::SyncGroupResponse;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 pub use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 pub use kafka_protocol::messages::leave_group_request::MemberIdentity;
@@ -18,7 +19,7 @@ use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 pub use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, GroupId, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse,
-    OffsetCommitRequest, SyncGroupRequest, SyncGroupResponse,
+    OffsetCommitRequest, SyncGroupRequest,
 };
 use kafka_protocol::messages::{
     ConsumerGroupHeartbeatResponse, LeaveGroupRequest, LeaveGroupResponse, OffsetCommitResponse,
@@ -356,7 +357,7 @@ impl Harness {
             .iter()
             .map(|(topic, group)| ((*topic).to_owned(), (*group).to_owned()))
             .collect();
-        self.step(|coordinator, step| coordinator.expire(&required, step));
+        self.step(|coordinator, step| coordinator.expire(&required, |_, _| None, step));
     }
 
     pub fn delete_topic(&mut self, name: &str) {

@@ -123,7 +123,7 @@ impl MemoryBudget {
     }
 
     /// A change of the group's positions took the weight of all positions from `before` to `after`.
-    pub fn resize_positions(&mut self, id: &str, before: usize, after: usize) {
+    pub(crate) fn resize_positions(&mut self, id: &str, before: usize, after: usize) {
         if before != after
             && let Some(usage) = self.groups.get_mut(id)
         {
@@ -136,7 +136,7 @@ impl MemoryBudget {
     }
 
     /// Charges a group to the client that uses it, unless it is charged to another one.
-    pub fn charge_to(&mut self, id: &Arc<str>, client: &ClientIdentity) {
+    pub(crate) fn charge_to(&mut self, id: &Arc<str>, client: &ClientIdentity) {
         let usage = self.groups.entry(Arc::clone(id)).or_default();
         if usage.creator.is_none()
             && let Some(creator) = client.creator()
@@ -162,7 +162,7 @@ impl MemoryBudget {
 
     /// Whether a group may hold `added` bytes more of its share of `free`. A request that adds
     /// nothing is always accepted.
-    pub fn allows_growth(&self, id: &str, added: usize, free: usize) -> bool {
+    pub(crate) fn allows_growth(&self, id: &str, added: usize, free: usize) -> bool {
         let bytes = self.groups.get(id).map_or(0, |usage| usage.bytes);
         added == 0 || (bytes.saturating_add(added) <= self.config.max_group_bytes && added <= free)
     }

@@ -18,11 +18,11 @@ mod deadlines;
 mod every_api_tests;
 mod fetcher_memory;
 pub mod fetchers;
-pub mod group;
+pub(crate) mod group;
 #[cfg(test)]
 mod harness;
 mod memory_budget;
-pub mod offsets;
+pub(crate) mod offsets;
 mod pending_offsets;
 mod pending_responses;
 pub mod ports;
@@ -238,7 +238,7 @@ impl Groups {
         if self.may_expire() {
             let log_start = |topic: &str, partition| self.log_ends.get()?.log_start(topic, partition);
             self.runtime
-                .step(|coordinator, step| coordinator.expire_with_logs(required, log_start, step));
+                .step(|coordinator, step| coordinator.expire(required, log_start, step));
         }
         self.standalone.sweep();
     }

@@ -33,7 +33,7 @@ impl GroupOffsets {
         &self.topics
     }
 
-    pub fn interests(&self) -> &BTreeMap<Arc<str>, Interest> {
+    pub(crate) fn interests(&self) -> &BTreeMap<Arc<str>, Interest> {
         &self.interests
     }
 
@@ -94,7 +94,7 @@ impl CommittedOffsets {
     }
 
     /// Bytes that a commit holds beyond those of the position it replaces.
-    pub fn added_by(&self, key: &PositionKey, value: &CommittedOffset) -> usize {
+    pub(crate) fn added_by(&self, key: &PositionKey, value: &CommittedOffset) -> usize {
         let before = self.get(&key.group, TopicRef(&key.topic), key.partition);
         let former = self.former(&key.group, TopicRef(&key.topic), key.partition);
         let before = before.or(former.map(|former| &former.last));
@@ -139,7 +139,7 @@ impl CommittedOffsets {
         self.put_interest(group, topic, interest);
     }
 
-    pub fn put_interest(
+    pub(crate) fn put_interest(
         &mut self,
         group: &Arc<str>,
         TopicRef(topic): TopicRef<'_, Arc<str>>,
@@ -219,7 +219,7 @@ impl CommittedOffsets {
     }
 
     /// Groups with former positions on `topic`, by partition.
-    pub fn former_on(
+    pub(crate) fn former_on(
         &self,
         topic: &str,
     ) -> impl Iterator<Item = (&Arc<str>, &BTreeMap<i32, FormerPosition>)> {
@@ -227,7 +227,7 @@ impl CommittedOffsets {
     }
 
     /// Topics on which the group has former positions.
-    pub fn former_topics(&self, group: &str) -> impl Iterator<Item = &Arc<str>> {
+    pub(crate) fn former_topics(&self, group: &str) -> impl Iterator<Item = &Arc<str>> {
         let topics = self
             .former
             .iter()
@@ -236,7 +236,7 @@ impl CommittedOffsets {
     }
 
     /// The former positions of one group on `topic`, by partition.
-    pub fn former_of(
+    pub(crate) fn former_of(
         &self,
         group: &str,
         TopicRef(topic): TopicRef<'_>,
@@ -244,7 +244,7 @@ impl CommittedOffsets {
         self.former.get(topic)?.get(group)
     }
 
-    pub fn former(
+    pub(crate) fn former(
         &self,
         group: &str,
         TopicRef(topic): TopicRef<'_>,
@@ -276,7 +276,7 @@ impl CommittedOffsets {
     }
 
     /// Writing the record failed.
-    pub fn abandon(&mut self, record: &CoordinatorRecord) {
+    pub(crate) fn abandon(&mut self, record: &CoordinatorRecord) {
         if let CoordinatorRecord::Commit { key, .. } = record {
             self.settle(&key.group);
         }
@@ -325,7 +325,7 @@ impl CommittedOffsets {
         groups.insert(Arc::clone(group));
     }
 
-    pub fn put_former(&mut self, key: &PositionKey, former: FormerPosition) {
+    pub(crate) fn put_former(&mut self, key: &PositionKey, former: FormerPosition) {
         let groups = self.former.entry(Arc::clone(&key.topic)).or_default();
         let partitions = groups.entry(Arc::clone(&key.group)).or_default();
         let last = former.last.clone();
@@ -426,7 +426,7 @@ impl CommittedOffsets {
     }
 
     /// Records that turn every commit on a deleted topic into a former position.
-    pub fn topic_deleted(&self, topic: &Arc<str>, now_ms: i64) -> Vec<CoordinatorRecord> {
+    pub(crate) fn topic_deleted(&self, topic: &Arc<str>, now_ms: i64) -> Vec<CoordinatorRecord> {
         let mut records = Vec::new();
         for group in self.groups_on(topic) {
             let offsets = self.groups.get(group);
@@ -443,7 +443,7 @@ impl CommittedOffsets {
     /// Records that remove former positions: those on deleted topics after `retention_ms`, and beyond
     /// `max` the oldest of the topics that have most, so that no topic displaces the positions of another.
     /// The positions of a group that a topic requires stay (`required` holds topic and group).
-    pub fn expire_former(
+    pub(crate) fn expire_former(
         &self,
         now_ms: i64,
         retention_ms: i64,
@@ -511,7 +511,7 @@ pub enum ExpirationCondition {
 impl ExpirationCondition {
     /// Whether a commit expires. A retention time set by the client can only extend that: in Kafka it decides
     /// alone, so one millisecond would hide a reader from the guard.
-    pub fn is_met(self, value: &CommittedOffset, now_ms: i64, retention_ms: i64) -> bool {
+    pub(crate) fn is_met(self, value: &CommittedOffset, now_ms: i64, retention_ms: i64) -> bool {
         let base_ms = match self {
             Self::Never => return false,
             Self::SinceCommit => value.commit_ms,

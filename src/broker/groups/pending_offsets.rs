@@ -94,7 +94,7 @@ impl PendingOffsets {
         self.held
     }
 
-    pub fn next_sequence(&self) -> u64 {
+    pub(crate) fn next_sequence(&self) -> u64 {
         self.next_sequence
     }
 
@@ -110,12 +110,12 @@ impl PendingOffsets {
         self.offsets.get(&(key.clone(), producer_id))
     }
 
-    pub fn of_producer(&self, producer_id: i64) -> impl Iterator<Item = &PendingOffset> {
+    pub(crate) fn of_producer(&self, producer_id: i64) -> impl Iterator<Item = &PendingOffset> {
         let keys = self.by_producer.get(&producer_id).into_iter().flatten();
         keys.filter_map(move |key| self.get(key, producer_id))
     }
 
-    pub fn of_group<'a>(&'a self, group: &'a str) -> impl Iterator<Item = &'a PendingOffset> {
+    pub(crate) fn of_group<'a>(&'a self, group: &'a str) -> impl Iterator<Item = &'a PendingOffset> {
         let from = self.starting_at(group, "", i32::MIN);
         from.take_while(move |offset| *offset.key.group == *group)
     }
@@ -125,7 +125,7 @@ impl PendingOffsets {
         from.take_while(move |offset| *offset.key.group == *group && *offset.key.topic == *topic)
     }
 
-    pub fn on_partition<'a>(
+    pub(crate) fn on_partition<'a>(
         &'a self,
         group: &'a str,
         topic: &'a str,

@@ -158,7 +158,7 @@ impl CoordinatorRuntime {
     }
 
     /// Does what is due, for ever.
-    pub async fn run_timer(self: Arc<Self>) {
+    pub(crate) async fn run_timer(self: Arc<Self>) {
         loop {
             let deadline = self.coordinator.lock().next_deadline();
             let sleep = deadline.map_or(Duration::MAX, |at_ms| {

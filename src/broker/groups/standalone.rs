@@ -205,7 +205,7 @@ impl StandaloneConsumers {
     }
 
     /// Moves stored positions beyond the end of their log to the log start.
-    pub fn reset_beyond_end(&self, log_ends: &dyn LogEnds) {
+    pub(crate) fn reset_beyond_end(&self, log_ends: &dyn LogEnds) {
         self.fetchers
             .reset_beyond_end(|id, partition| log_ends.log_end(&self.topic_name(id)?, partition));
     }
@@ -233,12 +233,12 @@ impl StandaloneConsumers {
         }
     }
 
-    pub fn disconnected(&self, client: &ClientIdentity) {
+    pub(crate) fn disconnected(&self, client: &ClientIdentity) {
         self.fetchers.disconnected(client);
     }
 
     /// A member of a group that reads the topics uses this client: its fetches belong to the group.
-    pub fn attribute<'a>(
+    pub(crate) fn attribute<'a>(
         &self,
         client: &ClientIdentity,
         (group, member): (&str, &str),

@@ -554,7 +554,7 @@ async fn a_position_beyond_the_log_end_is_unknown_until_the_next_commit() {
         (101, PositionState::BeyondEnd(101)),
     ] {
         let mut request = commit("g", 0, offset);
-        request.topics[0].name.0 = text(ORDERS.to_string());
+        request.topics[0].topic_id = ORDERS;
         assert_eq!(node.commit_as(context(10), request).await, None);
         assert_eq!(node.known("g", 0), known);
     }

@@ -44,7 +44,7 @@ impl TopicImages {
     }
 
     /// Whether the regular expression of a member with this principal may match the topic.
-    pub fn may_subscribe(&self, principal: &Principal, group: &str, topic: TopicRef<'_>) -> bool {
+    pub(crate) fn may_subscribe(&self, principal: &Principal, group: &str, topic: TopicRef<'_>) -> bool {
         let authorizer = self.authorizer.as_ref();
         authorizer.is_none_or(|authorizer| authorizer.may_subscribe(principal, group, topic))
     }
@@ -85,12 +85,11 @@ impl TopicImages {
     }
 
     /// The topic that a request of this version names ([`TOPIC_IDS_SINCE`]).
-    pub fn named(&self, name: &str, version: i16) -> Result<&TopicImage, ErrorCode> {
+    pub fn named(&self, name: &str, id: Uuid, version: i16) -> Result<&TopicImage, ErrorCode> {
         if version < TOPIC_IDS_SINCE {
             return self.by_name(name).ok_or(ErrorCode::UnknownTopicOrPartition);
         }
-        let id = Uuid::try_parse(name).ok();
-        id.and_then(|id| self.by_id(id)).ok_or(ErrorCode::UnknownTopicId)
+        self.by_id(id).ok_or(ErrorCode::UnknownTopicId)
     }
 
     /// Every topic, by name.

@@ -119,11 +119,6 @@ trait Applier {
         stop: &CancellationToken,
         waits: &(dyn Fn(i64) + Sync),
     ) -> Vec<TrimEnd>;
-
-    /// Whether a trim of these topics would stay on if this process were killed.
-    async fn stores_trim(&self, _all: &[&Candidate]) -> bool {
-        false
-    }
 }
 
 impl Candidate {
@@ -261,11 +256,7 @@ impl ApplyCommand {
                 return Ok(status);
             }
         }
-        let mut stored = Vec::from_iter(due.iter().filter(|one| one.trims()));
-        if !applier.stores_trim(&stored).await {
-            stored.clear();
-        }
-        narrator.ways_back(&self.repeated, A::TARGET, &due, &stored)?;
+        narrator.way_back(&self.repeated, A::TARGET, &due)?;
         if A::TARGET == Target::Kafka && due.iter().any(Candidate::changes_settings) {
             note(
                 "whatever manages a topic, such as Strimzi, Terraform or a Topic, may set its settings back",

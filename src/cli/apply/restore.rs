@@ -11,7 +11,7 @@ use tidemark_operator::resource::target::Target;
 use super::Candidate;
 use crate::flags::backend::without_user;
 use crate::flags::given::flag_with;
-use crate::plan::{DEFAULT, TRIM_KEY};
+use crate::plan::DEFAULT;
 
 const OF_KAFKA: [&str; 3] = ["kafka", "command_config", "assume_apache_kafka"];
 const OF_ENGINE: [&str; 3] = ["control", "control_token_file", "control_ca"];
@@ -45,14 +45,9 @@ impl RepeatedFlags {
             .collect()
     }
 
-    /// The command that ends the trim of these topics on the engine.
-    pub fn ending_trim(&self, topics: &[&str]) -> String {
-        self.command(Target::Engine, topics, &[format!("{TRIM_KEY}={DEFAULT}")])
-    }
-
     /// # Errors
     /// `--headroom` is a small number without a unit, which would be no watch at all.
-    pub fn check_headroom(&self) -> anyhow::Result<()> {
+    pub(crate) fn check_headroom(&self) -> anyhow::Result<()> {
         let given = self.0.get("headroom").and_then(|words| words.last());
         match given.and_then(|word| word.rsplit([' ', '=']).next()?.parse::<u32>().ok()) {
             Some(ms @ 1..1_000) => {

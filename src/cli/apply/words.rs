@@ -52,47 +52,38 @@ impl Narrator {
         }
     }
 
-    pub fn gap(&self) {
+    pub(crate) fn gap(&self) {
         self.say("\n");
     }
 
-    pub fn paragraph(&self, words: &str) {
+    pub(crate) fn paragraph(&self, words: &str) {
         self.say(&format!("\n{}", self.layout.line("", words)));
     }
 
-    /// Prints the commands that take back what is `due`, and the trims that are `stored` meanwhile.
+    /// Prints the commands that take back what is `due`.
     ///
     /// # Errors
     /// Nobody can read them.
-    pub fn ways_back(
+    pub(crate) fn way_back(
         &self,
         flags: &RepeatedFlags,
         target: Target,
         due: &[Candidate],
-        stored: &[&Candidate],
     ) -> anyhow::Result<()> {
-        let trimmed: Vec<&str> = stored.iter().map(|one| one.topic()).collect();
-        let ways = [
-            (
-                "Deleted records do not come back. To restore the former settings:",
-                flags.restoring(target, due),
-            ),
-            (
-                "If this process is killed, trim stays on until you end it:",
-                Vec::from_iter((!trimmed.is_empty()).then(|| flags.ending_trim(&trimmed))),
-            ),
-        ];
-        for (heading, commands) in ways.into_iter().filter(|(_, commands)| !commands.is_empty()) {
-            // A command has to stay on one line to be copied.
-            let lines: String = commands
-                .iter()
-                .flat_map(|command| ["  ", command, "\n"])
-                .collect();
-            ensure!(
-                self.say(&format!("\n{}{lines}", self.layout.line("", heading))),
-                "nothing was applied: the command that takes it back cannot be printed"
-            );
+        let commands = flags.restoring(target, due);
+        if commands.is_empty() {
+            return Ok(());
         }
+        let heading = "Deleted records do not come back. To restore the former settings:";
+        // A command has to stay on one line to be copied.
+        let lines: String = commands
+            .iter()
+            .flat_map(|command| ["  ", command, "\n"])
+            .collect();
+        ensure!(
+            self.say(&format!("\n{}{lines}", self.layout.line("", heading))),
+            "nothing was applied: the command that takes it back cannot be printed"
+        );
         Ok(())
     }
 
@@ -130,7 +121,7 @@ impl Narrator {
         self.say(&self.layout.headline(attention, &text::escaped(&words)));
     }
 
-    pub fn watching(&self, left_ms: i64) {
+    pub(crate) fn watching(&self, left_ms: i64) {
         let left = about_duration_ms(rounded_up(left_ms, 1_000));
         let words = format!("Watching the readers for {left}, the safety margin; --headroom shortens it.");
         self.say(&self.layout.line("", &words));

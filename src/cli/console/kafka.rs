@@ -6,9 +6,9 @@ use tidemark_console::manifests::FolderReading;
 use tidemark_console::serve::ConsoleContent;
 use tidemark_core::contract::{ReadersPolicy, WhenNone};
 use tidemark_core::telemetry::clock::SystemClock;
-use tidemark_kafka::apply::managed::{ManagedTopic, ManagedTopics};
 use tidemark_kafka::client::ClusterClient as _;
-use tidemark_operator::backend::kafka::ClusterStorage;
+use tidemark_kafka::manage::ClusterStorage;
+use tidemark_kafka::{ManagedTopic, ManagedTopics};
 use tidemark_operator::read_api;
 use tidemark_operator::resource::desired::policy_of;
 use tidemark_operator::resource::reader_rules::ReaderRules;
@@ -37,7 +37,7 @@ pub(super) async fn serve(
     let storage = ClusterStorage::read_only(client, Some(cluster.id), Arc::new(SystemClock::new()));
     let storage = Arc::new(
         storage
-            .showing_all_topics_under(defaults.clone())
+            .showing_all_topics(defaults.clone())
             .with_rules(rules.policies().clone()),
     );
     let mut _following = None;

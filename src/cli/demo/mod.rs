@@ -18,7 +18,7 @@ use super::console::BoundConsole;
 use super::output::{self, BAD, GOOD, painted, show};
 use crate::flags::shared::{StopSignals, runtime};
 
-pub mod picture;
+pub(crate) mod picture;
 mod stage;
 
 /// Show a blocked retention change, and a topic that keeps its records for a reader that is down

@@ -116,7 +116,7 @@ impl Stage {
     ///
     /// # Errors
     /// When it is not.
-    pub async fn declare_trimmed(
+    pub(crate) async fn declare_trimmed(
         &mut self,
         topic: &str,
         retention: &str,
@@ -177,7 +177,7 @@ impl Stage {
     ///
     /// # Errors
     /// When the broker does not take them.
-    pub async fn produce_ten_days(&mut self, topic: &str) -> anyhow::Result<()> {
+    pub(crate) async fn produce_ten_days(&mut self, topic: &str) -> anyhow::Result<()> {
         let now = self.clock.wall_ms();
         for day in (1..=10).rev() {
             let written = now - day * DAY_MS - DAY_MS / 2;
@@ -193,7 +193,7 @@ impl Stage {
     ///
     /// # Errors
     /// When a record is missing or the commit is refused.
-    pub async fn read_and_commit(
+    pub(crate) async fn read_and_commit(
         &mut self,
         group: &str,
         topic: &str,

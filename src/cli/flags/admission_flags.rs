@@ -126,9 +126,7 @@ impl AdmissionFlags {
             name,
             unready: cluster.readiness.hold(),
         });
-        tokio::spawn(admission::start_replica(
-            client, listener, settings, secret, around,
-        )?);
+        tokio::spawn(admission::start(client, listener, settings, secret, around)?);
         tracing::info!(%address, "admission webhook started");
         Ok(())
     }

@@ -81,7 +81,7 @@ impl KafkaAddress<'_> {
 
 impl EngineAddress {
     /// Names the Kafka cluster with this id, for which the control API at this address answers.
-    pub fn cluster_behind(&self, id: &str) -> String {
+    pub(crate) fn cluster_behind(&self, id: &str) -> String {
         let id = tidemark_core::telemetry::text::escaped(id);
         format!("the Kafka cluster {id} behind {}", without_user(&self.control))
     }
@@ -90,7 +90,7 @@ impl EngineAddress {
 impl Backend<'_> {
     /// Names it on standard error. Whether an engine or a Kafka cluster is behind a control address is not known
     /// before it answers.
-    pub fn announce(&self) {
+    pub(crate) fn announce(&self) {
         match self {
             Self::Engine(engine) => {
                 announce(&format!("asking Tidemark at {}", without_user(&engine.control)))
@@ -101,7 +101,7 @@ impl Backend<'_> {
 }
 
 /// Names the source of a command's output on standard error, where it disturbs no pipe.
-pub fn announce(source: &str) {
+pub(crate) fn announce(source: &str) {
     let columns = output::columns_of(std::io::stderr()).unwrap_or(usize::MAX);
     let line = output::painted(
         anstyle::Style::new().dimmed(),

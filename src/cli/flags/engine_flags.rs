@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use clap::{ArgAction, Args};
+use clap::Args;
 use tidemark_core::{keys, units};
 use tidemark_engine::EngineError;
 use tidemark_engine::config::EngineConfig;
@@ -105,10 +105,6 @@ pub struct EngineFlags {
     /// Warn about readers that would lose records if they stopped for this long
     #[arg(long, env = "TIDEMARK_HEADROOM_ALERT", default_value = "1h", value_name = "DURATION", value_parser = duration)]
     headroom_alert: Duration,
-    /// Export metrics also under their old names, without the prefix tidemark_
-    #[arg(long, env = "TIDEMARK_OLD_METRIC_NAMES", value_name = "BOOL", action = ArgAction::Set)]
-    #[arg(num_args = 0..=1, require_equals = true, default_value = "true", default_missing_value = "true")]
-    old_metric_names: bool,
     #[command(flatten)]
     authorization: AuthorizationFlags,
 }
@@ -155,7 +151,6 @@ impl EngineFlags {
         config.memory = self.memory;
         config.authorization = self.authorization.config()?;
         config.headroom_alert = self.headroom_alert;
-        config.old_metric_names = self.old_metric_names;
         Ok(config)
     }
 
@@ -171,7 +166,7 @@ impl EngineFlags {
     }
 
     /// Adds what to do to an error at start.
-    pub fn helped(&self, error: EngineError) -> anyhow::Error {
+    pub(crate) fn helped(&self, error: EngineError) -> anyhow::Error {
         let tip = match &error {
             EngineError::Listen { address, cause } => {
                 let flag = if *address == self.control {
@@ -216,7 +211,7 @@ impl EngineFlags {
     }
 
     /// The file with the token of the control API, if one is configured.
-    pub fn control_token_file(&self) -> Option<&Path> {
+    pub(crate) fn control_token_file(&self) -> Option<&Path> {
         self.control_token_file.as_deref()
     }
 
@@ -224,7 +219,7 @@ impl EngineFlags {
     ///
     /// # Errors
     /// When the file cannot be read or is empty.
-    pub fn control_token(&self) -> anyhow::Result<Option<String>> {
+    pub(crate) fn control_token(&self) -> anyhow::Result<Option<String>> {
         if let (Some(file), true) = (&self.control_token_file, self.create_control_token) {
             super::shared::create_token(file)
                 .with_context(|| format!("--create-control-token: write {}", file.display()))?;
@@ -317,18 +312,6 @@ mod tests {
     struct Line {
         #[command(flatten)]
         engine: EngineFlags,
-    }
-
-    #[test]
-    fn old_metric_names_are_on_unless_switched_off() {
-        for (flag, expected) in [
-            ("--kafka-exact", true),
-            ("--old-metric-names", true),
-            ("--old-metric-names=false", false),
-        ] {
-            let line = Line::try_parse_from(["engine", flag]).unwrap();
-            assert_eq!(line.engine.config().unwrap().old_metric_names, expected, "{flag}");
-        }
     }
 
     #[test]

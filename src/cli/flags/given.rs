@@ -34,12 +34,12 @@ impl GivenFlags {
     }
 
     /// Notes the typed flags of `T`, except some, as having no effect `when`: "with --kafka".
-    pub fn note_ignored<T: Args>(&self, except: &[&str], when: &str) {
+    pub(crate) fn note_ignored<T: Args>(&self, except: &[&str], when: &str) {
         note(&self.among::<T>(except), when);
     }
 
     /// Notes the typed flags of single fields, which have the fields' names, as having no effect `when`.
-    pub fn note_ignored_fields(&self, fields: &[&str], when: &str) {
+    pub(crate) fn note_ignored_fields(&self, fields: &[&str], when: &str) {
         let typed = fields.iter().filter(|field| self.has(field));
         let flags: Vec<String> = typed
             .map(|field| format!("--{}", field.replace('_', "-")))
@@ -83,7 +83,7 @@ impl Args for GivenFlags {
 }
 
 /// `--flag value` as it is pasted into a shell.
-pub fn flag_with(flag: &str, value: &str) -> String {
+pub(crate) fn flag_with(flag: &str, value: &str) -> String {
     // As a word of its own, such a value would be a flag.
     let separator = if value.starts_with('-') { '=' } else { ' ' };
     format!("--{flag}{separator}{}", text::shell_word(value))

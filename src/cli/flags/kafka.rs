@@ -13,7 +13,7 @@ use crate::output;
 const SLOW: Duration = Duration::from_secs(1);
 
 /// Runs `work` on the cluster at `bootstrap`, with a note on a terminal if it is slow.
-pub async fn with_progress<T>(bootstrap: &str, work: impl Future<Output = T>) -> T {
+pub(crate) async fn with_progress<T>(bootstrap: &str, work: impl Future<Output = T>) -> T {
     let mut work = Box::pin(work);
     if let Ok(done) = tokio::time::timeout(SLOW, &mut work).await {
         return done;

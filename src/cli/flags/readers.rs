@@ -34,7 +34,7 @@ impl IgnoredGroups {
     }
 
     /// Names each pattern that matches none of these readers, because it may be misspelt.
-    pub fn note_unmatched<'a>(&self, readers: impl Iterator<Item = &'a str> + Clone) {
+    pub(crate) fn note_unmatched<'a>(&self, readers: impl Iterator<Item = &'a str> + Clone) {
         for pattern in &self.ignore_group {
             if !readers.clone().any(|name| retention::matches(pattern, name)) {
                 note(&format!(
@@ -112,7 +112,7 @@ impl ReaderFlags {
     }
 
     /// The value of `--when-none`.
-    pub fn when_none(&self) -> Option<WhenNone> {
+    pub(crate) fn when_none(&self) -> Option<WhenNone> {
         self.when_none.map(|policy| match policy {
             WithoutReaders::Allow => WhenNone::Allow,
             WithoutReaders::Refuse => WhenNone::Refuse,

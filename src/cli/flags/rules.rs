@@ -45,7 +45,7 @@ impl RulesFile {
     }
 
     /// The file, if it can be read again; a pipe cannot.
-    pub fn to_follow(&self) -> Option<PathBuf> {
+    pub(crate) fn to_follow(&self) -> Option<PathBuf> {
         self.readers_file.clone().filter(|file| file.is_file())
     }
 
@@ -63,12 +63,12 @@ impl RulesFile {
 
 /// Names each pattern that matches none of the topics: a typo would drop its rule in silence. They are listed only if
 /// there are rules; where they cannot be, nothing is said.
-pub async fn note_unmatched(rules: &PolicyRules, topics: impl Future<Output = Option<Vec<String>>>) {
+pub(crate) async fn note_unmatched(rules: &PolicyRules, topics: impl Future<Output = Option<Vec<String>>>) {
     note_unmatched_as("", rules, topics).await;
 }
 
 /// The same where only the topics of manifests are known.
-pub async fn note_undeclared(rules: &PolicyRules, directory: &Path) {
+pub(crate) async fn note_undeclared(rules: &PolicyRules, directory: &Path) {
     note_unmatched_as(" that has a manifest", rules, async {
         Some(topics_in(directory).await)
     })
@@ -93,18 +93,18 @@ async fn note_unmatched_as(
 }
 
 /// The topics of a Kafka cluster.
-pub async fn topics_of(client: &impl ClusterClient) -> Option<Vec<String>> {
+pub(crate) async fn topics_of(client: &impl ClusterClient) -> Option<Vec<String>> {
     let topics = client.metadata(None).await.ok()?;
     Some(topics.keys().map(ToString::to_string).collect())
 }
 
 /// The topics behind a control API.
-pub async fn topics_behind(client: &ControlClient) -> Option<Vec<String>> {
+pub(crate) async fn topics_behind(client: &ControlClient) -> Option<Vec<String>> {
     topics_of_engine(client).await.ok()
 }
 
 /// The topics of the valid manifests in a directory.
-pub async fn topics_in(manifests: &Path) -> Vec<String> {
+pub(crate) async fn topics_in(manifests: &Path) -> Vec<String> {
     ManifestFolder::new(manifests)
         .read()
         .await

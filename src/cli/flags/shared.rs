@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 use clap::{Args, ValueEnum};
-use tidemark_net::secret::read_small;
+use tidemark_net::secret::{self, read_small};
 use tidemark_operator::backend::engine::{ControlClient, base_url};
 use tidemark_operator::backend::storage::StorageError;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -62,7 +62,7 @@ impl EngineAddress {
     }
 
     /// Adds what to do where nothing answers.
-    pub fn helped(&self, error: anyhow::Error) -> anyhow::Error {
+    pub(crate) fn helped(&self, error: anyhow::Error) -> anyhow::Error {
         self.with_tip(error, START_TIDEMARK.to_owned())
     }
 
@@ -102,7 +102,7 @@ impl EngineAddress {
 ///
 /// # Errors
 /// It is none.
-pub fn control_url(text: &str) -> anyhow::Result<String> {
+pub(crate) fn control_url(text: &str) -> anyhow::Result<String> {
     base_url(text).map_err(anyhow::Error::msg)?;
     Ok(text.to_owned())
 }
@@ -147,9 +147,8 @@ pub struct LoggingFlags {
 /// # Errors
 /// When the file cannot be read or holds nothing.
 pub fn read_token(file: &Path) -> anyhow::Result<String> {
-    let text =
-        std::fs::read_to_string(file).with_context(|| format!("read the token in {}", file.display()))?;
-    let token = text.trim();
+    let token = secret::read_token(file).map_err(|problem| anyhow!(problem))?;
+    let token = token.expose();
     if token.is_empty() {
         bail!("{} is empty; put the bearer token in it", file.display());
     }
@@ -160,7 +159,7 @@ pub fn read_token(file: &Path) -> anyhow::Result<String> {
 ///
 /// # Errors
 /// When the file cannot be written.
-pub fn create_token(file: &Path) -> std::io::Result<()> {
+pub(crate) fn create_token(file: &Path) -> std::io::Result<()> {
     // A process that was killed between creating and writing leaves an empty file.
     if file.metadata().is_ok_and(|found| found.len() > 0) {
         return Ok(());
@@ -206,7 +205,7 @@ impl StopSignals {
     }
 
     /// Resolves at the next signal.
-    pub async fn come(&mut self) {
+    pub(crate) async fn come(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}
             _ = self.interrupt.recv() => {}
@@ -225,13 +224,4 @@ impl StopSignals {
         tracing::info!("stopping before the start is complete");
         std::process::exit(128 + signal.as_raw_value())
     }
-}
-
-/// Resolves at SIGTERM or SIGINT.
-///
-/// # Errors
-/// When signals cannot be watched.
-pub async fn stop_signal() -> anyhow::Result<()> {
-    StopSignals::watch()?.come().await;
-    Ok(())
 }

@@ -70,7 +70,7 @@ pub fn topic(
 /// The name of the Topic: that of the resource which has the topic, else the topic's own. A name that Kubernetes
 /// rejects is simplified and gets a hash, so that `Orders`, `orders_` and `orders` stay apart whichever is
 /// imported first.
-pub fn resource_name(existing: &ExistingTopic) -> String {
+pub(crate) fn resource_name(existing: &ExistingTopic) -> String {
     let ExistingTopic { name, state } = existing;
     if let Some(owner) = state.owner.as_ref().filter(|owner| is_subdomain(&owner.name)) {
         return owner.name.clone();
@@ -108,7 +108,7 @@ pub fn file_name(topic: &Topic) -> String {
 ///
 /// # Errors
 /// Kubernetes would not take it.
-pub fn cluster_ref(text: &str) -> anyhow::Result<ClusterRef> {
+pub(crate) fn cluster_ref(text: &str) -> anyhow::Result<ClusterRef> {
     let (namespace, name) = text
         .split_once('/')
         .map_or((None, text), |(namespace, name)| (Some(namespace), name));

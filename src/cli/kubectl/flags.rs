@@ -54,7 +54,7 @@ pub struct ClusterFlags {
 
 /// The cluster that is named in the words that kubectl wants completed; `None` where it is not kubectl who
 /// asks.
-pub fn completed_cluster() -> Option<ClusterFlags> {
+pub(crate) fn completed_cluster() -> Option<ClusterFlags> {
     let mut words = std::env::args_os();
     let name = words.next()?;
     if Path::new(&name).file_name()? != COMPLETER {
@@ -156,7 +156,7 @@ impl ClusterFlags {
                 return Ok(installation);
             }
             match installation.index().await {
-                Ok(Some(index)) if index.leader => return Ok(installation),
+                Ok(index) if index.leader => return Ok(installation),
                 Ok(_) => standby = standby.or(Some(installation)),
                 Err(_) => silent = silent.or(Some(installation)),
             }

@@ -26,7 +26,7 @@ mod readers;
 mod storages;
 
 use flags::COMPLETER;
-pub use flags::{ClusterFlags, completed_cluster};
+pub(crate) use flags::ClusterFlags;
 use storages::SelectedStorages;
 
 /// The name under which kubectl finds the plugin.
@@ -126,7 +126,7 @@ impl Plugin {
             }
             PluginCommand::Readers(view) => runtime()?.block_on(async {
                 let installation = cluster.installation().await?.announced();
-                view.show_sources(async || readers::poll(&installation, &view.topics).await)
+                view.show(async || readers::poll(&installation, &view.topics).await)
                     .await
             }),
             PluginCommand::Events(view) => runtime()?.block_on(async {
@@ -147,7 +147,7 @@ impl Plugin {
                     view.selector = Some(forward::selector(&installation.pod).parse()?);
                 }
                 let (storages, config) = (installation.storages().await?, cluster.config().await?);
-                view.ask_planner(
+                view.ask(
                     &storages,
                     &storages.described(),
                     &config.default_namespace,
@@ -176,5 +176,5 @@ async fn events(view: &EventsView, storages: &SelectedStorages) -> anyhow::Resul
             cluster.qualified_name()
         ));
     }
-    view.show_sources(&sources).await
+    view.show(&sources).await
 }

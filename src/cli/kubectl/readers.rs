@@ -2,7 +2,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::bail;
-use tidemark_operator::backend::inspect::ClusterSurvey;
+use tidemark_core::storage::inspect::ClusterSurvey;
 use tidemark_operator::backend::storage::Storage as _;
 
 use super::storages::Installation;
@@ -32,7 +32,7 @@ async fn poll_named(installation: &Installation, topics: &[String]) -> anyhow::R
             }
         }
         if topics.is_empty() || !named.is_empty() {
-            polled = readers::engine::poll_rows(engine, &named).await?;
+            polled = readers::engine::poll(engine, &named).await?;
         }
     }
     for (cluster, api) in &storages.clusters {

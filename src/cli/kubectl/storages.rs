@@ -10,7 +10,6 @@ use tidemark_operator::backend::storage::StorageError;
 use tidemark_operator::read_api::clusters::{IndexedCluster, StorageIndex};
 
 use crate::flags::backend::announce;
-use crate::output;
 
 /// The longest that an answer about a Kafka cluster may take: the first one surveys it.
 const CLUSTER_DEADLINE: Duration = Duration::from_secs(60);
@@ -46,28 +45,17 @@ impl Installation {
         self
     }
 
-    /// What the pod has; `None` from an operator of a release without that route.
-    pub async fn index(&self) -> Result<Option<StorageIndex>, StorageError> {
-        match self.api.get("/v1/storages").await {
-            Ok(index) => Ok(Some(index)),
-            Err(StorageError::Unreachable(answer)) if answer.starts_with("404") => Ok(None),
-            Err(error) => Err(error),
-        }
+    /// What the pod has.
+    pub async fn index(&self) -> Result<StorageIndex, StorageError> {
+        self.api.get("/v1/storages").await
     }
 
     /// The storages as they are now, or the one of `--kafka-cluster`.
-    pub async fn storages(&self) -> anyhow::Result<SelectedStorages> {
-        let index = self
+    pub(crate) async fn storages(&self) -> anyhow::Result<SelectedStorages> {
+        let mut index = self
             .index()
             .await
             .context("ask the operator for its KafkaClusters")?;
-        let mut index = index.unwrap_or_else(|| {
-            output::note("the operator is older than this plugin: only the topics of its engine are known");
-            StorageIndex {
-                engine: true,
-                ..StorageIndex::default()
-            }
-        });
         if let Some(wanted) = &self.only_cluster {
             index = only(index, wanted)?;
         }

@@ -15,11 +15,11 @@ use anyhow::Context;
 use rustix::termios;
 
 /// A good state.
-pub const GOOD: Style = AnsiColor::Green.on_default();
+pub(crate) const GOOD: Style = AnsiColor::Green.on_default();
 /// An error, or a state that needs attention.
-pub const BAD: Style = AnsiColor::Red.on_default().bold();
+pub(crate) const BAD: Style = AnsiColor::Red.on_default().bold();
 /// A state in progress, or a partial result.
-pub const PARTLY: Style = AnsiColor::Yellow.on_default();
+pub(crate) const PARTLY: Style = AnsiColor::Yellow.on_default();
 
 /// Writes `text` to standard output; returns whether the reader is still there.
 ///
@@ -35,7 +35,7 @@ pub fn show(text: &str) -> anyhow::Result<bool> {
 }
 
 /// `text` in a style, which [`show`] takes away again where no colour belongs.
-pub fn painted(style: Style, text: &str) -> String {
+pub(crate) fn painted(style: Style, text: &str) -> String {
     format!("{style}{text}{style:#}")
 }
 
@@ -45,19 +45,19 @@ pub fn columns() -> Option<usize> {
 }
 
 /// The columns of the terminal that `stream` is, if it is one; at least 1.
-pub fn columns_of(stream: impl AsFd) -> Option<usize> {
+pub(crate) fn columns_of(stream: impl AsFd) -> Option<usize> {
     let size = termios::tcgetwinsize(stream).ok()?;
     (size.ws_col > 0).then_some(usize::from(size.ws_col))
 }
 
 /// The columns that `text` takes on a terminal; its colours take none.
-pub fn width(text: &str) -> usize {
+pub(crate) fn width(text: &str) -> usize {
     textwrap::core::display_width(text)
 }
 
 /// `lead` and behind it `text`, broken at its spaces into lines of at most `columns` that begin below each
 /// other. A word that is longer stays whole.
-pub fn wrapped(lead: &str, text: &str, columns: usize) -> String {
+pub(crate) fn wrapped(lead: &str, text: &str, columns: usize) -> String {
     let words = || text.split(' ').map(width);
     let longest = words().filter(|word| *word <= columns).max().unwrap_or(0);
     // A long lead would leave a thin column only, and a long name needs the line to itself.
@@ -77,7 +77,7 @@ pub fn wrapped(lead: &str, text: &str, columns: usize) -> String {
 }
 
 /// A sentence on lines of its own, [`wrapped`] where standard output is a terminal.
-pub fn paragraph(lead: &str, sentence: &str) -> String {
+pub(crate) fn paragraph(lead: &str, sentence: &str) -> String {
     match columns() {
         Some(columns) => wrapped(lead, sentence, columns) + "\n",
         None => format!("{lead}{sentence}\n"),
@@ -96,7 +96,7 @@ pub fn list(heading: &str, mut entries: Vec<String>, rest: &str) -> String {
 }
 
 /// All `entries` under a heading. The first line of each is wrapped, and so is one that begins with `  next: `.
-pub fn whole_list(heading: &str, entries: &[String]) -> String {
+pub(crate) fn whole_list(heading: &str, entries: &[String]) -> String {
     if entries.is_empty() {
         return String::new();
     }
@@ -153,7 +153,7 @@ impl fmt::Display for Tip {
 }
 
 /// Prints an error on standard error.
-pub fn complain(error: &anyhow::Error) {
+pub(crate) fn complain(error: &anyhow::Error) {
     // An error here means that standard error is closed.
     let text = complaint(error, columns_of(std::io::stderr()));
     let _ = anstream::stderr().lock().write_all(text.as_bytes());

@@ -40,7 +40,7 @@ impl ProgressLine {
     }
 
     /// Shows the `step` that slow work is at with the seconds so far, and clears the line at the end.
-    pub fn passing(step: impl Fn() -> String + Send + 'static) -> Self {
+    pub(crate) fn passing(step: impl Fn() -> String + Send + 'static) -> Self {
         if !std::io::stderr().is_terminal() {
             return Self(None);
         }

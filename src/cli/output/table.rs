@@ -15,14 +15,19 @@ pub fn table<const COLUMNS: usize>(headers: [&str; COLUMNS], rows: &[[String; CO
 }
 
 /// Lays `rows` out in columns that are at least as wide as those of the rows that were `printed` before.
-pub fn continued<R: AsRef<[String]>>(printed: &[R], rows: &[R]) -> String {
+pub(crate) fn continued<R: AsRef<[String]>>(printed: &[R], rows: &[R]) -> String {
     let lines = text::aligned(printed.iter().chain(rows), 3).into_iter();
     lines.skip(printed.len()).map(|line| line + "\n").collect()
 }
 
 /// Lays out `rows`, of which the first has the headers, in `columns`. Long cells in the columns of `names` are
 /// shortened, and the columns with the `dispensable` headers go, in that order, until it fits.
-pub fn fitted(mut rows: Vec<Vec<String>>, names: &[&str], dispensable: &[&str], columns: usize) -> String {
+pub(crate) fn fitted(
+    mut rows: Vec<Vec<String>>,
+    names: &[&str],
+    dispensable: &[&str],
+    columns: usize,
+) -> String {
     if columns == usize::MAX {
         return continued(&[], &rows);
     }
@@ -61,7 +66,7 @@ pub fn shortened(rows: &[Vec<String>], names: &[&str], room: usize) -> Vec<Vec<S
 }
 
 /// A table below a heading, moved to the right.
-pub fn indented(table: &str) -> String {
+pub(crate) fn indented(table: &str) -> String {
     table.lines().map(|line| format!("  {line}\n")).collect()
 }
 

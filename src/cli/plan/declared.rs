@@ -6,7 +6,7 @@ use tidemark_operator::resource::manifest::ValidationError;
 use tidemark_operator::resource::topic::Topic;
 
 /// Stands for the name of a new topic that a plan of Terraform does not know yet.
-pub const UNKNOWN_NAME: &str = "(known after apply)";
+pub(crate) const UNKNOWN_NAME: &str = "(known after apply)";
 
 /// The declaration of a topic.
 #[derive(Debug, Clone)]

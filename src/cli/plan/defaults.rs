@@ -5,8 +5,9 @@
 use std::collections::BTreeMap;
 
 use tidemark_core::keys::effects::is_deciding;
-use tidemark_core::keys::{self, BrokerName, TOPIC_KEYS, TopicKey};
+use tidemark_core::keys::{BrokerName, TOPIC_KEYS, TopicKey};
 use tidemark_core::suggestions;
+use tidemark_core::telemetry::text::shortened;
 use tidemark_kafka::observe::settings::fallback::FALLBACK_RETENTION_MS;
 use tidemark_operator::resource::target::Target;
 use tidemark_protocol::admin::{ConfigSource, ConfigSynonym};
@@ -53,7 +54,7 @@ fn guarded_names() -> impl Iterator<Item = (&'static TopicKey, &'static BrokerNa
 }
 
 /// Whether `plan --default` takes this key.
-pub fn is_guarded_default(name: &str) -> bool {
+pub(crate) fn is_guarded_default(name: &str) -> bool {
     guarded_names().any(|(_, broker)| broker.name == name)
 }
 
@@ -75,7 +76,7 @@ impl DefaultEdit {
                     .to_owned(),
             };
             return Err(InvalidDefault::Key {
-                name: keys::shortened(name),
+                name: shortened(name),
                 hint,
             });
         };
@@ -90,7 +91,7 @@ impl DefaultEdit {
                 .map(|number| number.to_string())
                 .map_err(|_| InvalidDefault::NoNumber {
                     name,
-                    value: keys::shortened(value),
+                    value: shortened(value),
                     in_ms: key.broker_names[0].name,
                 }),
         });
@@ -104,7 +105,7 @@ impl DefaultEdit {
     /// `log.retention.hours=24`, or that it is removed.
     pub fn shown(&self) -> String {
         match &self.value {
-            Some(value) => format!("{}={}", self.name, keys::shortened(value)),
+            Some(value) => format!("{}={}", self.name, shortened(value)),
             None => format!("removing {}", self.name),
         }
     }
@@ -146,7 +147,7 @@ pub struct DefaultsChange {
 
 impl DefaultsChange {
     /// The edits that turn some settings of brokers into others, and the other keys that differ.
-    pub fn edits_between(
+    pub(crate) fn edits_between(
         before: &BTreeMap<String, String>,
         after: &BTreeMap<String, String>,
     ) -> (Vec<DefaultEdit>, Vec<String>) {
@@ -167,7 +168,7 @@ impl DefaultsChange {
     }
 
     /// Whether it may be made while the brokers run.
-    pub fn may_be_dynamic(&self) -> bool {
+    pub(crate) fn may_be_dynamic(&self) -> bool {
         self.edited_in != EditedIn::File && self.edits.iter().any(DefaultEdit::can_be_dynamic)
     }
 
@@ -223,7 +224,7 @@ pub fn inherited(key: &TopicKey, values: &[ConfigSynonym]) -> Option<String> {
 }
 
 /// The same on a broker that has fallen back to seven days, because it knows only `log.retention.ms`.
-pub fn inherited_after_fallback(key: &TopicKey, values: &[ConfigSynonym]) -> Option<String> {
+pub(crate) fn inherited_after_fallback(key: &TopicKey, values: &[ConfigSynonym]) -> Option<String> {
     let is_in_ms = deciding(key, values).is_some_and(|first| first.name == key.broker_names[0].name);
     match key.name == "retention.ms" && !is_in_ms {
         true => Some(FALLBACK_RETENTION_MS.to_owned()),

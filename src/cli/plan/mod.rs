@@ -9,7 +9,7 @@ use clap::{Args, ValueEnum};
 use tidemark_core::settings::Overrides;
 use tidemark_kafka::apply::batching_client::BatchingClient;
 use tidemark_operator::backend::engine_survey;
-use tidemark_operator::backend::storage::{Storage, StorageError};
+use tidemark_operator::backend::storage::StorageError;
 use tidemark_operator::resource::target::Target;
 
 use super::ExitStatus;
@@ -50,7 +50,6 @@ use read::selector::TopicSelector;
 pub(crate) use show::findings::PlanOutput;
 pub(crate) use show::job_log;
 pub(crate) use show::layout::Layout;
-pub use show::render;
 pub(crate) use show::report::Output;
 
 const USAGE: &str = "\
@@ -80,7 +79,6 @@ Exit code: 0 everything applies, also with a warning, 2 something would be block
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum PlanFormat {
     /// Human-readable text
-    #[value(alias = "text")]
     Table,
     /// One JSON list, one element per Topic
     Json,
@@ -314,18 +312,9 @@ fn helped(error: anyhow::Error, asked: &str) -> anyhow::Error {
 }
 
 impl PlanView {
-    /// Asks an engine about the manifests, and prints the verdicts. `namespace` is that of manifests that
-    /// name none.
-    ///
-    /// # Errors
-    /// A manifest is invalid, or the engine cannot be asked.
-    pub async fn ask(&self, storage: &impl Storage, namespace: &str) -> anyhow::Result<ExitStatus> {
-        self.ask_planner(&RunningEngine(storage), "the engine", namespace, async { None })
-            .await
-    }
-
-    /// The same with any planner, which the output calls `asked` and which has these `topics`.
-    pub(crate) async fn ask_planner(
+    /// Asks `planner` about the manifests, and prints the verdicts. The output calls it `asked`, and it has these
+    /// `topics`. `namespace` is that of manifests that name none.
+    pub(crate) async fn ask(
         &self,
         planner: &impl Planner,
         asked: &str,

@@ -76,7 +76,7 @@ impl Planned {
     }
 
     /// What happens, where the changes of settings do not tell: a topic is created, kept or handed over.
-    pub fn untold(&self) -> Option<String> {
+    pub(crate) fn untold(&self) -> Option<String> {
         let finding = self.verdict.parts().finding;
         (self.attention() == Attention::Safe && (self.verdict.created || self.changes().is_empty()))
             .then(|| text::without_topic(&self.topic, &finding).to_owned())
@@ -117,7 +117,7 @@ impl Planned {
         format!("{} ({}{overlay}){separator}{changes}", self.resource, self.file)
     }
 
-    pub fn attention(&self) -> Attention {
+    pub(crate) fn attention(&self) -> Attention {
         match self.verdict.summary().0 {
             Attention::Blocked => Attention::Blocked,
             _ if self.is_deletion => Attention::Deletion,
@@ -126,7 +126,7 @@ impl Planned {
     }
 
     /// The change and what becomes of it: `orders (orders.yaml): retention.ms 30d → 3d is blocked (SlowReader)`.
-    pub fn headline(&self) -> String {
+    pub(crate) fn headline(&self) -> String {
         let (title, reason) = (text::escaped(&self.title()), render::reason(&self.verdict));
         match (self.attention(), self.verdict.summary().1) {
             (Attention::Deletion, _) if self.verdict.reason != Reason::LossAccepted => {
@@ -191,7 +191,7 @@ impl Planned {
     }
 
     /// The advised `retention.ms`; the one in force where a stopped group leaves room for no lower one.
-    pub fn retention_ms_to_choose(&self) -> Option<i64> {
+    pub(crate) fn retention_ms_to_choose(&self) -> Option<i64> {
         let verdict = &self.verdict;
         let has_stopped = verdict.readers.iter().any(|reader| reader.live == Some(false));
         let mut changes = verdict.changes.iter();
@@ -202,7 +202,7 @@ impl Planned {
     }
 
     /// Whether an apply would leave the Topic not ready.
-    pub fn is_refused(&self) -> bool {
+    pub(crate) fn is_refused(&self) -> bool {
         matches!(self.verdict.verdict, Outcome::Refused | Outcome::Clamped)
     }
 
@@ -212,7 +212,7 @@ impl Planned {
     }
 
     /// Whether it makes the plan fail, with exit code 2.
-    pub fn fails(&self) -> bool {
+    pub(crate) fn fails(&self) -> bool {
         self.is_refused() || self.broken_max_age().is_some()
     }
 
@@ -225,7 +225,7 @@ impl Planned {
     }
 
     /// The trim that it applies, if there is something to warn of.
-    pub fn notable_trim(&self) -> Option<&ObservedTrim> {
+    pub(crate) fn notable_trim(&self) -> Option<&ObservedTrim> {
         self.verdict
             .trim
             .as_deref()
@@ -233,18 +233,18 @@ impl Planned {
     }
 
     /// The line of a field, else that of the document.
-    pub fn line_of(&self, key: &str) -> usize {
+    pub(crate) fn line_of(&self, key: &str) -> usize {
         self.setting_lines.get(key).copied().unwrap_or(self.line).max(1)
     }
 
     /// Whether there is no more to say of it than that it is unchanged.
-    pub fn is_plainly_unchanged(&self) -> bool {
+    pub(crate) fn is_plainly_unchanged(&self) -> bool {
         let verdict = &self.verdict;
         self.attention() == Attention::Unchanged && verdict.not_checked.is_empty()
     }
 
     /// The line to annotate: that of the first changed setting, else of the document.
-    pub fn line_of_change(&self) -> usize {
+    pub(crate) fn line_of_change(&self) -> usize {
         let mut keys = self.verdict.changes.iter().map(|change| &change.key);
         let line = keys.find_map(|key| self.setting_lines.get(key));
         line.copied().unwrap_or(self.line).max(1)
@@ -297,7 +297,7 @@ pub(super) mod examples {
 
     /// A lowering that is refused, one that applies, and a Topic that does not change; names that need
     /// escaping.
-    pub fn three() -> Vec<Planned> {
+    pub(crate) fn three() -> Vec<Planned> {
         let planned = |resource: &str, verdict, reason, message: &str| Planned {
             resource: resource.to_owned(),
             topic: resource.to_owned(),

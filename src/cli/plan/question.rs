@@ -39,7 +39,7 @@ pub struct TopicReplacement {
 }
 
 impl TopicReplacement {
-    pub const COMES_BACK_EMPTY: &str = "deleted and comes back empty";
+    pub(crate) const COMES_BACK_EMPTY: &str = "deleted and comes back empty";
 
     /// Without a full stop.
     pub fn sentence(&self) -> String {
@@ -205,7 +205,7 @@ pub struct Subject {
 
 impl Subject {
     /// Adds to [`Self::declared_readers`], of a Kafka cluster. Of two manifests of a topic, the stricter counts.
-    pub fn note_readers(&mut self, Declared { topic, desired, .. }: &Declared) {
+    pub(crate) fn note_readers(&mut self, Declared { topic, desired, .. }: &Declared) {
         let readers = ManifestVersion { topic, desired }.readers();
         let known = self.declared_readers.entry(topic.topic_name().to_owned());
         known
@@ -214,7 +214,7 @@ impl Subject {
     }
 
     /// Gives `readers.whenNone` the default that it has on a Kafka cluster.
-    pub fn refuse_without_readers(&mut self) {
+    pub(crate) fn refuse_without_readers(&mut self) {
         for question in &mut self.questions {
             if let Question::Declared(declared) = question {
                 let own = declared
@@ -229,7 +229,7 @@ impl Subject {
     }
 
     /// Whether there is nothing to ask, because no manifest is valid.
-    pub fn has_only_errors(&self) -> bool {
+    pub(crate) fn has_only_errors(&self) -> bool {
         self.questions.is_empty() && self.defaults.is_none() && !self.errors.is_empty()
     }
 }

@@ -24,11 +24,11 @@ use crate::flags::rules::RulesFile;
 use crate::flags::shared::runtime;
 use crate::surveying::{AdviceTerms, LastReadGroups, SurveySource};
 
-pub mod engine;
+pub(crate) mod engine;
 mod row;
 mod tables;
 
-pub use row::{PolledRows, ReaderRow};
+pub(crate) use row::{PolledRows, ReaderRow};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -128,35 +128,18 @@ impl ReadersCommand {
                 }
                 Ok(polled)
             };
-            view.show_sources(poll).await
+            view.show(poll).await
         })
     }
 }
 
 impl ReadersView {
-    /// Prints the readers that `poll` returns, once or until there is a reason to end.
-    ///
-    /// # Errors
-    /// When `poll` fails.
-    pub async fn show(
-        &self,
-        poll: impl AsyncFn() -> anyhow::Result<Vec<ReaderRow>>,
-    ) -> anyhow::Result<ExitStatus> {
-        self.show_sources(async || {
-            Ok(PolledRows {
-                rows: poll().await?,
-                problems: Vec::new(),
-            })
-        })
-        .await
-    }
-
     /// Prints the readers of a poll that may not have read everything, once or until there is a reason to
     /// end.
     ///
     /// # Errors
     /// When `poll` fails, and when no reader is known to be below `--below` but one may be.
-    pub async fn show_sources(
+    pub(crate) async fn show(
         &self,
         poll: impl AsyncFn() -> anyhow::Result<PolledRows>,
     ) -> anyhow::Result<ExitStatus> {

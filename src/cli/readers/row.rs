@@ -87,7 +87,7 @@ pub struct PolledRows {
 
 impl PolledRows {
     /// The rows of a survey, by topic and reader.
-    pub fn from_survey(survey: &Survey) -> Self {
+    pub(crate) fn from_survey(survey: &Survey) -> Self {
         let mut rows = Vec::new();
         for topic in &survey.topics {
             for reader in &topic.readers {

@@ -17,7 +17,7 @@ const DISPENSABLE: [&str; 6] = ["PARTITIONS", "KEPT", "POSITION", "LAG", "BEHIND
 const UNKNOWN: &str = "unknown";
 
 /// A row for each reader and partition, in the given order.
-pub fn by_partition(rows: &[ReaderRow], below_ms: Option<i64>, columns: usize) -> String {
+pub(crate) fn by_partition(rows: &[ReaderRow], below_ms: Option<i64>, columns: usize) -> String {
     let headers = [
         "TOPIC",
         "PARTITION",
@@ -70,7 +70,7 @@ pub fn by_partition(rows: &[ReaderRow], below_ms: Option<i64>, columns: usize) -
 }
 
 /// A row for each reader and topic, the worst first, and below them why figures are unknown.
-pub fn by_reader(rows: &[ReaderRow], below_ms: Option<i64>, columns: usize) -> String {
+pub(crate) fn by_reader(rows: &[ReaderRow], below_ms: Option<i64>, columns: usize) -> String {
     let mut readers: BTreeMap<_, Vec<&ReaderRow>> = BTreeMap::new();
     for row in rows {
         readers

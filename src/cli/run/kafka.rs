@@ -14,12 +14,13 @@ use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_core::telemetry::text;
 use tidemark_engine::config::EngineConfig;
 use tidemark_engine::events::event_file::EventFile;
-use tidemark_kafka::apply::change::{ChangeError, confirm_cluster};
-use tidemark_kafka::apply::managed::ManagedTopics;
+use tidemark_kafka::ManagedTopics;
 use tidemark_kafka::client::{ClusterClient, KafkaClient};
 use tidemark_kafka::exporter::metrics::{ClusterMetrics, ClustersCollector};
+use tidemark_kafka::manage::{ClusterStorage, Declarations};
+use tidemark_kafka::{ChangeError, confirm_cluster};
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::backend::kafka::{ClusterStorage, Declarations, KafkaStorage};
+use tidemark_operator::backend::kafka::KafkaStorage;
 use tidemark_operator::read_api;
 use tidemark_operator::resource::reader_rules::ReaderRules;
 use tidemark_operator::source::directory::status_files::StatusFiles;
@@ -67,7 +68,7 @@ pub(super) struct ManagingFlags {
 }
 
 impl ManagingFlags {
-    pub fn observes(&self) -> bool {
+    pub(crate) fn observes(&self) -> bool {
         self.mode == RunMode::Observe
     }
 }
@@ -136,7 +137,7 @@ impl KafkaRun<'_> {
             .with_headroom_alert(self.config.headroom_alert)
             .with_event_history(history)
             .with_rules(self.rules.policies().clone())
-            .showing_all_topics();
+            .showing_all_topics(Default::default());
         let storage = Arc::new(storage);
         signals.exit_during(self.first_poll(&storage)).await?;
 

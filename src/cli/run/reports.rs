@@ -45,7 +45,7 @@ fn state(status: &TopicStatus) -> String {
     Vec::from_iter(conditions.chain(limits)).join(" ")
 }
 
-pub fn reporter() -> Reporter {
+pub(crate) fn reporter() -> Reporter {
     let (reported, is_terminal) = (
         Mutex::new(ReportedStates::default()),
         std::io::stdout().is_terminal(),

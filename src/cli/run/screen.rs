@@ -15,7 +15,11 @@ use crate::output::{BAD, GOOD, PARTLY, painted};
 /// The first lines: where everything is, and how to connect.
 ///
 /// The commands are for copying, so they name a topic that is declared, where there is one.
-pub fn opening([kafka, control, console]: [Option<SocketAddr>; 3], topics: &Path, data: &Path) -> String {
+pub(crate) fn opening(
+    [kafka, control, console]: [Option<SocketAddr>; 3],
+    topics: &Path,
+    data: &Path,
+) -> String {
     let topic = declared(topics).unwrap_or_else(|| "TOPIC".to_owned());
     let shown = |address: Option<SocketAddr>| address.map(|address| address.to_string()).unwrap_or_default();
     let kafka = shown(kafka);
@@ -69,7 +73,7 @@ impl KafkaOpening<'_> {
 }
 
 /// The first lines of `tidemark run --kafka` on a terminal.
-pub fn kafka_opening(opening: &KafkaOpening<'_>) -> String {
+pub(crate) fn kafka_opening(opening: &KafkaOpening<'_>) -> String {
     let control = super::reachable(opening.control);
     let mut text = String::new();
     let _ = writeln!(text, "tidemark {}", env!("CARGO_PKG_VERSION"));
@@ -96,7 +100,7 @@ pub fn kafka_opening(opening: &KafkaOpening<'_>) -> String {
 }
 
 /// The first lines of `tidemark run --kafka` in a pipe or a file.
-pub fn kafka_lines(opening: &KafkaOpening<'_>) -> String {
+pub(crate) fn kafka_lines(opening: &KafkaOpening<'_>) -> String {
     let console = opening
         .console
         .map(|console| format!("console: http://{console}\n"));
@@ -124,7 +128,7 @@ fn declared(topics: &Path) -> Option<String> {
 
 /// A report as a line, wrapped to `columns`; `None` where it needs no line.
 pub fn line(report: &SourceReport, columns: Option<usize>) -> Option<String> {
-    let time = jiff::Zoned::now().strftime("%H:%M:%S").to_string();
+    let time = jiff::ZonedDateTime::now().strftime("%H:%M:%S").to_string();
     // The line names the Topic already.
     let note = |topic: &str, note: &str| {
         let name = topic.rsplit('/').next().unwrap_or(topic);

@@ -41,13 +41,13 @@ pub fn shown(topics: impl IntoIterator<Item = Topic>) -> Shown {
 }
 
 /// Topics as the `List` that kubectl prints.
-pub fn json_list<'a>(topics: impl Iterator<Item = &'a Topic>) -> serde_json::Value {
+pub(crate) fn json_list<'a>(topics: impl Iterator<Item = &'a Topic>) -> serde_json::Value {
     let topics: Vec<&Topic> = topics.collect();
     json!({"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": ""}, "items": topics})
 }
 
 /// The Topics that are new or differ from what was shown `before`.
-pub fn changed(before: &Shown, now: &Shown) -> Shown {
+pub(crate) fn changed(before: &Shown, now: &Shown) -> Shown {
     let changed = now.iter().filter(|(key, topic)| before.get(*key) != Some(*topic));
     changed.map(|(key, topic)| (key.clone(), topic.clone())).collect()
 }
@@ -97,7 +97,7 @@ impl Screen {
 
     /// Has a table name the namespace of each Topic.
     #[must_use]
-    pub fn with_namespaces(mut self, has_namespaces: bool) -> Self {
+    pub(crate) fn with_namespaces(mut self, has_namespaces: bool) -> Self {
         if let Self::Table(table) | Self::Wide(table) = &mut self {
             table.has_namespaces = has_namespaces;
         }

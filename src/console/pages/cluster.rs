@@ -5,9 +5,9 @@ use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::is_found_by;
 use tidemark_core::reason::Progress;
+use tidemark_core::storage::inspect::{ClusterSurvey, TopicDeclaration};
 use tidemark_core::survey::{NoSafeValue, ReaderSurvey, TopicSurvey};
 use tidemark_core::units;
-use tidemark_operator::backend::inspect::{ClusterSurvey, TopicDeclaration};
 
 use super::figures::{self, Tone, plural};
 use super::{Page, ROWS, findings, first_row, manifests, max_age, pager, trim};
@@ -18,7 +18,7 @@ use crate::manifests::FolderReading;
 const ORDERS: [&str; 6] = ["headroom", "lag", "size", "saving", "trim", "name"];
 
 /// One page of the list. `flags` is what a command needs to ask the same cluster.
-pub fn page(
+pub(crate) fn page(
     cluster: &ClusterSurvey,
     folder: Option<&FolderReading>,
     address: &PageAddress,
@@ -319,7 +319,7 @@ fn saving(bytes: Option<i64>) -> Markup {
 }
 
 /// The figures of the list, at the top of a topic's page.
-pub fn tiles(topic: &TopicSurvey, address: &PageAddress) -> Markup {
+pub(crate) fn tiles(topic: &TopicSurvey, address: &PageAddress) -> Markup {
     html! {
         dl #totals .tiles {
             (figures::tile("Size", &html! { (figures::size(topic.size_bytes())) }, &html! {

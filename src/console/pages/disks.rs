@@ -11,7 +11,7 @@ use crate::address::PageAddress;
 const MAX_TOPICS: usize = 10;
 
 /// The one volume of an engine, as a directory.
-pub fn volume_of_engine(survey: &Survey) -> DirectorySurvey {
+pub(crate) fn volume_of_engine(survey: &Survey) -> DirectorySurvey {
     let logs = survey.topics.iter().flat_map(|topic| {
         let partitions = topic.partitions.iter();
         partitions.filter_map(|one| Some((topic.name.as_str(), one.partition, one.size_bytes?)))
@@ -20,7 +20,7 @@ pub fn volume_of_engine(survey: &Survey) -> DirectorySurvey {
 }
 
 /// The page. It is not live, because every topic is surveyed for it. `flags` is what a command needs to reach the storage.
-pub fn page(
+pub(crate) fn page(
     directories: &[DirectorySurvey],
     problems: &[String],
     full_volume: Option<&str>,

@@ -22,7 +22,7 @@ pub fn unreachable(error: &StorageError) -> Page {
 }
 
 /// There is no such topic; `similar` have names like it.
-pub fn no_topic(topic: &str, similar: &TopicOverviews, address: &PageAddress) -> Page {
+pub(crate) fn no_topic(topic: &str, similar: &TopicOverviews, address: &PageAddress) -> Page {
     let text = html! {
         @if !similar.topics.is_empty() {
             p { "Did you mean:" }
@@ -40,7 +40,7 @@ pub fn no_topic(topic: &str, similar: &TopicOverviews, address: &PageAddress) ->
 }
 
 /// No topic has a reader of this name, as far as that is known.
-pub fn no_reader(name: &str, incomplete: &[String], address: &PageAddress) -> Page {
+pub(crate) fn no_reader(name: &str, incomplete: &[String], address: &PageAddress) -> Page {
     let text =
         html! { (figures::incomplete(incomplete)) p { a href=(address.page("/readers")) { "All readers" } } };
     instead(
@@ -51,7 +51,7 @@ pub fn no_reader(name: &str, incomplete: &[String], address: &PageAddress) -> Pa
 }
 
 /// In the place of the events of a process that only reads.
-pub fn no_events() -> Page {
+pub(crate) fn no_events() -> Page {
     let text = html! {
         p {
             "This process only reads the cluster, and records nothing. " code { "tidemark run --kafka" }
@@ -62,7 +62,7 @@ pub fn no_events() -> Page {
 }
 
 /// The topic does not have the partition that the address names.
-pub fn no_partition(topic: &ObservedTopic, address: &PageAddress) -> Page {
+pub(crate) fn no_partition(topic: &ObservedTopic, address: &PageAddress) -> Page {
     let text = html! {
         p {
             a href=(address.topic(&topic.name, None)) { (figures::name(&topic.name)) }
@@ -77,7 +77,7 @@ pub fn no_partition(topic: &ObservedTopic, address: &PageAddress) -> Page {
 }
 
 /// The address names a Kafka cluster that this process is not connected to.
-pub fn no_cluster(address: &PageAddress) -> Page {
+pub(crate) fn no_cluster(address: &PageAddress) -> Page {
     let title = match address.get("cluster") {
         "" => "No KafkaCluster is connected".to_owned(),
         cluster => format!("KafkaCluster {cluster} is not connected"),
@@ -87,7 +87,7 @@ pub fn no_cluster(address: &PageAddress) -> Page {
 }
 
 /// No page has this address.
-pub fn no_page() -> Page {
+pub(crate) fn no_page() -> Page {
     instead(
         StatusCode::NOT_FOUND,
         "There is no such page",
@@ -96,7 +96,7 @@ pub fn no_page() -> Page {
 }
 
 /// Asks for the token.
-pub fn sign_in(is_wrong: bool) -> Page {
+pub(crate) fn sign_in(is_wrong: bool) -> Page {
     let form = html! {
         @if is_wrong { p.banner.bad role="alert" { "This is not the token of the console." } }
         form.row method="post" action="/sign-in" {
@@ -113,7 +113,7 @@ pub fn sign_in(is_wrong: bool) -> Page {
 }
 
 /// The request did not come through the proxy that signs users in.
-pub fn not_through_proxy() -> Page {
+pub(crate) fn not_through_proxy() -> Page {
     let text = html! { p { "This console accepts only requests from the proxy that signs users in." } };
     instead(StatusCode::UNAUTHORIZED, "Sign in at the proxy", &text)
 }

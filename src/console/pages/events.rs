@@ -8,7 +8,7 @@ use super::{Page, ROWS};
 use crate::address::PageAddress;
 
 /// The newest of these events, which are sorted oldest first.
-pub fn page(events: &[EngineEvent], address: &PageAddress) -> Page {
+pub(crate) fn page(events: &[EngineEvent], address: &PageAddress) -> Page {
     let (older, shown) = events.split_at(events.len().saturating_sub(ROWS));
     let topic = address.get("topic");
     let content = html! {

@@ -20,7 +20,7 @@ pub const SHORT_NAME: usize = 24;
 /// The most characters without a place for a line to end.
 const LONGEST_WORD: usize = 40;
 /// The format of a moment.
-pub const MOMENT: &str = "%-d %b %Y %H:%M";
+pub(crate) const MOMENT: &str = "%-d %b %Y %H:%M";
 
 /// A name that a user or a client chose, escaped and cut as on a terminal.
 pub fn name(name: &str) -> Markup {
@@ -33,12 +33,12 @@ pub fn sentence(text: &str) -> Markup {
 }
 
 /// A message of a storage, truncated and escaped, as plain text for an attribute.
-pub fn plain_sentence(text: &str) -> String {
+pub(crate) fn plain_sentence(text: &str) -> String {
     escaped(&truncated(text, LONGEST_SENTENCE))
 }
 
 /// Lets a line end between the words of each long name in a text. A browser knows only spaces and hyphens.
-pub fn breakable(text: &str) -> Markup {
+pub(crate) fn breakable(text: &str) -> Markup {
     let mut pieces = vec![String::new()];
     for name in text.split_inclusive(' ') {
         let (is_long, mut length) = (name.trim_end().chars().count() > SHORT_NAME, 0);
@@ -62,7 +62,7 @@ pub fn breakable(text: &str) -> Markup {
 }
 
 /// A sentence with commands between backticks.
-pub fn with_code(text: &str) -> Markup {
+pub(crate) fn with_code(text: &str) -> Markup {
     html! {
         @for (index, part) in plain_sentence(text).split('`').enumerate() {
             @if index % 2 == 1 { code { (breakable(part)) } } @else { (breakable(part)) }
@@ -71,12 +71,12 @@ pub fn with_code(text: &str) -> Markup {
 }
 
 /// A message about a topic that the page names already.
-pub fn sentence_about(topic: &str, text: &str) -> Markup {
+pub(crate) fn sentence_about(topic: &str, text: &str) -> Markup {
     sentence(without_topic(topic, text))
 }
 
 /// The message of a condition, with a link to the page of its reason.
-pub fn explained(topic: &str, message: &str, reason: Reason, address: &PageAddress) -> Markup {
+pub(crate) fn explained(topic: &str, message: &str, reason: Reason, address: &PageAddress) -> Markup {
     html! {
         (sentence_about(topic, message.trim_end_matches('.'))) ". "
         a href=(address.page(&format!("/reasons/{reason}"))) { "Explain" }
@@ -89,7 +89,7 @@ pub fn short_names<'a>(names: impl IntoIterator<Item = &'a str>) -> ShortNames {
 }
 
 /// A moment in UTC, in a format of `strftime`.
-pub fn time_text(at_ms: i64, format: &str) -> String {
+pub(crate) fn time_text(at_ms: i64, format: &str) -> String {
     let at = jiff::Timestamp::from_millisecond(at_ms.max(0));
     at.map_or_else(
         |_| "after the year 9999".to_owned(),
@@ -139,7 +139,7 @@ pub fn size(bytes: Option<i64>) -> String {
 }
 
 /// `trim.olderThan`.
-pub fn floor(trim: &ObservedTrim) -> String {
+pub(crate) fn floor(trim: &ObservedTrim) -> String {
     units::show_duration_ms(trim.older_than_ms)
 }
 
@@ -155,7 +155,7 @@ pub fn kept(bytes: Option<i64>, is_exact: bool) -> Markup {
 }
 
 /// A lag in records. Offsets of a compacted log have gaps, so there it is an upper bound.
-pub fn lag(lag: Option<i64>, is_compacted: bool) -> String {
+pub(crate) fn lag(lag: Option<i64>, is_compacted: bool) -> String {
     match lag {
         Some(lag @ 1..) if is_compacted => format!("≤ {lag}"),
         _ => count(lag),
@@ -169,7 +169,7 @@ pub fn share(part: i64, whole: i64) -> Markup {
 }
 
 /// A figure in large, in a `dl.tiles`.
-pub fn tile(label: &str, figure: &Markup, detail: &Markup) -> Markup {
+pub(crate) fn tile(label: &str, figure: &Markup, detail: &Markup) -> Markup {
     html! { div { dt { (label) } dd { strong { (figure) } small { (detail) } } } }
 }
 
@@ -185,7 +185,7 @@ pub fn gauge(headroom_ms: Option<i64>, retention_ms: Option<i64>) -> Markup {
 }
 
 /// The name of a reader, as a link to its page.
-pub fn reader_link(reader: &str, address: &PageAddress) -> Markup {
+pub(crate) fn reader_link(reader: &str, address: &PageAddress) -> Markup {
     html! { a.reader href=(address.page(&format!("/groups/{}", segment(reader)))) { (name(reader)) } }
 }
 
@@ -195,12 +195,12 @@ pub fn choice(address: &PageAddress, label: &str, is_chosen: bool) -> Markup {
 }
 
 /// The head of a column of figures, with the metric that has their history.
-pub fn column(label: &str, metric: &str) -> Markup {
+pub(crate) fn column(label: &str, metric: &str) -> Markup {
     html! { th.number { abbr title=(metric) { (label) } } }
 }
 
 /// The head of a column as a link that sorts by it; `order` is its word in an address.
-pub fn sorting(label: &str, order: &str, chosen: &str, address: &PageAddress) -> Markup {
+pub(crate) fn sorting(label: &str, order: &str, chosen: &str, address: &PageAddress) -> Markup {
     choice(
         &address.with("sort", order).with("page", ""),
         label,
@@ -209,7 +209,7 @@ pub fn sorting(label: &str, order: &str, chosen: &str, address: &PageAddress) ->
 }
 
 /// The note on the figures in the pages of a Kafka cluster.
-pub fn bounds_note() -> Markup {
+pub(crate) fn bounds_note() -> Markup {
     html! {
         p.note {
             "A Kafka cluster does not expose its segments, so these are bounds: a log would start at the given "
@@ -219,7 +219,7 @@ pub fn bounds_note() -> Markup {
 }
 
 /// The note on lags, in lists whose topics may be compacted.
-pub fn lag_note() -> Markup {
+pub(crate) fn lag_note() -> Markup {
     html! { p.note { "Lags and losses count offsets: on a compacted topic, or with transactions, they are upper bounds." } }
 }
 
@@ -237,7 +237,7 @@ pub enum Tone {
 }
 
 impl Tone {
-    pub fn class(self) -> &'static str {
+    pub(crate) fn class(self) -> &'static str {
         match self {
             Self::Good => "good",
             Self::Partly => "partly",
@@ -280,12 +280,12 @@ pub fn ready(topic: &ObservedTopic) -> (Tone, Reason, String) {
 }
 
 /// The mark of a topic that its deleted Topic is to take with it: after `deletionDelay`, or once its readers allow that.
-pub fn pending_deletion(blocked: Option<Reason>) -> Markup {
+pub(crate) fn pending_deletion(blocked: Option<Reason>) -> Markup {
     html! { (Tone::Partly.mark("pending deletion")) @if let Some(reason) = blocked { small { (reason) } } }
 }
 
 /// Why the deletion of a topic is blocked, if it is.
-pub fn blocked_deletion(topic: &ObservedTopic) -> Option<Reason> {
+pub(crate) fn blocked_deletion(topic: &ObservedTopic) -> Option<Reason> {
     let pending = topic.pending.as_ref().filter(|pending| pending.deletion)?;
     Some(pending.verdict.reason)
 }

@@ -10,7 +10,7 @@ use crate::address::PageAddress;
 const MAX_FINDINGS: usize = 5;
 
 /// The first findings; nothing during a search, and on later pages. `None` where they were not looked for.
-pub fn section(findings: Option<&[TopicFinding]>, address: &PageAddress) -> Markup {
+pub(crate) fn section(findings: Option<&[TopicFinding]>, address: &PageAddress) -> Markup {
     let all = address.page("/findings");
     html! {
         @if findings.is_none_or(|found| !found.is_empty()) && address.get("q").is_empty() && first_row(address) == 0 {
@@ -30,7 +30,7 @@ pub fn section(findings: Option<&[TopicFinding]>, address: &PageAddress) -> Mark
 }
 
 /// One page of all findings. It is not live, because an engine surveys every topic for it.
-pub fn page(findings: &[TopicFinding], incomplete: &[String], address: &PageAddress) -> Page {
+pub(crate) fn page(findings: &[TopicFinding], incomplete: &[String], address: &PageAddress) -> Page {
     let content = html! {
         h1 { "Findings" }
         p.note { "Dangers first, then the most bytes." }

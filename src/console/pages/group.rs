@@ -2,15 +2,15 @@
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedReader, ReaderPosition};
+use tidemark_core::storage::inspect::ReaderTopics;
 use tidemark_core::units;
-use tidemark_operator::backend::inspect::ReaderTopics;
 
 use super::figures::{self, Tone, column, plural};
 use super::{Page, ROWS, error_pages, first_row, pager, readers};
 use crate::address::PageAddress;
 
 /// The page.
-pub fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_exact: bool) -> Page {
+pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_exact: bool) -> Page {
     let Some((_, first)) = found.topics.first() else {
         return error_pages::no_reader(name, &found.incomplete, address);
     };

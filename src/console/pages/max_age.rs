@@ -9,7 +9,7 @@ use super::figures::{self, Tone};
 use crate::topic_view::TopicView;
 
 /// The card, on a topic that declares it.
-pub fn section(view: &TopicView) -> Markup {
+pub(crate) fn section(view: &TopicView) -> Markup {
     let Some(max_age) = &view.topic.max_age else {
         return html! {};
     };

@@ -1,21 +1,21 @@
 //! The pages. Each is a function from observations to HTML.
-pub mod cluster;
+pub(crate) mod cluster;
 mod compaction;
-pub mod disks;
-pub mod error_pages;
-pub mod events;
+pub(crate) mod disks;
+pub(crate) mod error_pages;
+pub(crate) mod events;
 mod figures;
-pub mod findings;
-pub mod group;
+pub(crate) mod findings;
+pub(crate) mod group;
 mod manifests;
 mod max_age;
 mod partitions;
 mod picture;
-pub mod readers;
-pub mod reason;
-pub mod sandbox;
-pub mod topic;
-pub mod topics;
+pub(crate) mod readers;
+pub(crate) mod reason;
+pub(crate) mod sandbox;
+pub(crate) mod topic;
+pub(crate) mod topics;
 mod trim;
 mod verdict;
 mod what_if;
@@ -29,7 +29,7 @@ use super::address::PageAddress;
 use super::assets;
 
 /// The rows of a list on one page.
-pub const ROWS: usize = 100;
+pub(crate) const ROWS: usize = 100;
 
 /// Path, name and key of the pages in the header.
 const PAGES: [(&str, &str, char); 4] = [
@@ -199,7 +199,7 @@ fn storages(frame: &PageFrame) -> Markup {
 }
 
 /// The number of rows before the page of a list that an address names.
-pub fn first_row(address: &PageAddress) -> usize {
+pub(crate) fn first_row(address: &PageAddress) -> usize {
     first_row_of(address, "page")
 }
 

@@ -11,7 +11,7 @@ use crate::topic_view::TopicView;
 const PAGE: &str = "partitions";
 
 /// The table.
-pub fn section(view: &TopicView, topic: &TopicSurvey) -> Markup {
+pub(crate) fn section(view: &TopicView, topic: &TopicSurvey) -> Markup {
     let shown = topic
         .partitions
         .iter()

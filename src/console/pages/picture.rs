@@ -27,7 +27,7 @@ const LINE: usize = 19;
 const DAY_MS: i64 = 86_400_000;
 
 /// The picture with its controls, and the same in words.
-pub fn section(view: &TopicView) -> Markup {
+pub(crate) fn section(view: &TopicView) -> Markup {
     let partition = &view.partition;
     let bounds = bounds(view);
     let segments = if view.is_exact {

@@ -10,7 +10,7 @@ use crate::address::PageAddress;
 use crate::topic_view::TopicView;
 
 /// The readers of all topics.
-pub fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Page {
+pub(crate) fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Page {
     let total = first_row(address).saturating_add(list.readers.len() + list.omitted as usize);
     let has_trim = list.readers.iter().any(|reader| reader.kept_bytes.is_some());
     let content = html! {
@@ -90,7 +90,7 @@ fn name(
 }
 
 /// The readers of the partition that is drawn.
-pub fn section(view: &TopicView) -> Markup {
+pub(crate) fn section(view: &TopicView) -> Markup {
     let positions = view.positions();
     html! {
         section #readers .card {

@@ -6,7 +6,7 @@ use tidemark_core::reason::Reason;
 use super::Page;
 
 /// The page of the reason with this name.
-pub fn page(name: &str) -> Option<Page> {
+pub(crate) fn page(name: &str) -> Option<Page> {
     let reason = Reason::ALL.iter().find(|reason| reason.as_str() == name)?;
     let content = html! {
         article.card.prose {

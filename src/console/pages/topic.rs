@@ -16,7 +16,7 @@ use crate::topic_view::TopicView;
 const ALWAYS_SHOWN: [&str; 4] = ["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
 
 /// The page; `sandbox` are the controls under the picture.
-pub fn page(
+pub(crate) fn page(
     view: &TopicView,
     history: Option<&[EngineEvent]>,
     folder: Option<&FolderReading>,
@@ -47,7 +47,7 @@ pub fn page(
 }
 
 /// The parts that depend on the what-if question.
-pub fn fragment(view: &TopicView) -> Markup {
+pub(crate) fn fragment(view: &TopicView) -> Markup {
     html! { (picture::section(view)) (what_if::section(view)) }
 }
 

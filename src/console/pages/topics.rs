@@ -22,13 +22,13 @@ const ORDERS: [(TopicOrder, &str); 4] = [
 const YEAR_MS: i64 = 365 * 24 * 3_600_000;
 
 /// The order that an address asks for.
-pub fn order(address: &PageAddress) -> TopicOrder {
+pub(crate) fn order(address: &PageAddress) -> TopicOrder {
     let asked = ORDERS.iter().find(|(_, word)| *word == address.get("sort"));
     asked.map(|(order, _)| *order).unwrap_or_default()
 }
 
 /// One page of the list.
-pub fn page(
+pub(crate) fn page(
     list: &TopicOverviews,
     found: Option<&[TopicFinding]>,
     folder: Option<&FolderReading>,

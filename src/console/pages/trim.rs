@@ -11,7 +11,7 @@ use crate::topic_view::TopicView;
 const MAX_READERS: usize = 5;
 
 /// The card, on a topic that declares trim.
-pub fn section(view: &TopicView) -> Markup {
+pub(crate) fn section(view: &TopicView) -> Markup {
     let Some(trim) = &view.topic.trim else {
         return html! {};
     };
@@ -110,7 +110,7 @@ fn readers(trim: &ObservedTrim, address: &PageAddress) -> Markup {
 }
 
 /// The floor, under the limits of a topic in a list.
-pub fn floor_note(trim: Option<&ObservedTrim>) -> Markup {
+pub(crate) fn floor_note(trim: Option<&ObservedTrim>) -> Markup {
     html! {
         @if let Some(trim) = trim {
             small {
@@ -123,7 +123,7 @@ pub fn floor_note(trim: Option<&ObservedTrim>) -> Markup {
 
 /// What is kept and for whom, under the size of a topic in a list. A long name that the row has already as that of the
 /// `slowest` reader is not repeated.
-pub fn kept_note(trim: Option<&ObservedTrim>, slowest: Option<&str>) -> Markup {
+pub(crate) fn kept_note(trim: Option<&ObservedTrim>, slowest: Option<&str>) -> Markup {
     html! {
         @if let Some((trim, kept)) = trim.and_then(|trim| Some((trim, trim.slowest()?))) {
             small.warning { (kept_amount(trim, kept.bytes)) " kept " }
@@ -137,6 +137,6 @@ pub fn kept_note(trim: Option<&ObservedTrim>, slowest: Option<&str>) -> Markup {
 }
 
 /// The floor, in the heading of a topic.
-pub fn heading_note(topic: &ObservedTopic) -> Markup {
+pub(crate) fn heading_note(topic: &ObservedTopic) -> Markup {
     html! { @if let Some(trim) = &topic.trim { " · trimmed after " (figures::floor(trim)) " once read" } }
 }

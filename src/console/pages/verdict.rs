@@ -101,7 +101,7 @@ fn advised_retention_ms(view: &TopicView, verdict: &Verdict) -> Option<i64> {
 }
 
 /// What a verdict says beside its finding, with the proofs folded.
-pub fn sentences(verdict: &Verdict) -> Markup {
+pub(crate) fn sentences(verdict: &Verdict) -> Markup {
     let words = verdict.parts();
     html! {
         @for note in &words.notes { p { (figures::sentence(note)) "." } }

@@ -22,7 +22,7 @@ struct Slider<'a> {
 }
 
 /// The form, and the verdict under it.
-pub fn section(view: &TopicView) -> Markup {
+pub(crate) fn section(view: &TopicView) -> Markup {
     let address = &view.address;
     let target = address
         .topic(&view.topic.name, Some(&"what-if"))

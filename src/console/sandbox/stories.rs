@@ -34,7 +34,7 @@ pub enum SandboxAction {
 }
 
 /// The buttons by group, each with its label.
-pub const BUTTONS: [(&str, &[(&str, SandboxAction)]); 4] = [
+pub(crate) const BUTTONS: [(&str, &[(&str, SandboxAction)]); 4] = [
     (
         "Clock",
         &[
@@ -72,7 +72,7 @@ const FIVE_DAYS: SandboxAction = ProduceDaily { records: 20, days: 5 };
 /// What the sandbox holds before a story is chosen.
 pub(super) const OPENING: [SandboxAction; 3] = [Declare("retention.ms: 7d"), FIVE_DAYS, Read(30)];
 
-pub const STORIES: [Story; 6] = [
+pub(crate) const STORIES: [Story; 6] = [
     Story {
         title: "Segments go from the front",
         limit: "retention.ms: 3d",

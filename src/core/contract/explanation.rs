@@ -169,7 +169,8 @@ impl Verdict {
     }
 
     /// Names the reader with least time left.
-    pub fn set_closest_reader(&mut self, reader: ClosestReader) {
+    #[cfg(test)]
+    pub(crate) fn set_closest_reader(&mut self, reader: ClosestReader) {
         self.reword(&reader.sentence(), |verdict| {
             verdict.closest_reader = Some(reader);
         });

@@ -52,7 +52,7 @@ impl Verdict {
 
     /// With changes that need no check, such as more partitions.
     #[must_use]
-    pub fn with_changes(mut self, changes: Vec<SettingChange>) -> Self {
+    pub(crate) fn with_changes(mut self, changes: Vec<SettingChange>) -> Self {
         if self.verdict == Outcome::Unchanged && !changes.is_empty() {
             self.verdict = Outcome::Applied;
         }

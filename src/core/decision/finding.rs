@@ -30,7 +30,7 @@ impl Finding {
     }
 
     /// `None` without any warning.
-    pub fn of_warnings(warnings: impl IntoIterator<Item = String>) -> Option<Self> {
+    pub(crate) fn of_warnings(warnings: impl IntoIterator<Item = String>) -> Option<Self> {
         let warnings = Vec::from_iter(warnings);
         (!warnings.is_empty()).then(|| Self {
             warnings,
@@ -38,17 +38,18 @@ impl Finding {
         })
     }
 
-    pub fn with_note(mut self, sentence: impl Into<String>) -> Self {
+    pub(crate) fn with_note(mut self, sentence: impl Into<String>) -> Self {
         self.words.notes.push(sentence.into());
         self
     }
 
-    pub fn with_next_step(mut self, sentence: impl Into<String>) -> Self {
+    pub(crate) fn with_next_step(mut self, sentence: impl Into<String>) -> Self {
         self.words.next_steps.push(sentence.into());
         self
     }
 
-    pub fn warns(&self) -> bool {
+    #[cfg(test)]
+    pub(crate) fn warns(&self) -> bool {
         !self.warnings.is_empty() || self.closest.as_ref().is_some_and(|reader| reader.is_endangered)
     }
 }
@@ -76,7 +77,7 @@ impl Findings {
         ruling.unwrap_or((Outcome::Refused, Reason::ReaderUnknown))
     }
 
-    pub fn decided_by(&self) -> Option<Rule> {
+    pub(crate) fn decided_by(&self) -> Option<Rule> {
         let (rule, _) = self.0.iter().find(|(_, finding)| finding.ruling.is_some())?;
         Some(*rule)
     }
@@ -86,7 +87,7 @@ impl Findings {
     }
 
     /// Whether it is allowed without a loss that had to be accepted.
-    pub fn is_lossless(&self) -> bool {
+    pub(crate) fn is_lossless(&self) -> bool {
         self.is_allowed() && self.ruling().1 != Reason::LossAccepted
     }
 
@@ -95,11 +96,12 @@ impl Findings {
     }
 
     /// Whether it is blocked wherever its readers are.
-    pub fn is_overruled(&self) -> bool {
+    pub(crate) fn is_overruled(&self) -> bool {
         self.is_blocked() && self.decided_by() != Some(Rule::Readers)
     }
 
-    pub fn for_rule(&self, rule: Rule) -> Option<&Finding> {
+    #[cfg(test)]
+    pub(crate) fn for_rule(&self, rule: Rule) -> Option<&Finding> {
         let (_, finding) = self.0.iter().find(|(by, _)| *by == rule)?;
         Some(finding)
     }

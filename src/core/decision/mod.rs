@@ -6,7 +6,6 @@ mod checks;
 mod facts;
 mod fate;
 mod finding;
-mod released;
 mod trim;
 mod warning;
 mod words;
@@ -57,16 +56,6 @@ impl Decision {
     /// Whether the whole action may be carried out.
     pub fn is_allowed(&self) -> bool {
         self.findings.is_allowed()
-    }
-
-    /// The rule that has blocked the action, or a part of it.
-    pub fn blocked_by(&self) -> Option<Rule> {
-        self.findings.decided_by().filter(|_| !self.is_allowed())
-    }
-
-    /// Whether this rule has a warning about the action.
-    pub fn is_warned_by(&self, rule: Rule) -> bool {
-        self.findings.for_rule(rule).is_some_and(finding::Finding::warns)
     }
 
     pub fn facts(&self) -> &Facts {

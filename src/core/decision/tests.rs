@@ -218,6 +218,20 @@ fn exceed_size_limit(facts: &mut Facts) {
     });
 }
 
+impl Decision {
+    /// The rule that has blocked the action, or a part of it.
+    fn blocked_by(&self) -> Option<Rule> {
+        self.findings.decided_by().filter(|_| !self.is_allowed())
+    }
+
+    /// Whether this rule has a warning about the action.
+    fn is_warned_by(&self, rule: Rule) -> bool {
+        self.findings
+            .for_rule(rule)
+            .is_some_and(super::finding::Finding::warns)
+    }
+}
+
 #[test]
 fn every_rule_holds_for_every_action() {
     for kind in KINDS {

@@ -16,6 +16,17 @@ pub const WITHOUT_COMMITS: &str = "readers without commits, unless readers.decla
 /// The caveat of every lowering on a Kafka cluster.
 pub const NOT_ATOMIC: &str = "On a Kafka cluster check and change are not atomic: a reader whose offset is reset in between is not covered";
 
+impl Verdict {
+    /// Replaces what the verdict says by `finding`.
+    fn overrule(&mut self, finding: &Finding) {
+        self.warnings.clear();
+        self.not_checked.clear();
+        self.closest_reader = None;
+        finding.add_to(self);
+        self.render();
+    }
+}
+
 impl Decision {
     /// The answer to people and programs. A storage adds what is in force afterwards, and whether the action is pending.
     pub fn verdict(&self) -> Verdict {

@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use thiserror::Error;
 
 use super::{suggestions, units};
-pub use crate::telemetry::text::shortened;
+use crate::telemetry::text::shortened;
 
 pub(crate) mod choices;
 pub mod effects;

@@ -204,7 +204,7 @@ pub(super) const MISSPELT: &[(&str, &str)] = &[
 
 /// Names that are no topic settings, with what to write instead: settings that Kafka removed, and other
 /// spellings.
-pub const DROPPED: &[(&str, &str)] = &[
+pub(crate) const DROPPED: &[(&str, &str)] = &[
     ("cleanupPolicy", "write cleanup.policy"),
     ("log.cleaner.enable", "compaction is always on"),
     (

@@ -3,7 +3,7 @@ use std::fmt;
 
 use super::{AgeSettings, is_unlimited};
 use crate::keys;
-use crate::settings::{CleanupPolicy, Overrides};
+use crate::settings::CleanupPolicy;
 use crate::units::show_duration_ms;
 
 /// What limits timestamps before Kafka 3.6, in both directions.
@@ -100,15 +100,6 @@ impl MaxAgeAdvice {
             ends_compaction: settings.iter().any(|one| one.cleanup_policy.compact),
             ..Self::default()
         }
-    }
-
-    /// `values` with the advised keys.
-    pub fn applied_to(&self, values: &Overrides) -> Overrides {
-        let advised = self
-            .config
-            .iter()
-            .map(|(key, value)| ((*key).to_owned(), value.clone()));
-        values.clone().into_iter().chain(advised).collect()
     }
 }
 

@@ -47,6 +47,17 @@ fn reason(settings: AgeSettings, first_ms: Option<i64>, largest_ms: Option<i64>)
         .reason
 }
 
+impl MaxAgeAdvice {
+    /// `values` with the advised keys.
+    fn applied_to(&self, values: &Overrides) -> Overrides {
+        let advised = self
+            .config
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), value.clone()));
+        values.clone().into_iter().chain(advised).collect()
+    }
+}
+
 #[test]
 fn a_day_of_retention_does_not_keep_a_day() {
     assert_eq!(

@@ -12,7 +12,7 @@ impl GuardVerdict {
     }
 
     /// The same with the caller's words for the change and for each reader, for changes that move no log start.
-    pub fn verdict_with(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> Verdict {
+    pub(crate) fn verdict_with(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> Verdict {
         self.figures(self.worded(subject, sentence))
     }
 

@@ -45,7 +45,7 @@ impl HeadroomLeft {
 
 /// The warning where more than `retention.bytes` is unread, and stays only because whole segments are deleted and
 /// never the active one.
-pub fn size_warning(kind: ReaderKind, name: &str, partition: i32, unread_bytes: i64) -> String {
+pub(crate) fn size_warning(kind: ReaderKind, name: &str, partition: i32, unread_bytes: i64) -> String {
     format!(
         "{} {} has about {} unread on partition {partition}, which is more than retention.bytes; the next records \
          that are written can make it lose them",
@@ -57,7 +57,7 @@ pub fn size_warning(kind: ReaderKind, name: &str, partition: i32, unread_bytes: 
 
 /// The warning on a `retention.bytes` of `limit` for a reader with so much unread, if there is one. An idle topic shows
 /// no danger by its rate, so a raise by another client is not set back while half of the limit is unread.
-pub fn unread_warning(
+pub(crate) fn unread_warning(
     (kind, name): (ReaderKind, &str),
     partition: i32,
     unread_bytes: i64,

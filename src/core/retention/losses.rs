@@ -49,7 +49,7 @@ impl AtRisk {
     }
 
     /// How many of them go for certain, where the new log start is known by its bounds only.
-    pub fn records_at_least(&self) -> Option<i64> {
+    pub(crate) fn records_at_least(&self) -> Option<i64> {
         let certain = self.certain_to?.saturating_sub(self.lost.start);
         Some(certain.clamp(0, self.unread.max(0)))
     }

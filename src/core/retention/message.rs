@@ -67,7 +67,7 @@ impl fmt::Display for LastSeen {
 
 impl AtRisk {
     /// Why the reader is at risk, where its position alone does not show it.
-    pub fn detail(&self) -> Option<String> {
+    pub(crate) fn detail(&self) -> Option<String> {
         if let Some(last_seen) = self.gone {
             return Some(last_seen.to_string());
         }
@@ -136,7 +136,7 @@ impl AtRisk {
     }
 
     /// [`Self::sentence`] where the cleaner may delete records too, which moves no log start.
-    pub fn sentence_with_compaction(&self) -> String {
+    pub(crate) fn sentence_with_compaction(&self) -> String {
         if self.lost.is_empty() || self.lost.end <= self.start {
             return self.sentence();
         }
@@ -151,7 +151,7 @@ impl AtRisk {
     }
 
     /// [`Self::sentence`] where the records stay only as long as nothing is written.
-    pub fn sentence_with_size_limit(&self) -> String {
+    pub(crate) fn sentence_with_size_limit(&self) -> String {
         format!(
             "{}, more is unread than retention.bytes, so the next writes can delete at most {} ({}-{})",
             self.reader(),

@@ -41,8 +41,9 @@ mod future_tests;
 
 pub use clamp::{Clamped, EarlierClamp, clamp, step};
 pub use gaps::Gaps;
-pub use guard::{AlreadyLost, BlockedPartition, Decision, GuardVerdict, LastData, check_readers};
-pub use headroom::{Headroom, HeadroomLeft, is_short_headroom, size_warning, unread_warning};
+pub use guard::{BlockedPartition, Decision, GuardVerdict, check_readers};
+pub(crate) use headroom::unread_warning;
+pub use headroom::{Headroom, HeadroomLeft, is_short_headroom};
 pub(crate) use losses::LastSeen;
 pub use losses::{AtRisk, Loss, Losses};
 pub(crate) use message::totals_in_words;
@@ -57,15 +58,16 @@ pub use readers::{
     CountedPosition, CountedReader, Position, PositionState, Reader, Reading, Role, Unknown, counted_readers,
     has_known_reader, is_lasting_reader, matches,
 };
-pub use rules::{Rules, is_for_ever, is_lower};
+pub(crate) use rules::is_for_ever;
+pub use rules::{Rules, is_lower};
 pub use size_limit::check_size_limit;
 pub use table::{ALLOW_LOSS, KeyRetention, TableChange};
 pub use throwaway::is_throwaway;
 pub(crate) use throwaway::is_uuid;
 pub(crate) use vanished::OFFSETS_EXPIRE;
+pub(crate) use vanished::released_by_ignoring;
 pub use vanished::{
-    LastPosition, VanishCause, VanishedGroup, expiry_warning, is_expiry_warning, possible_expiry_warning,
-    released_by_absence, released_by_absence_under, released_by_ignoring,
+    LastPosition, VanishCause, VanishedGroup, expiry_warning, possible_expiry_warning, released_by_absence,
 };
 pub use watch::Watch;
 pub use ways_out::step_for_reader;

@@ -445,7 +445,7 @@ impl<'a> ExpiryTimes<'a> {
 
     /// The first moment, in milliseconds, at which a pass takes the segment: `i64::MIN` where size or the log
     /// start already do, `i64::MAX` for never.
-    pub fn expires_at(&self, index: usize) -> i64 {
+    pub(crate) fn expires_at(&self, index: usize) -> i64 {
         if index < self.bounds.by_size {
             return i64::MIN;
         }

@@ -465,7 +465,7 @@ impl<'a> Counted<'a> {
     }
 
     /// Whether there are lasting readers, and all of them are gone.
-    pub fn are_all_gone(&self) -> bool {
+    pub(crate) fn are_all_gone(&self) -> bool {
         let mut lasting = self
             .all()
             .filter(|(reader, required)| is_lasting_reader(reader.kind, &reader.name, *required))

@@ -28,7 +28,7 @@ pub fn is_lower(after: Option<i64>, before: Option<i64>) -> bool {
 
 /// Whether a limit by age says that the past is wanted. People spell "for ever" as -1, as the largest number, or as
 /// some years.
-pub fn is_for_ever(age_limit_ms: Option<i64>) -> bool {
+pub(crate) fn is_for_ever(age_limit_ms: Option<i64>) -> bool {
     age_limit_ms.is_none_or(|ms| ms >= 365 * crate::units::DAY_MS)
 }
 
@@ -96,7 +96,7 @@ impl Rules {
         self.segment_ms < other.segment_ms || self.segment_bytes < other.segment_bytes
     }
 
-    /// Whether these rules keep records [for ever](is_for_ever), and `new` ends that or adds a limit by size.
+    /// Whether these rules keep records for ever, and `new` ends that or adds a limit by size.
     pub fn is_first_limited_by(&self, new: &Self) -> bool {
         let adds_size = self.size_limit_bytes().is_none() && new.size_limit_bytes().is_some();
         is_for_ever(self.age_limit_ms()) && (is_lower(new.age_limit_ms(), self.age_limit_ms()) || adds_size)
@@ -105,7 +105,7 @@ impl Rules {
     /// These rules for the present records once `bytes` more have arrived: the size limit is that much lower
     /// for them. At most half of it, so that a limit that the partition fills within the headroom can be met
     /// by readers that keep up.
-    pub fn after_arrivals(self, bytes: i64) -> Self {
+    pub(crate) fn after_arrivals(self, bytes: i64) -> Self {
         match self.size_limit_bytes() {
             Some(limit) => Self {
                 retention_bytes: limit.saturating_sub(bytes.clamp(0, limit / 2)),

@@ -3,7 +3,7 @@ use super::{CheckPeriod, SegmentFacts, SegmentProfile};
 
 pub const NOW: i64 = 1_700_000_000_000;
 pub const DAY: i64 = 86_400_000;
-pub const AT_ONCE: CheckPeriod = CheckPeriod {
+pub(crate) const AT_ONCE: CheckPeriod = CheckPeriod {
     now_ms: NOW,
     headroom_ms: 0,
 };

@@ -4,7 +4,6 @@ use std::fmt;
 
 use super::CountedReader;
 use crate::contract::{ReaderKind, ReadersPolicy, Verdict};
-use crate::decision::WarningKind;
 use crate::telemetry::text;
 use crate::trim::list_readers;
 use crate::units::show_duration_ms;
@@ -78,11 +77,6 @@ pub fn possible_expiry_warning(group: &str, offsets_retention_ms: i64) -> String
     expiry_after(group, "has no members; if it has stopped,", offsets_retention_ms)
 }
 
-/// Whether a warning is one of those two.
-pub fn is_expiry_warning(warning: &str) -> bool {
-    WarningKind::from_text(warning) == WarningKind::OffsetsExpire
-}
-
 pub(crate) const OFFSETS_EXPIRE: &str =
     "after that (offsets.retention.minutes); its consumers then fall back to auto.offset.reset";
 
@@ -94,13 +88,9 @@ fn expiry_after(group: &str, stop: &str, offsets_retention_ms: i64) -> String {
     )
 }
 
-/// The message of the event `Released`, if a reader that had `blocked` a change is no longer `counted`.
-pub fn released_by_absence(topic: &str, blocked: &Verdict, counted: &[CountedReader]) -> Option<String> {
-    released_by_absence_under(topic, blocked, counted, &ReadersPolicy::default())
-}
-
-/// The same without the readers that `policy` ignores, which have not gone away.
-pub fn released_by_absence_under(
+/// The message of the event `Released`, if a reader that had `blocked` a change is no longer `counted`. The readers
+/// that `policy` ignores have not gone away.
+pub fn released_by_absence(
     topic: &str,
     blocked: &Verdict,
     counted: &[CountedReader],
@@ -127,7 +117,7 @@ pub fn released_by_absence_under(
 }
 
 /// The message of the event `Released` for a reader that was gone, and is forgotten because it is ignored.
-pub fn released_by_ignoring(topic: &str, kind: ReaderKind, name: &str) -> String {
+pub(crate) fn released_by_ignoring(topic: &str, kind: ReaderKind, name: &str) -> String {
     format!(
         "{topic}: {} {} is gone and ignored, so its last positions are forgotten; remove its entry from the ignored \
          readers, or it is not guarded if it returns",

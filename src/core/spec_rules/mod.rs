@@ -11,7 +11,8 @@ mod warnings;
 pub use changes::{DeclaredPolicies, is_policy_field, policy_changes};
 pub use streams::stateful_streams_warning;
 pub use trim::{MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS, TRIM_NEEDS_DELETE, trim_conflict};
-pub use warnings::{DeclaredCeiling, UNBOUNDED_TRIM, broken_max_age, has_gaps, trim_summary};
+pub(crate) use warnings::{DeclaredCeiling, UNBOUNDED_TRIM};
+pub use warnings::{broken_max_age, has_gaps, trim_summary};
 
 use crate::contract::{DesiredTopic, NotApplied, Outcome, Owner, SettingChange, Verdict};
 use crate::reason::Reason;
@@ -299,7 +300,7 @@ fn partitions_of(count: i32) -> String {
 ///
 /// # Errors
 /// The first such field.
-pub fn check_kafka_support(desired: &DesiredTopic) -> Result<(), SpecRejection> {
+pub(crate) fn check_kafka_support(desired: &DesiredTopic) -> Result<(), SpecRejection> {
     let own_key = desired.config.keys().find(|key| key.starts_with("tidemark."));
     let field = match own_key {
         _ if !desired.partition_config.is_empty() => "partitionConfig",

@@ -19,7 +19,7 @@ const MAX_NAMED: usize = 3;
 const MAX_NAME: usize = 32;
 
 /// The warning of a lasting trim without a size limit.
-pub const UNBOUNDED_TRIM: &str = "retention.bytes is unlimited, so a reader that stops lets the topic grow until \
+pub(crate) const UNBOUNDED_TRIM: &str = "retention.bytes is unlimited, so a reader that stops lets the topic grow until \
                                   retention.ms; set retention.bytes to bound the disk";
 
 /// What a spec with `trim` declares about its ceiling.

@@ -57,7 +57,7 @@ pub struct TopicDeclaration {
 /// One reader on the topics that it reads.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReaderTopics {
-    /// Each with the reader's positions, least headroom first; at most [`MAX_READER_TOPICS`].
+    /// Each with the reader's positions, least headroom first; at most `MAX_READER_TOPICS`.
     pub topics: Vec<(String, ObservedReader)>,
     /// How many more there are.
     pub omitted: usize,
@@ -66,7 +66,7 @@ pub struct ReaderTopics {
 }
 
 /// The topics that are listed of one reader.
-pub const MAX_READER_TOPICS: usize = 50;
+pub(crate) const MAX_READER_TOPICS: usize = 50;
 
 /// The reading half of [`Storage`](super::Storage), with lists of topics, readers, segments and events.
 pub trait InspectStorage: Debug + Send + Sync + 'static {

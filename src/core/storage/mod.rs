@@ -20,7 +20,7 @@ use crate::reason::Reason;
 /// status can name drift as the cause.
 pub const DRIFT_REQUEST: &str = "drift-";
 
-/// The query of `GET /v1/events` for [`Storage::watch_unreported`]. An older engine ignores it.
+/// The query of `GET /v1/events` for [`Storage::watch_unreported`].
 pub const UNREPORTED_EVENTS: &str = "unreported";
 
 /// Why a call failed.

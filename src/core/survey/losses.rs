@@ -135,13 +135,9 @@ impl LossTracker {
         self.readers.get(&key)?.get(&partition)?.next_ms
     }
 
-    /// The losses of counted readers in `survey` that were not reported before.
-    pub fn observe(&mut self, survey: &Survey) -> Vec<ReaderLoss> {
-        self.observe_deletions(survey).lost
-    }
-
-    /// The same, with the deleted records that readers have probably read in time.
-    pub fn observe_deletions(&mut self, survey: &Survey) -> Deletions {
+    /// The losses of counted readers in `survey` that were not reported before, and the deleted records that readers
+    /// have probably read in time.
+    pub fn observe(&mut self, survey: &Survey) -> Deletions {
         let mut before = std::mem::take(&mut self.readers);
         let mut deletions = Deletions::default();
         for topic in &survey.topics {

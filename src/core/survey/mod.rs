@@ -18,9 +18,10 @@ mod trim_advice;
 
 pub use advice::{DEFAULT_OUTAGE_MS, RetentionAdvice, restores_table};
 pub(crate) use advice::{TABLE_WARNING, looks_like_state};
+pub(crate) use diagnosis::DiagnosisTerms;
 pub use diagnosis::{
-    Diagnosis, DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, FreeingStep, GoesEarly, KeptBy,
-    MIN_DIAGNOSED_BYTES, RemoteStorage,
+    Diagnosis, DiskSettings, FUTURE_FROM_MS, FreeingStep, GoesEarly, KeptBy, MIN_DIAGNOSED_BYTES,
+    RemoteStorage,
 };
 pub use disks::{DirectorySurvey, SharedStep, TopicOnDisk};
 pub use findings::{FindingKind, TopicFinding};
@@ -28,7 +29,8 @@ pub use losses::{Deletions, LossTracker, ReaderLoss, after_a_loss};
 pub use query::{SurveyPage, SurveyQuery};
 pub use readers::{Backlog, PositionSurvey, ReaderSurvey, UnknownCause, Urgency};
 pub use safe_value::NoSafeValue;
-pub use segments::{LogDetails, SegmentEnd, Segments, UnseenSegments};
+pub(crate) use segments::LogDetails;
+pub use segments::{SegmentEnd, Segments, UnseenSegments};
 use serde::{Deserialize, Serialize};
 pub use trim_advice::TrimAdvice;
 
@@ -114,7 +116,7 @@ impl Survey {
     }
 
     /// Whether every reader of one of its topics is known to be listed, mirrors too.
-    pub fn has_all_readers_of(&self, topic: &TopicSurvey) -> bool {
+    pub(crate) fn has_all_readers_of(&self, topic: &TopicSurvey) -> bool {
         !self.may_hide_readers_of(&topic.name) && topic.lowest_safe_ms != Err(NoSafeValue::IncompleteReaders)
     }
 
@@ -127,7 +129,7 @@ impl Survey {
                 trim_floor_ms,
                 has_all_readers: self.has_all_readers_of(topic),
             };
-            self.topics[index].diagnosis = topic.diagnose(terms);
+            self.topics[index].diagnosis = topic.diagnose(terms, false);
         }
     }
 

@@ -91,7 +91,7 @@ impl TopicSurvey {
             trim_floor_ms: query.trim_older_than_ms,
             has_all_readers: true,
         };
-        self.diagnosis = self.diagnose_on(terms, observed.health.reason == Reason::DiskFull);
+        self.diagnosis = self.diagnose(terms, observed.health.reason == Reason::DiskFull);
         if setting(observed, "cleanup.policy").is_some_and(|policy| !policy.contains("delete")) {
             self.lowest_safe_ms = Err(NoSafeValue::OnlyCompacted);
             return;

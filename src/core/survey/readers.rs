@@ -49,7 +49,7 @@ impl UnknownCause {
     }
 
     /// Whether the guard cannot trust what the reader has committed.
-    pub fn doubts_position(&self) -> bool {
+    pub(crate) fn doubts_position(&self) -> bool {
         matches!(self, Self::Position(_) | Self::Epoch(_))
     }
 }
@@ -362,7 +362,7 @@ impl ReaderSurvey {
     }
 
     /// The partitions on which it has a position.
-    pub fn placed(&self) -> impl Iterator<Item = &PositionSurvey> {
+    pub(crate) fn placed(&self) -> impl Iterator<Item = &PositionSurvey> {
         self.positions.iter().filter(|position| !position.is_assumed())
     }
 

@@ -204,7 +204,7 @@ fn losses(surveys: &[(i64, i64, i64)]) -> Vec<(i64, i64, bool)> {
             log_start,
             high_watermark: 100,
         });
-        tracker.observe(&survey(topic))
+        tracker.observe(&survey(topic)).lost
     });
     found
         .map(|loss| (loss.offsets.start, loss.offsets.end, loss.certain))
@@ -227,7 +227,7 @@ fn a_purge_behind_a_live_consumer_that_then_commits_the_end_is_a_possible_loss()
                     log_start,
                     high_watermark: 100,
                 });
-                tracker.observe(&survey(topic))
+                tracker.observe(&survey(topic)).lost
             });
         let found: Vec<_> = found.map(|loss| (loss.offsets, loss.certain)).collect();
         assert_eq!(found, expected);
@@ -252,7 +252,7 @@ fn a_size_that_one_poll_cannot_read_explains_no_deletion() {
                 log_start,
                 high_watermark: 100,
             });
-            tracker.observe(&survey(topic))
+            tracker.observe(&survey(topic)).lost
         });
         assert_eq!(found.count() > 0, is_reported, "{name} {sizes:?}");
     }

@@ -48,7 +48,7 @@ pub fn millis(duration: Duration) -> i64 {
 }
 
 /// A moment in ms since 1970, below zero before it.
-pub fn since_epoch_ms(time: SystemTime) -> i64 {
+pub(crate) fn since_epoch_ms(time: SystemTime) -> i64 {
     match time.duration_since(UNIX_EPOCH) {
         Ok(since) => millis(since),
         Err(before) => millis(before.duration()).saturating_neg(),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tracing_subscriber::EnvFilter;
 
-use super::{old_targets, text};
+use super::text;
 
 /// A filter that cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -113,7 +113,7 @@ pub fn init(filter: &str, json: bool) -> Result<(), InvalidFilter> {
             reason: format!("{:?} is not one of {}", part.trim(), levels.join(", ")),
         });
     }
-    let parsed = EnvFilter::try_new(old_targets::translate(filter)).map_err(|error| InvalidFilter {
+    let parsed = EnvFilter::try_new(filter).map_err(|error| InvalidFilter {
         filter: filter.to_owned(),
         reason: error.to_string(),
     })?;

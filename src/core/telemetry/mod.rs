@@ -7,8 +7,6 @@ pub mod logging;
 #[cfg(any(test, feature = "test-support"))]
 pub mod manual_clock;
 pub mod metrics;
-pub mod old_names;
-mod old_targets;
 pub mod process;
 pub mod series;
 pub mod short_names;

@@ -89,7 +89,7 @@ pub fn shell_word(text: &str) -> String {
 }
 
 /// Whether the character shows as itself.
-pub fn is_printable(character: char) -> bool {
+pub(crate) fn is_printable(character: char) -> bool {
     matches!(character, ' '..='~') || character.escape_debug().len() == 1
 }
 

@@ -100,7 +100,3 @@ pub fn headroom_until_expiry(
     let by_trim = floor_ms.map(|floor_ms| floor_ms.max(expiry_ms.unwrap_or(0)).max(0));
     ceiling_ms.into_iter().chain(by_trim).min()
 }
-
-/// What a message about such a headroom advises.
-pub const REQUIRE_ADVICE: &str =
-    "list the group under spec.readers.required, so that trim keeps its records when its offsets expire";

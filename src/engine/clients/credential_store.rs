@@ -66,7 +66,7 @@ impl CredentialStore {
     }
 
     /// What the clients of `listener` go through.
-    pub fn security_of(&self, listener: &ListenerConfig) -> ListenerSecurity {
+    pub(crate) fn security_of(&self, listener: &ListenerConfig) -> ListenerSecurity {
         let protocol = listener.protocol;
         ListenerSecurity {
             tls: self.tls.clone().filter(|_| protocol.has_tls()),
@@ -81,7 +81,7 @@ impl CredentialStore {
 
     /// `health`, with what cannot be loaded as its message if all else is well. The reason stays: an engine
     /// that is taken out of service would lose the clients that it can still serve.
-    pub fn annotate(&self, health: &Health) -> Health {
+    pub(crate) fn annotate(&self, health: &Health) -> Health {
         let mut health = health.clone();
         if health.is_healthy() {
             let problems: Vec<String> = self.statuses().filter_map(ReloadStatus::problem).collect();

@@ -12,7 +12,6 @@ use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_core::telemetry::series::{GaugeValue, Series};
 use uuid::Uuid;
 
-use crate::state::data_directory::DataDirectory;
 use crate::state::producer_ids::ProducerIds;
 use crate::topics::catalog::Catalog;
 use crate::upkeep::clock_guard::ClockGuard;
@@ -20,8 +19,6 @@ use crate::upkeep::clock_guard::ClockGuard;
 #[derive(Debug)]
 pub(crate) struct EngineTransactionHost {
     pub catalog: Arc<Catalog>,
-    /// Weak, because a transition that outlives the engine must not keep the directory locked.
-    pub directory: Weak<DataDirectory>,
     pub producer_ids: Arc<ProducerIds>,
     pub clock_guard: Arc<ClockGuard>,
 }
@@ -32,9 +29,6 @@ impl TransactionHost for EngineTransactionHost {
     }
 
     fn next_producer_id(&self) -> Result<i64, String> {
-        // Earlier releases would leave open transactions open for ever, and drop their offsets.
-        let directory = self.directory.upgrade().ok_or("the engine has stopped")?;
-        directory.mark_newer_format().map_err(|error| error.to_string())?;
         self.producer_ids.next().map_err(|error| error.to_string())
     }
 

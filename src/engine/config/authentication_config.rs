@@ -78,7 +78,7 @@ impl AuthenticationConfig {
     }
 
     /// Whether other machines can use `listener` without authentication.
-    pub fn is_exposed(&self, listener: &ListenerConfig) -> bool {
+    pub(crate) fn is_exposed(&self, listener: &ListenerConfig) -> bool {
         let needs_certificate =
             listener.protocol.has_tls() && self.mutual_tls().is_some_and(|mutual| mutual.is_required);
         !(listener.is_loopback() || listener.protocol.has_sasl() || needs_certificate)

@@ -28,11 +28,11 @@ impl SecurityProtocol {
         }
     }
 
-    pub const fn has_tls(self) -> bool {
+    pub(crate) const fn has_tls(self) -> bool {
         matches!(self, Self::Ssl | Self::SaslSsl)
     }
 
-    pub const fn has_sasl(self) -> bool {
+    pub(crate) const fn has_sasl(self) -> bool {
         matches!(self, Self::SaslPlaintext | Self::SaslSsl)
     }
 }

@@ -74,8 +74,6 @@ pub struct EngineConfig {
     pub clock_jump_hold: Duration,
     /// A reader that may stop for less than this before it loses a record is reported.
     pub headroom_alert: Duration,
-    /// Export metrics under the names of release `1beea8c` too.
-    pub old_metric_names: bool,
     /// `None` lets every client do everything.
     pub authorization: Option<AuthorizationConfig>,
     /// Free bytes below which produce is refused so that the rest keeps working.
@@ -115,7 +113,6 @@ impl EngineConfig {
             max_transaction_timeout: Duration::from_secs(15 * 60),
             clock_jump_hold: Duration::from_secs(3600),
             headroom_alert: Duration::from_secs(3600),
-            old_metric_names: true,
             authorization: None,
             reserved_bytes: 1 << 20,
             clock: Arc::new(SystemClock::new()),
@@ -123,7 +120,7 @@ impl EngineConfig {
     }
 
     /// The listeners for Kafka clients; at least one.
-    pub fn effective_listeners(&self) -> Vec<ListenerConfig> {
+    pub(crate) fn effective_listeners(&self) -> Vec<ListenerConfig> {
         match self.listeners.is_empty() {
             true => vec![ListenerConfig::plaintext(self.listen, self.advertise.clone())],
             false => self.listeners.clone(),
@@ -131,7 +128,7 @@ impl EngineConfig {
     }
 
     /// The names of those that other machines can use without authentication.
-    pub fn exposed_listeners(&self) -> Vec<String> {
+    pub(crate) fn exposed_listeners(&self) -> Vec<String> {
         let listeners = self.effective_listeners().into_iter();
         let exposed = listeners.filter(|listener| self.authentication.is_exposed(listener));
         exposed.map(|listener| listener.name).collect()

@@ -47,7 +47,7 @@ impl ControlBackend {
     ///
     /// # Errors
     /// It cannot be stored; the doubt stays.
-    pub fn confirm_state(&self) -> Result<PassReport, Refusal> {
+    pub(crate) fn confirm_state(&self) -> Result<PassReport, Refusal> {
         let lock = self.topics.lock()?;
         if self.state_check.confirm(&self.directory, &self.topics.store)? {
             let message = "the state store is confirmed as it is; changes and retention continue";

@@ -10,20 +10,11 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::old_names::with_old_names;
 
 use super::{Control, ControlState, server};
 
 pub(super) async fn scrape(State(control): State<Control>, headers: HeaderMap) -> Response {
-    let encode = move |format| {
-        let text = control.metrics().encode(format);
-        if control.shared.old_metric_names {
-            with_old_names(text)
-        } else {
-            text
-        }
-    };
-    server::scrape(headers, encode).await
+    server::scrape(headers, move |format| control.metrics().encode(format)).await
 }
 
 /// Figures of an engine that may not have started yet, or cannot.

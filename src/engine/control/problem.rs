@@ -34,12 +34,12 @@ impl Failure {
         )
     }
 
-    pub fn forbidden(why: &str) -> Self {
+    pub(crate) fn forbidden(why: &str) -> Self {
         Self::new(ProblemCode::Policy, why)
     }
 
     /// There is no engine to ask.
-    pub fn not_ready(why: &Health) -> Self {
+    pub(crate) fn not_ready(why: &Health) -> Self {
         let code = match why.reason {
             Reason::IdentityMismatch => ProblemCode::IdentityMismatch,
             Reason::LockUnsupported => ProblemCode::LockUnsupported,
@@ -51,7 +51,7 @@ impl Failure {
         failure
     }
 
-    pub fn internal(detail: impl Into<String>) -> Self {
+    pub(crate) fn internal(detail: impl Into<String>) -> Self {
         Self::new(ProblemCode::Internal, detail)
     }
 }

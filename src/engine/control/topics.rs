@@ -122,7 +122,7 @@ pub(super) async fn delete(
     body: Bytes,
 ) -> JsonResult<Verdict> {
     let (Path(topic), Query(mut request)) = (topic?, request?);
-    // Clients of earlier releases send none, some of them with a content type.
+    // The body is optional, whatever the content type says.
     if !body.is_empty() {
         request.readers = Some(Json::from_bytes(&body)?.0);
     }

@@ -172,7 +172,7 @@ impl Events {
     }
 
     /// The kept events of this run after `sequence`, and all that come.
-    pub fn listen_after(&self, sequence: u64) -> (Vec<EngineEvent>, broadcast::Receiver<EngineEvent>) {
+    pub(crate) fn listen_after(&self, sequence: u64) -> (Vec<EngineEvent>, broadcast::Receiver<EngineEvent>) {
         let state = self.state.lock();
         let past = state
             .kept

@@ -14,7 +14,7 @@ pub(crate) struct AcceptedLosses(BTreeMap<TopicReader, u64>);
 
 impl AcceptedLosses {
     /// The sum of each reader.
-    pub fn from_losses(topic: &str, losses: &Losses) -> Self {
+    pub(crate) fn from_losses(topic: &str, losses: &Losses) -> Self {
         let mut readers = BTreeMap::new();
         for loss in losses.iter() {
             let label = TopicReader::new(topic, loss.name, loss.kind.label());
@@ -113,7 +113,7 @@ impl LossLedger {
     }
 
     /// Records that each reader lost so far.
-    pub fn sums(&self) -> BTreeMap<TopicReader, u64> {
+    pub(crate) fn sums(&self) -> BTreeMap<TopicReader, u64> {
         self.0.lock().clone()
     }
 }

@@ -133,7 +133,7 @@ impl Checker {
     }
 
     /// [`Self::check`] as if it were `earliest_ms` already, where that is later than now.
-    pub fn check_from(
+    pub(crate) fn check_from(
         &self,
         earliest_ms: i64,
         topic: &TopicState,

@@ -14,7 +14,12 @@ impl Guard {
     ///
     /// # Errors
     /// Invalid settings; a reader would lose records.
-    pub fn alter_by_client(&self, name: &str, change: &ConfigChange, dry_run: bool) -> Result<(), Refusal> {
+    pub(crate) fn alter_by_client(
+        &self,
+        name: &str,
+        change: &ConfigChange,
+        dry_run: bool,
+    ) -> Result<(), Refusal> {
         let lock = self.topics.lock()?;
         let topic = self.topics.catalog.known(name)?;
         let mut layers = topic.record.baseline().clone();
@@ -36,7 +41,7 @@ impl Guard {
     ///
     /// # Errors
     /// No such topic; a reader would lose records.
-    pub fn delete_by_client(&self, name: &str) -> Result<(), Refusal> {
+    pub(crate) fn delete_by_client(&self, name: &str) -> Result<(), Refusal> {
         let lock = self.topics.lock()?;
         let topic = self.topics.catalog.known(name)?;
         if self.checker.is_guarded(&topic) {
@@ -60,7 +65,12 @@ impl Guard {
     ///
     /// # Errors
     /// No such partition; a topic that is only compacted; an offset that is not in the log; a reader would lose records.
-    pub fn delete_records_by_client(&self, name: &str, partition: i32, offset: i64) -> Result<i64, Refusal> {
+    pub(crate) fn delete_records_by_client(
+        &self,
+        name: &str,
+        partition: i32,
+        offset: i64,
+    ) -> Result<i64, Refusal> {
         let lock = self.topics.lock()?;
         let topic = self.topics.catalog.known(name)?;
         let log = topic.online(partition)?;

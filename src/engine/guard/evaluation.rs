@@ -31,7 +31,7 @@ impl Evaluation {
 
     /// The worse of two, where it is unknown which of them is right. What is safe in between is not known
     /// either: a clamp is a refusal.
-    pub fn or_worse(self, other: Self) -> Self {
+    pub(crate) fn or_worse(self, other: Self) -> Self {
         let rank = |Self { decision, .. }: &Self| match decision.outcome() {
             Outcome::Refused => 3,
             Outcome::Clamped => 2,
@@ -61,7 +61,7 @@ impl Evaluation {
     }
 
     /// The limits that are applied instead of the requested ones.
-    pub fn clamped_rules(&self) -> BTreeMap<i32, Rules> {
+    pub(crate) fn clamped_rules(&self) -> BTreeMap<i32, Rules> {
         self.clamped
             .iter()
             .map(|(partition, clamped)| (*partition, clamped.rules))

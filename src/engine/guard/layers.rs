@@ -33,7 +33,7 @@ fn is_guarded(key: &str) -> bool {
 }
 
 /// The part of `proposed` that is applied while the change is blocked: guarded keys stay as in force.
-pub fn unguarded_part(in_force: &Layers, proposed: &Layers) -> Layers {
+pub(crate) fn unguarded_part(in_force: &Layers, proposed: &Layers) -> Layers {
     let partitions: BTreeSet<i32> = in_force
         .partition_config
         .keys()
@@ -64,7 +64,7 @@ fn merge(in_force: &Overrides, proposed: &Overrides) -> Overrides {
 }
 
 /// `proposed`, with the partitions in `clamped` at the limits that lose nothing.
-pub fn with_clamped(proposed: &Layers, clamped: &BTreeMap<i32, Rules>) -> Layers {
+pub(crate) fn with_clamped(proposed: &Layers, clamped: &BTreeMap<i32, Rules>) -> Layers {
     let mut layers = proposed.clone();
     for (partition, rules) in clamped {
         let Ok(asked) = proposed
@@ -156,7 +156,7 @@ fn set(layer: &mut Overrides, key: &str, value: Option<&str>) {
 }
 
 /// Whether `new` could delete anything that `old` would keep, on a log that cannot be read.
-pub fn might_lower(old: &Rules, new: &Rules) -> bool {
+pub(crate) fn might_lower(old: &Rules, new: &Rules) -> bool {
     let shorter = |old: Option<i64>, new: Option<i64>| match (old, new) {
         (_, None) => false,
         (None, Some(_)) => true,
@@ -171,7 +171,7 @@ pub fn might_lower(old: &Rules, new: &Rules) -> bool {
 
 /// Whether `new` could delete anything on any partition, now or later, that `old` would keep. Settings that
 /// cannot be read could.
-pub fn might_lower_any(old: &Layers, new: &Layers) -> bool {
+pub(crate) fn might_lower_any(old: &Layers, new: &Layers) -> bool {
     let own = old.partition_config.keys().chain(new.partition_config.keys());
     let partitions: BTreeSet<i32> = own.copied().chain([ANY_OTHER]).collect();
     partitions
@@ -180,7 +180,7 @@ pub fn might_lower_any(old: &Layers, new: &Layers) -> bool {
 }
 
 /// The same on one partition.
-pub fn might_lower_on(old: &Layers, new: &Layers, partition: i32) -> bool {
+pub(crate) fn might_lower_on(old: &Layers, new: &Layers, partition: i32) -> bool {
     let (Ok(old), Ok(new)) = (old.settings(partition), new.settings(partition)) else {
         return true;
     };
@@ -191,7 +191,7 @@ pub fn might_lower_on(old: &Layers, new: &Layers, partition: i32) -> bool {
 }
 
 /// Whether a partition that is added later is compacted under `new` and not under `old`.
-pub fn compacts_new_partitions(old: &Layers, new: &Layers) -> bool {
+pub(crate) fn compacts_new_partitions(old: &Layers, new: &Layers) -> bool {
     CompactionChange::between(old, new, ANY_OTHER).is_some_and(|change| change.adds_compact)
 }
 

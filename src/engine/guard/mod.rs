@@ -58,7 +58,6 @@ use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::readers::vanished::VanishedReaders;
 use crate::refusal::Refusal;
-use crate::state::format_mark;
 use crate::topics::catalog::TopicState;
 use crate::topics::registry::{TopicLock, TopicRegistry, partitions_of};
 
@@ -384,8 +383,6 @@ impl Guard {
                 batch.remove(Table::PendingChanges, name);
             }
             PendingUpdate::Put(pending) => {
-                let layers = pending.target.layers(&self.config.defaults);
-                format_mark::mark_if(format_mark::names_compact(&layers), &self.topics.directory)?;
                 batch.put_json(Table::PendingChanges, name, pending);
             }
             PendingUpdate::Keep => {}

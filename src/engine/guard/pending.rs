@@ -80,9 +80,6 @@ fn by_partition<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<i
         .collect()
 }
 
-/// Its name in earlier releases.
-pub use PendingTarget as Target;
-
 impl PendingTarget {
     /// The layers that it amounts to over the engine's configured `defaults`.
     pub(crate) fn layers(&self, defaults: &Overrides) -> Layers {
@@ -172,7 +169,7 @@ pub(crate) struct BeforeCheck {
 }
 
 impl BeforeCheck {
-    pub fn capture(topic: &TopicState, now_ms: i64) -> Self {
+    pub(crate) fn capture(topic: &TopicState, now_ms: i64) -> Self {
         let partitions = PartitionState::of(topic);
         Self { now_ms, partitions }
     }
@@ -371,7 +368,7 @@ impl PendingChanges {
 
     /// Has the change of a topic checked again if time, or what its partitions are now, could change the
     /// verdict.
-    pub fn wake_if_due(&self, topic: &str, now_ms: i64, partitions: &[PartitionState]) {
+    pub(crate) fn wake_if_due(&self, topic: &str, now_ms: i64, partitions: &[PartitionState]) {
         let mut state = self.state.lock();
         if state
             .by_topic
@@ -419,7 +416,7 @@ impl PendingChanges {
     }
 
     /// Sets the time. A clock that was set back can end any refusal, and so can a doubt that begins or ends.
-    pub fn note_time(&self, times: Times) {
+    pub(crate) fn note_time(&self, times: Times) {
         let mut state = self.state.lock();
         let before = state.times.replace(times);
         let changed = before.is_some_and(|before| {

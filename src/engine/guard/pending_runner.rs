@@ -29,7 +29,7 @@ impl PendingRunner {
     ///
     /// # Errors
     /// It cannot be stored; the change stays pending.
-    pub fn recheck(&self, name: &str) -> Result<(), Refusal> {
+    pub(crate) fn recheck(&self, name: &str) -> Result<(), Refusal> {
         let lock = self.guard.topics.lock()?;
         let Some(topic) = self.guard.topics.catalog.by_name(name) else {
             self.guard.pending.remove(name);
@@ -97,7 +97,7 @@ impl PendingRunner {
     }
 
     /// Has pending changes checked again whose verdict depends on the time, a roll, a deletion or an append.
-    pub fn wake_due(&self) {
+    pub(crate) fn wake_due(&self) {
         let times = self.guard.checker.clock_guard.times_for_verdict();
         self.guard.pending.note_time(times);
         for name in self.guard.pending.topics() {
@@ -114,7 +114,7 @@ impl PendingRunner {
 
     /// Before a pass: checks changes again of which part is in force, so that no limit that has become too
     /// low is executed. Answers the topics where that failed; the pass must leave them alone.
-    pub fn recheck_parts_in_force(&self) -> BTreeSet<String> {
+    pub(crate) fn recheck_parts_in_force(&self) -> BTreeSet<String> {
         let mut unchecked = BTreeSet::new();
         for topic in self.guard.topics.catalog.snapshot().iter() {
             let name = &topic.record.name;

@@ -1,6 +1,6 @@
 //! What events say about the readers of a change that has taken effect.
 use tidemark_core::contract::{EventKind, Verdict};
-use tidemark_core::retention::{CountedReader, counted_readers, released_by_absence_under};
+use tidemark_core::retention::{CountedReader, counted_readers, released_by_absence};
 use tidemark_core::trim::record_of_deletion;
 
 use crate::readers::TopicReaders;
@@ -36,7 +36,7 @@ pub(super) fn of_release(
     topic: &TopicState,
     blocked: &Verdict,
 ) -> Option<(EventKind, String)> {
-    let message = released_by_absence_under(
+    let message = released_by_absence(
         &topic.record.name,
         blocked,
         &counted(readers, topic),

@@ -33,7 +33,7 @@ pub(super) struct SlowestReader<'a> {
 
 impl<'a> SlowestReader<'a> {
     /// One for each partition that is lowered and has a reader.
-    pub fn of_lowered(
+    pub(crate) fn of_lowered(
         topic: &'a TopicState,
         readers: &'a [CountedReader],
         proposed: &[(i32, Rules, Proposed)],

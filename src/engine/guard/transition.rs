@@ -156,7 +156,7 @@ impl Transition {
     }
 
     /// A change of a topic's record that deletes no data.
-    pub fn of_record(
+    pub(crate) fn of_record(
         record: TopicRecord,
         pending: PendingUpdate,
         event: Option<(EventKind, String)>,

@@ -75,7 +75,7 @@ impl Observer {
     }
 
     /// The reason of `StorageHealthy` of the first topic that has another than `Healthy`, or of the engine.
-    pub fn worst_health(&self) -> Reason {
+    pub(crate) fn worst_health(&self) -> Reason {
         let engine = self.health.now().reason;
         if engine != Reason::Healthy {
             return engine;
@@ -268,7 +268,7 @@ impl Observer {
     }
 
     /// The readers of all topics that count, those with least headroom first.
-    pub fn observe_all_readers(&self, query: ReaderQuery) -> ReaderOverviews {
+    pub(crate) fn observe_all_readers(&self, query: ReaderQuery) -> ReaderOverviews {
         let topics = self.catalog.snapshot();
         ReaderOverviews {
             incomplete: self.incomplete(topics.iter()),
@@ -305,7 +305,7 @@ impl Observer {
     ///
     /// # Errors
     /// No such topic or partition, or one that is offline.
-    pub fn observe_segments(
+    pub(crate) fn observe_segments(
         &self,
         name: &str,
         partition: i32,
@@ -325,9 +325,8 @@ impl Observer {
         let rules = Rules::from(&*log.settings());
         let trim = self.passes.trim_request(topic, partition);
         let trimmed_to = trim.map_or(i64::MIN, |request| log.plan_trim(now_ms, request).new_log_start);
-        let mut segments = log.with_pass_view(now_ms, |view| {
-            segment_list::list_with_trim(view, &rules, trimmed_to, query)
-        });
+        let mut segments =
+            log.with_pass_view(now_ms, |view| segment_list::list(view, &rules, trimmed_to, query));
         // Each costs a read of a file.
         let with_first = if query.limit.is_some() { 1 } else { segments.len() };
         for segment in segments.iter_mut().take(with_first) {

@@ -276,7 +276,7 @@ impl ReaderReports {
     }
 
     /// The readers of a topic in short. While a change is pending, any lag counts.
-    pub fn summary_of(&self, topic: &TopicState, readers: &[CountedReader]) -> ReadersSummary {
+    pub(crate) fn summary_of(&self, topic: &TopicState, readers: &[CountedReader]) -> ReadersSummary {
         let is_pending = self.pending.get(&topic.record.name).is_some();
         let slowest = match self.summaries.observed(topic, readers) {
             Some(summary) if !is_pending => summary.slowest.clone(),

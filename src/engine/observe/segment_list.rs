@@ -8,13 +8,9 @@ const LEAST_LIMIT: usize = 100;
 
 /// The list, oldest first. Its cost depends on its own length, not on the number of segments.
 ///
-/// Neighbours are joined only if a pass treats them alike, and never with the active segment.
-pub fn list(view: &PassView<'_>, rules: &Rules, query: &SegmentQuery) -> Vec<ObservedSegment> {
-    list_with_trim(view, rules, i64::MIN, query)
-}
-
-/// [`list`] of a log whose start a trim would move to `trimmed_to`.
-pub fn list_with_trim(
+/// Neighbours are joined only if a pass treats them alike, and never with the active segment. A trim would move
+/// the log start to `trimmed_to`.
+pub fn list(
     view: &PassView<'_>,
     rules: &Rules,
     trimmed_to: i64,

@@ -97,7 +97,7 @@ pub(crate) struct TrimSurvey<'a> {
 impl TrimSurvey<'_> {
     /// The answer for a topic whose partitions have the settings that `ceiling` gives. Only a log that may end with a marker
     /// is read.
-    pub fn observe_topic(
+    pub(crate) fn observe_topic(
         &self,
         topic: &TopicState,
         ceiling: impl Fn(i32, &PartitionLog) -> Rules,
@@ -132,7 +132,7 @@ impl TrimSurvey<'_> {
     }
 
     /// The answer for a topic that does not exist yet.
-    pub fn of_new_topic(&self) -> ObservedTrim {
+    pub(crate) fn of_new_topic(&self) -> ObservedTrim {
         let profile = SegmentProfile::new();
         let view = PassView::new(&profile, 0..0, self.now_ms);
         let finding = self

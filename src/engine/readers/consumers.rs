@@ -139,7 +139,7 @@ impl TopicReaders {
 
     /// Moves the remembered consumers on to their last fetches, and forgets those of deleted topics. Returns the topics
     /// on which one has turned out to have a group. Blocks.
-    pub fn follow_consumers(&self, catalog: &Catalog) -> Vec<String> {
+    pub(crate) fn follow_consumers(&self, catalog: &Catalog) -> Vec<String> {
         let (mut changed, now_ms) = (Vec::new(), self.clock.wall_ms());
         for id in self.consumers.topics() {
             self.consumers.update(id, now_ms, |known| {
@@ -159,7 +159,7 @@ impl TopicReaders {
     }
 
     /// Forgets and returns the consumers that are gone and that their topic ignores. Blocks.
-    pub fn forget_ignored_consumers(&self, topic: &TopicState) -> Vec<UncommittedReader> {
+    pub(crate) fn forget_ignored_consumers(&self, topic: &TopicState) -> Vec<UncommittedReader> {
         let (record, mut forgotten) = (&topic.record, Vec::new());
         if self.consumers.known.lock().contains_key(&record.id) {
             self.consumers.update(record.id, self.clock.wall_ms(), |known| {
@@ -170,7 +170,7 @@ impl TopicReaders {
     }
 
     /// Forgets the consumers that have been gone for as long as offsets last. The wall clock has to be trusted. Blocks.
-    pub fn expire_consumers(&self) {
+    pub(crate) fn expire_consumers(&self) {
         let now_ms = self.clock.wall_ms();
         for id in self
             .consumers

@@ -48,7 +48,7 @@ impl TopicReaders {
     }
 
     /// The same under another policy.
-    pub fn all_under(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
+    pub(crate) fn all_under(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
         self.under(topic, policy, self.clock_guard.now_for_verdict())
     }
 
@@ -63,7 +63,7 @@ impl TopicReaders {
     }
 
     /// The remembered consumers without a group, as they count where they are gone.
-    pub fn consumers_as_gone(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
+    pub(crate) fn consumers_as_gone(&self, topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
         let with_gaps =
             |partition: i32| Some(topic.log(partition)?.gaps().around(offsets(topic, partition)?));
         let mut gone = self.consumers.as_gone(&topic.record, policy, with_gaps);
@@ -88,7 +88,7 @@ impl TopicReaders {
     }
 
     /// Notes the commits of the groups without members on a topic.
-    pub fn note_commits(&self, topic: &TopicState) {
+    pub(crate) fn note_commits(&self, topic: &TopicState) {
         let groups = self.groups.groups_on(&topic.record.name);
         let commits = groups.iter().filter(|group| !group.is_live()).map(|group| {
             let offsets = group.committed.values().map(|commit| commit.offset);
@@ -124,7 +124,7 @@ impl TopicReaders {
     /// How long a reader may stop on a partition before it loses a record: by age, by size at the present rate
     /// of growth, or by trim once it does not count. `None` where it does not read the partition, or its
     /// position is unknown.
-    pub fn headroom_of(
+    pub(crate) fn headroom_of(
         &self,
         topic: &TopicState,
         partition: i32,

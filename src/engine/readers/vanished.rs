@@ -164,7 +164,7 @@ impl VanishedReaders {
 
     /// Reports the groups that have vanished since the last call. It has to precede a deletion, or what that
     /// takes from them counts as gone before. Blocks.
-    pub fn note_removed(&self) {
+    pub(crate) fn note_removed(&self) {
         let mut readers = self.readers.lock();
         let mut batch = Batch::new();
         self.add_removed(&mut readers, &mut batch);
@@ -177,7 +177,7 @@ impl VanishedReaders {
     }
 
     /// The same, and forgets those that are back, which costs a list of the readers of their topics.
-    pub fn report_and_prune(&self) {
+    pub(crate) fn report_and_prune(&self) {
         self.update(true);
     }
 

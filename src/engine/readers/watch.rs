@@ -69,7 +69,7 @@ pub(crate) struct ReaderWatch {
 impl ReaderWatch {
     /// Counts, per reader, the records that a pass deleted before they were read. The `declared` readers and
     /// the consumers that are `gone` are as they were before it: their positions follow the log.
-    pub fn count_lost(
+    pub(crate) fn count_lost(
         &self,
         topic: &TopicState,
         declared: Vec<Reader>,
@@ -151,7 +151,7 @@ impl ReaderWatch {
     }
 
     /// Adds those of a topic's counted readers to `low` that have little headroom.
-    pub fn find_low(&self, topic: &TopicState, readers: &[CountedReader], low: &mut LowHeadroom) {
+    pub(crate) fn find_low(&self, topic: &TopicState, readers: &[CountedReader], low: &mut LowHeadroom) {
         if readers.is_empty() {
             return;
         }
@@ -196,7 +196,7 @@ impl ReaderWatch {
     }
 
     /// Reports each topic once whose limits cut into its `minAge`, until they do not.
-    pub fn report_cuts(&self) {
+    pub(crate) fn report_cuts(&self) {
         let now_ms = self.clock_guard.now_for_verdict();
         let mut cuts = self.cut.lock();
         let reported = std::mem::take(&mut *cuts);
@@ -240,7 +240,7 @@ impl ReaderWatch {
 
     /// The sequence numbers of the `HeadroomLow` events whose danger lasts. It checks their topics again, because a
     /// reader may have caught up since the last pass. Blocks.
-    pub fn lasting_dangers(&self) -> BTreeSet<u64> {
+    pub(crate) fn lasting_dangers(&self) -> BTreeSet<u64> {
         let (mut expiring, mut low) = (self.expiring.lock(), self.low.lock());
         let mut names = BTreeSet::from_iter(low.keys().map(|(topic, ..)| topic));
         names.extend(expiring.keys().map(|(topic, _)| topic));
@@ -254,7 +254,7 @@ impl ReaderWatch {
     }
 
     /// Reports each reader with little headroom once, until it has caught up.
-    pub fn report_low(
+    pub(crate) fn report_low(
         &self,
         LowHeadroom {
             readers: low,

@@ -15,7 +15,6 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, Mode, OFlags};
@@ -27,10 +26,8 @@ use tidemark_log::store::format;
 
 use crate::events::event_file;
 
-/// The format version of a directory that every release can open.
-pub const FORMAT_VERSION: u32 = 1;
-/// That of a directory with compacted topics or transactional ids, and the newest that this build reads.
-pub const NEWER_FORMAT_VERSION: u32 = 2;
+/// The format version that a start writes. Earlier ones are read as they are.
+pub(crate) const FORMAT_VERSION: u32 = 2;
 
 /// The largest `identity.json` or `lock` that is read.
 const SMALL_FILE: u64 = 64 * 1024;
@@ -138,7 +135,6 @@ pub struct DataDirectory {
     identity: Identity,
     /// Also held while `identity.json` is written.
     state_generation: Mutex<Option<u64>>,
-    format_version: AtomicU32,
     /// Ours on `DATA/lock`, and Kafka's on `DATA/logs/.lock`.
     locks: Mutex<Option<(File, Option<File>)>>,
 }
@@ -184,7 +180,6 @@ impl DataDirectory {
         Ok(Self {
             root: root.to_path_buf(),
             state_generation: Mutex::new(identity.state_generation),
-            format_version: AtomicU32::new(identity.format_version),
             identity,
             locks: Mutex::new(Some((lock, kafka_lock))),
         })
@@ -208,7 +203,7 @@ impl DataDirectory {
     }
 
     /// The generation of the state store that `identity.json` names.
-    pub fn state_generation(&self) -> Option<u64> {
+    pub(crate) fn state_generation(&self) -> Option<u64> {
         *self.state_generation.lock()
     }
 
@@ -216,39 +211,14 @@ impl DataDirectory {
     ///
     /// # Errors
     /// The file cannot be written; the old one stands.
-    pub fn record_state_generation(&self, generation: u64) -> Result<(), DataDirectoryError> {
+    pub(crate) fn record_state_generation(&self, generation: u64) -> Result<(), DataDirectoryError> {
         let mut recorded = self.state_generation.lock();
         let identity = Identity {
-            format_version: self.format_version.load(Ordering::Acquire),
             state_generation: Some(generation),
             ..self.identity.clone()
         };
         write_identity(&self.root, &identity)?;
         *recorded = Some(generation);
-        Ok(())
-    }
-
-    /// Has earlier releases refuse the directory; called before anything is stored that they would misread.
-    /// Durable when it returns.
-    ///
-    /// # Errors
-    /// `identity.json` cannot be written; the caller must store nothing of that kind.
-    pub fn mark_newer_format(&self) -> Result<(), DataDirectoryError> {
-        self.set_format(NEWER_FORMAT_VERSION)
-    }
-
-    pub(crate) fn set_format(&self, format_version: u32) -> Result<(), DataDirectoryError> {
-        if self.format_version.load(Ordering::Acquire) == format_version {
-            return Ok(());
-        }
-        let generation = self.state_generation.lock();
-        let identity = Identity {
-            format_version,
-            state_generation: *generation,
-            ..self.identity.clone()
-        };
-        write_identity(&self.root, &identity)?;
-        self.format_version.store(format_version, Ordering::Release);
         Ok(())
     }
 
@@ -263,13 +233,13 @@ impl DataDirectory {
 ///
 /// # Errors
 /// The file exists and cannot be read.
-pub fn recorded_generation(root: &Path) -> Result<Option<u64>, DataDirectoryError> {
+pub(crate) fn recorded_generation(root: &Path) -> Result<Option<u64>, DataDirectoryError> {
     let identity = read_identity(&root.join("identity.json"))?;
     Ok(identity.and_then(|identity| identity.state_generation))
 }
 
 /// Names in a log directory that are not partitions and are no reason for a warning.
-pub fn is_known_file(name: &str) -> bool {
+pub(crate) fn is_known_file(name: &str) -> bool {
     matches!(
         name,
         "lost+found"
@@ -283,7 +253,7 @@ pub fn is_known_file(name: &str) -> bool {
 }
 
 /// 22 characters of URL-safe base64 of a random UUID, the form Kafka gives its ids.
-pub fn random_id() -> String {
+pub(crate) fn random_id() -> String {
     use base64::Engine as _;
     loop {
         let text = base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(uuid::Uuid::new_v4().as_bytes());
@@ -389,6 +359,7 @@ fn settle(root: &Path, found: Option<Identity>, claim: &Claim) -> Result<Identit
             })
         }
         configured => Ok(Identity {
+            format_version: FORMAT_VERSION,
             cluster_id: configured.clone().unwrap_or(found.cluster_id),
             node_id: claim.node_id,
             ..found
@@ -404,7 +375,7 @@ fn read_identity(path: &Path) -> Result<Option<Identity>, DataDirectoryError> {
         path: path.to_path_buf(),
         reason,
     };
-    format::check_json(text.as_bytes(), NEWER_FORMAT_VERSION).map_err(|newer| DataDirectoryError::Newer {
+    format::check_json(text.as_bytes(), FORMAT_VERSION).map_err(|newer| DataDirectoryError::Newer {
         path: path.to_path_buf(),
         newer,
     })?;

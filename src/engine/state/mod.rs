@@ -1,6 +1,5 @@
 //! The data directory, and what the engine remembers in it beside topics and groups.
 pub mod data_directory;
-pub(crate) mod format_mark;
 pub mod log_starts;
 pub(crate) mod permissions;
 pub mod producer_ids;

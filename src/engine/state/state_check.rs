@@ -134,7 +134,7 @@ impl StateCheck {
         Ok(true)
     }
 
-    pub fn is_in_doubt(&self) -> bool {
+    pub(crate) fn is_in_doubt(&self) -> bool {
         self.doubt.lock().is_some() || !self.unreadable.lock().is_empty()
     }
 

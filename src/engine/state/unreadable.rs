@@ -122,7 +122,7 @@ impl UnreadableRecords {
         }
     }
 
-    pub fn remove_marks(store: &Store) -> Result<(), StoreError> {
+    pub(crate) fn remove_marks(store: &Store) -> Result<(), StoreError> {
         let mut batch = Batch::new();
         batch.remove_prefix(Table::Engine, MARK_PREFIX);
         store.write_blocking(batch)

@@ -52,7 +52,7 @@ impl TopicState {
     ///
     /// # Errors
     /// There is no such partition, or it is offline.
-    pub fn online(&self, partition: i32) -> Result<&Arc<PartitionLog>, Refusal> {
+    pub(crate) fn online(&self, partition: i32) -> Result<&Arc<PartitionLog>, Refusal> {
         let name = &self.record.name;
         let state = self
             .partition(partition)
@@ -105,7 +105,7 @@ impl Snapshot {
     }
 
     /// The name of a topic that [collides](names::collide) with `name`.
-    pub fn colliding(&self, name: &str) -> Option<&str> {
+    pub(crate) fn colliding(&self, name: &str) -> Option<&str> {
         let mut alike = self.by_metric_name.get(&metric_name(name));
         alike.find(|other| names::collide(name, other))
     }
@@ -229,7 +229,7 @@ impl Catalog {
         self.change(|snapshot| snapshot.insert(topic));
     }
 
-    pub fn put_all(&self, topics: Vec<Arc<TopicState>>) {
+    pub(crate) fn put_all(&self, topics: Vec<Arc<TopicState>>) {
         self.change(|snapshot| Vec::from_iter(topics.into_iter().filter_map(|topic| snapshot.insert(topic))));
     }
 

@@ -24,7 +24,11 @@ impl PartitionDirectories<'_> {
     ///
     /// # Errors
     /// The log directory cannot be read.
-    pub fn of_others(self, topic: &str, partitions: Range<i32>) -> Result<BTreeMap<i32, String>, LogError> {
+    pub(crate) fn of_others(
+        self,
+        topic: &str,
+        partitions: Range<i32>,
+    ) -> Result<BTreeMap<i32, String>, LogError> {
         let spellings = [
             topic.to_owned(),
             topic.to_ascii_lowercase(),
@@ -62,7 +66,7 @@ impl PartitionDirectories<'_> {
     ///
     /// # Errors
     /// The log directory cannot be read.
-    pub fn colliding(self, topic: &str, partitions: Range<i32>) -> Result<Option<String>, LogError> {
+    pub(crate) fn colliding(self, topic: &str, partitions: Range<i32>) -> Result<Option<String>, LogError> {
         Ok(self.of_others(topic, partitions)?.into_values().next())
     }
 
@@ -71,7 +75,7 @@ impl PartitionDirectories<'_> {
     ///
     /// # Errors
     /// It belongs to another topic, or cannot be read.
-    pub fn check_vacant(self, topic: &str, partition: i32) -> Result<(), LogError> {
+    pub(crate) fn check_vacant(self, topic: &str, partition: i32) -> Result<(), LogError> {
         let directory = self.logs.join(partition_directory(topic, partition));
         match self.files.metadata(&directory) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),

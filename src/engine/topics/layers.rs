@@ -70,7 +70,7 @@ impl Layers {
 
     /// The effective settings that differ in `other`: those of the topic, then those of partitions with
     /// overrides.
-    pub fn changes_to(&self, other: &Self) -> Vec<SettingChange> {
+    pub(crate) fn changes_to(&self, other: &Self) -> Vec<SettingChange> {
         let own = self.partition_config.keys().chain(other.partition_config.keys());
         let partitions: BTreeSet<i32> = own.copied().collect();
         let none = Overrides::new();
@@ -112,7 +112,7 @@ impl Layers {
     }
 
     /// The partition overrides in the shape of the contract.
-    pub fn partition_overrides(&self) -> Vec<PartitionConfig> {
+    pub(crate) fn partition_overrides(&self) -> Vec<PartitionConfig> {
         self.partition_config
             .iter()
             .map(|(partition, config)| PartitionConfig {

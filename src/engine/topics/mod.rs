@@ -1,15 +1,15 @@
 //! Topics: their names, settings, partitions and directories.
-pub mod alter;
-pub mod catalog;
+pub(crate) mod alter;
+pub(crate) mod catalog;
 pub(crate) mod checkpoints;
 mod demand;
-pub mod describe;
+pub(crate) mod describe;
 pub(crate) mod directories;
-pub mod inventory;
+pub(crate) mod inventory;
 mod layers;
 pub(crate) mod load;
 mod losses;
 pub(crate) mod partitions;
-pub mod promises;
+pub(crate) mod promises;
 pub mod record;
 pub(crate) mod registry;

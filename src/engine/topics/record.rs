@@ -130,13 +130,13 @@ impl TopicRecord {
     /// The settings that a change is compared with: those in force, or those before a change that is in force
     /// only in part. Compared with a limit that is as low as is safe now, each reconciliation would delete a
     /// little more.
-    pub fn baseline(&self) -> &Layers {
+    pub(crate) fn baseline(&self) -> &Layers {
         self.before.as_ref().unwrap_or(&self.layers)
     }
 
     /// The promises on a partition at `now_ms`. While part of a change is in force, the records that the
     /// settings before it keep are promised without end.
-    pub fn promises_on(&self, partition: i32, now_ms: i64) -> Vec<Promise> {
+    pub(crate) fn promises_on(&self, partition: i32, now_ms: i64) -> Vec<Promise> {
         let part_in_force = self.before.as_ref().map(|before| Promise {
             before: promises::rules(before, partition),
             covers_to: i64::MAX,
@@ -162,18 +162,18 @@ impl TopicRecord {
     }
 
     /// Whether any promise holds at `now_ms`.
-    pub fn has_promises(&self, now_ms: i64) -> bool {
+    pub(crate) fn has_promises(&self, now_ms: i64) -> bool {
         self.before.is_some() || self.promises.iter().any(|promise| now_ms <= promise.until_ms)
     }
 
     /// Adds what a lowering that is applied now owes to readers.
-    pub fn add_promise(&mut self, promise: PromiseRecord, now_ms: i64) {
+    pub(crate) fn add_promise(&mut self, promise: PromiseRecord, now_ms: i64) {
         promise.add(&mut self.promises, now_ms);
     }
 
     /// The answer to an earlier request that is repeated after a newer one. The newest is not among them: it
     /// is evaluated again, which finds everything done or repairs what another client changed since.
-    pub fn stale_answer(&self, request_id: &str) -> Option<&Verdict> {
+    pub(crate) fn stale_answer(&self, request_id: &str) -> Option<&Verdict> {
         let newest = self.requests.len().checked_sub(1)?;
         self.requests
             .iter()

@@ -33,8 +33,6 @@ use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::readers::groups_with_positions;
 use crate::refusal::Refusal;
-use crate::state::data_directory::DataDirectory;
-use crate::state::format_mark;
 use crate::threads;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::topics::checkpoints::Checkpoints;
@@ -56,7 +54,6 @@ pub(crate) fn partitions_of(count: i32) -> String {
 pub(crate) struct TopicRegistry {
     pub config: Arc<EngineConfig>,
     pub catalog: Arc<Catalog>,
-    pub directory: Arc<DataDirectory>,
     pub store: Store,
     pub opener: PartitionOpener,
     pub checkpoints: Checkpoints,
@@ -162,7 +159,7 @@ impl TopicRegistry {
     }
 
     /// A record for a topic that is to be created now.
-    pub fn new_record(&self, name: &str, partitions: i32, layers: Layers) -> TopicRecord {
+    pub(crate) fn new_record(&self, name: &str, partitions: i32, layers: Layers) -> TopicRecord {
         TopicRecord::new(
             name,
             Uuid::new_v4(),
@@ -177,7 +174,6 @@ impl TopicRegistry {
     /// # Errors
     /// The disk does not take it; nothing of it stays.
     pub fn create(&self, _lock: &TopicLock<'_>, record: TopicRecord) -> Result<Arc<TopicState>, Refusal> {
-        format_mark::mark_if(format_mark::is_needed_for(&record), &self.directory)?;
         self.checkpoints.forget(&record.name)?;
         let mut batch = Batch::new();
         self.opener.log_starts.forget(&record.name, &mut batch);
@@ -348,7 +344,6 @@ impl TopicRegistry {
                 Arc::new(own.map_err(|error| Refusal::invalid("config", &error))?),
             ));
         }
-        format_mark::mark_if(format_mark::is_needed_for(&record), &self.directory)?;
         batch.put_json(Table::Topics, record.name.as_str(), &record);
         self.store.write_blocking(batch)?;
         fail_point("guard::persisted");
@@ -459,7 +454,7 @@ impl TopicRegistry {
     }
 
     /// Removes directories whose delay is over, and the records of deletions that are complete.
-    pub fn run_removals(&self) {
+    pub(crate) fn run_removals(&self) {
         if self.removals.is_empty() {
             return;
         }
@@ -475,7 +470,7 @@ impl TopicRegistry {
     }
 
     /// Opens partitions again whose storage failed.
-    pub fn reopen_failed(&self) {
+    pub(crate) fn reopen_failed(&self) {
         self.reopen_all(|state| {
             let log = state.as_ref().ok()?;
             matches!(log.phase(), Phase::Poisoned(_)).then(|| OpenRetry::Recover {
@@ -487,7 +482,7 @@ impl TopicRegistry {
 
     /// Opens partitions that are offline for lack of file descriptors, memory or space; returns the topics
     /// that changed.
-    pub fn retry_offline(&self) -> Vec<Arc<TopicState>> {
+    pub(crate) fn retry_offline(&self) -> Vec<Arc<TopicState>> {
         self.reopen_all(|state| state.as_ref().err()?.retry.clone())
     }
 
@@ -549,7 +544,7 @@ impl TopicRegistry {
     /// Whether the leader epochs that clients know are stored; stores those that are not yet. Clients ignore
     /// a broker that names an older one than they know, and would be answered for ever that theirs is
     /// unknown.
-    pub fn store_leader_epochs(&self) -> bool {
+    pub(crate) fn store_leader_epochs(&self) -> bool {
         let mut batch = Batch::new();
         for topic in self.catalog.snapshot().iter() {
             let record = &topic.record;

@@ -76,7 +76,7 @@ impl AgeWatch {
     }
 
     /// Reads one topic with `maxAge` if it is due, between two polls.
-    pub async fn read_if_due(
+    pub(crate) async fn read_if_due(
         &self,
         client: &impl ClusterClient,
         state: &ClusterState,
@@ -149,7 +149,7 @@ impl AgeWatch {
     }
 
     /// Each partition that has a record with a timestamp, with that of its first one, ms.
-    pub fn first_records(&self, topic: &str) -> Vec<(i32, i64)> {
+    pub(crate) fn first_records(&self, topic: &str) -> Vec<(i32, i64)> {
         let ages = self.reading(topic);
         let timestamps = ages.iter().flat_map(|ages| &ages.timestamps);
         timestamps
@@ -158,7 +158,7 @@ impl AgeWatch {
     }
 
     /// `None` unless every broker with a replica has reported its settings.
-    pub fn worst_case(&self, topic: &str) -> Option<LongestStay> {
+    pub(crate) fn worst_case(&self, topic: &str) -> Option<LongestStay> {
         let ages = self.reading(topic);
         let settings = ages.as_ref()?.settings.as_ref().ok();
         LongestStay::from_settings(&settings.filter(|settings| settings.silent.is_none())?.brokers)
@@ -175,7 +175,7 @@ impl AgeWatch {
 }
 
 impl TopicAges {
-    pub fn make_due(&mut self) {
+    pub(crate) fn make_due(&mut self) {
         self.due_ms = i64::MIN;
     }
 

@@ -120,7 +120,7 @@ impl LifetimeSettings {
     }
 
     /// The settings of each broker once the topic has these overrides too.
-    pub fn with_overrides(&self, config: &Overrides) -> Vec<AgeSettings> {
+    pub(crate) fn with_overrides(&self, config: &Overrides) -> Vec<AgeSettings> {
         let has = |key: &str| config.contains_key(key);
         let overridden = |present: &AgeSettings| {
             let declared = AgeSettings::from_values(config, present.check_interval_ms);

@@ -18,21 +18,22 @@ use tokio::time::Instant;
 
 use super::lockstep::{Lockstep, Member};
 use super::rollback::{RollbackRetry, lost_since, noted_logs};
-use super::steps::{Apply, ApplyOutcome, Step, StepResult, Verification, edits};
+use super::steps::{Apply, ApplyOutcome, Step, StepResult, Verification};
 use crate::batcher::Batcher;
 use crate::check::error::PlanError;
 use crate::check::plan::{CheckedChange, gather, verdict_on};
 use crate::check::settings::SettingsChange;
 use crate::client::{ClusterClient, ClusterError};
 use crate::edits::CLEANUP_POLICY;
+use crate::edits::edits;
 use crate::observe::newest::{OverridesByBroker, agreed};
-pub use crate::observe::settings::overrides;
+use crate::observe::settings::overrides;
 use crate::observe::settings::{SettingsByBroker, describe_topic};
 use crate::observe::state::{ClusterState, Polled};
 use crate::observe::verdict_counts::VerdictCounts;
 use crate::topic::record::TopicRecord;
 use crate::topic::store::ManagedTopics;
-pub use crate::write::error::{ChangeError, confirm_cluster};
+use crate::write::error::ChangeError;
 use crate::write::permit::Permit;
 use crate::write::{Sender, WriteError};
 
@@ -93,7 +94,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     /// # Errors
     /// When the cluster does not take the change, or a rollback keeps failing. If the change was noted
     /// by then, it still is, and [`Apply::resume`] goes on with it.
-    pub(crate) async fn run_with(
+    pub(crate) async fn run(
         &self,
         sender: &Sender<'_, C>,
         polls: &SharedPolls,
@@ -254,7 +255,7 @@ impl<C: ClusterClient> Changing<'_, C> {
     ///
     /// # Errors
     /// When one of these does not answer.
-    pub async fn inherited_retention_ms(&self) -> Result<Option<i64>, ClusterError> {
+    pub(crate) async fn inherited_retention_ms(&self) -> Result<Option<i64>, ClusterError> {
         let settings = self.settings().await.map_err(|error| match error {
             PlanError::Topic(_, error) | PlanError::Cluster(error) | PlanError::ReplicaAway { error, .. } => {
                 error

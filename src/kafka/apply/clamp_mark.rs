@@ -5,7 +5,7 @@
 
 const MINUTE_MS: i64 = 60_000;
 /// A clamp is a whole number of minutes and so many ms. Clusters hold such values: it can never change.
-pub const MARK_MS: i64 = 7_357;
+pub(crate) const MARK_MS: i64 = 7_357;
 
 /// The least value with the mark that is at least `retention_ms`.
 pub fn marked(retention_ms: i64) -> i64 {

@@ -38,7 +38,7 @@ impl Lockstep {
 
 impl Member<'_> {
     /// Returns when all members wait here, or when one of them has run out of patience.
-    pub async fn wait_for_others(&self) {
+    pub(crate) async fn wait_for_others(&self) {
         let lockstep = self.0;
         let released = {
             let mut counts = lockstep.counts.lock();

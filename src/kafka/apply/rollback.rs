@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_core::contract::{ReadersPolicy, Verdict};
-use tidemark_core::keys::shortened;
 use tidemark_core::retention::{CountedPosition, Reader, counted_readers};
+use tidemark_core::telemetry::text::shortened;
 use tidemark_core::write_intent::NotedLog;
 
 use crate::observe::state::ClusterState;
@@ -83,13 +83,13 @@ impl fmt::Display for DeletedUnread {
 }
 
 /// The largest of these losses in words.
-pub fn describe_losses(lost: &[DeletedUnread]) -> String {
+pub(crate) fn describe_losses(lost: &[DeletedUnread]) -> String {
     let largest: Vec<String> = lost.iter().take(5).map(ToString::to_string).collect();
     format!("unread records were deleted: {}", largest.join("; "))
 }
 
 /// What has to be noted of a check for [`lost_since`].
-pub fn noted_logs(state: &ClusterState, topic: &Arc<str>, verdict: &Verdict) -> Vec<NotedLog> {
+pub(crate) fn noted_logs(state: &ClusterState, topic: &Arc<str>, verdict: &Verdict) -> Vec<NotedLog> {
     let bounds = verdict
         .partitions
         .iter()
@@ -104,7 +104,7 @@ pub fn noted_logs(state: &ClusterState, topic: &Arc<str>, verdict: &Verdict) -> 
 
 /// What was deleted behind the readers of `topic` since its logs were `noted`, the most first; `None` where a
 /// reader or a log is unknown.
-pub fn lost_since(
+pub(crate) fn lost_since(
     noted: &[NotedLog],
     state: &ClusterState,
     topic: &Arc<str>,

@@ -5,10 +5,10 @@
 //! before the cluster is altered and dropped after the last step, so that a restart at any point continues
 //! where the change may be in force ([`Apply::resume`]).
 use tidemark_core::settings::Overrides;
-pub use tidemark_core::write_intent::{WriteIntent, WriteIntent as Note};
+use tidemark_core::write_intent::WriteIntent;
 use tidemark_protocol::admin::ConfigEdit;
 
-pub use crate::edits::edits;
+use crate::edits::edits;
 
 /// The next thing to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -129,7 +129,7 @@ impl Apply {
     }
 
     /// The edits that would take all of it back.
-    pub fn undo(&self) -> Vec<ConfigEdit> {
+    pub(crate) fn undo(&self) -> Vec<ConfigEdit> {
         edits(&self.note.after, &self.note.before)
     }
 

@@ -10,20 +10,20 @@ use tidemark_log::record::records::end_txn_marker;
 use crate::client::{ClusterClient, ClusterError, TopicPartition};
 
 /// Bytes that are fetched for the last batch of a log: a marker has 78.
-pub const MARKER_BYTES: i32 = 128;
+pub(crate) const MARKER_BYTES: i32 = 128;
 const SCAN_BYTES: i32 = 1 << 20;
 /// More aborted bytes than these count as records.
 const MAX_ABORTED_BYTES: usize = 16 << 20;
 
 /// Whether the first batch is the marker of an abort.
-pub fn is_abort_marker(fetched: &[u8]) -> bool {
+pub(crate) fn is_abort_marker(fetched: &[u8]) -> bool {
     batches(fetched)
         .map_while(Result::ok)
         .next()
         .is_some_and(|batch| is_abort(&batch))
 }
 
-pub fn is_abort(batch: &BatchSlice<'_>) -> bool {
+pub(crate) fn is_abort(batch: &BatchSlice<'_>) -> bool {
     batch.header.is_control()
         && end_txn_marker(batch).is_ok_and(|marker| marker.is_some_and(|end| end.aborted))
 }
@@ -32,7 +32,7 @@ pub fn is_abort(batch: &BatchSlice<'_>) -> bool {
 ///
 /// # Errors
 /// When the leader does not answer.
-pub async fn are_aborted(
+pub(crate) async fn are_aborted(
     client: &impl ClusterClient,
     partition: &TopicPartition,
     offsets: Range<i64>,
@@ -68,7 +68,7 @@ pub async fn are_aborted(
 ///
 /// # Errors
 /// When the leader does not answer.
-pub async fn transaction_at(
+pub(crate) async fn transaction_at(
     client: &impl ClusterClient,
     partition: &TopicPartition,
     stable: i64,

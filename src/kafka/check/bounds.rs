@@ -151,14 +151,6 @@ impl ReaderCheck {
             .filter(|oldest| *oldest > 0)
     }
 
-    /// How many bytes from a position on still prove that the size rule leaves it; `None` where there is
-    /// nothing to prove by counting.
-    pub fn countable_bytes(&self, log: &ClusterLog) -> Option<i64> {
-        let limit = self.lowering.size_limit_bytes?;
-        let countable = limit.saturating_sub(log.arrivals_bytes);
-        (countable > 0 && !self.lowering.remote && self.size_proof(log, None).is_none()).then_some(countable)
-    }
-
     /// What the lowering does to a reader that will next read `position`. `unread` is what a fetch from there
     /// shows; `None` where there was none, which leaves the proofs that need no record.
     ///
@@ -183,7 +175,7 @@ impl ReaderCheck {
 
     /// The least `retention.ms` that leaves a reader a next record whose batch is stamped `max_timestamp` at
     /// most, ms: its age and the headroom, rounded up to a minute.
-    pub fn least_retention_ms(&self, max_timestamp: i64) -> i64 {
+    pub(crate) fn least_retention_ms(&self, max_timestamp: i64) -> i64 {
         let age_ms = self.now_ms.saturating_sub(max_timestamp).max(0);
         let needed_ms = age_ms.saturating_add(self.headroom_ms.max(0));
         needed_ms.saturating_add(MINUTE_MS - 1) / MINUTE_MS * MINUTE_MS

@@ -25,7 +25,7 @@ const AT_ONCE: usize = 8;
 ///
 /// # Errors
 /// When a broker that has to be asked does not answer.
-pub async fn least_retention_ms(
+pub(crate) async fn least_retention_ms(
     client: &impl ClusterClient,
     state: &ClusterState,
     topic: &Arc<str>,

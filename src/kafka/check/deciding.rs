@@ -2,13 +2,14 @@
 //!
 //! Only what the guard needs is parsed, and no range is checked: the broker judges the rest. A setting that
 //! the broker does not report is never taken to have Kafka's default.
-use tidemark_core::keys::{InvalidValue, shortened};
+use tidemark_core::keys::InvalidValue;
 use tidemark_core::retention::{KeyRetention, Rules, is_lower};
 use tidemark_core::settings::Overrides;
+use tidemark_core::telemetry::text::shortened;
 
 use super::lowering::ReplicaSettings;
 
-pub const REMOTE: &str = "remote.storage.enable";
+pub(crate) const REMOTE: &str = "remote.storage.enable";
 const POLICY: &str = "cleanup.policy";
 
 /// What one broker deletes of a topic. A limit that it does not report is here as none, so that any value for

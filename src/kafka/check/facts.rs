@@ -87,12 +87,12 @@ impl ObservedChange<'_> {
     }
 
     /// Whether a limit by age or size is lowered, or segments close sooner under one.
-    pub fn lowers_a_limit(&self) -> bool {
+    pub(crate) fn lowers_a_limit(&self) -> bool {
         self.rules().any(|(before, after)| before.is_lowered_by(&after))
     }
 
     /// Whether it can be said for certain which records are deleted.
-    pub fn is_certain(&self, change: &Tightening) -> bool {
+    pub(crate) fn is_certain(&self, change: &Tightening) -> bool {
         if change.deletion {
             return matches!(self.change, CheckedChange::Deletion) && !self.is_compacted();
         }
@@ -104,7 +104,7 @@ impl ObservedChange<'_> {
     }
 
     /// The facts of a change that deletes nothing sooner, as far as its keys are known.
-    pub fn without_lowering(&self) -> Facts {
+    pub(crate) fn without_lowering(&self) -> Facts {
         let mut readers = self.state.discovered_readers(self.topic);
         let declared = self.policy.declared.iter();
         readers.extend(declared.map(|reader| Reader::declared(&reader.name, [PositionState::Assigned])));

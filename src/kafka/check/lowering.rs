@@ -53,7 +53,7 @@ pub struct Lowering {
 
 impl Lowering {
     /// What the deletion of a topic is: nothing that is unread stays.
-    pub const DELETION: Self = Self {
+    pub(crate) const DELETION: Self = Self {
         age_limit_ms: None,
         size_limit_bytes: None,
         compact: false,
@@ -64,7 +64,7 @@ impl Lowering {
     };
 
     /// The limits after a change, whether or not it lowers one.
-    pub(crate) fn limits(brokers: &[(ReplicaSettings, ReplicaSettings)]) -> Self {
+    pub fn limits(brokers: &[(ReplicaSettings, ReplicaSettings)]) -> Self {
         let any = |holds: fn(&ReplicaSettings, &ReplicaSettings) -> bool| {
             brokers.iter().any(|(before, after)| holds(before, after))
         };

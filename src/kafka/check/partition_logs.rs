@@ -23,7 +23,7 @@ use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::state::{leader_changed, log_offsets};
 
 /// Partitions that are fetched from at once, with 1 MiB each at most.
-pub const MAX_CONCURRENT_FETCHES: usize = 8;
+pub(crate) const MAX_CONCURRENT_FETCHES: usize = 8;
 /// Bytes of new records that are fetched for their size.
 const SAMPLE_BYTES: i32 = 64 << 10;
 
@@ -52,17 +52,17 @@ pub struct ObservedLog {
 
 impl ObservedLog {
     /// Whether a replica may hold more bytes from a position on than the leader returns, with or without `gaps`.
-    pub fn hides_bytes(&self, gaps: bool) -> bool {
+    pub(crate) fn hides_bytes(&self, gaps: bool) -> bool {
         !self.in_sync || (self.replicated && gaps)
     }
 
     /// An estimate of the bytes of its records; 0 where the size of the log is unknown.
-    pub fn bytes_above_start(&self) -> i64 {
+    pub(crate) fn bytes_above_start(&self) -> i64 {
         (self.bounds.largest_replica_bytes.unwrap_or(0) - self.deleted_bytes).max(0)
     }
 
     /// The bytes of these offsets at the average size of a record; 0 where the size of the log is unknown.
-    pub fn estimated_bytes(&self, offsets: Range<i64>) -> i64 {
+    pub(crate) fn estimated_bytes(&self, offsets: Range<i64>) -> i64 {
         let records = self
             .bounds
             .high_watermark

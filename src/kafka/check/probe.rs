@@ -74,7 +74,7 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
         }
     }
 
-    pub fn evidence(&self, position: i64) -> Evidence<'_> {
+    pub(crate) fn evidence(&self, position: i64) -> Evidence<'_> {
         Evidence {
             log: self.log,
             survey: &self.survey,

@@ -14,16 +14,16 @@ use super::unread::NextBatch;
 
 pub const RETENTION_MS: &str = "retention.ms";
 pub const RETENTION_BYTES: &str = "retention.bytes";
-pub const COMPACTION_LAG: &str = "min.compaction.lag.ms";
-pub const TOMBSTONES: &str = "delete.retention.ms";
+pub(crate) const COMPACTION_LAG: &str = "min.compaction.lag.ms";
+pub(crate) const TOMBSTONES: &str = "delete.retention.ms";
 
 /// At least so many young unread bytes stand for all, where the change can cost the reader a record only after
 /// an earlier cleaning has passed every one of them, or brokers no longer stamp in order.
-pub const YOUNG_BYTES: i64 = 16 << 20;
+pub(crate) const YOUNG_BYTES: i64 = 16 << 20;
 /// Counting so few bytes is cheaper than to trust an estimate.
 const FEW_BYTES: i64 = 8 << 20;
 /// How far the clock of a producer may be ahead, ms.
-pub const CLOCK_AHEAD_MS: i64 = 60_000;
+pub(crate) const CLOCK_AHEAD_MS: i64 = 60_000;
 
 /// Why a change leaves a reader what it has not read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -113,7 +113,7 @@ impl Evidence<'_> {
 
     /// The most bytes that a replica holds from the position on: what was counted there, or the size of the log
     /// less what was counted before it.
-    pub fn unread_bytes_at_most(&self) -> Option<i64> {
+    pub(crate) fn unread_bytes_at_most(&self) -> Option<i64> {
         let high_watermark = self.log.bounds.high_watermark;
         let unread = self.survey.stretch(self.position..high_watermark);
         let rest = self
@@ -128,7 +128,7 @@ impl Evidence<'_> {
 
 impl Prover {
     /// The proofs for both limits of a log that is not compacted.
-    pub fn reader_check(&self) -> ReaderCheck {
+    pub(crate) fn reader_check(&self) -> ReaderCheck {
         ReaderCheck {
             lowering: self.change.limits,
             now_ms: self.now_ms,
@@ -137,14 +137,14 @@ impl Prover {
     }
 
     /// The oldest timestamp that a limit of `limit_ms` keeps until the headroom has passed.
-    pub fn cutoff_ms(&self, limit_ms: i64) -> i64 {
+    pub(crate) fn cutoff_ms(&self, limit_ms: i64) -> i64 {
         self.now_ms
             .saturating_add(self.headroom_ms.max(0))
             .saturating_sub(limit_ms)
     }
 
     /// The oldest timestamp that the tightened limits of the cleaner keep.
-    pub fn cleaner_cutoff_ms(&self) -> Option<i64> {
+    pub(crate) fn cleaner_cutoff_ms(&self) -> Option<i64> {
         let limits = [self.change.compaction_lag_ms, self.change.tombstones_ms];
         Some(self.cutoff_ms(limits.into_iter().flatten().min()?))
     }
@@ -157,7 +157,7 @@ impl Prover {
     }
 
     /// Proves that no segment with an unread record is deleted sooner.
-    pub fn segments_stay(&self, evidence: &Evidence<'_>) -> Result<Grounds, Unproved> {
+    pub(crate) fn segments_stay(&self, evidence: &Evidence<'_>) -> Result<Grounds, Unproved> {
         self.unless_all_is_read(evidence, || {
             let change = &self.change;
             if change.deletion {
@@ -185,7 +185,7 @@ impl Prover {
     }
 
     /// Proves that the cleaner removes no unread record sooner.
-    pub fn records_stay(&self, evidence: &Evidence<'_>) -> Result<Grounds, Unproved> {
+    pub(crate) fn records_stay(&self, evidence: &Evidence<'_>) -> Result<Grounds, Unproved> {
         self.unless_all_is_read(evidence, || {
             // Without a lag the cleaner does not look at timestamps. A tombstone's time counts from its first
             // cleaning, whatever it is stamped.

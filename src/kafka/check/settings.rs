@@ -85,7 +85,10 @@ impl SettingsChange {
     ///
     /// # Errors
     /// When a deciding value is invalid.
-    pub fn from_edits(settings: &SettingsByBroker, edits: &[ConfigEdit]) -> Result<Self, InvalidValue> {
+    pub(crate) fn from_edits(
+        settings: &SettingsByBroker,
+        edits: &[ConfigEdit],
+    ) -> Result<Self, InvalidValue> {
         let mut change = Self {
             headroom_ms: settings.headroom_ms(),
             offsets_retention_ms: settings
@@ -107,7 +110,7 @@ impl SettingsChange {
     }
 
     /// The rules that delete on any broker afterwards.
-    pub fn cleanup(&self) -> Option<CleanupPolicy> {
+    pub(crate) fn cleanup(&self) -> Option<CleanupPolicy> {
         let policies = self.brokers.iter().map(|(_, after)| CleanupPolicy {
             delete: after.replica.rules.delete,
             compact: after.replica.compact,
@@ -116,7 +119,7 @@ impl SettingsChange {
     }
 
     /// The facts of this change if it deletes nothing sooner, which needs no reader to be known.
-    pub fn facts_of_raise(&self, topic: &str, edits: Edits, policy: &ReadersPolicy) -> Facts {
+    pub(crate) fn facts_of_raise(&self, topic: &str, edits: Edits, policy: &ReadersPolicy) -> Facts {
         let alteration = Alteration {
             edits,
             changes: self.changes.clone(),

@@ -7,7 +7,7 @@ use super::error::PlanError;
 ///
 /// # Errors
 /// [`PlanError::Unsupported`] with the field.
-pub fn check_support(desired: &DesiredTopic) -> Result<(), PlanError> {
+pub(crate) fn check_support(desired: &DesiredTopic) -> Result<(), PlanError> {
     let own_key = desired
         .config
         .keys()

@@ -74,7 +74,7 @@ impl LogSamples {
 
     /// All that is known without a hole from `offsets.start` on, up to the run that reaches `offsets.end`.
     /// Its end is the first offset that was not fetched. It may include a few batches before the start.
-    pub fn stretch(&self, offsets: Range<i64>) -> BatchRun {
+    pub(crate) fn stretch(&self, offsets: Range<i64>) -> BatchRun {
         let mut stretch = BatchRun::empty(offsets.start);
         let holder = self.0.range(..=offsets.start).next_back();
         let holder = holder.filter(|(_, run)| run.offsets.end > offsets.start);
@@ -95,12 +95,12 @@ impl LogSamples {
     }
 
     /// Bytes that lie within `offsets`, at least.
-    pub fn bytes_within(&self, offsets: Range<i64>) -> i64 {
+    pub(crate) fn bytes_within(&self, offsets: Range<i64>) -> i64 {
         self.within(offsets).map(|run| run.bytes).sum()
     }
 
     /// The last known end of a segment of the leader that lies above `offsets.start` and not above its end.
-    pub fn last_segment_end(&self, offsets: Range<i64>) -> Option<i64> {
+    pub(crate) fn last_segment_end(&self, offsets: Range<i64>) -> Option<i64> {
         let before = self.0.range(..offsets.end).rev().map(|(_, run)| run);
         let mut ends = before.filter(|run| run.ends_segment).map(|run| run.offsets.end);
         ends.find(|end| *end <= offsets.end)

@@ -44,7 +44,7 @@ pub struct Tightening {
 }
 
 impl Tightening {
-    pub const DELETION: Self = Self {
+    pub(crate) const DELETION: Self = Self {
         limits: Lowering::DELETION,
         age: false,
         size: false,
@@ -73,7 +73,10 @@ impl Tightening {
     }
 
     /// Compares the settings before and after a change on each broker; `None` where it deletes nothing sooner.
-    pub fn from_brokers(brokers: &[(DecidingSettings, DecidingSettings)], foreign: bool) -> Option<Self> {
+    pub(crate) fn from_brokers(
+        brokers: &[(DecidingSettings, DecidingSettings)],
+        foreign: bool,
+    ) -> Option<Self> {
         type Pair = (DecidingSettings, DecidingSettings);
         let any = |holds: fn(&Pair) -> bool| brokers.iter().any(holds);
         let replicas: Vec<_> = brokers
@@ -135,7 +138,103 @@ impl Tightening {
     }
 
     /// Whether the cleaner can remove records sooner.
-    pub fn compacts_sooner(&self) -> bool {
+    pub(crate) fn compacts_sooner(&self) -> bool {
         self.compaction_lag_ms.is_some() || self.tombstones_ms.is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::bounds::tests::settings;
+    use crate::check::lowering::ReplicaSettings;
+
+    const HOUR: i64 = 3_600_000;
+
+    fn limits(brokers: &[(ReplicaSettings, ReplicaSettings)]) -> Option<Lowering> {
+        let deciding = |replica: ReplicaSettings| DecidingSettings {
+            replica,
+            compaction_lag_ms: replica.compact.then_some(0),
+            tombstones_ms: replica.compact.then_some(0),
+            jitter_ms: 0,
+            index_bytes: 0,
+            index_interval_bytes: 0,
+            remote_unreported: false,
+            unreported: None,
+        };
+        let pairs = brokers
+            .iter()
+            .map(|(before, after)| (deciding(*before), deciding(*after)));
+        Tightening::from_brokers(&Vec::from_iter(pairs), false).map(|found| found.limits)
+    }
+
+    fn lowering(before: ReplicaSettings, after: ReplicaSettings) -> Option<Lowering> {
+        limits(&[(before, after)])
+    }
+
+    #[test]
+    fn a_tighter_limit_is_a_lowering_and_a_looser_one_is_none() {
+        let (day, hour) = (settings(24 * HOUR, -1), settings(HOUR, -1));
+        assert_eq!(
+            lowering(day, hour).and_then(|found| found.age_limit_ms),
+            Some(HOUR)
+        );
+        assert_eq!(lowering(hour, day), None);
+        assert_eq!(lowering(day, day), None);
+        assert_eq!(lowering(day, settings(-1, -1)), None);
+        assert!(lowering(settings(-1, -1), day).is_some());
+        assert!(lowering(settings(-1, 100), settings(-1, 99)).is_some());
+    }
+
+    #[test]
+    fn one_limit_up_and_one_down_is_a_lowering_checked_with_both() {
+        let found = lowering(settings(HOUR, -1), settings(24 * HOUR, 1_000)).unwrap();
+        assert_eq!(
+            (found.age_limit_ms, found.size_limit_bytes),
+            (Some(24 * HOUR), Some(1_000))
+        );
+    }
+
+    #[test]
+    fn one_broker_with_a_lower_default_is_enough() {
+        let overridden = settings(24 * HOUR, -1);
+        let unset = [
+            (overridden, settings(168 * HOUR, -1)),
+            (overridden, settings(12 * HOUR, -1)),
+        ];
+        assert_eq!(limits(&unset[..1]), None);
+        let found = limits(&unset).and_then(|found| found.age_limit_ms);
+        assert_eq!(found, Some(12 * HOUR));
+    }
+
+    #[test]
+    fn segments_that_close_sooner_are_a_lowering() {
+        let before = settings(HOUR, -1);
+        let mut after = before;
+        after.rules.segment_ms = HOUR;
+        assert!(lowering(before, after).is_some());
+        assert_eq!(lowering(after, before), None);
+        after = before;
+        after.rules.segment_bytes = 1 << 20;
+        assert!(lowering(before, after).is_some());
+    }
+
+    #[test]
+    fn the_policies_and_remote_storage_count() {
+        let deletes = settings(HOUR, -1);
+        let mut compacts = deletes;
+        (compacts.rules.delete, compacts.compact) = (false, true);
+        let adds_delete = lowering(compacts, deletes).unwrap();
+        assert_eq!(
+            (adds_delete.age_limit_ms, adds_delete.adds_compaction),
+            (Some(HOUR), false)
+        );
+        assert!(lowering(deletes, compacts).is_some_and(|found| found.adds_compaction));
+        let tiered = ReplicaSettings {
+            remote: true,
+            ..deletes
+        };
+        assert!(lowering(tiered, deletes).is_some_and(|found| found.drops_remote));
+        assert_eq!(lowering(deletes, tiered), None);
     }
 }

@@ -60,7 +60,7 @@ impl BrokerClient {
     }
 
     /// Whether there is a connection, idle or busy.
-    pub fn is_connected(&self) -> bool {
+    pub(crate) fn is_connected(&self) -> bool {
         match self.connection.try_lock() {
             Ok(connection) => connection.is_some(),
             Err(_) => self.has_connected.load(Ordering::Relaxed),
@@ -107,7 +107,7 @@ impl BrokerClient {
     }
 
     /// Sends small reads without waiting between them, so that they share round trips. Returns their responses in order.
-    pub async fn send_all<R: TypedRequest>(
+    pub(crate) async fn send_all<R: TypedRequest>(
         &self,
         connector: &Connector,
         api: Api,
@@ -124,7 +124,7 @@ impl BrokerClient {
     }
 
     /// Whether the broker has a version of `api`.
-    pub async fn check_support(
+    pub(crate) async fn check_support(
         &self,
         connector: &Connector,
         deadline: Instant,

@@ -34,15 +34,6 @@ pub struct ClientProperties {
     pub warnings: Vec<String>,
 }
 
-/// The connection settings of a properties file.
-#[derive(Debug, Clone)]
-pub struct CommandConfig {
-    /// How to connect.
-    pub options: ConnectOptions,
-    /// Keys without an effect here, each as `FILE:LINE: KEY`; a warning is due for them.
-    pub ignored: Vec<String>,
-}
-
 /// A value that cannot be used. The value itself is not in the message, for it may be a secret.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{}{}: {problem}", file.display(), line.map(|line| format!(":{line}")).unwrap_or_default())]
@@ -74,25 +65,6 @@ struct UnusedProperties<'a> {
     /// Options of `sasl.jaas.config` that the login has not used, as in [`ClientProperties::ignored`].
     options: Vec<String>,
     warnings: Vec<String>,
-}
-
-impl CommandConfig {
-    /// Reads `file` for the cluster at `bootstrap` (`host:port`, several with commas).
-    ///
-    /// # Errors
-    /// When the file cannot be read, a value is invalid or not supported, or its login needs
-    /// [`ClientProperties`].
-    pub fn read(bootstrap: &str, file: &Path) -> Result<Self, CommandConfigError> {
-        let read = ClientProperties::read(bootstrap, file)?;
-        if read.connector.login.is_some() {
-            let problem = "its login does not fit into ConnectOptions; use a password or a token file";
-            return Err(CommandConfigError::in_file(file, problem));
-        }
-        Ok(Self {
-            options: read.connector.options,
-            ignored: read.ignored,
-        })
-    }
 }
 
 impl ClientProperties {

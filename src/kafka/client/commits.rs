@@ -68,7 +68,7 @@ pub(super) enum Consistency {
 
 impl Routing {
     /// The commits of groups at their coordinator.
-    pub async fn commits_at(
+    pub(crate) async fn commits_at(
         &self,
         broker: Arc<BrokerClient>,
         ids: Vec<Arc<str>>,

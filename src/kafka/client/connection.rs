@@ -189,7 +189,7 @@ impl BrokerConnection {
 
     /// Whether the connection can take a request, after waiting out a quota and authenticating again where
     /// that is due.
-    pub async fn is_usable(&mut self, connector: &Connector) -> bool {
+    pub(crate) async fn is_usable(&mut self, connector: &Connector) -> bool {
         if let Some(end) = self.muted_until.take() {
             sleep_until(end).await;
         }
@@ -205,7 +205,7 @@ impl BrokerConnection {
     }
 
     /// The broker reads no request for so long.
-    pub fn mute(&mut self, time: Duration) {
+    pub(crate) fn mute(&mut self, time: Duration) {
         self.muted_until = Some(Instant::now() + time);
     }
 

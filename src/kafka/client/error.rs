@@ -174,7 +174,7 @@ impl ClusterError {
 
     /// The same error; a denial gets the command that grants `acl`.
     #[must_use]
-    pub fn needing(self, acl: NeededAcl<'_>) -> Self {
+    pub(crate) fn needing(self, acl: NeededAcl<'_>) -> Self {
         match self {
             Self::Kafka { code, .. } if self.is_denied() => Self::Kafka {
                 code,

@@ -57,7 +57,7 @@ impl Default for BatchFetcher {
 
 impl BatchFetcher {
     /// The quota that has lately held up a fetch.
-    pub fn quota(&self) -> Option<ClusterError> {
+    pub(crate) fn quota(&self) -> Option<ClusterError> {
         let throttled = self.throttled.lock();
         let (_, broker) = throttled.as_ref().filter(|(at, _)| at.elapsed() < QUOTA_LASTS)?;
         Some(ClusterError::Kafka {

@@ -73,12 +73,7 @@ impl KafkaClient {
 
     /// Connects like this from now on, for example with other credentials. Requests that are under way are
     /// finished.
-    pub fn reconnect(&self, options: ConnectOptions) {
-        self.reconnect_with(options.into());
-    }
-
-    /// The same with any login.
-    pub fn reconnect_with(&self, connector: Connector) {
+    pub fn reconnect(&self, connector: Connector) {
         self.routing.reconnect(connector);
         self.sizes.reset();
     }

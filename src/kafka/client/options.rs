@@ -101,7 +101,7 @@ impl Connector {
     }
 
     /// The login in effect.
-    pub fn effective_login(&self) -> Option<Login> {
+    pub(crate) fn effective_login(&self) -> Option<Login> {
         self.login
             .clone()
             .or_else(|| self.options.credentials.clone().map(Login::from))

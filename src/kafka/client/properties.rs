@@ -1,4 +1,5 @@
 //! The formats of client properties: Java's, and that of kcat and other programs on librdkafka.
+use tidemark_net::text::{decode, decode_java_properties};
 
 /// Keys that only librdkafka has, and the beginnings of those that only Java has.
 const OF_LIBRDKAFKA: [&str; 12] = [
@@ -33,32 +34,13 @@ pub(super) struct Property {
 /// Reads a file in the format that its keys are of. The difference matters for a password with a backslash or
 /// with a letter outside ASCII.
 pub(super) fn properties(content: &[u8]) -> Vec<Property> {
-    let marked = with_byte_order_mark(content);
-    let literal = librdkafka(
-        &marked
-            .clone()
-            .unwrap_or_else(|| String::from_utf8_lossy(content).into_owned()),
-    );
+    let literal = librdkafka(&decode(content));
     let keys = || literal.iter().map(|property| property.key.as_str());
     let is_of_java = keys().any(|key| OF_JAVA.iter().any(|start| key.starts_with(start)));
     if !is_of_java && keys().any(|key| OF_LIBRDKAFKA.contains(&key)) {
         return literal;
     }
-    java(&marked.unwrap_or_else(|| content.iter().copied().map(char::from).collect()))
-}
-
-/// The text of a file that begins with a byte order mark, as editors on Windows write it.
-fn with_byte_order_mark(content: &[u8]) -> Option<String> {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-        String::from_utf16_lossy(&units)
-    };
-    match content {
-        [0xef, 0xbb, 0xbf, rest @ ..] => Some(String::from_utf8_lossy(rest).into_owned()),
-        [0xff, 0xfe, rest @ ..] => Some(utf16(rest, u16::from_le_bytes)),
-        [0xfe, 0xff, rest @ ..] => Some(utf16(rest, u16::from_be_bytes)),
-        _ => None,
-    }
+    java(&decode_java_properties(content))
 }
 
 /// The lines with their numbers; they end in LF, CRLF or CR.

@@ -55,12 +55,12 @@ impl Api {
         }
     }
 
-    pub fn limited_to(self, max_bytes: usize) -> Self {
+    pub(crate) fn limited_to(self, max_bytes: usize) -> Self {
         Self { max_bytes, ..self }
     }
 
     /// Whether the request changes nothing, so that it may be sent twice.
-    pub fn is_read(self) -> bool {
+    pub(crate) fn is_read(self) -> bool {
         const READS: [i16; 14] = [
             m::DescribeClusterRequest::KEY,
             m::MetadataRequest::KEY,
@@ -81,7 +81,7 @@ impl Api {
     }
 
     /// The version for a broker that has those from `first` to `last`.
-    pub fn negotiate(self, (first, last): (i16, i16)) -> Option<i16> {
+    pub(crate) fn negotiate(self, (first, last): (i16, i16)) -> Option<i16> {
         let version = self.newest.min(last);
         (version >= self.oldest.max(first)).then_some(version)
     }

@@ -115,7 +115,7 @@ impl Routing {
     }
 
     /// Sends a request to the broker with this node id.
-    pub async fn send_to_node<R: TypedRequest>(
+    pub(crate) async fn send_to_node<R: TypedRequest>(
         &self,
         id: i32,
         request: &R,
@@ -132,7 +132,10 @@ impl Routing {
     }
 
     /// The cluster that was described last and its brokers, requested again.
-    pub async fn describe_again(&self, deadline: Instant) -> Result<DescribeClusterResponse, ClusterError> {
+    pub(crate) async fn describe_again(
+        &self,
+        deadline: Instant,
+    ) -> Result<DescribeClusterResponse, ClusterError> {
         let (_, description) = self.reach(deadline, Goal::Description).await?;
         description.ok_or_else(|| ErrorCode::BrokerNotAvailable.into())
     }
@@ -326,7 +329,7 @@ impl Routing {
     }
 
     /// The leader of each partition.
-    pub async fn leaders(
+    pub(crate) async fn leaders(
         &self,
         partitions: Vec<TopicPartition>,
         refresh: bool,
@@ -404,7 +407,7 @@ impl Routing {
     }
 
     /// The coordinator of each group.
-    pub async fn coordinators(&self, groups: Vec<Arc<str>>, refresh: bool) -> Answers<Arc<str>, i32> {
+    pub(crate) async fn coordinators(&self, groups: Vec<Arc<str>>, refresh: bool) -> Answers<Arc<str>, i32> {
         let (mut answers, mut unknown) = (Answers::new(), Vec::new());
         {
             let known = self.known.lock();
@@ -434,7 +437,7 @@ impl Routing {
     }
 
     /// The coordinator of each group, as `broker` knows it.
-    pub async fn find_coordinators(
+    pub(crate) async fn find_coordinators(
         &self,
         broker: &BrokerClient,
         groups: &[Arc<str>],
@@ -470,7 +473,7 @@ impl Routing {
     }
 
     /// These groups, and no others, have `broker` as their coordinator.
-    pub fn learn_coordinator(&self, broker: i32, groups: impl Iterator<Item = Arc<str>>) {
+    pub(crate) fn learn_coordinator(&self, broker: i32, groups: impl Iterator<Item = Arc<str>>) {
         let mut known = self.known.lock();
         known.coordinators.retain(|_, coordinator| *coordinator != broker);
         known.coordinators.extend(groups.map(|group| (group, broker)));

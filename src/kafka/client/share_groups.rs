@@ -1,4 +1,4 @@
-//! The answer to `DescribeShareGroupOffsets`. The protocol crate lacks version 1, which has the lag (KIP-1226).
+//! The answer to `DescribeShareGroupOffsets`. Version 1 has the lag (KIP-1226).
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub struct ShareProgress {
 
 impl Routing {
     /// Share groups at their coordinator.
-    pub async fn share_progress_at(
+    pub(crate) async fn share_progress_at(
         &self,
         broker: Arc<BrokerClient>,
         ids: Vec<Arc<str>>,

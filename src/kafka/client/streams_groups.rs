@@ -1,4 +1,4 @@
-//! The answer to `StreamsGroupDescribe` (KIP-1071), which the protocol crate does not have yet.
+//! The answer to `StreamsGroupDescribe` (KIP-1071).
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -12,7 +12,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::registry::Registry;
 use tidemark_core::contract::ReaderKind;
-use tidemark_core::survey::{LossTracker, Survey};
+use tidemark_core::survey::Survey;
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_core::telemetry::metrics::{build, reader_label};
 use tidemark_core::telemetry::process::Process;
@@ -25,7 +25,7 @@ use crate::client::Traffic;
 use crate::observe::verdict_counts::VerdictCounts;
 
 /// Positions that one poll fetches from at most, 16 KiB or a whole batch each.
-pub const MOST_FETCHES: usize = 1_000;
+pub(crate) const MOST_FETCHES: usize = 1_000;
 /// How long the counters of a reader that is gone outlast its last loss, ms, so that an alert sees them rise.
 const LOSS_SHOWN_FOR_MS: i64 = 3_600_000;
 
@@ -60,8 +60,6 @@ pub(crate) struct PolledFigures {
     deleted_outside: u64,
     lifetimes: Vec<LifetimeFigures>,
     holds: Vec<HeldTopic>,
-    /// For [`ClusterMetrics::polled`], whose callers track no losses.
-    pub(crate) losses: LossTracker,
 }
 
 impl PolledFigures {
@@ -170,7 +168,7 @@ impl ClusterMetrics {
     }
 
     /// A poll got no answer.
-    pub fn poll_failed(&self) {
+    pub(crate) fn poll_failed(&self) {
         let mut polled = self.polled.lock();
         (polled.is_up, polled.is_complete) = (false, false);
         polled.survey = Survey::default();
@@ -178,7 +176,7 @@ impl ClusterMetrics {
 
     /// Replaces the figures of trim and of the age of records. They stay when a poll fails, so that an alert on
     /// them does not end with an outage.
-    pub fn set_lifetimes(&self, lifetimes: Vec<LifetimeFigures>) {
+    pub(crate) fn set_lifetimes(&self, lifetimes: Vec<LifetimeFigures>) {
         self.polled.lock().lifetimes = lifetimes;
     }
 
@@ -187,13 +185,8 @@ impl ClusterMetrics {
         self.polled.lock().holds = holds;
     }
 
-    /// Another client lowered the retention of a topic.
-    pub fn lowered_outside(&self, topic: &Arc<str>) {
-        self.count_lowering(topic, false);
-    }
-
-    /// The same, with whether a check afterwards has shown that to be safe.
-    pub(crate) fn count_lowering(&self, topic: &Arc<str>, is_safe: bool) {
+    /// Another client lowered the retention of a topic. `is_safe` says whether a check afterwards found no loss.
+    pub fn count_lowering(&self, topic: &Arc<str>, is_safe: bool) {
         let mut polled = self.polled.lock();
         let (all, safe) = polled.lowered.entry(Arc::clone(topic)).or_default();
         *all += 1;
@@ -206,7 +199,7 @@ impl ClusterMetrics {
     }
 
     /// A change was rolled back. `lost` is whether a reader lost records meanwhile, if that is known.
-    pub fn rolled_back(&self, lost: Option<bool>) {
+    pub(crate) fn rolled_back(&self, lost: Option<bool>) {
         *self.polled.lock().rolled_back.entry(lost).or_default() += 1;
     }
 

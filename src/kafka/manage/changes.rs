@@ -5,7 +5,7 @@ use tidemark_core::contract::{EventKind, Outcome, ProblemCode, Verdict};
 use tidemark_core::decision::{self, Action, Alteration, Facts, Fate, TableLoss, decide};
 use tidemark_core::keys::effects::{effect, only_raises};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{TableChange, counted_readers, released_by_absence_under};
+use tidemark_core::retention::{TableChange, counted_readers, released_by_absence};
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
@@ -62,7 +62,7 @@ impl Cluster {
         state: &ClusterState,
     ) {
         let counted = counted_readers(state.readers(topic), &managed.readers);
-        if let Some(message) = released_by_absence_under(topic, blocked, &counted, &managed.readers) {
+        if let Some(message) = released_by_absence(topic, blocked, &counted, &managed.readers) {
             self.emit(EventKind::Released, topic, managed, message);
         }
     }
@@ -463,7 +463,7 @@ impl Manager {
             authority: &LoweringBasis::new(&self.cluster, &self.lifetimes, managed, intent),
             ..self.cluster.sender()?
         };
-        let changed = Box::pin(self.cluster.changing(topic).run_with(
+        let changed = Box::pin(self.cluster.changing(topic).run(
             &sender,
             &self.cluster.checks,
             begin(intent.clone()),

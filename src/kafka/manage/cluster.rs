@@ -71,7 +71,7 @@ impl Cluster {
         &self.declared().managed
     }
 
-    pub fn states(&self) -> &TopicStates {
+    pub(crate) fn states(&self) -> &TopicStates {
         &self.topics().states
     }
 
@@ -88,11 +88,11 @@ impl Cluster {
             .update(topic, |state| update(state.settings.get_or_insert_default()))
     }
 
-    pub fn expect_overrides(&self, topic: &str, overrides: &Overrides) {
+    pub(crate) fn expect_overrides(&self, topic: &str, overrides: &Overrides) {
         self.settings(topic, |history| history.expect(overrides));
     }
 
-    pub fn publish_readers(&self, topic: &str, record: &TopicRecord) {
+    pub(crate) fn publish_readers(&self, topic: &str, record: &TopicRecord) {
         self.states().update(topic, |state| state.publish_readers(record));
     }
 
@@ -101,7 +101,7 @@ impl Cluster {
     }
 
     /// The next poll takes a topic as changed.
-    pub fn forget_poll(&self, topic: &str) {
+    pub(crate) fn forget_poll(&self, topic: &str) {
         self.states().update(topic, |state| state.last_poll = None);
     }
 
@@ -117,7 +117,7 @@ impl Cluster {
         self.clock().wall_ms()
     }
 
-    pub fn changing<'a>(&'a self, topic: &'a Arc<str>) -> Changing<'a, BatchingClient> {
+    pub(crate) fn changing<'a>(&'a self, topic: &'a Arc<str>) -> Changing<'a, BatchingClient> {
         Changing {
             client: self.client(),
             topics: self.topics(),
@@ -135,7 +135,7 @@ impl Cluster {
 
     /// The overrides of a topic, also while one broker lags: that must not stop a raise or a repair. A lowering is
     /// still not sent unless every broker has them.
-    pub async fn newest_overrides(&self, topic: &Arc<str>) -> Result<Overrides, ClusterError> {
+    pub(crate) async fn newest_overrides(&self, topic: &Arc<str>) -> Result<Overrides, ClusterError> {
         let reported = self.changing(topic).reported_overrides(&[], |_| true).await?;
         self.settings(topic, |history| history.reported.newest(reported))
             .ok_or_else(disagreement)
@@ -145,7 +145,7 @@ impl Cluster {
         self.writer.is_none()
     }
 
-    pub fn sender(&self) -> Result<Sender<'_, BatchingClient>, WriteError> {
+    pub(crate) fn sender(&self) -> Result<Sender<'_, BatchingClient>, WriteError> {
         let refused = || WriteError::Refused(NotApplied::new(Reason::ObserveOnly, "this process only reads"));
         Ok(Sender {
             client: self.client(),
@@ -162,7 +162,7 @@ impl Cluster {
     }
 
     /// Who else manages a topic. On a cluster that is only observed, that is no conflict.
-    pub fn competitor(&self, topic: &str) -> Option<CompetingWriter> {
+    pub(crate) fn competitor(&self, topic: &str) -> Option<CompetingWriter> {
         if !self.mode.manages() {
             return None;
         }

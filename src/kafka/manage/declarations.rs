@@ -9,12 +9,12 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::trim::TrimObstacle;
 
-use crate::apply::change::confirm_cluster;
 use crate::observe::declared::DeclaredByTopic;
 use crate::observe::observer::PollScope;
 use crate::observe::state::ClusterState;
 use crate::topic::record::TopicRecord;
 use crate::topic::store::ManagedTopics;
+use crate::write::error::confirm_cluster;
 
 /// What holds for a cluster beside the Topics that are applied to it. It is replaced as a whole.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -187,11 +187,11 @@ impl DeclaredTopics {
     }
 
     /// Whether the console and the API have a topic.
-    pub fn is_shown(&self, topic: &str) -> bool {
+    pub(crate) fn is_shown(&self, topic: &str) -> bool {
         self.shows_all() || self.managed.find(topic).is_some() || self.is_watched(topic)
     }
 
-    pub fn shows_all(&self) -> bool {
+    pub(crate) fn shows_all(&self) -> bool {
         !matches!(self.undeclared, Undeclared::Hidden)
     }
 }

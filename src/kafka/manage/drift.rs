@@ -64,7 +64,7 @@ struct OutsideVerdict {
 
 impl Cluster {
     /// Whether a poll shows a change by others that is to be checked. Otherwise later polls are compared with it.
-    pub fn has_drift(&self, now: &Snapshot, topic: &Arc<str>, managed: &TopicRecord) -> bool {
+    pub(crate) fn has_drift(&self, now: &Snapshot, topic: &Arc<str>, managed: &TopicRecord) -> bool {
         let Ok(settings) = now.settings.for_topic(topic) else {
             return false;
         };
@@ -89,7 +89,7 @@ impl Cluster {
 
     /// Reads the overrides of a topic and sets back a lowering by others that the guard blocks, also of a key
     /// that is not declared or to the value of a blocked change. Returns the overrides after that.
-    pub async fn check_overrides(
+    pub(crate) async fn check_overrides(
         &self,
         topic: &Arc<str>,
         managed: &TopicRecord,
@@ -157,7 +157,7 @@ impl Cluster {
     ///
     /// A pin is an override of the Topic that its manifest does not have. So removing it is a lowering like any
     /// other: pending while a reader would lose records, and applied when none does.
-    pub async fn check_defaults(
+    pub(crate) async fn check_defaults(
         &self,
         topic: &Arc<str>,
         managed: &mut TopicRecord,
@@ -203,7 +203,7 @@ impl Cluster {
     }
 
     /// Says in one line which topics a lowered default has reached behind a reader since the last call.
-    pub fn report_lowered_defaults(&self) {
+    pub(crate) fn report_lowered_defaults(&self) {
         let mut lowered: BTreeMap<String, Vec<String>> = BTreeMap::new();
         self.states().update_all(|topic, state| {
             if let Some(description) = state

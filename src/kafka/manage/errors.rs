@@ -4,10 +4,10 @@ use tidemark_core::reason::Reason;
 use tidemark_core::storage::StorageError;
 
 use crate::PlanError;
-use crate::apply::change::ChangeError;
 use crate::client::ClusterError;
 use crate::topic::store::NotDurable;
 use crate::write::WriteError;
+use crate::write::error::ChangeError;
 
 impl From<ClusterError> for StorageError {
     fn from(error: ClusterError) -> Self {

@@ -32,7 +32,7 @@ impl ClusterEvents {
     }
 
     /// Only wakes listeners: the event is not kept, and has the number of the one before it.
-    pub fn notify(&self, mut event: EngineEvent) {
+    pub(crate) fn notify(&self, mut event: EngineEvent) {
         let history = self.history.lock();
         event.sequence = history.last();
         let _listeners = self.sender.send(event);

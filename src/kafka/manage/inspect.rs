@@ -19,7 +19,7 @@ use super::declarations::PolledTopics;
 use super::objections::held_back;
 use crate::observe::observed::observed;
 use crate::observe::snapshot::Snapshot;
-use crate::planned::{TopicPlanner, partition_count};
+use crate::planned::{KnownSpec, TopicPlanner, partition_count};
 use crate::survey::disks::directories;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 use crate::topic::record::TopicRecord;
@@ -410,7 +410,11 @@ impl InspectStorage for Manager {
                 now_ms,
             };
             let mut verdict = planner
-                .plan(topic, &self.cluster.declared().get(topic).stored(), desired)
+                .plan(
+                    topic,
+                    KnownSpec::from_managed(&self.cluster.declared().get(topic).stored()),
+                    desired,
+                )
                 .await?;
             // No bound is known for the size rule, so there is a safe value only if the age alone changes.
             if let [change] = verdict.changes.as_slice()

@@ -78,7 +78,7 @@ impl LifetimeMemory {
         all.get(&owner.uid).and_then(Option::as_deref).is_some_and(is_so)
     }
 
-    pub fn is_withdrawn(&self, owner: &Owner) -> bool {
+    pub(crate) fn is_withdrawn(&self, owner: &Owner) -> bool {
         matches!(self.confirmed.lock().get(&owner.uid), Some(None))
     }
 
@@ -107,7 +107,7 @@ impl LifetimeMemory {
     }
 
     /// Stops the trim and the pending change of every Topic whose uid is not among these.
-    pub fn confirm_only(&self, live: &HashSet<String>) {
+    pub(crate) fn confirm_only(&self, live: &HashSet<String>) {
         self.confirmed.lock().retain(|uid, _| live.contains(uid));
     }
 }
@@ -129,7 +129,7 @@ pub(super) struct TrimController<'a> {
 
 impl TrimController<'_> {
     /// To be taken before a poll: a topic that is changed from then on has other settings than the poll has.
-    pub fn poll_start(&self) -> PollStart {
+    pub(crate) fn poll_start(&self) -> PollStart {
         PollStart {
             at: Instant::now(),
             wall_ms: self.cluster.now_ms(),
@@ -138,12 +138,12 @@ impl TrimController<'_> {
     }
 
     /// Until when the wall clock is in doubt as of now, if it is, ms.
-    pub fn clock_doubted_until_ms(&self) -> Option<i64> {
+    pub(crate) fn clock_doubted_until_ms(&self) -> Option<i64> {
         self.memory.trimmer.clock_doubted_until_ms(self.cluster.clock())
     }
 
     /// Whether the wall clock is right, and was when `state` was read. One that was ahead has declared readers too far on.
-    pub fn trusts_clock(&self, state: &ClusterState) -> bool {
+    pub(crate) fn trusts_clock(&self, state: &ClusterState) -> bool {
         self.clock_doubted_until_ms().is_none() && !was_ahead(state.groups.located_ms, self.cluster.now_ms())
     }
 
@@ -161,7 +161,7 @@ impl TrimController<'_> {
     }
 
     /// Whether `trim` is declared, whatever stands in its way.
-    pub fn has_trim(&self, topic: &str, managed: &TopicRecord) -> bool {
+    pub(crate) fn has_trim(&self, topic: &str, managed: &TopicRecord) -> bool {
         match managed.owner() {
             Some(_) => managed.trim.is_some(),
             None => self.cluster.declared().annotated(topic).trim.is_some(),
@@ -237,7 +237,7 @@ impl TrimController<'_> {
     }
 
     /// Stores what is due of a topic whose lock is held.
-    pub async fn store_topic(&self, topic: &str) {
+    pub(crate) async fn store_topic(&self, topic: &str) {
         let mut managed = self.cluster.topics().record(topic);
         if let Some(remembered) = self.to_record(topic, &managed) {
             managed.remembered = remembered;
@@ -254,7 +254,7 @@ impl TrimController<'_> {
         }
     }
 
-    pub fn declared_trim(&self, topic: &str, managed: &TopicRecord) -> Option<TrimmedTopic> {
+    pub(crate) fn declared_trim(&self, topic: &str, managed: &TopicRecord) -> Option<TrimmedTopic> {
         let declared = match managed.owner() {
             Some(owner) => {
                 let declared = TrimmedTopic::new(managed.trim?, managed.readers.clone());
@@ -304,7 +304,7 @@ impl TrimController<'_> {
             .then(|| TrimObstacle::new(Reason::Progressing, cause))
     }
 
-    pub fn trimmed_topics(&self, topics: &PolledTopics) -> TrimmedTopics {
+    pub(crate) fn trimmed_topics(&self, topics: &PolledTopics) -> TrimmedTopics {
         let declared = |(topic, managed): (&String, &Arc<TopicRecord>)| {
             Some((Arc::from(topic.as_str()), self.declared_trim(topic, managed)?))
         };

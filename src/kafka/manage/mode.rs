@@ -29,7 +29,7 @@ impl ManagingMode {
         std::mem::replace(&mut self.0.lock().observes_only, !manages) == manages
     }
 
-    pub fn set_assumes_apache_kafka(&self, assumes: bool) {
+    pub(crate) fn set_assumes_apache_kafka(&self, assumes: bool) {
         self.0.lock().assumes_apache_kafka = assumes;
     }
 
@@ -56,7 +56,7 @@ impl ManagingMode {
     ///
     /// # Errors
     /// When no broker answers, and none ever did.
-    pub async fn identify(
+    pub(crate) async fn identify(
         &self,
         client: &impl ClusterClient,
         state: &ClusterState,

@@ -40,7 +40,7 @@ impl<'a> LoweringBasis<'a> {
     }
 
     /// Why the lowering must not go in now.
-    pub fn objection(&self) -> Option<NotApplied> {
+    pub(crate) fn objection(&self) -> Option<NotApplied> {
         let mut doubts = Vec::new();
         if self
             .owner

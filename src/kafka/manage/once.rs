@@ -26,7 +26,6 @@ use super::decide::DeclaredSettings;
 use super::queue::MAX_CONCURRENT_CHANGES;
 use super::{AnnotatedTopic, ClusterStorage, Manager, describe, known_topic};
 use crate::ages::LifetimeSettings;
-use crate::apply::change::confirm_cluster;
 pub use crate::apply::rollback::RetriedRollbacks;
 use crate::apply::rollback::RollbackRetry;
 use crate::client::ClusterClient;
@@ -34,6 +33,7 @@ use crate::edits::edits;
 use crate::observe::observer::POLL_INTERVAL;
 use crate::topic::record::TopicRecord;
 use crate::topic::store::ManagedTopics;
+use crate::write::error::confirm_cluster;
 
 /// The polls that a trim gives an obstacle to pass, once its safety margin is over.
 const ATTEMPTS: u32 = 3;
@@ -305,7 +305,7 @@ impl<C: ClusterClient> OnceManager<C> {
 }
 
 impl Manager {
-    pub async fn change_once(&self, change: &OneChange<'_>) -> ChangeEnd {
+    pub(crate) async fn change_once(&self, change: &OneChange<'_>) -> ChangeEnd {
         let topic = &Arc::from(change.topic);
         let _lock = self.cluster.lock(topic).await;
         let end = match Box::pin(self.outdated(topic, *change)).await {

@@ -18,7 +18,7 @@ use crate::ClusterState;
 
 /// Changes under way at a time. They share requests, so more of them make the time from a check to its
 /// change longer, and that from a change to its rollback.
-pub const MAX_CONCURRENT_CHANGES: usize = 200;
+pub(crate) const MAX_CONCURRENT_CHANGES: usize = 200;
 
 /// Changes share requests only while they are at the same step, so they begin in waves. The next one begins when the
 /// last has ended, or after this time, so that a slow topic does not hold up the others.
@@ -45,7 +45,7 @@ struct QueuedTopics {
 
 impl LoweringQueue {
     /// Whether anything takes topics from it.
-    pub fn is_served(&self) -> bool {
+    pub(crate) fn is_served(&self) -> bool {
         self.workers.load(Ordering::SeqCst) > 0
     }
 

@@ -111,7 +111,7 @@ impl ReaderEvents {
                     known.note_survey(topic, &survey);
                 }
             }
-            let deleted = self.losses.observe_deletions(&survey);
+            let deleted = self.losses.observe(&survey);
             survey.losses = deleted.lost;
             purges = Box::pin(observe_purges(
                 client,

@@ -15,7 +15,7 @@ use super::changes::LoweringRun;
 use super::decide::DeclaredSettings;
 use super::{Manager, known_topic};
 use crate::observe::observed::observed;
-use crate::planned::{TopicPlanner, review};
+use crate::planned::{KnownSpec, TopicPlanner, review};
 use crate::topic::change::Wanted;
 use crate::topic::lifecycle::Lifecycle;
 use crate::topic::record::TopicRecord;
@@ -102,7 +102,8 @@ impl Manager {
         if let Some(rules) = &rules {
             desired.readers = rules.policy(topic, desired.readers);
         }
-        let mut verdict = Box::pin(planner.plan(topic, &managed.stored(), &desired)).await?;
+        let mut verdict =
+            Box::pin(planner.plan(topic, KnownSpec::from_managed(&managed.stored()), &desired)).await?;
         if let Some(rules) = &rules {
             rules.block_in_doubt(topic, &mut verdict);
         }

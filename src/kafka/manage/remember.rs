@@ -65,7 +65,7 @@ impl TrimController<'_> {
         unsurveyed.ended.extend(news.has_ended.then(|| topic.to_owned()));
     }
 
-    pub fn take_unsurveyed(&self) -> UnsurveyedLosses {
+    pub(crate) fn take_unsurveyed(&self) -> UnsurveyedLosses {
         let mut losses = std::mem::take(&mut *self.memory.unsurveyed.lock());
         for (topic, state) in &*self.cluster.states().lock() {
             let gone = state.readers.iter().flat_map(|known| known.gone());
@@ -141,7 +141,7 @@ impl TrimController<'_> {
 
     /// Copies the positions on a watched topic into its record while a group is gone, because its resource may be
     /// deleted while no Tidemark runs.
-    pub fn copy_gone_groups(&self, topic: &str, managed: &TopicRecord) {
+    pub(crate) fn copy_gone_groups(&self, topic: &str, managed: &TopicRecord) {
         let due = self.to_remember(topic, managed);
         let (due, topics) = (due.as_ref().unwrap_or(&managed.remembered), self.cluster.topics());
         if !due.vanished_groups().is_empty() {

@@ -115,15 +115,10 @@ impl<C: ClusterClient> ClusterStorage<C> {
         self
     }
 
-    /// The same, whose console has every topic of the cluster but the internal ones, declared or not.
+    /// The same, whose console has every topic of the cluster but the internal ones. Those that nothing declares have
+    /// the readers of `policy`.
     #[must_use]
-    pub fn showing_all_topics(self) -> Self {
-        self.showing_all_topics_under(ReadersPolicy::default())
-    }
-
-    /// As [`Self::showing_all_topics`], with the readers of `policy` on the topics that nothing declares.
-    #[must_use]
-    pub fn showing_all_topics_under(mut self, policy: ReadersPolicy) -> Self {
+    pub fn showing_all_topics(mut self, policy: ReadersPolicy) -> Self {
         // As in a plan: a cluster may have readers that it does not know.
         let when_none = WhenNone::Refuse;
         self.manager.cluster.observer.scope.undeclared =

@@ -82,7 +82,7 @@ impl TrimController<'_> {
     }
 
     /// Reports what a `DeleteRecords` that was held up may have deleted of a topic that it was not meant for.
-    pub fn report_late_trims(&self, state: &ClusterState) {
+    pub(crate) fn report_late_trims(&self, state: &ClusterState) {
         let Some(writer) = &self.cluster.writer else {
             return;
         };

@@ -60,7 +60,7 @@ impl Arrivals {
     }
 
     /// The offset below which every record of a partition is known to have arrived by `at_ms`.
-    pub fn arrived_by(&self, partition: i32, at_ms: i64) -> i64 {
+    pub(crate) fn arrived_by(&self, partition: i32, at_ms: i64) -> i64 {
         let before = self.count_until(at_ms).checked_sub(1);
         before.and_then(|index| self.end(index, partition)).unwrap_or(0)
     }
@@ -74,7 +74,7 @@ impl Arrivals {
     }
 
     /// Whether it is known if the records of a partition from `offset` on have arrived before `since_ms`.
-    pub fn are_known(&self, partition: i32, offset: i64, since_ms: i64) -> bool {
+    pub(crate) fn are_known(&self, partition: i32, offset: i64, since_ms: i64) -> bool {
         self.count_until(since_ms) > 0 || self.end(0, partition).is_some_and(|end| end <= offset)
     }
 

@@ -16,11 +16,11 @@ pub(crate) struct GoneMirrors {
 }
 
 impl GoneMirrors {
-    pub fn is_silent(&self, kind: ReaderKind, name: &str) -> bool {
+    pub(crate) fn is_silent(&self, kind: ReaderKind, name: &str) -> bool {
         kind == ReaderKind::Mirror && self.silent.contains(name)
     }
 
-    pub fn note_headrooms(&mut self, topic: &TopicSurvey, at_ms: i64) {
+    pub(crate) fn note_headrooms(&mut self, topic: &TopicSurvey, at_ms: i64) {
         let mirrors = topic.counted().filter(|one| one.kind == ReaderKind::Mirror);
         self.expiries = mirrors
             .map(|one| (one.name.clone(), NextExpiries::surveyed(one, at_ms)))
@@ -66,7 +66,7 @@ impl GoneMirrors {
     }
 
     /// Moves the positions that a log start has passed up to it, and drops those that retention has passed.
-    pub fn follow_log_starts(
+    pub(crate) fn follow_log_starts(
         &self,
         known: &mut UncommittedReaders,
         log: impl Fn(i32) -> Option<Range<i64>>,

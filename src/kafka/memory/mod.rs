@@ -194,16 +194,16 @@ impl TopicMemory {
         }
     }
 
-    pub fn is_recalled(&self) -> bool {
+    pub(crate) fn is_recalled(&self) -> bool {
         self.recalled == Recalled::Resource
     }
 
-    pub fn is_retained(&self) -> bool {
+    pub(crate) fn is_retained(&self) -> bool {
         self.recalled == Recalled::Retained
     }
 
     /// Whether nothing of `stored` is still to be recalled.
-    pub fn includes(&self, stored: &Remembered) -> bool {
+    pub(crate) fn includes(&self, stored: &Remembered) -> bool {
         let is_known = |one: &UncommittedReader| self.uncommitted.contains(one.kind, &one.name);
         let has_all = || self.positions.includes(stored) && stored.uncommitted.iter().all(is_known);
         self.is_recalled() || stored.topic_id.is_none() || (self.is_retained() && has_all())
@@ -253,7 +253,7 @@ impl TopicMemory {
     }
 
     /// Takes in a poll of a topic that waits for its next resource. Nothing guards it, so no deletion is reported.
-    pub fn observe_retained(&mut self, poll: PolledTopic<'_>, stored: &Remembered) -> TopicNews {
+    pub(crate) fn observe_retained(&mut self, poll: PolledTopic<'_>, stored: &Remembered) -> TopicNews {
         if self.recalled == Recalled::Nothing {
             self.recall(stored, poll.policy);
         }
@@ -388,7 +388,7 @@ impl TopicMemory {
     }
 
     /// These readers block a change or trim. Returns whether [`Self::add_blockers`] needs a poll for any of them.
-    pub fn note_blockers<'a>(
+    pub(crate) fn note_blockers<'a>(
         &mut self,
         readers: impl Iterator<Item = (ReaderKind, &'a str)>,
         policy: &ReadersPolicy,
@@ -407,7 +407,7 @@ impl TopicMemory {
     }
 
     /// Takes in the positions of the readers that block a change, without waiting for the next regular poll.
-    pub fn add_blockers(&mut self, poll: PolledTopic<'_>) {
+    pub(crate) fn add_blockers(&mut self, poll: PolledTopic<'_>) {
         let id = poll
             .state
             .metadata(poll.topic)
@@ -433,7 +433,7 @@ impl TopicMemory {
     }
 
     /// Tidemark is about to add partitions to this topic, perhaps before any poll has shown it.
-    pub fn note_partitions(&mut self, metadata: &TopicMetadata) {
+    pub(crate) fn note_partitions(&mut self, metadata: &TopicMetadata) {
         let id = format_id(metadata.id);
         if self.topic_id.is_empty() || self.topic_id == id {
             self.topic_id = id;
@@ -477,7 +477,7 @@ impl TopicMemory {
     }
 
     /// Takes from a survey what no poll shows: the markers at the log ends, and when retention reaches gone readers.
-    pub fn note_survey(&mut self, topic: &TopicSurvey, survey: &Survey) {
+    pub(crate) fn note_survey(&mut self, topic: &TopicSurvey, survey: &Survey) {
         self.markers.follow(topic, survey.incomplete.is_empty());
         self.mirrors.note_headrooms(topic, survey.at_ms);
         // The positions are shared with the checks, so a change copies them.
@@ -492,7 +492,7 @@ impl TopicMemory {
     }
 
     /// By declared reader of `policy` and by partition, the offset below which it has read all by its arrival.
-    pub fn arrived(&self, policy: &ReadersPolicy, now_ms: i64) -> BTreeMap<String, Vec<i64>> {
+    pub(crate) fn arrived(&self, policy: &ReadersPolicy, now_ms: i64) -> BTreeMap<String, Vec<i64>> {
         let arrived = policy.declared.iter().map(|reader| {
             let offsets = reader.unread_since_ms(now_ms).map(|since_ms| {
                 let partitions = (0..).take(self.partitions);

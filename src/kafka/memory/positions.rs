@@ -198,7 +198,7 @@ impl LastPositions {
     }
 
     /// The topic has so many partitions, which no poll may have shown yet.
-    pub fn note_partitions(&mut self, count: i32) {
+    pub(crate) fn note_partitions(&mut self, count: i32) {
         self.partitions.get_or_insert(count);
     }
 
@@ -217,7 +217,7 @@ impl LastPositions {
 
     /// By partition, the past epochs with a position whose commit `groups` lack. Only the end of such an epoch shows
     /// whether the log was cut below that position.
-    pub fn past_epochs(
+    pub(crate) fn past_epochs(
         &self,
         topic: &Arc<str>,
         metadata: &TopicMetadata,
@@ -240,7 +240,7 @@ impl LastPositions {
     }
 
     /// Takes from a survey when retention reaches the groups that are gone.
-    pub fn note_headrooms(&mut self, topic: &TopicSurvey, at_ms: i64) {
+    pub(crate) fn note_headrooms(&mut self, topic: &TopicSurvey, at_ms: i64) {
         for reader in topic.counted().filter(|reader| reader.kind == ReaderKind::Group) {
             if let Some(group) = self.groups.get_mut(reader.name.as_str()) {
                 group.expiries = NextExpiries::surveyed(reader, at_ms);
@@ -254,7 +254,7 @@ impl LastPositions {
 
     /// The groups that count where a poll that is not taken in does not show them: those that are gone, and jobs on
     /// added partitions. Where that poll may hide groups, none goes with it.
-    pub fn unshown_in(&self, poll: PolledPositions<'_>, partitions: usize) -> Vec<Reader> {
+    pub(crate) fn unshown_in(&self, poll: PolledPositions<'_>, partitions: usize) -> Vec<Reader> {
         let (shown, logs) = (groups_by_name(poll.readers), self.bounds_of(poll));
         let (has_grown, unknown) = (!self.added_partitions(poll).is_empty(), GroupMemory::default());
         let new = shown.keys().filter(|name| has_grown && !self.contains(name));
@@ -356,7 +356,7 @@ impl LastPositions {
     }
 
     /// Stops following a deleted group at these positions, where it had no record to read.
-    pub fn forget_released(&mut self, group: &str, at: &[LastPosition]) {
+    pub(crate) fn forget_released(&mut self, group: &str, at: &[LastPosition]) {
         let Some(group) = self.groups.get_mut(group) else {
             return;
         };
@@ -371,7 +371,7 @@ impl LastPositions {
     }
 
     /// Forgets the commits that the cluster has.
-    pub fn keep_gone(&mut self) {
+    pub(crate) fn keep_gone(&mut self) {
         for group in self.groups.values_mut() {
             group.positions.retain(|_, position| !position.is_present());
         }

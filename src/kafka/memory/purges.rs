@@ -81,7 +81,7 @@ impl<K: Ord> Unreported<K> {
 
 /// Takes in the survey of a poll that all brokers have confirmed, and the offsets that readers have `passed`.
 /// Returns the events that are due, each with its topic.
-pub async fn observe_purges(
+pub(crate) async fn observe_purges(
     client: &impl ClusterClient,
     topics: &TopicStates,
     state: &ClusterState,

@@ -63,12 +63,12 @@ impl SentWrites {
     }
 
     /// Whether the settings of a topic may have been altered after `since`, also if that was then undone or overwritten.
-    pub fn has_altered(&self, topic: &str, since: Instant) -> bool {
+    pub(crate) fn has_altered(&self, topic: &str, since: Instant) -> bool {
         self.altered_at.get(topic).is_some_and(|at| *at > since)
     }
 
     /// Whether the `present` value of a key is one that a request without a response was to set.
-    pub fn may_have_set(&self, topic: &Arc<str>, key: &str, present: &Overrides) -> bool {
+    pub(crate) fn may_have_set(&self, topic: &Arc<str>, key: &str, present: &Overrides) -> bool {
         self.settings
             .contains_key(&(Arc::clone(topic), key.to_owned(), present.get(key).cloned()))
     }
@@ -94,7 +94,11 @@ impl SentWrites {
 
     /// The partitions of topics that were created again, and whose log start a trim of the former topic may have
     /// moved, each with the offset below which. `state` was polled after all of them were sent.
-    pub fn take_late_trims(&mut self, state: &ClusterState, now: Instant) -> Vec<(TopicPartition, i64)> {
+    pub(crate) fn take_late_trims(
+        &mut self,
+        state: &ClusterState,
+        now: Instant,
+    ) -> Vec<(TopicPartition, i64)> {
         self.settings.retain(|_, at| now - *at < IN_FLIGHT_FOR);
         self.altered_at.retain(|_, at| now - *at < IN_FLIGHT_FOR);
         let mut late = Vec::new();

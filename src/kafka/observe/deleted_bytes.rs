@@ -20,9 +20,9 @@ const SAMPLE_BYTES: i32 = 17 << 10;
 const MAX_SAMPLED: usize = 1_000;
 const MAX_BATCHED: usize = 250;
 /// Partitions of those that are fetched from one by one, because their batches are larger.
-pub const MAX_SINGLE: usize = 16;
+pub(crate) const MAX_SINGLE: usize = 16;
 /// The places of the samples, in sixteenths of a log.
-pub const SAMPLED_AT: [i64; 3] = [0, 8, 15];
+pub(crate) const SAMPLED_AT: [i64; 3] = [0, 8, 15];
 /// How long an estimate is kept unused. A retention pass comes within this time.
 const KEPT_FOR: Duration = Duration::from_secs(600);
 
@@ -71,7 +71,7 @@ impl Estimate {
 
 /// By partition, the bytes below the log start, where there can be any and a sample was fetched. The sizes are
 /// those of these `replicas`.
-pub async fn deleted_bytes(
+pub(crate) async fn deleted_bytes(
     limit: &FetchLimit<'_, impl ClusterClient>,
     replicas: Replicas,
     logs: Vec<SizedLog>,
@@ -127,7 +127,7 @@ pub async fn deleted_bytes(
 
 /// The fewest and the most bytes of an offset in samples of each log. A log with large batches is sampled only at the
 /// places `singly_at`.
-pub async fn record_bytes(
+pub(crate) async fn record_bytes(
     limit: &FetchLimit<'_, impl ClusterClient>,
     logs: &[&SizedLog],
     singly_at: &[i64],

@@ -26,7 +26,7 @@ pub(crate) struct FetchLimit<'a, C> {
 
 impl<'a, C: ClusterClient> FetchLimit<'a, C> {
     /// Only a quota ends it.
-    pub fn patient(client: &'a C) -> Self {
+    pub(crate) fn patient(client: &'a C) -> Self {
         Self {
             client,
             until: None,
@@ -44,22 +44,22 @@ impl<'a, C: ClusterClient> FetchLimit<'a, C> {
 
     /// It also ends after so many bytes.
     #[must_use]
-    pub fn of_bytes(self, bytes: i64) -> Self {
+    pub(crate) fn of_bytes(self, bytes: i64) -> Self {
         self.bytes.store(bytes, Ordering::Relaxed);
         self
     }
 
-    pub fn bytes_left(&self) -> i64 {
+    pub(crate) fn bytes_left(&self) -> i64 {
         self.bytes.load(Ordering::Relaxed)
     }
 
     /// How many pieces of so many bytes are left, from 1 to `most`.
-    pub fn room(&self, bytes_each: i32, most: usize) -> usize {
+    pub(crate) fn room(&self, bytes_each: i32, most: usize) -> usize {
         let pieces = self.bytes_left() / i64::from(bytes_each.max(1));
         usize::try_from(pieces).unwrap_or(0).clamp(1, most)
     }
 
-    pub fn is_reached(&self) -> bool {
+    pub(crate) fn is_reached(&self) -> bool {
         self.bytes_left() <= 0 || self.is_over()
     }
 

@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
-use tidemark_core::keys::shortened;
 use tidemark_core::positions::KnownPosition;
 use tidemark_core::retention::{Position, PositionState, Reader};
 use tidemark_core::survey::{ReaderSurvey, restores_table};
+use tidemark_core::telemetry::text::shortened;
 use tidemark_protocol::error_code::ErrorCode;
 
 use self::listing::{list_loaded, read_commits};
@@ -337,7 +337,7 @@ impl ClusterGroups {
 
     /// Notes where a group may have been missed: `before` and `after` are the coordinators around the
     /// listing.
-    pub fn check_coordinators(
+    pub(crate) fn check_coordinators(
         &mut self,
         cluster: &ClusterDescription,
         before: &CoordinatorsOrError,
@@ -489,7 +489,9 @@ fn by_topic(
 pub type CoordinatorsOrError = Result<Coordinators, ClusterError>;
 
 /// Who coordinates the groups by the metadata of [`OFFSETS_TOPIC`].
-pub fn coordinators(offsets_topic: Option<Result<TopicMetadata, ClusterError>>) -> CoordinatorsOrError {
+pub(crate) fn coordinators(
+    offsets_topic: Option<Result<TopicMetadata, ClusterError>>,
+) -> CoordinatorsOrError {
     let metadata = match offsets_topic {
         Some(Ok(metadata)) => metadata,
         Some(Err(error)) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => return Err(error),

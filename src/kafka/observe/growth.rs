@@ -59,7 +59,7 @@ impl Stamped {
     }
 
     /// Records a second over the longer time, of a log that ends at `end`.
-    pub fn rate(self, end: i64) -> f64 {
+    pub(crate) fn rate(self, end: i64) -> f64 {
         self.records(end)[0] as f64 / STAMPED_WITHIN_S as f64
     }
 }
@@ -106,7 +106,7 @@ impl Growth {
     }
 
     /// Whether the topic has been observed so briefly that records count by their timestamps too.
-    pub fn is_brief(&self) -> bool {
+    pub(crate) fn is_brief(&self) -> bool {
         self.0
             .first()
             .is_none_or(|first| first.at.elapsed() < SAMPLE_INTERVAL)
@@ -129,7 +129,7 @@ impl Growth {
 
     /// The rate for a headroom, in records a second. A proof takes the highest, but one record within two seconds
     /// is no forecast: this is measured over a minute at least, unless timestamps hide what arrives.
-    pub fn steady_rate(&self, partition: i32, end: i64, read_at: Instant, stamped: Stamped) -> f64 {
+    pub(crate) fn steady_rate(&self, partition: i32, end: i64, read_at: Instant, stamped: Stamped) -> f64 {
         let rate = |(records, window): (i64, Duration)| records as f64 / window.as_secs_f64();
         // A window may just have caught one more.
         let without_one = |(records, window): (i64, Duration)| rate(((records - 1).max(0), window));
@@ -146,7 +146,7 @@ impl Growth {
 
     /// The highest rate from any sample to `high_watermarks`, which were read after `read_at`, by partition, in
     /// records a second. A partition without a sample is left out.
-    pub fn records_per_second(
+    pub(crate) fn records_per_second(
         &self,
         high_watermarks: &BTreeMap<i32, i64>,
         read_at: Instant,
@@ -162,7 +162,7 @@ impl Growth {
 
 /// The [steady rate](Growth::steady_rate) of each partition of `topics`. Topics that have
 /// been polled only once are watched for two seconds, all together.
-pub async fn rates(
+pub(crate) async fn rates(
     client: &impl ClusterClient,
     state: &ClusterState,
     topics: &[(&Arc<str>, &TopicMetadata)],

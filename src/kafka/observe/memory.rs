@@ -64,7 +64,7 @@ pub(crate) struct GrowthSample {
 
 impl GrowthSample {
     /// How many partitions it has a high watermark for.
-    pub fn known_partitions(&self) -> usize {
+    pub(crate) fn known_partitions(&self) -> usize {
         self.high_watermarks.iter().filter(|offset| **offset >= 0).count()
     }
 

@@ -31,7 +31,7 @@ const LISTED_FOR_EACH_PARTITION: Duration = Duration::from_millis(1);
 const PREFIX: &str = "mm2-offset-syncs";
 
 /// Whether a topic is named like one of offset syncs.
-pub fn is_sync_topic(topic: &str) -> bool {
+pub(crate) fn is_sync_topic(topic: &str) -> bool {
     topic.starts_with(PREFIX)
 }
 
@@ -68,14 +68,14 @@ pub(crate) struct MirrorMemory {
 
 impl MirrorMemory {
     /// The topics of syncs; `None` where all topics have to be listed for them.
-    pub fn sync_topics(&self) -> Option<BTreeSet<Arc<str>>> {
+    pub(crate) fn sync_topics(&self) -> Option<BTreeSet<Arc<str>>> {
         let listed = self.listed.lock();
         let (topics, until) = listed.as_ref()?;
         (Instant::now() < *until).then(|| topics.clone())
     }
 
     /// Notes a list of all topics.
-    pub fn note_listed(&self, all: &Answers<Arc<str>, TopicMetadata>) {
+    pub(crate) fn note_listed(&self, all: &Answers<Arc<str>, TopicMetadata>) {
         let partitions: usize = all.values().flatten().map(|topic| topic.partitions.len()).sum();
         let lasts = LISTED_FOR_EACH_PARTITION * u32::try_from(partitions).unwrap_or(0);
         let topics = all.keys().filter(|topic| is_sync_topic(topic));

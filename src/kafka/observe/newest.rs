@@ -63,12 +63,12 @@ impl ReportedOverrides {
 
     /// Whether no read has shown Tidemark's last alteration. Until one does, a later change cannot be told from an
     /// earlier one.
-    pub fn is_altered(&self) -> bool {
+    pub(crate) fn is_altered(&self) -> bool {
         self.is_altered
     }
 
     /// Whether the brokers disagreed at the last read.
-    pub fn is_disputed(&self) -> bool {
+    pub(crate) fn is_disputed(&self) -> bool {
         self.is_disputed
     }
 

@@ -125,11 +125,6 @@ fn unmanaged(settings: &[Setting], managed: &ManagedTopic) -> Overrides {
     overrides
 }
 
-/// Who reads a topic, as of `state` alone: it has no ages, so the slowest reader is that with the largest lag.
-pub fn readers_summary(state: &ClusterState, topic: &Arc<str>, managed: &ManagedTopic) -> ReadersSummary {
-    surveyed_readers(None, state, topic, &managed.readers)
-}
-
 /// The same with what the last survey has left in `memory` of the records that they read next.
 pub(crate) fn surveyed_readers(
     memory: Option<&LogMemory>,

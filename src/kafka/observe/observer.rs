@@ -127,7 +127,7 @@ impl<S: PollScope> Observer<S> {
     }
 
     /// The last poll, or a new one if that is older than [`POLL_INTERVAL`].
-    pub async fn recent(&self) -> Result<Snapshot, StorageError> {
+    pub(crate) async fn recent(&self) -> Result<Snapshot, StorageError> {
         let mut last = self.last.lock().await;
         match last.as_ref().filter(|poll| poll.is_recent()) {
             Some(poll) => poll.snapshot.clone(),
@@ -136,7 +136,7 @@ impl<S: PollScope> Observer<S> {
     }
 
     /// The same with every topic but the internal ones.
-    pub async fn recent_of_all(&self) -> Result<Snapshot, StorageError> {
+    pub(crate) async fn recent_of_all(&self) -> Result<Snapshot, StorageError> {
         self.between.lock().wide_until = Some(Instant::now() + WIDE_FOR);
         let mut last = self.last.lock().await;
         match last.as_ref().filter(|poll| poll.is_recent()) {
@@ -146,7 +146,7 @@ impl<S: PollScope> Observer<S> {
     }
 
     /// A recent state that has this topic as we last left it, or shows that it does not exist.
-    pub async fn state_with(&self, topic: &Arc<str>) -> StateOrError {
+    pub(crate) async fn state_with(&self, topic: &Arc<str>) -> StateOrError {
         let mut last = self.last.lock().await;
         match last.as_ref().filter(|poll| poll.is_recent()) {
             None => return Ok(self.replace(&mut last, Also::Topic(topic)).await?.state),
@@ -181,13 +181,13 @@ impl<S: PollScope> Observer<S> {
     }
 
     /// A state with this topic that is read from now on.
-    pub async fn fresh_state_with(&self, topic: &Arc<str>) -> StateOrError {
+    pub(crate) async fn fresh_state_with(&self, topic: &Arc<str>) -> StateOrError {
         self.outdate(topic);
         self.state_with(topic).await
     }
 
     /// What was found of this topic so far is not used again.
-    pub fn outdate(&self, topic: &Arc<str>) {
+    pub(crate) fn outdate(&self, topic: &Arc<str>) {
         self.between
             .lock()
             .changed
@@ -200,7 +200,7 @@ impl<S: PollScope> Observer<S> {
     }
 
     /// `state` with the settings as they are now.
-    pub async fn with_settings(&self, state: Arc<ClusterState>) -> Result<Snapshot, StorageError> {
+    pub(crate) async fn with_settings(&self, state: Arc<ClusterState>) -> Result<Snapshot, StorageError> {
         let keys = self.scope.declared_keys();
         let snapshot = Snapshot::read(&self.client, state, &keys, &self.settings()).await?;
         self.between.lock().settings = Arc::clone(&snapshot.settings);

@@ -80,7 +80,7 @@ impl BrokerSettings {
     }
 
     /// Its check interval, or Kafka's default, ms.
-    pub fn assumed_interval_ms(&self) -> i64 {
+    pub(crate) fn assumed_interval_ms(&self) -> i64 {
         self.check_interval_ms.unwrap_or(CHECK_INTERVAL_MS)
     }
 }
@@ -204,7 +204,7 @@ impl SettingsByBroker {
 
     /// The settings under the same defaults and these overrides.
     #[must_use]
-    pub fn with_overrides(&self, overrides: &Arc<Overrides>) -> Self {
+    pub(crate) fn with_overrides(&self, overrides: &Arc<Overrides>) -> Self {
         let mut changed = self.clone();
         for broker in &mut changed.brokers {
             broker.overrides = Arc::clone(overrides);

@@ -118,7 +118,11 @@ impl PartitionSizes {
     }
 
     /// Reads where the local part of these tiered logs begins.
-    pub async fn read_local_starts(&mut self, client: &impl ClusterClient, partitions: Vec<TopicPartition>) {
+    pub(crate) async fn read_local_starts(
+        &mut self,
+        client: &impl ClusterClient,
+        partitions: Vec<TopicPartition>,
+    ) {
         if !partitions.is_empty() {
             let asked = partitions
                 .into_iter()

@@ -75,18 +75,6 @@ impl ClusterState {
         .await
     }
 
-    /// Polls the cluster for all topics but the internal ones, and for `named`. Kafka leaves out of its list
-    /// what this client may not see, so each of those is asked for by its name if it is not there.
-    ///
-    /// # Errors
-    /// As [`observe`](Self::observe).
-    pub async fn observe_all(
-        client: &impl ClusterClient,
-        named: &BTreeSet<Arc<str>>,
-    ) -> Result<Self, ClusterError> {
-        Self::read(client, Polled::ExternalAnd(named), &TopicStates::default()).await
-    }
-
     /// It also asks whether logs were cut below the positions that are `remembered`.
     pub(crate) async fn read(
         client: &impl ClusterClient,

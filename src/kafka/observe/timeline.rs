@@ -59,7 +59,7 @@ impl Timelines {
     }
 
     /// The same, if it is as close as the last search wanted it.
-    pub fn close_before(&self, partition: &TopicPartition, position: i64) -> Option<Milestone> {
+    pub(crate) fn close_before(&self, partition: &TopicPartition, position: i64) -> Option<Milestone> {
         let timeline = self.logs.get(partition)?;
         let is_close = timeline
             .next_search(position, i64::MAX, self.now_ms, self.precision, 0)

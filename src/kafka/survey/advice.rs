@@ -17,7 +17,7 @@ const MAX_CONCURRENT_CHECKS: usize = 8;
 type ListedOffsets = Answers<TopicPartition, Option<ListedOffset>>;
 
 /// The value that the next records of the readers prove.
-pub fn lowest_safe_ms(
+pub(crate) fn lowest_safe_ms(
     state: &ClusterState,
     topic: &TopicSurvey,
     settings: &EffectiveRetention,
@@ -42,7 +42,7 @@ pub fn lowest_safe_ms(
 
 /// Whether the guard needs more than the next records: compaction or the size limit may delete those, and leave
 /// older ones behind them to the time limit.
-pub fn needs_check(topic: &TopicSurvey, settings: &EffectiveRetention) -> bool {
+pub(crate) fn needs_check(topic: &TopicSurvey, settings: &EffectiveRetention) -> bool {
     let is_near_limit = settings.limits.size_bytes.is_some_and(|limit| {
         let mut partitions = topic.partitions.iter();
         settings.tiered
@@ -95,7 +95,7 @@ pub async fn blocked(
 }
 
 /// Adds the timestamps at both ends of each log: two requests a broker.
-pub async fn add_timestamps(client: &impl ClusterClient, survey: &mut Survey) {
+pub(crate) async fn add_timestamps(client: &impl ClusterClient, survey: &mut Survey) {
     let stamp = |listed: Option<Result<Option<ListedOffset>, _>>| listed?.ok()??.timestamp_ms;
     let mut oldest = listed(client, survey, |_| Some(OffsetAt::Time(0))).await;
     let mut newest = listed(client, survey, |_| Some(OffsetAt::MaxTimestamp)).await;
@@ -111,7 +111,7 @@ pub async fn add_timestamps(client: &impl ClusterClient, survey: &mut Survey) {
 }
 
 /// Adds the saving of each topic: one request a broker, after its timestamps and segments.
-pub async fn add_savings(client: &impl ClusterClient, survey: &mut Survey, limits: &TopicLimits) {
+pub(crate) async fn add_savings(client: &impl ClusterClient, survey: &mut Survey, limits: &TopicLimits) {
     let now_ms = survey.at_ms;
     let first_kept = listed_by_age(client, survey, TopicSurvey::lowering_ms).await;
     let topics = survey.topics.iter_mut();
@@ -126,7 +126,7 @@ pub async fn add_savings(client: &impl ClusterClient, survey: &mut Survey, limit
 }
 
 /// Adds the advised `retention.ms` of each topic that has one: one request a broker, after [`add_savings`].
-pub async fn add_advice(
+pub(crate) async fn add_advice(
     client: &impl ClusterClient,
     survey: &mut Survey,
     limits: &TopicLimits,
@@ -150,7 +150,7 @@ pub async fn add_advice(
 }
 
 /// Adds what trim would free on each topic that can have it: one request a broker, after [`add_savings`].
-pub async fn add_trim_savings(
+pub(crate) async fn add_trim_savings(
     client: &impl ClusterClient,
     survey: &mut Survey,
     limits: &TopicLimits,

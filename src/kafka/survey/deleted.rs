@@ -11,7 +11,7 @@ use crate::observe::sizes::Replicas;
 use crate::observe::state::ClusterState;
 
 /// Adds the bytes below the log starts, where a headroom, a loss or a saving depends on them.
-pub async fn add_deleted_bytes(
+pub(crate) async fn add_deleted_bytes(
     limit: &FetchLimit<'_, impl ClusterClient>,
     state: &ClusterState,
     limits: &TopicLimits,

@@ -16,7 +16,11 @@ use crate::observe::fetch_limit::FetchLimit;
 const MAX_OPENED_BYTES: usize = 4 << 20;
 
 /// Adds them after the timestamps and the segments. `trim_floor_ms` is the `olderThan` that the user has chosen.
-pub async fn add_details(client: &impl ClusterClient, survey: &mut Survey, trim_floor_ms: Option<i64>) {
+pub(crate) async fn add_details(
+    client: &impl ClusterClient,
+    survey: &mut Survey,
+    trim_floor_ms: Option<i64>,
+) {
     let now_ms = survey.at_ms;
     let ages = survey.topics.iter();
     let ages = ages.map(|topic| (topic.name.clone(), topic.ages_to_diagnose(trim_floor_ms)));

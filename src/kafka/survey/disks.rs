@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use futures::future::join_all;
 use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::survey::DirectorySurvey;
 use tidemark_core::survey::Survey;
-pub use tidemark_core::survey::{DirectorySurvey, TopicOnDisk};
 use tidemark_core::telemetry::clock::Clock;
 
 use super::{SurveyError, SurveyRequest, Surveyor};

@@ -36,7 +36,7 @@ struct Standstill {
 
 impl StoppedGroups {
     /// A group that never had members is marked only after it has left records unread for `commit_expected_ms`.
-    pub fn mark_expiring(&mut self, now: &Snapshot, survey: &mut Survey, commit_expected_ms: i64) {
+    pub(crate) fn mark_expiring(&mut self, now: &Snapshot, survey: &mut Survey, commit_expected_ms: i64) {
         self.0.retain(|topic, _| !now.state.lacks(topic));
         for topic in &mut survey.topics {
             let before = self.0.remove(&topic.name).unwrap_or_default();

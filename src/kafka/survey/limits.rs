@@ -154,7 +154,7 @@ impl TopicLimits {
     }
 
     /// The limits of one topic that has these settings.
-    pub fn of_one(topic: &Arc<str>, settings: &SettingsByBroker) -> Self {
+    pub(crate) fn of_one(topic: &Arc<str>, settings: &SettingsByBroker) -> Self {
         Self {
             topics: [(Arc::clone(topic), EffectiveRetention::from_settings(settings))].into(),
             failure: None,

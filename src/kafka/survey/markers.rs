@@ -36,7 +36,7 @@ impl LogMarkers {
 
 impl TrailingMarkers {
     /// Takes in the offsets of a log from its start to its high watermark.
-    pub fn follow_log(&mut self, partition: i32, log: Range<i64>) {
+    pub(crate) fn follow_log(&mut self, partition: i32, log: Range<i64>) {
         let (known, last) = (self.0.entry(partition).or_default(), log.start - 1);
         // After a cut, records may get these offsets.
         known.runs.retain(|_, end| *end <= log.end);
@@ -83,7 +83,7 @@ impl TrailingMarkers {
     }
 
     /// Whether these offsets of a partition have to be taken for records.
-    pub fn leave_records_in(&self, partition: i32, offsets: &Range<i64>) -> bool {
+    pub(crate) fn leave_records_in(&self, partition: i32, offsets: &Range<i64>) -> bool {
         let known = self.0.get(&partition);
         known.map_or(offsets.start, |known| known.skip(offsets.start)) < offsets.end
     }
@@ -109,7 +109,7 @@ pub(super) struct MarkersByTopic(BTreeMap<(Arc<str>, Uuid), TrailingMarkers>);
 
 impl MarkersByTopic {
     /// Takes in a survey of `state`, and corrects its losses.
-    pub fn correct(&mut self, state: &ClusterState, survey: &mut Survey) {
+    pub(crate) fn correct(&mut self, state: &ClusterState, survey: &mut Survey) {
         // A broker that lags may have an earlier topic of a name, or none yet.
         if !state.groups.is_unconfirmed() {
             self.0.retain(|(topic, id), _| {

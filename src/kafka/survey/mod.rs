@@ -7,7 +7,7 @@ mod advice;
 mod ages;
 mod deleted;
 mod details;
-pub mod disks;
+pub(crate) mod disks;
 pub(crate) mod expiring;
 mod freed;
 pub(crate) mod in_the_way;
@@ -31,7 +31,7 @@ use tidemark_core::telemetry::clock::Clock;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-pub use self::ages::SurveyPace;
+pub(crate) use self::ages::SurveyPace;
 pub(crate) use self::ages::add_next_records;
 use self::deleted::add_deleted_bytes;
 use self::expiring::{COMMIT_EXPECTED_MS, StoppedGroups};

@@ -114,7 +114,7 @@ impl NextRecords {
 
     /// Whether [`get`](Self::get) has an earlier record. Producers stamp in order for the most part, so the next one is
     /// no older than that.
-    pub fn is_bound(&self, from: &UnreadFrom) -> bool {
+    pub(crate) fn is_bound(&self, from: &UnreadFrom) -> bool {
         !self.is_known(from)
     }
 
@@ -153,7 +153,7 @@ impl NextRecords {
     }
 
     /// Takes over the topics that `other` has seen with compaction meanwhile.
-    pub fn add_compacted(&mut self, other: &Self) {
+    pub(crate) fn add_compacted(&mut self, other: &Self) {
         for (topic, since_ms) in &other.compacted {
             if !self.compacted.contains_key(topic) && self.topic_ids.get(topic) == other.topic_ids.get(topic)
             {
@@ -163,7 +163,11 @@ impl NextRecords {
     }
 
     /// Has records fetched again that the cleaner may have removed, from these topics and those named before.
-    pub fn follow_compaction<'a>(&mut self, compacted: impl IntoIterator<Item = &'a str>, now_ms: i64) {
+    pub(crate) fn follow_compaction<'a>(
+        &mut self,
+        compacted: impl IntoIterator<Item = &'a str>,
+        now_ms: i64,
+    ) {
         for topic in compacted {
             self.compacted.entry(topic.into()).or_insert(now_ms);
         }

@@ -66,7 +66,7 @@ impl LogScan {
 }
 
 /// Reads the stretches side by side, as far as `limit` allows. One whose fetch fails or brings nothing stops there.
-pub async fn read_all(
+pub(crate) async fn read_all(
     limit: &FetchLimit<'_, impl ClusterClient>,
     scans: &mut BTreeMap<TopicPartition, LogScan>,
 ) {

@@ -18,7 +18,7 @@ use crate::observe::deleted_bytes::{MAX_SINGLE, SAMPLED_AT, SizedLog, record_byt
 use crate::observe::fetch_limit::FetchLimit;
 
 /// The most bytes of a topic that is read whole, and the most that are read at either end of a larger one.
-pub const TOPIC_BYTES: i64 = 16 << 20;
+pub(crate) const TOPIC_BYTES: i64 = 16 << 20;
 /// Bytes at the end of a log that are searched for a segment that was closed lately.
 const TAIL_BYTES: i64 = 4 << 20;
 /// The first batch of a segment can have older records too. It has at most this size by default.
@@ -39,7 +39,7 @@ struct SegmentedTopic {
 type SegmentedTopics = BTreeMap<String, SegmentedTopic>;
 
 /// Adds the segments of each log, after its sizes and timestamps. It reads about `budget_bytes`, beside samples.
-pub async fn add_segments(
+pub(crate) async fn add_segments(
     limit: &FetchLimit<'_, impl ClusterClient>,
     limits: &TopicLimits,
     survey: &mut Survey,

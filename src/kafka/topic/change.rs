@@ -51,7 +51,7 @@ impl Change {
     }
 
     /// The pending change, if there is one, has this verdict now.
-    pub fn set_verdict(&mut self, verdict: Verdict) {
+    pub(crate) fn set_verdict(&mut self, verdict: Verdict) {
         if let Some(pending) = self.pending().cloned() {
             self.wanted = PendingChange { verdict, ..pending }.into();
         }

@@ -24,7 +24,7 @@ impl Lifecycle {
         }
     }
 
-    pub fn former_owner(&self) -> Option<&Owner> {
+    pub(crate) fn former_owner(&self) -> Option<&Owner> {
         match self {
             Self::Deleting { owner, .. } | Self::Retained(owner) => Some(owner),
             _ => None,
@@ -39,7 +39,7 @@ impl Lifecycle {
         }
     }
 
-    pub fn deletion_due_ms(&self) -> Option<i64> {
+    pub(crate) fn deletion_due_ms(&self) -> Option<i64> {
         match self {
             Self::Deleting { due_ms, .. } => Some(*due_ms),
             _ => None,

@@ -72,7 +72,7 @@ impl TopicRecord {
     }
 
     /// Its Topic is gone, and its deletion delay ends at `due_ms`.
-    pub fn delay_deletion(&mut self, due_ms: i64) {
+    pub(crate) fn delay_deletion(&mut self, due_ms: i64) {
         debug_assert!(self.owner().is_some(), "{self:?}");
         if let Some(owner) = self.owner().cloned() {
             self.retain();
@@ -81,7 +81,7 @@ impl TopicRecord {
     }
 
     /// Its deletion waits with this verdict.
-    pub fn postpone_deletion(&mut self, verdict: Verdict, allowed_since_ms: Option<i64>, now_ms: i64) {
+    pub(crate) fn postpone_deletion(&mut self, verdict: Verdict, allowed_since_ms: Option<i64>, now_ms: i64) {
         debug_assert!(self.lifecycle.guarded_for().is_some(), "{self:?}");
         let earlier = self.deletion.pending.as_ref();
         let pending = Some(Box::new(PendingChange {
@@ -123,13 +123,13 @@ impl TopicRecord {
     }
 
     /// Whether a change of its settings is pending, or was interrupted.
-    pub fn is_unfinished(&self) -> bool {
+    pub(crate) fn is_unfinished(&self) -> bool {
         let pending = self.change.pending().is_some_and(|pending| !pending.deletion);
         (pending && !self.paused) || self.change.unverified.is_some()
     }
 
     /// Whether limits of a clamp are in force that nothing adjusts any more.
-    pub fn has_stale_clamp(&self) -> bool {
+    pub(crate) fn has_stale_clamp(&self) -> bool {
         let is_adjusted = matches!(self.change.wanted, Wanted::Clamped(_));
         self.change.clamp.is_some() && !is_adjusted && !(self.paused && self.owner().is_some())
     }
@@ -142,7 +142,7 @@ impl TopicRecord {
     }
 
     /// The overrides that a topic with the `present` ones would have if nobody else had changed them.
-    pub fn as_left(&self, present: &Overrides) -> Overrides {
+    pub(crate) fn as_left(&self, present: &Overrides) -> Overrides {
         let mut left = present.clone();
         if self.lifecycle.guarded_for().is_some() && !self.paused && self.change.unverified.is_none() {
             // Only a blocked change says what the limits of a clamp were, or a key that it adds.
@@ -169,7 +169,7 @@ impl TopicRecord {
 
     /// The overrides after an apply of `declared` to a topic that has `overrides`: a key that was declared
     /// and is no longer goes.
-    pub fn overrides_after(&self, overrides: &Overrides, declared: &Overrides) -> Overrides {
+    pub(crate) fn overrides_after(&self, overrides: &Overrides, declared: &Overrides) -> Overrides {
         let mut after = overrides.clone();
         after.retain(|key, _| !self.owned_keys.contains(key));
         after.extend(declared.clone());

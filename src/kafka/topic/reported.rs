@@ -29,7 +29,7 @@ pub(crate) enum PolledReaders {
 }
 
 impl PollSummary {
-    pub fn differs_from(&self, readers: &ReadersSummary) -> bool {
+    pub(crate) fn differs_from(&self, readers: &ReadersSummary) -> bool {
         let slowest = readers.slowest.as_ref().map(|slowest| &slowest.name);
         matches!(&self.readers, PolledReaders::Reported(count, name) if (*count, name.as_ref()) != (readers.checked, slowest))
     }

@@ -68,7 +68,7 @@ impl SettingsHistory {
     }
 
     /// Whether the check of a change by others may wait for the next poll. It may once.
-    pub fn postpone(&mut self) -> bool {
+    pub(crate) fn postpone(&mut self) -> bool {
         !std::mem::replace(&mut self.is_postponed, true)
     }
 
@@ -84,33 +84,33 @@ impl SettingsHistory {
     }
 
     /// Gives the topic its first defaults: those that an earlier process has `stored`, or else those of `settings`.
-    pub fn learn_defaults(&mut self, settings: &SettingsByBroker, stored: &Overrides) {
+    pub(crate) fn learn_defaults(&mut self, settings: &SettingsByBroker, stored: &Overrides) {
         if self.defaults.is_none() && !settings.brokers.is_empty() {
             self.defaults = Some(with_stored_defaults(settings, stored));
         }
     }
 
     /// What was lowered since the defaults were last accepted.
-    pub fn lowered_defaults(&self, now: &SettingsByBroker) -> Option<LoweredDefaults> {
+    pub(crate) fn lowered_defaults(&self, now: &SettingsByBroker) -> Option<LoweredDefaults> {
         lowered_defaults(self.defaults.as_ref()?, now)
     }
 
     /// What is deleted below these log starts is not due to a later change; `None` leaves the former ones.
-    pub fn accept_log_starts(&mut self, log_starts: Option<LogStarts>) {
+    pub(crate) fn accept_log_starts(&mut self, log_starts: Option<LogStarts>) {
         if let Some(log_starts) = log_starts {
             self.log_starts = log_starts;
         }
     }
 
     /// Others changed a setting that is set back. That is no sign of a competing writer while the brokers disagree.
-    pub fn flipped(&mut self, now_ms: i64) {
+    pub(crate) fn flipped(&mut self, now_ms: i64) {
         if !self.reported.is_disputed() {
             self.flips.insert(0, now_ms);
             self.flips.truncate(FLIPS);
         }
     }
 
-    pub fn competitor(&self, now_ms: i64) -> Option<CompetingWriter> {
+    pub(crate) fn competitor(&self, now_ms: i64) -> Option<CompetingWriter> {
         let first_ms = *self.flips.get(FLIPS - 1)?;
         // The clock may have been set back.
         (now_ms.abs_diff(first_ms) < FLIPS_WITHIN_MS.unsigned_abs()).then_some(CompetingWriter::Unnamed)

@@ -49,7 +49,7 @@ pub(crate) struct ObservedSinceCreation {
 
 impl TopicState {
     /// A broker shows the topic with this id. A new one replaces what was observed of the former topic.
-    pub fn follow_id(&mut self, id: Uuid) -> &mut ObservedSinceCreation {
+    pub(crate) fn follow_id(&mut self, id: Uuid) -> &mut ObservedSinceCreation {
         if self.observed.id.is_some_and(|former| former != id) {
             self.observed = ObservedSinceCreation::default();
             self.forget_undeclared_settings();
@@ -59,24 +59,24 @@ impl TopicState {
     }
 
     /// Returns what was observed, unless that is of a topic with another id.
-    pub fn observed_with(&mut self, id: Uuid) -> Option<&mut ObservedSinceCreation> {
+    pub(crate) fn observed_with(&mut self, id: Uuid) -> Option<&mut ObservedSinceCreation> {
         Some(&mut self.observed).filter(|observed| observed.id == Some(id))
     }
 
     /// The topic has ended. The settings that a Topic declares are expected of the next one too.
-    pub fn forget_undeclared_settings(&mut self) {
+    pub(crate) fn forget_undeclared_settings(&mut self) {
         let owner = self.record.as_deref().and_then(TopicRecord::owner);
         self.settings.take_if(|_| owner.is_none());
     }
 
     /// Its settings have changed, so its ages and its trim are due.
-    pub fn outdate(&mut self) {
+    pub(crate) fn outdate(&mut self) {
         self.observed.ages.iter_mut().for_each(|ages| ages.make_due());
         self.observed.trim.iter_mut().for_each(|trim| trim.make_due());
     }
 
     /// Reads the memory of its readers. Before the first poll, and on a standby, what is `stored` counts.
-    pub fn with_readers<T>(
+    pub(crate) fn with_readers<T>(
         &self,
         stored: &Remembered,
         policy: &ReadersPolicy,
@@ -89,17 +89,17 @@ impl TopicState {
     }
 
     /// Returns `None` while what is `stored` waits for the first poll.
-    pub fn readers_mut(&mut self, stored: &Remembered) -> Option<&mut TopicMemory> {
+    pub(crate) fn readers_mut(&mut self, stored: &Remembered) -> Option<&mut TopicMemory> {
         Some(&mut **self.readers.get_or_insert_default()).filter(|known| known.includes(stored))
     }
 
     /// Has the next polls and checks completed with what is remembered of its readers.
-    pub fn publish_readers(&mut self, record: &TopicRecord) {
+    pub(crate) fn publish_readers(&mut self, record: &TopicRecord) {
         let noted = |known: &TopicMemory| Box::new(known.noted(&record.readers));
         self.noted = Some(self.with_readers(&record.remembered, &record.readers, noted));
     }
 
-    pub fn competitor(&self, now_ms: i64) -> Option<CompetingWriter> {
+    pub(crate) fn competitor(&self, now_ms: i64) -> Option<CompetingWriter> {
         let of_strimzi = self.kafka_topic.clone().map(CompetingWriter::KafkaTopic);
         of_strimzi.or_else(|| self.settings.as_ref()?.competitor(now_ms))
     }
@@ -134,7 +134,7 @@ impl TopicStates {
     }
 
     /// One part of a topic, if it has that. The whole map is locked meanwhile.
-    pub fn part<T>(
+    pub(crate) fn part<T>(
         &self,
         topic: &str,
         part: impl FnOnce(&mut TopicState) -> Option<&mut T>,
@@ -150,7 +150,7 @@ impl TopicStates {
     }
 
     /// Also drops the topics of which nothing is left.
-    pub fn update_all(&self, mut update: impl FnMut(&str, &mut TopicState)) {
+    pub(crate) fn update_all(&self, mut update: impl FnMut(&str, &mut TopicState)) {
         self.lock().retain(|topic, state| {
             update(topic, state);
             !state.is_vacant()
@@ -158,7 +158,7 @@ impl TopicStates {
     }
 
     /// The lock that gives a topic one change at a time. Topics do not wait for each other.
-    pub fn turn(&self, topic: &str) -> Arc<tokio::sync::Mutex<()>> {
+    pub(crate) fn turn(&self, topic: &str) -> Arc<tokio::sync::Mutex<()>> {
         self.update(topic, |state| {
             let turn = state.turn.upgrade().unwrap_or_default();
             state.turn = Arc::downgrade(&turn);

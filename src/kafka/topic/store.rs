@@ -182,7 +182,7 @@ impl ManagedTopics {
     }
 
     /// Replaces the verdict on the pending change of a topic, in memory.
-    pub fn set_pending_verdict(&self, topic: &str, verdict: Verdict) {
+    pub(crate) fn set_pending_verdict(&self, topic: &str, verdict: Verdict) {
         self.edit(topic, |record| record.change.set_verdict(verdict));
     }
 

@@ -142,16 +142,6 @@ impl ManagedTopic {
         self.record().last_min_age_ms()
     }
 
-    /// Whether a change of its settings is pending, or was interrupted.
-    pub fn is_unfinished(&self) -> bool {
-        self.record().is_unfinished()
-    }
-
-    /// Whether limits of a clamp are in force that nothing adjusts any more.
-    pub fn has_stale_clamp(&self) -> bool {
-        self.record().has_stale_clamp()
-    }
-
     /// These declared settings are in force.
     pub fn own(&mut self, declared: &Overrides) {
         let mut record = self.record();
@@ -159,13 +149,8 @@ impl ManagedTopic {
         (self.owned_keys, self.remembered) = (record.owned_keys, record.remembered);
     }
 
-    /// The overrides that a topic with the `present` ones would have if nobody else had changed them.
-    pub fn as_left(&self, present: &Overrides) -> Overrides {
-        self.record().as_left(present)
-    }
-
     /// The overrides after an apply of `declared` to a topic that has `overrides`.
-    pub fn overrides_after(&self, overrides: &Overrides, declared: &Overrides) -> Overrides {
+    pub(crate) fn overrides_after(&self, overrides: &Overrides, declared: &Overrides) -> Overrides {
         self.record().overrides_after(overrides, declared)
     }
 }

@@ -7,7 +7,7 @@ const TOLERANCE_MS: i64 = 60_000;
 const HOLD_MS: i64 = 3_600_000;
 
 /// Whether a time that the wall clock showed earlier was ahead, now that it shows `now_ms`.
-pub fn was_ahead(earlier_ms: i64, now_ms: i64) -> bool {
+pub(crate) fn was_ahead(earlier_ms: i64, now_ms: i64) -> bool {
     earlier_ms.saturating_sub(now_ms) > TOLERANCE_MS
 }
 
@@ -61,7 +61,7 @@ impl ClockWatch {
     }
 
     /// `None` while the clock is in doubt.
-    pub fn trusted_period(&self) -> Option<TrustedPeriod> {
+    pub(crate) fn trusted_period(&self) -> Option<TrustedPeriod> {
         self.doubted_until_ms
             .is_none()
             .then_some(TrustedPeriod(self.jumps))
@@ -73,7 +73,7 @@ impl ClockWatch {
     }
 
     /// The wall time until which the clock is in doubt, if it is, ms.
-    pub fn doubted_until_ms(&self) -> Option<i64> {
+    pub(crate) fn doubted_until_ms(&self) -> Option<i64> {
         self.doubted_until_ms
     }
 }

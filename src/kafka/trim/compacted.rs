@@ -27,7 +27,7 @@ pub struct TableEdit<'a> {
 
 impl TableEdit<'_> {
     /// Whether [`effect`](Self::effect) can be anything.
-    pub fn may_matter(&self) -> bool {
+    pub(crate) fn may_matter(&self) -> bool {
         self.was_compacted || self.edits.iter().any(|edit| edit.name == "cleanup.policy")
     }
 

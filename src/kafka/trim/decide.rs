@@ -81,7 +81,7 @@ impl TrimmableLog {
     }
 
     /// The last offset that would go if all records had timestamps.
-    pub fn last_to_go(&self) -> Option<i64> {
+    pub(crate) fn last_to_go(&self) -> Option<i64> {
         let below = self.position().min(self.floor().unwrap_or(i64::MAX));
         (below > self.log_start).then_some(below - 1)
     }

@@ -47,7 +47,7 @@ pub struct ExaminedPartition {
     pub record_bytes: Option<f64>,
 }
 
-pub async fn examine(
+pub(crate) async fn examine(
     client: &impl ClusterClient,
     state: &ClusterState,
     candidates: &BTreeMap<TopicPartition, TrimCandidate>,

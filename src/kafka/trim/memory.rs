@@ -88,7 +88,7 @@ impl TrimMemory {
         self.basis.0 == trimmed.policy && self.basis.1 == trimmed.readers
     }
 
-    pub fn known_settings(&self) -> Option<&LifetimeSettings> {
+    pub(crate) fn known_settings(&self) -> Option<&LifetimeSettings> {
         self.settings.as_ref()?.as_ref().ok()
     }
 
@@ -96,12 +96,12 @@ impl TrimMemory {
         self.due_ms <= now.monotonic_ms || (self.was_obstructed && !is_obstructed)
     }
 
-    pub fn make_due(&mut self) {
+    pub(crate) fn make_due(&mut self) {
         self.due_ms = i64::MIN;
     }
 
     /// Notes the leader epochs of a poll. Returns the partitions that have had an election, each with its former epoch.
-    pub fn note_elections(&mut self, readers: &TrimReaders<'_>) -> Vec<(i32, i32)> {
+    pub(crate) fn note_elections(&mut self, readers: &TrimReaders<'_>) -> Vec<(i32, i32)> {
         let mut elected = Vec::new();
         let metadata = readers.state.metadata(readers.topic);
         for (partition, _) in readers.state.logs_of(readers.topic) {
@@ -173,7 +173,7 @@ impl TrimMemory {
     }
 
     /// The offset below which the records of a partition have been seen for `olderThan`.
-    pub fn seen_to(&self, partition: i32, now: TrimTime) -> i64 {
+    pub(crate) fn seen_to(&self, partition: i32, now: TrimTime) -> i64 {
         self.arrivals.arrived_by(
             partition,
             now.monotonic_ms.saturating_sub(self.basis.0.older_than_ms),
@@ -205,7 +205,7 @@ impl TrimMemory {
 
     /// Ends a round that met no obstacle. What may pass is tried again with the next poll. `active_at_ms` is
     /// the time, if trim is active.
-    pub fn end_round(&mut self, failure: Option<(i32, ClusterError)>, active_at_ms: Option<i64>) {
+    pub(crate) fn end_round(&mut self, failure: Option<(i32, ClusterError)>, active_at_ms: Option<i64>) {
         match &failure {
             None => {
                 (self.failed_rounds, self.last_success_ms) = (0, active_at_ms.or(self.last_success_ms));
@@ -221,7 +221,7 @@ impl TrimMemory {
     }
 
     /// Whether partitions were examined, and the size of none was reported.
-    pub fn lacks_sizes(&self) -> bool {
+    pub(crate) fn lacks_sizes(&self) -> bool {
         let examined = || self.partitions.values().filter_map(|known| known.examined);
         examined().next().is_some() && examined().all(|examined| examined.record_bytes.is_none())
     }
@@ -290,7 +290,7 @@ impl TrimMemory {
 }
 
 /// The obstacle of a topic that has had no round.
-pub fn not_begun() -> TrimObstacle {
+pub(crate) fn not_begun() -> TrimObstacle {
     TrimObstacle::new(
         Reason::Progressing,
         "trim begins with the next poll of the cluster",

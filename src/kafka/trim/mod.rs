@@ -5,7 +5,7 @@
 //! `decide`, which is pure, names an offset for each, and `write` sends them. Whatever is unknown or
 //! in doubt deletes nothing.
 mod clock;
-pub mod compacted;
+pub(crate) mod compacted;
 mod decide;
 mod examine;
 pub(crate) mod memory;
@@ -22,7 +22,7 @@ use tidemark_core::contract::{ObservedTrim, ReaderKind};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::{TrimObstacle, TrimRecord, trim_state};
-pub use topic::TrimmedTopic;
+pub(crate) use topic::TrimmedTopic;
 
 use self::clock::ClockWatch;
 pub(crate) use self::clock::{TrustedPeriod, was_ahead};
@@ -31,13 +31,13 @@ use self::examine::{ExaminedPartition, TrimCandidate, examine};
 use self::memory::{TrimMemory, TrimTime, not_begun};
 use self::topic::TrimReaders;
 use crate::ages::LifetimeSettings;
-use crate::apply::change::ChangeError;
 use crate::client::{Answers, ClusterClient, ClusterError, TopicPartition};
 use crate::observe::agreement::confirm_overrides;
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
 use crate::observe::truncation::is_unsupported;
 use crate::topic::state::TopicStates;
+use crate::write::error::ChangeError;
 use crate::write::{Trimmed, WriteError};
 
 /// The topics with `trim`, by name.
@@ -371,7 +371,7 @@ impl Trimmer {
     }
 
     /// Until when the wall clock is in doubt as of now, if it is, ms.
-    pub fn clock_doubted_until_ms(&self, clock: &dyn Clock) -> Option<i64> {
+    pub(crate) fn clock_doubted_until_ms(&self, clock: &dyn Clock) -> Option<i64> {
         let mut watch = self.clock.lock();
         watch.observe(TrimTime::now(clock));
         watch.doubted_until_ms()
@@ -392,7 +392,7 @@ impl Trimmer {
     }
 
     /// Goes on with the doubt of an earlier process about the wall clock.
-    pub fn recall_clock_doubt(&self, until_ms: i64) {
+    pub(crate) fn recall_clock_doubt(&self, until_ms: i64) {
         self.clock.lock().recall(until_ms);
     }
 
@@ -402,14 +402,14 @@ impl Trimmer {
     }
 
     /// The offsets that it has deleted of the topics that it trims.
-    pub fn deleted_records(&self) -> u64 {
+    pub(crate) fn deleted_records(&self) -> u64 {
         let topics = self.topics.lock();
         let trimmed = topics.values().flat_map(|state| state.trim_counters);
         trimmed.map(|counters| counters.records).sum()
     }
 
     /// The topic has a round with the next poll, for example because its settings have changed.
-    pub fn outdate(&self, topic: &str) {
+    pub(crate) fn outdate(&self, topic: &str) {
         if let Some(mut memory) = self.memory(topic) {
             memory.make_due();
         }

@@ -192,7 +192,7 @@ impl<'a> TrimReaders<'a> {
     }
 
     /// Takes the positions of the declared readers from `located` instead of the poll.
-    pub fn with_located(
+    pub(crate) fn with_located(
         state: &'a ClusterState,
         topic: &'a Arc<str>,
         trimmed: &'a TrimmedTopic,
@@ -233,7 +233,7 @@ impl<'a> TrimReaders<'a> {
     }
 
     /// Why the topic may be another one than the resource means.
-    pub fn identity_obstacle(&self) -> Option<TrimObstacle> {
+    pub(crate) fn identity_obstacle(&self) -> Option<TrimObstacle> {
         let (reason, cause) = match self.state.topics.get(self.topic) {
             None => (
                 Reason::Progressing,

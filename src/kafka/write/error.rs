@@ -1,5 +1,5 @@
 //! Why a change of a cluster has failed.
-use tidemark_core::keys::shortened;
+use tidemark_core::telemetry::text::shortened;
 
 use crate::check::error::PlanError;
 use crate::client::ClusterError;

@@ -191,7 +191,7 @@ impl Permit {
     ///
     /// # Errors
     /// When a default that matters is unknown.
-    pub fn raise_under(
+    pub(crate) fn raise_under(
         topic: &Arc<str>,
         change: &WriteIntent,
         settings: &SettingsChange,
@@ -209,7 +209,7 @@ impl Permit {
     ///
     /// # Errors
     /// When a value is invalid.
-    pub fn raise_part(
+    pub(crate) fn raise_part(
         topic: &Arc<str>,
         change: &WriteIntent,
         settings: &SettingsByBroker,
@@ -250,7 +250,7 @@ impl Permit {
     ///
     /// # Errors
     /// When a value is invalid.
-    pub fn repair(
+    pub(crate) fn repair(
         topic: &Arc<str>,
         (former, present): (&Overrides, &Overrides),
         undo: &[ConfigEdit],
@@ -277,12 +277,6 @@ impl Permit {
         (edits.iter().all(is_former)).then(|| {
             Self::new(topic, Write::Alter(AlterKind::Restore, edits), grounds, now).replacing(&note.after)
         })
-    }
-
-    /// For `Changing::alter`, which release 0.1.0 offered to programs that answer for their own edits.
-    pub fn of_caller(topic: &Arc<str>, edits: Vec<ConfigEdit>, now: Instant) -> Self {
-        let write = Write::Alter(AlterKind::Raise, edits);
-        Self::new(topic, write, "the calling program asks for it", now)
     }
 
     /// # Errors
@@ -396,15 +390,15 @@ impl Permit {
         }
     }
 
-    pub fn grounds(&self) -> &'static str {
+    pub(crate) fn grounds(&self) -> &'static str {
         self.grounds
     }
 
-    pub fn seen(&self) -> Option<&TopicMetadata> {
+    pub(crate) fn seen(&self) -> Option<&TopicMetadata> {
         self.seen.as_ref()
     }
 
-    pub fn replaces(&self) -> Option<&Overrides> {
+    pub(crate) fn replaces(&self) -> Option<&Overrides> {
         self.replaces.as_ref()
     }
 

@@ -52,16 +52,6 @@ impl Report {
     }
 }
 
-/// Inspects one partition directory, a log directory of many, or a data directory with a `logs` directory in
-/// it.
-///
-/// # Errors
-/// If the directory cannot be read, or holds nothing of the kind. Damage of a partition is in its
-/// report instead.
-pub fn inspect(files: &dyn Files, directory: &Path, depth: Depth) -> Result<Report, LogError> {
-    inspect_with_progress(files, directory, depth, &|_| {})
-}
-
 /// How far an inspection is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct InspectProgress {
@@ -71,11 +61,13 @@ pub struct InspectProgress {
     pub segment: (usize, usize),
 }
 
-/// [`inspect`], which calls `report` before each segment.
+/// Inspects one partition directory, a log directory of many, or a data directory with a `logs` directory in
+/// it. Calls `report` before each segment.
 ///
 /// # Errors
-/// As [`inspect`].
-pub fn inspect_with_progress(
+/// If the directory cannot be read, or holds nothing of the kind. Damage of a partition is in its
+/// report instead.
+pub fn inspect(
     files: &dyn Files,
     directory: &Path,
     depth: Depth,

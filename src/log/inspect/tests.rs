@@ -77,7 +77,7 @@ fn partition_report(dir: &Path) -> PartitionReport {
         verify: true,
         ..Depth::default()
     };
-    let mut report = inspect(&DiskFiles, dir, depth).unwrap();
+    let mut report = inspect(&DiskFiles, dir, depth, &|_| {}).unwrap();
     assert_eq!(report.partitions.len(), 1);
     report.partitions.remove(0)
 }
@@ -172,6 +172,7 @@ fn nothing_is_opened_for_writing() {
             verify: true,
             ..Depth::default()
         },
+        &|_| {},
     )
     .unwrap();
     let changes = Operation::ALL.into_iter().filter(|operation| operation.changes());
@@ -198,7 +199,7 @@ fn log_and_data_directories() {
     std::os::unix::fs::symlink(logs, data.path().join("elsewhere")).unwrap();
     std::fs::rename(logs, data.path().join("logs")).unwrap();
     for directory in [data.path().join("logs"), data.path().to_owned()] {
-        let report = inspect(&DiskFiles, &directory, Depth::default()).unwrap();
+        let report = inspect(&DiskFiles, &directory, Depth::default(), &|_| {}).unwrap();
         let names: Vec<_> = report
             .partitions
             .iter()
@@ -215,7 +216,7 @@ fn log_and_data_directories() {
         assert_eq!(report.marked, ["gone-0.0123456789abcdef0123456789abcdef-delete"]);
     }
     let empty = tempfile::tempdir().unwrap();
-    let error = inspect(&DiskFiles, empty.path(), Depth::default()).unwrap_err();
+    let error = inspect(&DiskFiles, empty.path(), Depth::default(), &|_| {}).unwrap_err();
     assert!(error.to_string().contains("not a partition directory"), "{error}");
 }
 
@@ -239,7 +240,11 @@ fn damage_is_named_with_its_place_and_what_follows_is_still_read() {
     );
     assert!(!report.is_sound());
     // Without reading everything it goes unnoticed.
-    assert!(inspect(&DiskFiles, &dir, Depth::default()).unwrap().is_sound());
+    assert!(
+        inspect(&DiskFiles, &dir, Depth::default(), &|_| {})
+            .unwrap()
+            .is_sound()
+    );
 
     let torn = dir.join("00000000000000000003.log");
     let bytes = std::fs::read(&torn).unwrap();
@@ -479,17 +484,21 @@ fn a_partition_that_is_a_link_is_a_problem_unless_it_is_the_one_asked_for() {
     let logs = tempfile::tempdir().unwrap();
     let link = logs.path().join("orders-3");
     std::os::unix::fs::symlink(target, &link).unwrap();
-    let report = inspect(&DiskFiles, logs.path(), Depth::default()).unwrap();
+    let report = inspect(&DiskFiles, logs.path(), Depth::default(), &|_| {}).unwrap();
     assert_eq!(report.partitions[0].log_end, 1);
     assert!(report.partitions[0].problems[0].contains("it is a link"));
-    assert!(inspect(&DiskFiles, &link, Depth::default()).unwrap().is_sound());
+    assert!(
+        inspect(&DiskFiles, &link, Depth::default(), &|_| {})
+            .unwrap()
+            .is_sound()
+    );
 }
 
 #[test]
 fn a_link_that_leads_nowhere_is_a_problem_of_its_partition_alone() {
     let (logs, _) = partition(&[(0, &[NOW])]);
     std::os::unix::fs::symlink("gone", logs.path().join("orders-4")).unwrap();
-    let report = inspect(&DiskFiles, logs.path(), Depth::default()).unwrap();
+    let report = inspect(&DiskFiles, logs.path(), Depth::default(), &|_| {}).unwrap();
     let [dangling, whole] = &report.partitions[..] else {
         panic!("{report:?}");
     };

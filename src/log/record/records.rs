@@ -48,11 +48,6 @@ impl<'a> OpenBatch<'a> {
         &self.header
     }
 
-    /// The encoded records, decompressed.
-    pub fn payload(&self) -> &[u8] {
-        &self.payload
-    }
-
     /// The records in order. The first malformed one is an error and ends the walk; so do bytes left over
     /// after the last.
     pub fn records(&self) -> Records<'_> {

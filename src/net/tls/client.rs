@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::client::WebPkiServerVerifier;
-use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
+use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{AlertDescription, CertificateError, ClientConfig, Error};
 use x509_cert::Certificate;
@@ -69,7 +69,7 @@ pub fn tls_connector_with(
     client: Option<ClientCertificate<'_>>,
     verification: CertificateCheck,
 ) -> Result<TlsConnector, String> {
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(crate::tls::provider());
     let (anchors, truststore) = match roots {
         Some(pem) => (trusted(pem)?, certificates(pem)?),
         None => (trusted_by_system()?, Vec::new()),

@@ -2,9 +2,12 @@
 use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use zeroize::Zeroizing;
+
+use crate::text::decode;
 
 pub(crate) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(decode(pem).as_bytes()).collect();
     let certificates = certificates.map_err(|_| "a certificate is not valid PEM")?;
     if certificates.is_empty() {
         return Err("there is no certificate in it (-----BEGIN CERTIFICATE-----)".to_owned());
@@ -13,12 +16,13 @@ pub(crate) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, S
 }
 
 pub(crate) fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
-    if String::from_utf8_lossy(pem).contains("BEGIN ENCRYPTED PRIVATE KEY") {
+    let pem = Zeroizing::new(decode(pem).into_owned());
+    if pem.contains("BEGIN ENCRYPTED PRIVATE KEY") {
         return Err(
             "the private key is encrypted; decrypt it with: openssl pkey -in FILE -out KEY.pem".to_owned(),
         );
     }
-    PrivateKeyDer::from_pem_slice(pem).map_err(|_| "there is no private key in it".to_owned())
+    PrivateKeyDer::from_pem_slice(pem.as_bytes()).map_err(|_| "there is no private key in it".to_owned())
 }
 
 pub(crate) fn trusted(pem: &[u8]) -> Result<RootCertStore, String> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
+use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use x509_cert::Certificate;
@@ -145,7 +145,7 @@ impl ServerTlsConfig {
             expiry_seconds(certificate).map(|expiry| expiry.min(first))
         });
         let expiry_seconds = expiry.map_err(&of_chain)?;
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(crate::tls::provider());
         let server = |verifier| {
             let builder = ServerConfig::builder_with_provider(Arc::clone(&provider));
             let builder = builder.with_safe_default_protocol_versions()?;

@@ -80,7 +80,7 @@ impl Answer {
     }
 
     /// Adds warnings that never deny a change.
-    pub fn with_notes(mut self, notes: &[String]) -> Self {
+    pub(crate) fn with_notes(mut self, notes: &[String]) -> Self {
         if self.check == Check::Safe && !notes.is_empty() {
             self.check = Check::Notable;
         }

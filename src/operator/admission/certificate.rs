@@ -8,15 +8,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp};
+use k8s_openapi::jiff::tz::TimeZone;
+use k8s_openapi::jiff::{Span, Timestamp};
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair,
     KeyUsagePurpose,
 };
 use serde::{Deserialize, Serialize};
 use tidemark_core::telemetry::clock::Clock;
-use tokio_rustls::rustls::crypto::ring;
+use tidemark_net::text::decode;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::{ClientHello, ResolvesServerCert};
@@ -116,7 +116,7 @@ impl PemCertificate {
     }
 
     /// The same, ready to be shown.
-    pub fn issued(&self) -> Result<Issued, CertificateError> {
+    pub(crate) fn issued(&self) -> Result<Issued, CertificateError> {
         let no_pem = |error| CertificateError::File(format!("a stored certificate is no PEM: {error}"));
         let certificate = CertificateDer::from_pem_slice(self.certificate.as_bytes()).map_err(no_pem)?;
         let key = PrivateKeyDer::from_pem_slice(self.key.as_bytes()).map_err(no_pem)?;
@@ -134,7 +134,7 @@ fn certified(
     Ok(Arc::new(CertifiedKey::from_der(
         chain,
         key,
-        &ring::default_provider(),
+        &tidemark_net::tls::provider(),
     )?))
 }
 
@@ -143,14 +143,15 @@ fn mounted(directory: &Path) -> Result<Arc<CertifiedKey>, CertificateError> {
     let [chain, key] = FILES.map(|name| {
         let path = directory.join(name);
         std::fs::read(&path)
+            .map(|bytes| decode(&bytes).into_owned())
             .map_err(|error| CertificateError::File(format!("read {}: {error}", path.display())))
     });
     let no_pem = |name: &str| {
         let path = directory.join(name);
         move |error| CertificateError::File(format!("{} is no PEM: {error}", path.display()))
     };
-    let chain = CertificateDer::pem_slice_iter(&chain?).collect::<Result<Vec<_>, _>>();
-    let key = PrivateKeyDer::from_pem_slice(&key?).map_err(no_pem(FILES[1]))?;
+    let chain = CertificateDer::pem_slice_iter(chain?.as_bytes()).collect::<Result<Vec<_>, _>>();
+    let key = PrivateKeyDer::from_pem_slice(key?.as_bytes()).map_err(no_pem(FILES[1]))?;
     certified(chain.map_err(no_pem(FILES[0]))?, key)
 }
 
@@ -187,7 +188,7 @@ impl ShownCertificate {
     /// # Errors
     /// None that is known: the versions of TLS are the library's own.
     pub fn tls(&self) -> Result<Arc<ServerConfig>, CertificateError> {
-        let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+        let builder = ServerConfig::builder_with_provider(Arc::new(tidemark_net::tls::provider()));
         let builder = builder.with_safe_default_protocol_versions()?;
         let resolver: Arc<dyn ResolvesServerCert> = Arc::new(self.clone());
         Ok(Arc::new(
@@ -218,7 +219,7 @@ mod tests {
         for authority in CertificateDer::pem_slice_iter(authorities.as_bytes()) {
             roots.add(authority.unwrap()).unwrap();
         }
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(tidemark_net::tls::provider());
         let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider)
             .build()
             .unwrap();

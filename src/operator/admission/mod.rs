@@ -8,7 +8,7 @@
 //!
 //! The same server answers for [Strimzi's KafkaTopics](crate::strimzi), where admission is the guard.
 pub mod answer;
-pub mod certificate;
+pub(crate) mod certificate;
 mod kafka_topics;
 pub mod registration;
 mod shared_certificate;
@@ -72,24 +72,12 @@ pub struct Surroundings<S> {
     pub stop: CancellationToken,
 }
 
-/// Starts to serve, and keeps the registration and the certificate up to date until it is stopped.
+/// Starts to serve, and keeps the registration and the certificate up to date until it is stopped. A generated
+/// certificate is shared with the other replicas through `secret`.
 ///
 /// # Errors
 /// There is no certificate.
 pub fn start<S: Storage>(
-    client: kube::Client,
-    listener: TcpListener,
-    settings: AdmissionSettings,
-    around: Surroundings<S>,
-) -> Result<impl Future<Output = ()>, CertificateError> {
-    start_replica(client, listener, settings, None, around)
-}
-
-/// As [`start`]; a generated certificate is shared with the other replicas through `secret`.
-///
-/// # Errors
-/// There is no certificate.
-pub fn start_replica<S: Storage>(
     client: kube::Client,
     listener: TcpListener,
     settings: AdmissionSettings,

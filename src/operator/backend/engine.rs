@@ -24,13 +24,14 @@ use tidemark_core::contract::{
 };
 use tidemark_core::storage::UNREPORTED_EVENTS;
 use tidemark_net::http_client::{HttpClient, http_client};
+use tidemark_net::secret::{Secret, read_token};
 use tokio_util::codec::{FramedRead, LinesCodec};
 use tokio_util::io::StreamReader;
 
 use super::storage::{Storage, StorageError};
 
 /// The longest that a call may take.
-pub const DEADLINE: Duration = Duration::from_secs(10);
+pub(crate) const DEADLINE: Duration = Duration::from_secs(10);
 /// The longest that observing a topic may take, which the engine does from memory: it hangs if it does not.
 const OBSERVED_WITHIN: Duration = Duration::from_secs(5);
 /// The longest that the one call may take that finds out whether an engine that was silent answers again.
@@ -41,11 +42,13 @@ const HANGS_FOR: Duration = Duration::from_secs(2);
 /// The longest until the event stream begins.
 const LISTENED_WITHIN: Duration = Duration::from_secs(2);
 /// The longest silence on the event stream before it counts as dead; the engine sends a comment every 2 s.
-pub const SILENCE: Duration = Duration::from_secs(5);
+pub(crate) const SILENCE: Duration = Duration::from_secs(5);
 /// The largest answer that is read.
 const MOST_BYTES: usize = 64 << 20;
 /// The longest line of the event stream.
 const LONGEST_LINE: usize = 1 << 20;
+/// What to do about a route that the server lacks.
+const UPGRADE: &str = "the server is older than this program, so upgrade the server";
 /// What is escaped in a path segment; `.` too, because `..` would be another path.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 
@@ -281,7 +284,7 @@ impl ControlClient {
             .uri(format!("{}{path}", self.base))
             .header(header::ACCEPT, accept);
         if let Some(token) = self.token()? {
-            request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
+            request = request.header(header::AUTHORIZATION, format!("Bearer {}", token.expose()));
         }
         if !body.is_empty() {
             request = request.header(header::CONTENT_TYPE, "application/json");
@@ -313,17 +316,9 @@ impl ControlClient {
         Ok(events(response.into_body()).boxed())
     }
 
-    fn token(&self) -> Result<Option<String>, StorageError> {
-        let Some(path) = &self.token_file else {
-            return Ok(None);
-        };
-        match std::fs::read_to_string(path) {
-            Ok(token) => Ok(Some(token.trim().to_owned())),
-            Err(error) => Err(StorageError::Unreachable(format!(
-                "control token {}: {error}",
-                path.display()
-            ))),
-        }
+    fn token(&self) -> Result<Option<Secret>, StorageError> {
+        let token = self.token_file.as_deref().map(read_token).transpose();
+        token.map_err(|problem| StorageError::Unreachable(format!("control token: {problem}")))
     }
 }
 
@@ -347,7 +342,15 @@ impl Hang {
 /// A problem document, or whatever a proxy in between has answered.
 fn refusal(status: StatusCode, body: &[u8]) -> StorageError {
     match serde_json::from_slice::<Problem>(body) {
+        Ok(mut problem) if problem.code == ProblemCode::RouteNotFound => {
+            problem.detail = format!("{}: {UPGRADE}", problem.detail);
+            StorageError::Refused(Box::new(problem))
+        }
         Ok(problem) => StorageError::Refused(Box::new(problem)),
+        // The read-only API of an operator has no problem document for it.
+        Err(_) if status == StatusCode::NOT_FOUND && body.is_empty() => {
+            StorageError::Unreachable(format!("{status}: {UPGRADE}"))
+        }
         Err(_) if status == StatusCode::UNAUTHORIZED || status == StatusCode::FORBIDDEN => {
             StorageError::Unreachable(format!("the control token is refused ({status})"))
         }

@@ -11,9 +11,7 @@ use tidemark_core::contract::{
     ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews,
     TopicQuery, Verdict,
 };
-pub use tidemark_core::storage::inspect::{
-    ClusterSurvey, InspectStorage, Inspected, MAX_READER_TOPICS, ReaderTopics, TopicDeclaration,
-};
+use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected};
 use tokio_util::sync::CancellationToken;
 
 use super::engine::{ControlClient, segment};

@@ -43,13 +43,16 @@ pub fn topic(found: ObservedTopic) -> Topic {
         None => found.last_applied_ms.max(0),
     };
     let is_paused = found.paused;
-    let mut status = status::status(&Facts {
-        topic: &topic,
-        plan: &ReconcilePlan::default(),
-        after: &Observation::Found(Box::new(found)),
-        answer: None,
-        now_ms: changed_ms,
-    });
+    let mut status = status::status(
+        &Facts {
+            topic: &topic,
+            plan: &ReconcilePlan::default(),
+            after: &Observation::Found(Box::new(found)),
+            answer: None,
+            now_ms: changed_ms,
+        },
+        None,
+    );
     for ready in status.conditions.iter_mut().flatten() {
         if is_paused && ready.kind == READY && ready.status == "True" {
             ready.status = ConditionStatus::Unknown.text().to_owned();

@@ -71,7 +71,7 @@ impl Process {
         };
         let (sender, role) = watch::channel(LeaseRole::Unknown);
         let (stop, done) = (CancellationToken::new(), CancellationToken::new());
-        tokio::spawn(elector.run(sender, stop.clone(), done.clone()));
+        tokio::spawn(elector.run(sender, Leadership::default(), stop.clone(), done.clone()));
         Self { role, stop, done }
     }
 

@@ -20,9 +20,9 @@ use tidemark_core::contract::{
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 
 use super::MAX_BODY_BYTES;
-use crate::backend::inspect::InspectStorage;
 use crate::backend::storage::{Storage, StorageError};
 use crate::plan::blocked_by_error;
+use tidemark_core::storage::inspect::InspectStorage;
 
 /// How often a stream looks for new events, and shows that it is alive.
 const EVENT_INTERVAL: Duration = Duration::from_secs(1);

@@ -28,12 +28,12 @@ pub(super) struct Effects {
 }
 
 impl Effects {
-    pub fn may_have_changed_topic(&self) -> bool {
+    pub(crate) fn may_have_changed_topic(&self) -> bool {
         matches!(self.answer, Some(Ok(_))) || matches!(self.protection, Some(Ok(true)))
     }
 
     /// Returns whether the source can let a deleted Topic go, which then needs no status.
-    pub fn ends_deletion_of(&self, topic: &Topic) -> bool {
+    pub(crate) fn ends_deletion_of(&self, topic: &Topic) -> bool {
         topic.metadata.deletion_timestamp.is_some() && self.finalizer == Some(Finalizer::Remove)
     }
 }

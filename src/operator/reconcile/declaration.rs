@@ -31,7 +31,7 @@ impl<'a> Declaration<'a> {
     }
 
     /// A Topic with a deletion mark is never in doubt; [`Owners::removal`] confirms its deletion instead.
-    pub fn of_deleted(topic: &'a Topic, us: &'a Owner) -> Self {
+    pub(crate) fn of_deleted(topic: &'a Topic, us: &'a Owner) -> Self {
         Self {
             topic,
             us,

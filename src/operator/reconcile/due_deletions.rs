@@ -31,7 +31,7 @@ pub enum DeletionObjection {
 
 /// What has become of a deletion that was due.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum DeletionFate {
+pub enum DeletionFate {
     /// The topic is deleted, or stays for good.
     Ended(String),
     /// Nothing is in its way.
@@ -40,23 +40,15 @@ pub(crate) enum DeletionFate {
 }
 
 /// Requests each deletion that is due, once `check_undeclared` has found that no Topic declares its topic, and has
-/// returned what the rules give that topic now. The guard decides. Returns whether any was due.
-pub async fn delete_due<F>(storage: &impl Storage, check_undeclared: impl Fn(OwnedTopic) -> F) -> bool
-where
-    F: Future<Output = Result<ReadersPolicy, DeletionObjection>>,
-{
-    !request_due(storage, check_undeclared).await.is_empty()
-}
-
-/// As [`delete_due`], with the fate of each.
-pub(crate) async fn request_due<F>(
+/// returned what the rules give that topic now. The guard decides. Returns the fate of each.
+pub async fn request_due<F>(
     storage: &impl Storage,
     check_undeclared: impl Fn(OwnedTopic) -> F,
 ) -> Vec<(OwnedTopic, DeletionFate)>
 where
     F: Future<Output = Result<ReadersPolicy, DeletionObjection>>,
 {
-    // Every Topic reports a storage that does not answer, and an earlier engine has no delays.
+    // Every Topic reports a storage that does not answer.
     let due = storage.due_deletions().await.unwrap_or_default();
     let mut deletions = Vec::new();
     for due in &due {

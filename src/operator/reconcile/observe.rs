@@ -22,7 +22,7 @@ pub(super) struct Observed {
 }
 
 impl Observed {
-    pub fn is_ours(&self) -> bool {
+    pub(crate) fn is_ours(&self) -> bool {
         self.ownership == Ownership::Ours
     }
 }

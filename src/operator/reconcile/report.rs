@@ -38,7 +38,7 @@ impl<S: Storage> Reconciler<S> {
             answer: effects.answer.as_ref(),
             now_ms: self.clock.wall_ms(),
         };
-        let mut status = status::status_on_volume(&facts, self.storage.volume_demand());
+        let mut status = status::status(&facts, self.storage.volume_demand());
         if let Some(blocked) = &effects.deletion_event {
             report_blocked_deletion(&mut status, blocked, &facts);
         }

@@ -15,8 +15,8 @@ use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::json;
 use serde_json::value::RawValue;
-use tidemark_core::keys::shortened;
 use tidemark_core::telemetry::text;
+use tidemark_core::telemetry::text::shortened;
 
 use super::document::{DEEPEST, MOST_NODES};
 use super::kafka_cluster::KafkaCluster;

@@ -10,6 +10,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 };
 use serde_json::{Map, Value as Json};
 use tidemark_core::suggestions;
+use tidemark_core::telemetry::text::shortened;
 
 use super::crd;
 use super::desired::{Path, Violation, Violations};
@@ -40,7 +41,7 @@ pub fn readers(node: &Node, violations: &mut Violations) -> Option<Json> {
 }
 
 /// The valid part of a spec that has only these fields of a Topic's.
-pub fn part_of_spec(node: &Node, fields: &[&str], violations: &mut Violations) -> Json {
+pub(crate) fn part_of_spec(node: &Node, fields: &[&str], violations: &mut Violations) -> Json {
     let path = Path::of(&["spec"]);
     if !matches!(node.value, Value::Map(_)) {
         violations.add(|| Violation::of(path, "must be a map of fields"));
@@ -50,7 +51,7 @@ pub fn part_of_spec(node: &Node, fields: &[&str], violations: &mut Violations) -
 }
 
 /// A map of text, as labels and annotations are.
-pub fn string_map(node: &Node, path: &Path, violations: &mut Violations) -> Json {
+pub(crate) fn string_map(node: &Node, path: &Path, violations: &mut Violations) -> Json {
     let text = JSONSchemaProps {
         type_: Some("string".to_owned()),
         ..JSONSchemaProps::default()
@@ -147,7 +148,7 @@ fn is_octal(node: &Node, path: &Path, violations: &mut Violations) -> bool {
     let Some(text) = node.octal() else { return false };
     violations.add(|| Violation {
         path: path.clone(),
-        value: tidemark_core::keys::shortened(text),
+        value: shortened(text),
         message: format!(
             "begins with a zero, so kubectl reads it as the octal number {}; remove the zero",
             node.json()
@@ -233,7 +234,7 @@ fn object(
 }
 
 /// An unknown field, with a suggestion.
-pub fn not_a_field(path: Path, name: &str, known: Vec<&str>) -> Violation {
+pub(crate) fn not_a_field(path: Path, name: &str, known: Vec<&str>) -> Violation {
     if let Some(typo) = super::document::likely_typo(name) {
         return Violation::of(path, format!("is not a field{typo}"));
     }
@@ -263,7 +264,7 @@ fn without_duplicates<'a>(
 }
 
 /// The message for a field at its second place.
-pub fn given_twice(second: &MapEntry) -> String {
+pub(crate) fn given_twice(second: &MapEntry) -> String {
     let line = second.line;
     if second.is_merged {
         return format!(
@@ -319,7 +320,7 @@ fn list(items: &[Node], schema: &JSONSchemaProps, path: &Path, violations: &mut 
 fn displayed(node: &Node) -> String {
     match &node.value {
         _ if node.is_null() => String::new(),
-        Value::Scalar { .. } => tidemark_core::keys::shortened(&node.json().to_string()),
+        Value::Scalar { .. } => shortened(&node.json().to_string()),
         _ => String::new(),
     }
 }

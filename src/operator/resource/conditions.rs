@@ -11,22 +11,22 @@ use super::status::Condition;
 /// All declared settings are in force.
 pub const READY: &str = "Ready";
 /// kstatus: in progress.
-pub const RECONCILING: &str = "Reconciling";
+pub(crate) const RECONCILING: &str = "Reconciling";
 /// kstatus: blocked until a user or a reader acts.
-pub const STALLED: &str = "Stalled";
+pub(crate) const STALLED: &str = "Stalled";
 /// The declared retention settings are in force.
 pub const RETENTION_APPLIED: &str = "RetentionApplied";
 pub const STORAGE_HEALTHY: &str = "StorageHealthy";
 /// The worst case fits on the volume.
-pub const CAPACITY_OK: &str = "CapacityOk";
+pub(crate) const CAPACITY_OK: &str = "CapacityOk";
 /// Only with `spec.trim`: whether records that every reader has read are deleted.
 pub const TRIM_ACTIVE: &str = "TrimActive";
 /// Only with `spec.maxAge`: whether settings and records keep it.
 pub const MAX_AGE_OK: &str = "MaxAgeOk";
 /// The pause annotation is set.
-pub const PAUSED: &str = "Paused";
+pub(crate) const PAUSED: &str = "Paused";
 /// Informational: other machines can reach the topic without authentication.
-pub const EXPOSED: &str = "Exposed";
+pub(crate) const EXPOSED: &str = "Exposed";
 
 /// The order in which conditions are listed.
 const ORDER: &[&str] = &[

@@ -6,8 +6,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use tidemark_core::contract::Owner;
-use tidemark_core::keys::shortened;
 use tidemark_core::suggestions;
+use tidemark_core::telemetry::text::shortened;
 
 use super::check;
 use super::desired::{self, Path, Violation, Violations};

@@ -4,7 +4,6 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 };
 use kube::CustomResourceExt as _;
 use serde::Serialize;
-use serde::ser::Error as _;
 use serde_yaml::Value;
 
 use super::engine_rules;
@@ -74,12 +73,10 @@ fn tidy(schema: &mut JSONSchemaProps) {
 /// Every definition as YAML, as `tidemark crd` prints them and the files of `crds/` hold them.
 ///
 /// # Errors
-/// Never in practice. The serializer's message is passed on in the error type that releases have returned.
-pub fn yaml() -> Result<String, serde_saphyr::SerializeError> {
+/// Never in practice.
+pub fn yaml() -> Result<String, serde_yaml::Error> {
     let documents: Result<Vec<String>, _> = definitions().iter().map(document).collect();
-    Ok(documents
-        .map_err(serde_saphyr::SerializeError::custom)?
-        .join("---\n"))
+    Ok(documents?.join("---\n"))
 }
 
 /// `serde_yaml` has no option to quote a string, but it has to quote one that begins with `@`.

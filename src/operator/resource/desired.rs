@@ -12,6 +12,7 @@ use tidemark_core::deletion::DELETION_DELAY_MS;
 use tidemark_core::keys::Unit;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS, TRIM_NEEDS_DELETE};
+use tidemark_core::telemetry::text::shortened;
 use tidemark_core::trim::InvalidTrim;
 use tidemark_core::{keys, names, settings, units};
 
@@ -56,7 +57,7 @@ impl fmt::Display for Path {
             match step {
                 PathStep::Key(key) => {
                     let dot = if position == 0 { "" } else { "." };
-                    write!(formatter, "{dot}{}", keys::shortened(key))?;
+                    write!(formatter, "{dot}{}", shortened(key))?;
                 }
                 PathStep::Index(index) => write!(formatter, "[{index}]")?,
             }
@@ -337,7 +338,7 @@ fn declared_delay_ms(spec: &TopicSpec, errors: &mut Violations) -> Option<i64> {
 ///
 /// # Errors
 /// `spec.deletionDelay` is invalid.
-pub fn deletion_delay_ms(topic: &Topic) -> Result<Option<i64>, Violations> {
+pub(crate) fn deletion_delay_ms(topic: &Topic) -> Result<Option<i64>, Violations> {
     if topic.deletion_policy() == DeletionPolicy::Retain {
         return Ok(None);
     }
@@ -351,7 +352,7 @@ pub fn deletion_delay_ms(topic: &Topic) -> Result<Option<i64>, Violations> {
 
 fn duration_ms(value: &ConfigValue, range: (i64, i64), path: Path, errors: &mut Violations) -> Option<i64> {
     let read = value.scalar();
-    let read = read.and_then(|text| match schema::parse_number(&text, Unit::Ms, range) {
+    let read = read.and_then(|text| match keys::parse_number(&text, Unit::Ms, range) {
         Ok(0) if range == schema::BEHIND_AT_MOST => Err(schema::NEVER_BEHIND.to_owned()),
         read => read,
     });
@@ -437,7 +438,7 @@ fn checked_policy(spec: &TopicSpec) -> Result<ReadersPolicy, Violations> {
 ///
 /// # Errors
 /// What would protect records is itself invalid.
-pub fn readers_of_deletion(
+pub(crate) fn readers_of_deletion(
     topic: &Topic,
     owner: &Owner,
     applied: &ReadersPolicy,

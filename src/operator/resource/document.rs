@@ -19,7 +19,7 @@ mod pieces;
 mod scalar;
 
 /// The most values that one file may hold, aliases expanded. An ordinary Topic has about twenty.
-pub const MOST_NODES: usize = 250_000;
+pub(crate) const MOST_NODES: usize = 250_000;
 /// The deepest nesting.
 pub(super) const DEEPEST: usize = 64;
 
@@ -152,7 +152,7 @@ impl Node {
     }
 
     /// The text of a number whose leading zero changes its value: `010` is 8.
-    pub fn octal(&self) -> Option<&str> {
+    pub(crate) fn octal(&self) -> Option<&str> {
         match &self.value {
             Value::Scalar { text, quoted: false } if scalar::is_octal(text) => Some(text),
             _ => None,
@@ -260,12 +260,12 @@ pub fn is_well_formed(text: &str) -> bool {
         flow_nesting_limit: DEEPEST,
         block_nesting_limit: DEEPEST,
     };
-    let mut parser = Parser::new_from_str_with_options(text.trim_start_matches('\u{feff}'), options);
+    let mut parser = Parser::new_from_str_with_options(text, options);
     loop {
         match parser.next_event() {
             Some(Err(_)) => return false,
             // The parser may take a NUL for the end.
-            None | Some(Ok((Event::StreamEnd, _))) => return !text.contains('\0'),
+            None | Some(Ok((Event::StreamEnd { .. }, _))) => return !text.contains('\0'),
             Some(Ok(_)) => {}
         }
     }
@@ -336,8 +336,8 @@ impl<'a> DocumentReader<'a> {
         let mut document: Option<Node> = None;
         while let Some((event, span)) = self.next()? {
             match event {
-                Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd => {}
-                Event::StreamEnd => break,
+                Event::StreamStart { .. } | Event::DocumentStart { .. } | Event::DocumentEnd { .. } => {}
+                Event::StreamEnd { .. } => break,
                 _ if document.is_some() => {
                     return Err(InvalidDocument::new(
                         self.lines_before + span.start.line(),
@@ -355,8 +355,14 @@ impl<'a> DocumentReader<'a> {
     fn node(&mut self, event: Event<'a>, span: &Span) -> Result<Node, InvalidDocument> {
         let line = self.lines_before + span.start.line();
         let (value, anchor) = match event {
-            Event::Scalar(text, style, anchor, tag) => {
-                if style == ScalarStyle::DoubleQuoted && self.piece.escapes_a_slash(span) {
+            Event::Scalar {
+                value: text,
+                style,
+                anchor_id: anchor,
+                tag,
+                ..
+            } => {
+                if matches!(style, ScalarStyle::DoubleQuoted { .. }) && self.piece.escapes_a_slash(span) {
                     let message = r"has the escape \/, which kubectl takes only in JSON; write /";
                     return Err(InvalidDocument::new(line, message));
                 }
@@ -366,9 +372,11 @@ impl<'a> DocumentReader<'a> {
                     anchor,
                 )
             }
-            Event::SequenceStart(_, anchor, _) => (self.list()?, anchor),
-            Event::MappingStart(_, anchor, _) => (self.map()?, anchor),
-            Event::Alias(anchor) => {
+            Event::SequenceStart { anchor_id, .. } => (self.list()?, anchor_id),
+            Event::MappingStart { anchor_id, .. } => (self.map()?, anchor_id),
+            Event::Alias {
+                anchor_id: anchor, ..
+            } => {
                 let Some(named) = self.anchors.get(&anchor) else {
                     let message = "an alias (*name) is inside the value that it refers to";
                     return Err(InvalidDocument::new(line, message));
@@ -392,7 +400,7 @@ impl<'a> DocumentReader<'a> {
     fn list(&mut self) -> Result<Value, InvalidDocument> {
         let mut items = Vec::new();
         while let Some((event, span)) = self.next()? {
-            if matches!(event, Event::SequenceEnd) {
+            if matches!(event, Event::SequenceEnd { .. }) {
                 break;
             }
             items.push(self.node(event, &span)?);
@@ -403,7 +411,7 @@ impl<'a> DocumentReader<'a> {
     fn map(&mut self) -> Result<Value, InvalidDocument> {
         let mut fields = Vec::new();
         while let Some((event, span)) = self.next()? {
-            if matches!(event, Event::MappingEnd) {
+            if matches!(event, Event::MappingEnd { .. }) {
                 break;
             }
             let key = self.node(event, &span)?;
@@ -449,7 +457,7 @@ enum ScalarError {
 
 fn scalar_value(text: String, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, ScalarError> {
     let quoted = match tag.map(|tag| tag.suffix_in_namespace("tag:yaml.org,2002:")) {
-        None => style != ScalarStyle::Plain,
+        None => !matches!(style, ScalarStyle::Plain { .. }),
         Some(None) => true,
         Some(Some(kind)) => match (kind.as_ref(), scalar::resolve(&text)) {
             ("str", _) => true,

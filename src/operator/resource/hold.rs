@@ -15,9 +15,9 @@ pub const HELD: &str = "tidemark.dev/held";
 pub const VERDICT: &str = "tidemark.dev/verdict";
 
 /// The value that Strimzi's annotation had before the hold, such as `false`.
-pub const PAUSE_BEFORE: &str = "tidemark.dev/pause-before";
+pub(crate) const PAUSE_BEFORE: &str = "tidemark.dev/pause-before";
 /// All that a hold writes.
-pub const HOLD_ANNOTATIONS: [&str; 4] = [PAUSE, HELD, VERDICT, PAUSE_BEFORE];
+pub(crate) const HOLD_ANNOTATIONS: [&str; 4] = [PAUSE, HELD, VERDICT, PAUSE_BEFORE];
 /// Strimzi takes `true` in any letter case. With a spelling of our own, the `true` of a user who pauses a held
 /// KafkaTopic is a change that shows, and the pause becomes theirs.
 const OUR_PAUSE: &str = "True";
@@ -58,7 +58,7 @@ impl Pause {
 }
 
 /// The annotations with a hold for this verdict.
-pub fn held(annotations: &Annotations, verdict: &Verdict) -> Annotations {
+pub(crate) fn held(annotations: &Annotations, verdict: &Verdict) -> Annotations {
     let message = text::truncated(&text::escaped(&verdict.message), MAX_VERDICT_CHARS);
     with_hold(annotations, verdict.reason.to_string(), message)
 }

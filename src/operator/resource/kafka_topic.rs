@@ -9,7 +9,8 @@ use serde_json::Value as Json;
 use tidemark_core::contract::{DeletionPolicy, DesiredTopic, OnLoss, Owner, ReadersPolicy, WhenNone};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
-use tidemark_core::{keys, names, suggestions};
+use tidemark_core::telemetry::text::shortened;
+use tidemark_core::{names, suggestions};
 
 use super::check;
 use super::contents::{InvalidResource, TopicKind};
@@ -27,7 +28,7 @@ use super::waiver::WAIVER_ANNOTATION;
 /// Ours: the YAML of a Topic's `spec.readers`.
 pub const READERS_ANNOTATION: &str = "tidemark.dev/readers";
 /// With `"true"` in any letter case, Strimzi applies nothing. It still deletes the topic with the resource.
-pub const PAUSE_ANNOTATION: &str = "strimzi.io/pause-reconciliation";
+pub(crate) const PAUSE_ANNOTATION: &str = "strimzi.io/pause-reconciliation";
 /// With exactly `"false"`, Strimzi neither changes nor deletes the topic.
 pub const MANAGED_ANNOTATION: &str = "strimzi.io/managed";
 /// The Kafka whose Topic Operator watches the resource.
@@ -81,14 +82,14 @@ impl StrimziHandling {
         if self.is_paused {
             return Some(format!("it is paused by {PAUSE_ANNOTATION}"));
         }
-        let before = keys::shortened(self.renamed_from.as_ref()?);
+        let before = shortened(self.renamed_from.as_ref()?);
         Some(format!(
             "its topic is {before} by its status, and Strimzi renames none"
         ))
     }
 
     /// Whether Strimzi deletes the topic when the resource is deleted. A pause does not prevent that.
-    pub fn deletes_topic(&self) -> bool {
+    pub(crate) fn deletes_topic(&self) -> bool {
         self.is_managed && self.renamed_from.is_none()
     }
 }
@@ -183,7 +184,7 @@ fn check_version(node: &Node, violations: &mut Violations) {
     {
         violations.add(|| Violation {
             path: Path::of(&["apiVersion"]),
-            value: keys::shortened(written),
+            value: shortened(written),
             message: format!("is not known; expected {STRIMZI_GROUP}/v1 or {STRIMZI_GROUP}/v1beta2"),
         });
     }

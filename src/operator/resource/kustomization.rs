@@ -1,5 +1,6 @@
 //! What a `kustomization.yaml` does to the manifests beside it, as far as that is known without rendering it.
 use super::document::{self, Node};
+use tidemark_core::telemetry::text::shortened;
 
 /// The names of its file.
 pub const FILE_NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -63,8 +64,7 @@ impl Kustomization {
                 .map(str::to_owned)
                 .collect(),
             namespace: node.text("namespace").map(str::to_owned),
-            transformation: transformation
-                .map(|field| (tidemark_core::keys::shortened(&field.name), field.line)),
+            transformation: transformation.map(|field| (shortened(&field.name), field.line)),
         })
     }
 }

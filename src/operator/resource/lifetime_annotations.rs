@@ -11,17 +11,17 @@ use super::topic::{ConfigValue, TopicSpec, Trim};
 use super::waiver::WAIVER_ANNOTATION;
 
 /// Ours: `spec.trim.olderThan` of a Topic.
-pub const TRIM_ANNOTATION: &str = "tidemark.dev/trim-older-than";
+pub(crate) const TRIM_ANNOTATION: &str = "tidemark.dev/trim-older-than";
 /// Ours: `spec.maxAge` of a Topic.
-pub const MAX_AGE_ANNOTATION: &str = "tidemark.dev/max-age";
+pub(crate) const MAX_AGE_ANNOTATION: &str = "tidemark.dev/max-age";
 /// Ours: `spec.minAge` of a Topic.
-pub const MIN_AGE_ANNOTATION: &str = "tidemark.dev/min-age";
+pub(crate) const MIN_AGE_ANNOTATION: &str = "tidemark.dev/min-age";
 /// Written by the operator: reason and message of the condition `TrimActive`.
-pub const TRIM_STATUS_ANNOTATION: &str = "tidemark.dev/trim-status";
+pub(crate) const TRIM_STATUS_ANNOTATION: &str = "tidemark.dev/trim-status";
 /// Written by the operator: what a Topic has in `status.remembered`, as JSON.
-pub const REMEMBERED_ANNOTATION: &str = "tidemark.dev/remembered";
+pub(crate) const REMEMBERED_ANNOTATION: &str = "tidemark.dev/remembered";
 /// Written by the operator: reason and message of the condition `MaxAgeOk`.
-pub const MAX_AGE_STATUS_ANNOTATION: &str = "tidemark.dev/max-age-status";
+pub(crate) const MAX_AGE_STATUS_ANNOTATION: &str = "tidemark.dev/max-age-status";
 
 /// The annotations of which a misspelling is an error: it would protect nothing.
 const WRITTEN_BY_USERS: [&str; 5] = [

@@ -1,7 +1,7 @@
 //! What Topics and KafkaTopics have in common as documents: their top level, their metadata, their lines.
 use std::collections::BTreeMap;
 
-use tidemark_core::keys::shortened;
+use tidemark_core::telemetry::text::shortened;
 
 use super::check;
 use super::desired::{Path, PathStep, Violation, Violations};
@@ -160,7 +160,7 @@ pub fn line(node: &Node, path: &Path) -> usize {
 
 /// The line of each setting: in `spec.config`, else of the first partition that has it. Also those of
 /// `trim.olderThan`, `maxAge` and `minAge`.
-pub fn setting_lines(node: &Node) -> BTreeMap<String, usize> {
+pub(crate) fn setting_lines(node: &Node) -> BTreeMap<String, usize> {
     let partitions = node
         .at(&["spec", "partitionConfig"])
         .into_iter()

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tidemark_core::contract::{OnLoss, PolicyRule, PolicyRules, ReadersPolicy};
-use tidemark_core::keys::shortened;
+use tidemark_core::telemetry::text::shortened;
 use tidemark_core::{names, retention};
 
 use super::desired::{self, Path, PathStep, Violation, Violations};

@@ -12,7 +12,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 use tidemark_core::deletion::DELETION_DELAY_MS;
 use tidemark_core::keys::{ConfigType, TOPIC_KEYS, TopicKey, Unit};
-pub use tidemark_core::keys::{allowed, parse_number, spec_range};
+use tidemark_core::keys::{allowed, spec_range};
 use tidemark_core::names;
 use tidemark_core::spec_rules::{MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS};
 use tidemark_core::units::{DURATION_UNITS, SIZE_UNITS};
@@ -22,20 +22,21 @@ use super::{engine_rules, key_rules};
 /// The most partitions that a Topic can ask for.
 pub const MOST_PARTITIONS: i64 = 100_000;
 /// The most partitions with settings of their own.
-pub const MOST_OVERRIDES: usize = 1_000;
+pub(crate) const MOST_OVERRIDES: usize = 1_000;
 /// The most groups in `required` and in `ignored`.
-pub const MOST_GROUPS: usize = 256;
+pub(crate) const MOST_GROUPS: usize = 256;
 /// The most readers in `declared`.
-pub const MOST_DECLARED: usize = 16;
+pub(crate) const MOST_DECLARED: usize = 16;
 /// How often a cluster can be polled, ms.
-pub const POLL_MS: (i64, i64) = (1_000, 3_600_000);
+pub(crate) const POLL_MS: (i64, i64) = (1_000, 3_600_000);
 /// The longest group name.
-pub const LONGEST_GROUP: usize = 255;
+pub(crate) const LONGEST_GROUP: usize = 255;
 
 /// The range of `behindAtMost`, ms, except 0.
-pub const BEHIND_AT_MOST: (i64, i64) = (-1, i64::MAX);
+pub(crate) const BEHIND_AT_MOST: (i64, i64) = (-1, i64::MAX);
 /// Why `behindAtMost` is not 0.
-pub const NEVER_BEHIND: &str = "cannot be 0: allowed is a time such as 2d, or -1 for a reader from the start";
+pub(crate) const NEVER_BEHIND: &str =
+    "cannot be 0: allowed is a time such as 2d, or -1 for a reader from the start";
 
 /// `spec.topicName`.
 pub fn topic_name(_: &mut SchemaGenerator) -> Schema {
@@ -88,7 +89,7 @@ pub fn config(_: &mut SchemaGenerator) -> Schema {
 }
 
 /// `spec.partitionConfig`.
-pub fn partition_config(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn partition_config(_: &mut SchemaGenerator) -> Schema {
     let config = config_schema(false, &[key_rules::of_partition()]);
     json_schema!({
         "type": "array",
@@ -120,7 +121,7 @@ pub fn headroom(_: &mut SchemaGenerator) -> Schema {
 }
 
 /// `spec.trim.olderThan`.
-pub fn older_than(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn older_than(_: &mut SchemaGenerator) -> Schema {
     Schema::from(whole_number(Unit::Ms, OLDER_THAN_MS))
 }
 
@@ -135,7 +136,7 @@ pub fn min_age(_: &mut SchemaGenerator) -> Schema {
 }
 
 /// `topics` of an entry of `spec.rules` of a KafkaCluster.
-pub fn topic_patterns(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn topic_patterns(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "array",
         "minItems": 1,
@@ -150,7 +151,7 @@ pub fn deletion_delay(_: &mut SchemaGenerator) -> Schema {
 }
 
 /// An object that only the operator reads.
-pub fn any_object(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn any_object(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "object", "x-kubernetes-preserve-unknown-fields": true})
 }
 
@@ -173,13 +174,13 @@ pub fn bootstrap_servers(_: &mut SchemaGenerator) -> Schema {
 
 /// `spec.sasl.tokenFile`. A user who can create a KafkaCluster must not have the operator send other files of
 /// its own, such as its token for the API server.
-pub fn token_file(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn token_file(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "string", "maxLength": 300, "pattern": "^/var/run/secrets/tidemark/[a-zA-Z0-9_-][a-zA-Z0-9._-]*$"})
 }
 
 /// `spec.topicsFrom`: one of two words, or a list of names. The API server takes no type for that, so each
 /// rule is about one form.
-pub fn topics_from(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn topics_from(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "x-kubernetes-preserve-unknown-fields": true,
         "pattern": "^(Same|All)$",
@@ -201,7 +202,7 @@ pub fn topic_names(_: &mut SchemaGenerator) -> Schema {
 }
 
 /// `spec.readers.required`.
-pub fn required_readers(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn required_readers(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "array",
         "maxItems": MOST_GROUPS,
@@ -211,7 +212,7 @@ pub fn required_readers(_: &mut SchemaGenerator) -> Schema {
 }
 
 /// `spec.readers.ignored`.
-pub fn ignored_readers(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn ignored_readers(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "array",
         "maxItems": MOST_GROUPS,
@@ -267,7 +268,7 @@ pub fn declared_readers(_: &mut SchemaGenerator) -> Schema {
 }
 
 /// `status.ownedKeys`.
-pub fn owned_keys(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn owned_keys(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "array",
         "maxItems": 100,
@@ -277,7 +278,7 @@ pub fn owned_keys(_: &mut SchemaGenerator) -> Schema {
 }
 
 /// A time in RFC 3339.
-pub fn date_time(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn date_time(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "string", "format": "date-time"})
 }
 

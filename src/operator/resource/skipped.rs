@@ -2,8 +2,8 @@
 //! for more than it checked, and it keeps a Topic that it mentions from counting as removed.
 use std::collections::BTreeSet;
 
-use tidemark_core::keys::shortened;
 use tidemark_core::suggestions;
+use tidemark_core::telemetry::text::shortened;
 
 use super::contents::{ManifestEntry, Meaning};
 use super::document::{self, Node, Value};
@@ -67,7 +67,7 @@ impl Mentions {
 }
 
 /// Whether a text has the marks of Helm's or Jinja's templates.
-pub fn is_template(text: &str) -> bool {
+pub(crate) fn is_template(text: &str) -> bool {
     text.contains("{{") || text.contains("{%")
 }
 

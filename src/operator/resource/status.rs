@@ -1,6 +1,6 @@
 //! The status of a Topic.
 //!
-//! Its size is bounded for any number of partitions and readers: each list has at most [`MOST_LISTED`]
+//! Its size is bounded for any number of partitions and readers: each list has at most `MOST_LISTED`
 //! entries and a count of the others.
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,13 +10,13 @@ use tidemark_core::contract::{ReaderKind, SettingChange};
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::EffectiveValue;
-pub use tidemark_core::write_intent::{NotedLog, WriteIntent as Note};
+use tidemark_core::write_intent::WriteIntent;
 
 use super::conditions::{READY, RETENTION_APPLIED, with_advice};
 use super::schema;
 
 /// The most readers, partitions and overrides that a status lists.
-pub const MOST_LISTED: usize = 10;
+pub(crate) const MOST_LISTED: usize = 10;
 
 /// Settings in force and the pending change, as observed in the engine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -70,7 +70,7 @@ pub struct TopicStatus {
     /// On a Kafka cluster, a change that is being verified. The operator resumes the verification after a
     /// restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub note: Option<Note>,
+    pub note: Option<WriteIntent>,
     /// On a Kafka cluster, state that the brokers may discard, such as readers' positions, stored here to
     /// survive a restart of the operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]

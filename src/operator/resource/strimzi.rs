@@ -9,9 +9,9 @@ use super::manifest::Manifests;
 use super::target::Target;
 
 /// The API group of a KafkaTopic.
-pub const STRIMZI_GROUP: &str = "kafka.strimzi.io";
+pub(crate) const STRIMZI_GROUP: &str = "kafka.strimzi.io";
 /// Its kind.
-pub const STRIMZI_KIND: &str = "KafkaTopic";
+pub(crate) const STRIMZI_KIND: &str = "KafkaTopic";
 
 /// Whether Strimzi applies the KafkaTopic with this metadata, and deletes the topic with it.
 pub fn is_managed(metadata: &ObjectMeta) -> bool {

@@ -1,5 +1,4 @@
 //! `spec.strimzi` of a KafkaCluster: the Kafka of Strimzi whose KafkaTopics are guarded.
-use std::sync::Arc;
 
 use kube::ResourceExt as _;
 use schemars::JsonSchema;
@@ -92,13 +91,4 @@ impl KafkaCluster {
     }
 }
 
-impl KafkaTopicScope {
-    /// The cluster that guards these KafkaTopics. Of several that name them it is the oldest, so that a new one
-    /// cannot weaken the guard.
-    pub fn guard<'a>(&self, clusters: &'a [Arc<KafkaCluster>]) -> Option<&'a Arc<KafkaCluster>> {
-        let naming = clusters
-            .iter()
-            .filter(|cluster| cluster.kafka_topic_scope().as_ref() == Some(self));
-        naming.min_by_key(|cluster| (cluster.creation_timestamp(), cluster.uid()))
-    }
-}
+impl KafkaTopicScope {}

@@ -4,6 +4,7 @@
 //! the guard needs is parsed here, and the broker validates the rest.
 use kube::ResourceExt as _;
 use tidemark_core::keys::{self, ConfigType, InvalidValue, TOPIC_KEYS, TopicKey};
+use tidemark_core::telemetry::text::shortened;
 use tidemark_core::{names, suggestions, units};
 
 use super::key_rules;
@@ -59,9 +60,9 @@ impl Target {
     /// What is wrong with key or value, as a sentence that names both.
     pub fn setting(self, name: &str, text: &str) -> Result<String, String> {
         self.key(name)?;
-        let shown = keys::shortened(name);
+        let shown = shortened(name);
         self.value(name, text)
-            .map_err(|message| format!("{shown}: {:?}: {message}", keys::shortened(text)))
+            .map_err(|message| format!("{shown}: {:?}: {message}", shortened(text)))
     }
 
     /// Checks the key of a setting.
@@ -71,7 +72,7 @@ impl Target {
     pub fn key(self, name: &str) -> Result<(), String> {
         match self.takes_key(name) {
             true => Ok(()),
-            false => Err(format!("{} {}", keys::shortened(name), unknown_setting(name))),
+            false => Err(format!("{} {}", shortened(name), unknown_setting(name))),
         }
     }
 

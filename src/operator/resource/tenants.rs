@@ -2,9 +2,9 @@
 use kube::ResourceExt as _;
 use serde_json::Value;
 use tidemark_core::contract::{NotApplied, OnLoss, WhenNone};
-use tidemark_core::keys::shortened;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::matches;
+use tidemark_core::telemetry::text::shortened;
 
 use super::bounded::Readable as _;
 use super::desired;

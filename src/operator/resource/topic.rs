@@ -23,9 +23,9 @@ pub use super::value::ConfigValue;
 /// API group of the resource.
 pub const GROUP: &str = "tidemark.dev";
 /// Kind of the resource.
-pub const KIND: &str = "Topic";
+pub(crate) const KIND: &str = "Topic";
 /// `GROUP/VERSION`.
-pub const API_VERSION: &str = "tidemark.dev/v1alpha1";
+pub(crate) const API_VERSION: &str = "tidemark.dev/v1alpha1";
 /// Annotation that, set to `"true"`, keeps the operator's hands off a Topic.
 pub const PAUSED_ANNOTATION: &str = "tidemark.dev/paused";
 /// The finalizer that a Topic with `deletionPolicy: Delete` carries.

@@ -3,7 +3,7 @@ use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
-use tidemark_core::keys::shortened;
+use tidemark_core::telemetry::text::shortened;
 
 /// A value as written: an integer, a string, or one of the two other scalars that some settings take. It
 /// serializes to what it was read from.

@@ -72,7 +72,7 @@ impl Waiver {
     }
 
     /// Whether the text has the words of this waiver, in any order.
-    pub fn is_written_as(&self, text: &str) -> bool {
+    pub(crate) fn is_written_as(&self, text: &str) -> bool {
         let mut words: Vec<&str> = text.split_whitespace().collect();
         words.sort_unstable();
         words == self.0

@@ -53,7 +53,7 @@ impl EventPublisher {
     }
 
     /// Publishes an event about any resource, with this note.
-    pub async fn publish_about(
+    pub(crate) async fn publish_about(
         &self,
         resource: &ObjectReference,
         event: &TopicEvent,
@@ -104,7 +104,7 @@ impl EventPublisher {
     }
 
     /// Forgets events that are too old to be repeated.
-    pub fn forget_old(&self) {
+    pub(crate) fn forget_old(&self) {
         self.published
             .lock()
             .retain(|_, published| published.at.elapsed() < SERIES);

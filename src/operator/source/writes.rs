@@ -15,7 +15,7 @@ use crate::resource::conditions;
 use crate::resource::topic::{Topic, TopicStatus};
 
 /// Name of the operator as field manager and as source of events.
-pub const MANAGER: &str = "tidemark-operator";
+pub(crate) const MANAGER: &str = "tidemark-operator";
 
 /// Applies the whole status of the operator; returns the new version, `None` if the resource no longer
 /// exists. The API server ignores the uid here, so the write names the version that was read, and is repeated
@@ -36,7 +36,7 @@ where
 /// As [`status`], and removes what another field manager keeps in the status of a Topic although it no longer
 /// holds. An apply removes only what is ours alone: a restored `Stalled` would stay for ever, and one of which
 /// another manager owns a part would make every apply invalid (422).
-pub async fn topic_status(
+pub(crate) async fn topic_status(
     api: &Api<Bounded<Topic>>,
     topic: &Topic,
     status: &TopicStatus,

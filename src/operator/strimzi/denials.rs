@@ -1,7 +1,7 @@
 //! The record of a denied deletion, on its KafkaTopic. GitOps tools try such a deletion again, so the guard has to
 //! outlast it. Any replica may deny one, and the leader reads the record, also after a restart.
 use futures::StreamExt as _;
-use jiff::Timestamp;
+use k8s_openapi::jiff::Timestamp;
 use kube::api::{DynamicObject, Patch, PatchParams};
 use kube::{Client, ResourceExt as _};
 use serde_json::json;

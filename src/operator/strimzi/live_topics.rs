@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{NotApplied, Verdict};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{PositionState, Reader, counted_readers, released_by_absence_under};
+use tidemark_core::retention::{PositionState, Reader, counted_readers, released_by_absence};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::client::KafkaClient;
@@ -76,7 +76,7 @@ impl<'a> LiveTopics<'a> {
                 .map(|one| Reader::declared(&one.name, [PositionState::Assigned])),
         );
         let policy = &read.desired.readers;
-        released_by_absence_under(&topic, blocked, &counted_readers(readers, policy), policy)
+        released_by_absence(&topic, blocked, &counted_readers(readers, policy), policy)
     }
 
     fn planner(&self) -> TopicPlanner<'_, KafkaClient> {

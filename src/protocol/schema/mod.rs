@@ -39,7 +39,6 @@ macro_rules! kind {
     };
 }
 
-pub mod newer;
 pub mod requests;
 pub mod responses;
 #[cfg(any(test, feature = "test-support"))]
@@ -47,8 +46,7 @@ pub mod sample;
 
 use crate::byte_reader::{ByteReader, MalformedRequest, RepeatedNames};
 
-/// The first version of OffsetCommit and of OffsetFetch that names topics by id. The `name` in these messages
-/// is then the id as text.
+/// The first version of OffsetCommit and of OffsetFetch that names topics by id.
 pub const TOPIC_IDS_SINCE: i16 = 10;
 
 /// The fields of one structure, in wire order.
@@ -77,8 +75,6 @@ enum Kind {
     /// A structure behind a presence byte.
     Optional(Schema),
     Structure(Schema),
-    /// A topic: its name, from this version on its id.
-    Topic(i16),
 }
 
 const fn always(kind: Kind) -> SchemaField {
@@ -90,22 +86,19 @@ const fn always(kind: Kind) -> SchemaField {
 }
 
 /// One byte: int8 or boolean.
-pub const INT8: SchemaField = always(Kind::Fixed(1));
+pub(crate) const INT8: SchemaField = always(Kind::Fixed(1));
 /// Two bytes.
-pub const INT16: SchemaField = always(Kind::Fixed(2));
+pub(crate) const INT16: SchemaField = always(Kind::Fixed(2));
 /// Four bytes.
-pub const INT32: SchemaField = always(Kind::Fixed(4));
+pub(crate) const INT32: SchemaField = always(Kind::Fixed(4));
 /// Eight bytes: int64 or float64.
-pub const INT64: SchemaField = always(Kind::Fixed(8));
+pub(crate) const INT64: SchemaField = always(Kind::Fixed(8));
 /// Sixteen bytes.
-pub const UUID: SchemaField = always(Kind::Fixed(16));
+pub(crate) const UUID: SchemaField = always(Kind::Fixed(16));
 /// A nullable string.
-pub const STRING: SchemaField = always(Kind::Text);
+pub(crate) const STRING: SchemaField = always(Kind::Text);
 /// Nullable bytes.
-pub const BYTES: SchemaField = always(Kind::Blob);
-
-/// A topic: its name, from version 10 on its id.
-pub const TOPIC: SchemaField = always(Kind::Topic(TOPIC_IDS_SINCE));
+pub(crate) const BYTES: SchemaField = always(Kind::Blob);
 
 impl SchemaField {
     const fn since(mut self, version: i16) -> Self {
@@ -173,8 +166,7 @@ impl Walker<'_> {
     fn field(&mut self, field: &SchemaField) -> Result<(), MalformedRequest> {
         match field.kind {
             Kind::Fixed(size) => self.reader.take(size).map(|_| ()),
-            Kind::Topic(since) if self.version >= since => self.reader.uuid().map(|_| ()),
-            Kind::Text | Kind::Topic(_) => self.reader.nullable_text().map(|_| ()),
+            Kind::Text => self.reader.nullable_text().map(|_| ()),
             Kind::Blob => self.reader.nullable_bytes_range().map(|_| ()),
             Kind::Structures(schema) => {
                 (0..self.reader.array_length()?).try_for_each(|_| self.structure(schema))

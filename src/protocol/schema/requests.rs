@@ -3,7 +3,7 @@
 //!
 //! Produce and Fetch are walked by hand where they are handled. Each constant is compared with the protocol
 //! crate, version by version, in the tests of this module.
-use super::{BYTES, INT8, INT16, INT32, INT64, STRING, TOPIC, UUID};
+use super::{BYTES, INT8, INT16, INT32, INT64, STRING, UUID};
 
 schemas! {
     LIST_OFFSETS {
@@ -24,7 +24,7 @@ schemas! {
         group_id: STRING, generation_id_or_member_epoch: INT32, member_id: STRING,
         group_instance_id since 7: STRING, retention_time_ms until 4: INT64,
         topics: [{
-            name: TOPIC,
+            name until 9: STRING, topic_id since 10: UUID,
             partitions: [{
                 partition_index: INT32, committed_offset: INT64, committed_leader_epoch since 6: INT32,
                 committed_metadata: STRING,
@@ -36,7 +36,7 @@ schemas! {
         topics until 7: [{ name: STRING, partition_indexes: [INT32] }],
         groups since 8: [{
             group_id: STRING, member_id since 9: STRING, member_epoch since 9: INT32,
-            topics: [{ name: TOPIC, partition_indexes: [INT32] }],
+            topics: [{ name until 9: STRING, topic_id since 10: UUID, partition_indexes: [INT32] }],
         }],
         require_stable since 7: INT8,
     }
@@ -103,14 +103,14 @@ schemas! {
         markers: [{
             producer_id: INT64, producer_epoch: INT16, transaction_result: INT8,
             topics: [{ name: STRING, partition_indexes: [INT32] }],
-            coordinator_epoch: INT32,
+            coordinator_epoch: INT32, transaction_version since 2: INT8,
         }],
     }
     TXN_OFFSET_COMMIT {
         transactional_id: STRING, group_id: STRING, producer_id: INT64, producer_epoch: INT16,
         generation_id since 3: INT32, member_id since 3: STRING, group_instance_id since 3: STRING,
         topics: [{
-            name: STRING,
+            name until 5: STRING, topic_id since 6: UUID,
             partitions: [{
                 partition_index: INT32, committed_offset: INT64, committed_leader_epoch since 2: INT32,
                 committed_metadata: STRING,

@@ -33,8 +33,7 @@ fn write_length(length: usize, plain_bytes: usize, flexible: bool, out: &mut Vec
 fn write_field(field: &SchemaField, version: i16, flexible: bool, random: &mut Rng, out: &mut Vec<u8>) {
     match field.kind {
         Kind::Fixed(size) => out.extend((0..size).map(|_| random.u8(..))),
-        Kind::Topic(since) if version >= since => out.extend([0; 15].into_iter().chain([random.u8(..5)])),
-        Kind::Text | Kind::Blob | Kind::Topic(_) => {
+        Kind::Text | Kind::Blob => {
             let length = random.usize(..12);
             let plain = if matches!(field.kind, Kind::Blob) { 4 } else { 2 };
             write_length(length, plain, flexible, out);

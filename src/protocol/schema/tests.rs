@@ -1,10 +1,8 @@
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, Request};
-use tidemark_broker::apis::text;
 
 use super::sample::sample;
 use super::*;
-use crate::codec::MessageCodec;
 
 fn agrees<R: Request + Decodable + Message + HeaderVersion>(name: &str, schema: Schema) {
     for version in R::VERSIONS.min..=R::VERSIONS.max {
@@ -93,112 +91,6 @@ fn shapes_are_those_the_decoder_reads() {
         DescribeTransactionsRequest DESCRIBE_TRANSACTIONS,
         ListTransactionsRequest LIST_TRANSACTIONS,
     }
-}
-
-/// A version that the protocol crate does not have is read as its newest one, and written back to the same
-/// byte.
-#[test]
-fn newer_versions_are_rewritten_without_loss() {
-    fn back_and_forth<R: Request>(version: i16, schema: Schema) {
-        let known = R::VERSIONS.max;
-        assert!(known < version, "the protocol crate has version {version} now");
-        for seed in 0..50 {
-            let mut body = Vec::new();
-            sample(
-                schema,
-                version,
-                true,
-                &mut fastrand::Rng::with_seed(seed),
-                &mut body,
-            );
-            let (shape, _) = newer::schemas(R::KEY);
-            let older = newer::translate(shape, version, known, &body).unwrap();
-            let mut rest = bytes::Bytes::from(older.clone());
-            R::decode(&mut rest, known).unwrap();
-            assert_eq!(rest.len(), 0, "v{version} seed {seed} leaves bytes");
-            let again = newer::translate(shape, known, version, &older).unwrap();
-            assert_eq!(again, body, "v{version} seed {seed}");
-        }
-    }
-    back_and_forth::<m::ListOffsetsRequest>(11, requests::LIST_OFFSETS);
-    back_and_forth::<m::OffsetCommitRequest>(10, requests::OFFSET_COMMIT);
-    back_and_forth::<m::OffsetFetchRequest>(10, requests::OFFSET_FETCH);
-    back_and_forth::<m::DescribeLogDirsRequest>(5, requests::DESCRIBE_LOG_DIRS);
-    back_and_forth::<m::DeleteGroupsRequest>(3, requests::DELETE_GROUPS);
-}
-
-/// The bytes are what Kafka 4.4's own message classes write.
-#[test]
-fn newer_answers_are_kafkas_to_the_byte() {
-    fn written<R: Request>(version: i16, answer: &R::Response) -> String {
-        let mut out = bytes::BytesMut::new();
-        MessageCodec::response::<R>(version)
-            .encode(answer, &mut out)
-            .unwrap();
-        out.iter().map(|byte| format!("{byte:02x}")).collect()
-    }
-    let id = uuid::Uuid::from_u128(0x0102_0304_0506_0708_090a_0b0c_0d0e_0f10);
-    let by_id = || m::TopicName(text(id.to_string()));
-    let group = || m::GroupId(text("g"));
-
-    let partition = m::offset_commit_response::OffsetCommitResponsePartition::default()
-        .with_partition_index(3)
-        .with_error_code(100);
-    let topic = m::offset_commit_response::OffsetCommitResponseTopic::default()
-        .with_name(by_id())
-        .with_partitions(vec![partition]);
-    let answer = m::OffsetCommitResponse::default().with_topics(vec![topic]);
-    assert_eq!(
-        written::<m::OffsetCommitRequest>(10, &answer),
-        "00000000020102030405060708090a0b0c0d0e0f1002000000030064000000"
-    );
-
-    let partition = m::offset_fetch_response::OffsetFetchResponsePartitions::default()
-        .with_partition_index(3)
-        .with_committed_offset(5)
-        .with_committed_leader_epoch(2)
-        .with_metadata(Some(text("m")));
-    let topic = m::offset_fetch_response::OffsetFetchResponseTopics::default()
-        .with_name(by_id())
-        .with_partitions(vec![partition]);
-    let of_group = m::offset_fetch_response::OffsetFetchResponseGroup::default()
-        .with_group_id(group())
-        .with_topics(vec![topic]);
-    let answer = m::OffsetFetchResponse::default().with_groups(vec![of_group]);
-    assert_eq!(
-        written::<m::OffsetFetchRequest>(10, &answer),
-        "00000000020267020102030405060708090a0b0c0d0e0f1002000000030000000000000005\
-         00000002026d0000000000000000"
-    );
-
-    let deleted = |name, code| {
-        m::delete_groups_response::DeletableGroupResult::default()
-            .with_group_id(m::GroupId(text(name)))
-            .with_error_code(code)
-    };
-    let answer = m::DeleteGroupsResponse::default().with_results(vec![deleted("g", 68), deleted("h", 0)]);
-    assert_eq!(
-        written::<m::DeleteGroupsRequest>(3, &answer),
-        "000000000302670044000002680000000000"
-    );
-
-    let partition = m::describe_log_dirs_response::DescribeLogDirsPartition::default()
-        .with_partition_index(1)
-        .with_partition_size(7);
-    let topic = m::describe_log_dirs_response::DescribeLogDirsTopic::default()
-        .with_name(m::TopicName(text("t")))
-        .with_partitions(vec![partition]);
-    let directory = m::describe_log_dirs_response::DescribeLogDirsResult::default()
-        .with_log_dir(text("/d"))
-        .with_topics(vec![topic])
-        .with_total_bytes(9)
-        .with_usable_bytes(8);
-    let answer = m::DescribeLogDirsResponse::default().with_results(vec![directory]);
-    assert_eq!(
-        written::<m::DescribeLogDirsRequest>(5, &answer),
-        "000000000000020000032f6402027402000000010000000000000007000000000000000000000000000000000\
-         000090000000000000008000000"
-    );
 }
 
 #[test]

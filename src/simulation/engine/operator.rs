@@ -7,7 +7,7 @@ use serde_json::{from_value, json};
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Owner, ReadersPolicy};
 use tidemark_core::storage::Storage;
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_operator::reconcile::due_deletions::{DeletionObjection, delete_due};
+use tidemark_operator::reconcile::due_deletions::{DeletionObjection, request_due};
 use tidemark_operator::reconcile::{Existence, Finalizer, Owners, Reconciler, Reconciliation, Removal};
 use tidemark_operator::resource::topic::{FINALIZER, PAUSED_ANNOTATION, Topic};
 
@@ -108,5 +108,5 @@ pub(super) async fn delete_if_due(storage: &impl Storage, resource: Option<&Reso
         Some(resource) => Err(DeletionObjection::Declared(resource.owner.name.clone())),
         None => Ok(ReadersPolicy::default()),
     };
-    delete_due(storage, |_| ready(rules.clone())).await;
+    request_due(storage, |_| ready(rules.clone())).await;
 }

@@ -248,10 +248,9 @@ impl Groups {
             9 => self.pass(i64::from(how) * i64::from(how) * 20),
             10 if how & 1 == 0 => self.topic("orders", i32::from(how % 7) + 1),
             10 => self.coordinator.remove_topic("orders", &mut step),
-            _ if how & 1 == 0 => {
-                self.coordinator
-                    .expire_with_logs(&HashSet::new(), |_, _| Some(0), &mut step)
-            }
+            _ if how & 1 == 0 => self
+                .coordinator
+                .expire(&HashSet::new(), |_, _| Some(0), &mut step),
             _ => drop(self.coordinator.delete_group(&name, &mut step)),
         }
         self.take(step, how != 0xee);

@@ -245,7 +245,7 @@ pub fn partition_directory(bytes: &[u8]) {
         }
         rest = behind;
     }
-    let _ = inspect::inspect(&DiskFiles, &directory, DEPTH);
+    let _ = inspect::inspect(&DiskFiles, &directory, DEPTH, &|_| {});
     for clean in [head & 1 == 0, true] {
         let _ = use_partition(
             &directory,

@@ -3,7 +3,7 @@
 use tidemark_core::contract::{OnLoss, Outcome, ReadersPolicy};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::apply::steps::edits;
+use tidemark_kafka::edits;
 use tidemark_kafka::{CheckedChange, can_clamp};
 
 use super::lab::{DAY, Lab, assert_says, config, policy, until, verdict_of};

@@ -2,8 +2,8 @@
 use tidemark_core::contract::{Outcome, ReadersPolicy, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::apply::steps::edits;
 use tidemark_kafka::client::{ConnectOptions, KafkaClient, OffsetAt};
+use tidemark_kafka::edits;
 use tidemark_kafka::{Assumption, CheckedChange, ClusterState, assumptions, check};
 use tidemark_protocol::error_code::ErrorCode;
 

@@ -9,8 +9,8 @@ use futures::future::join_all;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::apply::steps::edits;
 use tidemark_kafka::client::OffsetAt;
+use tidemark_kafka::edits;
 use tidemark_kafka::{CheckedChange, check};
 use tidemark_protocol::client::{Client, ClientRecord};
 

@@ -4,9 +4,9 @@ use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsRe
 use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::{DeclaredReader, DeleteTopic, DeletionPolicy, EventKind, Outcome, WhenNone};
 use tidemark_core::reason::Reason;
-use tidemark_kafka::apply::steps::edits;
+use tidemark_core::storage::inspect::InspectStorage;
 use tidemark_kafka::client::{ClusterClient as _, TopicPartition};
-use tidemark_operator::backend::inspect::InspectStorage;
+use tidemark_kafka::edits;
 use tidemark_operator::backend::storage::Storage as _;
 
 use super::{AGE, Broker, DAY, until};

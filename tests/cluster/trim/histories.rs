@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::{StreamExt as _, stream};
 use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_kafka::ClusterState;
-use tidemark_kafka::apply::managed::ManagedTopic;
+use tidemark_kafka::ManagedTopic;
 use tidemark_kafka::client::OffsetAt;
 use tidemark_operator::backend::storage::Storage as _;
 

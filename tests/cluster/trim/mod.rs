@@ -16,10 +16,10 @@ use std::sync::Arc;
 use tidemark_core::contract::{DesiredTopic, ObservedTrim, Owner, TrimPolicy};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::exposition::Exposition;
-use tidemark_kafka::apply::managed::ManagedTopics;
+use tidemark_kafka::ManagedTopics;
 use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
-use tidemark_operator::backend::kafka::ClusterStorage;
+use tidemark_kafka::manage::ClusterStorage;
 use tidemark_operator::backend::storage::Storage as _;
 
 use self::peers::Peers;

@@ -1,4 +1,5 @@
 //! Listeners, TLS and SASL with clients that do what no library would. Real clients are in `tests/clients`.
+mod encodings;
 mod limits;
 mod listeners;
 mod passwords;

@@ -1,14 +1,13 @@
-//! What a compacted topic refuses, the limit on expanded batches, and the format version of the directory.
+//! What a compacted topic refuses, and the limit on expanded batches.
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
-use tidemark_core::contract::Outcome;
 use tidemark_log::record::batch::{self, BatchHeader, HEADER_LEN};
 use tidemark_log::record::compression::{Codec, compress};
 use tidemark_protocol::client::{ClientRecord, encode_batch};
 
-use super::{assert_has, by_hand, clean, compacted, record, segment, stored};
-use crate::doors::{POLICY_VIOLATION, create_topic, delete_records, delete_topic, set};
-use crate::scene::{DAY, Desired, Scene, T, code};
+use super::{assert_has, by_hand, compacted, record, segment, stored};
+use crate::doors::{POLICY_VIOLATION, create_topic, delete_records, set};
+use crate::scene::{Scene, T, code};
 
 const INVALID_RECORD: i16 = 87;
 
@@ -92,45 +91,4 @@ async fn a_batch_that_expands_beyond_the_limit_is_refused() {
         INVALID_RECORD
     );
     assert_eq!(scene.observe("t").await.partitions[0].log_end, 1);
-}
-
-fn format_version(scene: &Scene) -> u64 {
-    let text = std::fs::read(scene.config.data.join("identity.json")).unwrap();
-    let identity: serde_json::Value = serde_json::from_slice(&text).unwrap();
-    identity["formatVersion"].as_u64().unwrap()
-}
-
-/// Both earlier releases refuse a `formatVersion` above 1.
-#[tokio::test(flavor = "multi_thread")]
-async fn the_directory_is_marked_while_earlier_releases_would_misread_it() {
-    let mut scene = Scene::with(by_hand).await;
-    scene.apply("t", &Desired::new()).await;
-    segment(&mut scene, "t", T - DAY, "a").await;
-    scene.kafka.commit("g", "t", 0, 0).await.unwrap();
-    scene.restart(|_| {}).await;
-    assert_eq!(format_version(&scene), 1);
-
-    scene
-        .apply_expecting("t", &compacted(), Outcome::Refused, "SlowReader")
-        .await;
-    assert_eq!(format_version(&scene), 2, "a pending change");
-    scene.restart(|_| {}).await;
-    assert_eq!(format_version(&scene), 2);
-    scene.apply("t", &Desired::new()).await;
-    scene.restart(|_| {}).await;
-    assert_eq!(format_version(&scene), 1);
-
-    let settings = [("cleanup.policy", "compact"), ("internal.segment.bytes", "6000")];
-    create_topic(&mut scene, "c", &settings).await;
-    assert_eq!(format_version(&scene), 2, "a compacted topic");
-    for _ in 0..3 {
-        segment(&mut scene, "c", T, "a").await;
-    }
-    assert_eq!(clean(&scene).await, 1);
-    set(&mut scene, "c", "cleanup.policy", "delete").await;
-    scene.restart(|_| {}).await;
-    assert_eq!(format_version(&scene), 2, "a log that was cleaned");
-    delete_topic(&mut scene, "c").await;
-    scene.restart(|_| {}).await;
-    assert_eq!(format_version(&scene), 1);
 }

@@ -29,7 +29,7 @@ use tidemark_engine::state::producer_ids::ProducerIds;
 use tidemark_engine::state::stored::{Tombstones, VanishedReader, loss_key, loss_label};
 use tidemark_engine::topics::record::{DeletionRecord, TopicRecord};
 use tidemark_engine::upkeep::clock_guard::ClockReading;
-use tidemark_kafka::apply::managed::{ManagedTopic, ManagedTopics};
+use tidemark_kafka::{ManagedTopic, ManagedTopics};
 use tidemark_log::fs::files::DiskFiles;
 use tidemark_log::open_log::LogStarts as _;
 use tidemark_log::store::{Batch, Store, Table};

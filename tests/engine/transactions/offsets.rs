@@ -101,7 +101,7 @@ async fn member_generation_partition_and_metadata_are_checked() {
         let request = producer.offset_request(group, "in", 0);
         request
             .with_member_id(text(member))
-            .with_generation_id(generation)
+            .with_generation_id_or_member_epoch(generation)
     };
     let mut large = by("g", "member", epoch);
     large.topics[0].partitions[0].committed_metadata = Some(text("m".repeat(4_097)));

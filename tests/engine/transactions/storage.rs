@@ -124,9 +124,6 @@ async fn a_transaction_without_a_coordinator_is_ended_only_by_an_abort_of_an_adm
         write_marker(&mut scene.kafka, "out", (id, 1), false).await,
         Err(InvalidTxnState)
     );
-    let identity = std::fs::read_to_string(scene.config.data.join("identity.json")).unwrap();
-    let identity: serde_json::Value = serde_json::from_str(&identity).unwrap();
-    assert_eq!(identity["formatVersion"], 2, "earlier releases must refuse it");
 
     scene
         .restart(|config| {

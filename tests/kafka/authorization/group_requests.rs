@@ -1,7 +1,7 @@
 //! Requests about a group and its positions on topics.
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::Encodable;
-use tidemark_broker::apis::{text, topic_name};
+use tidemark_broker::apis::text;
 
 use super::brokers::NamedTopic;
 use super::probe::Probe;
@@ -121,15 +121,10 @@ async fn positions(probe: &mut Probe<'_>, id: &GroupId, topics: &[NamedTopic]) {
         )
         .await;
     for version in [9, 10] {
-        let name = |topic: NamedTopic| {
-            if version == 10 {
-                topic_name(&topic.id.to_string())
-            } else {
-                topic.name
-            }
-        };
         let parts = each::<offset_commit_request::OffsetCommitRequestTopic>(topics, |part, topic| {
-            part.with_name(name(topic)).with_partitions(first())
+            part.with_name(topic.name)
+                .with_topic_id(topic.id)
+                .with_partitions(first())
         });
         probe
             .ask(
@@ -140,7 +135,9 @@ async fn positions(probe: &mut Probe<'_>, id: &GroupId, topics: &[NamedTopic]) {
             )
             .await;
         let parts = each::<offset_fetch_request::OffsetFetchRequestTopics>(topics, |part, topic| {
-            part.with_name(name(topic)).with_partition_indexes(first())
+            part.with_name(topic.name)
+                .with_topic_id(topic.id)
+                .with_partition_indexes(first())
         });
         for parts in [Some(parts), None] {
             let group = offset_fetch_request::OffsetFetchRequestGroup::default()

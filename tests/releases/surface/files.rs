@@ -6,13 +6,11 @@ use serde_json::Value;
 use crate::support::releases::{Build, Facts, leaves};
 
 /// Folders of `deploy/` whose files no manifest or pipeline of a user names.
-const INTERNAL: [&str; 4] = ["docs", "helm", "image", "release"];
+const INTERNAL: [&str; 3] = ["helm", "image", "release"];
 
-/// A page of the reference, wherever the release keeps its manual.
-pub fn reference(build: &Build, name: &str) -> Option<String> {
-    let read =
-        |manual| std::fs::read_to_string(build.checkout.join(manual).join("reference").join(name)).ok();
-    ["docs", "deploy/docs"].into_iter().find_map(read)
+/// A page of the reference.
+pub fn reference(build: &Build, name: &str) -> String {
+    std::fs::read_to_string(build.checkout.join("docs/reference").join(name)).unwrap()
 }
 
 pub fn deploy(build: &Build) -> Facts {

@@ -1,4 +1,4 @@
-//! How an engine reports the records that it has lost with its machine, from 0.7.1 on.
+//! How an engine reports the records that it has lost with its machine.
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 

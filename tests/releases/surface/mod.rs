@@ -1,4 +1,4 @@
-//! A program that was written against a release keeps working: a build may add facts, and loses none.
+//! A program that follows the user docs keeps working: a build may add facts to those of `documented/`, and loses none.
 mod command_line;
 mod files;
 mod machine_failure;

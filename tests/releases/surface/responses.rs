@@ -181,7 +181,7 @@ pub fn metrics(build: &Build) -> Facts {
     let site = Site::start(build);
     let mut facts = releases::metrics(&site.run.http("GET", "/metrics", None).body);
     let row = Regex::new(r"(?m)^\| `(\w+)` \| (\w+) \|([^|]*)\|").unwrap();
-    for found in row.captures_iter(&reference(build, "metrics.md").unwrap_or_default()) {
+    for found in row.captures_iter(&reference(build, "metrics.md")) {
         facts.insert(format!("{} is a {}", &found[1], &found[2]));
         let labels = found[3].split('`').skip(1).step_by(2);
         facts.extend(labels.map(|label| format!("{} has label {label}", &found[1])));

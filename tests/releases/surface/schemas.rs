@@ -49,7 +49,7 @@ pub fn crds(build: &Build) -> Facts {
 
 /// From the OpenAPI document of the manual, which another test holds to the code.
 pub fn control_api(build: &Build) -> Facts {
-    let document: Value = serde_json::from_str(&reference(build, "openapi.json").unwrap()).unwrap();
+    let document: Value = serde_json::from_str(&reference(build, "openapi.json")).unwrap();
     let mut facts = Facts::new();
     for (path, methods) in fields(&document["paths"]) {
         for (method, operation) in fields(methods) {

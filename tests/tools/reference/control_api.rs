@@ -114,7 +114,7 @@ impl Operation {
         }});
         if let Some(body) = self.body {
             described["requestBody"] = content("Unknown fields are refused", JSON, body(generator));
-            described["requestBody"]["required"] = true.into();
+            described["requestBody"]["required"] = (self.method != "DELETE").into();
         }
         if ["/healthz", "/readyz"].contains(&self.path) {
             described["security"] = json!([]);

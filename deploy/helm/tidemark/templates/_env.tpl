@@ -47,7 +47,6 @@
 {{- range $key, $value := . }}{{ $pairs = append $pairs (printf "%s=%s" $key (toJson $value | trimAll "\"")) }}{{ end }}
 - {name: TIDEMARK_DEFAULT, value: {{ join ";" $pairs | quote }}}
 {{- end }}
-- {name: TIDEMARK_OLD_METRIC_NAMES, value: {{ .Values.engine.oldMetricNames | default false | quote }}}
 - name: TIDEMARK_POD_INDEX
   valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
 {{- end }}

@@ -22,7 +22,7 @@ pub(in crate::apis) async fn handle<G: GroupCoordinator>(
     let of_group = call.check_group(&*groups, Operation::Read, &request.group_id);
     let denied = take_denied(&call, &mut request.topics, |topic| {
         of_group?;
-        let topic = call.topic_name(&*groups, &topic.name)?;
+        let topic = call.topic_name(&*groups, &topic.name, topic.topic_id)?;
         call.permissions.check_topic(Operation::Read, &topic)?;
         call.permissions
             .check_reader(Operation::Read, &request.group_id, TopicRef(&topic))
@@ -44,4 +44,5 @@ fn failed((topic, code): (OffsetCommitRequestTopic, ErrorCode)) -> OffsetCommitR
     OffsetCommitResponseTopic::default()
         .with_partitions(partitions.collect())
         .with_name(topic.name)
+        .with_topic_id(topic.topic_id)
 }

@@ -82,15 +82,16 @@ fn fetch_allowed(
                 permissions.may_topic(Operation::Describe, &topic)
                     && permissions.may_reader(Operation::Describe, &id, TopicRef(&topic))
             };
-            response
-                .topics
-                .retain(|topic| call.topic_name(groups, &topic.name).is_ok_and(is_visible));
+            response.topics.retain(|topic| {
+                call.topic_name(groups, &topic.name, topic.topic_id)
+                    .is_ok_and(is_visible)
+            });
         }
         return response;
     };
     let denied = take_denied(call, topics, |topic| {
         of_group?;
-        let topic = call.topic_name(groups, &topic.name)?;
+        let topic = call.topic_name(groups, &topic.name, topic.topic_id)?;
         permissions.check_topic(Operation::Describe, &topic)?;
         permissions.check_reader(Operation::Describe, &id, TopicRef(&topic))
     });
@@ -106,6 +107,7 @@ fn fetch_allowed(
         OffsetFetchResponseTopics::default()
             .with_partitions(partitions.collect())
             .with_name(topic.name)
+            .with_topic_id(topic.topic_id)
     }));
     response
 }
@@ -113,10 +115,10 @@ fn fetch_allowed(
 fn each_partition_once(mut topics: Vec<OffsetFetchRequestTopics>) -> Vec<OffsetFetchRequestTopics> {
     let mut seen = HashSet::new();
     for topic in &mut topics {
-        let name = &topic.name;
+        let (name, id) = (&topic.name, topic.topic_id);
         topic
             .partition_indexes
-            .retain(|partition| seen.insert((name.clone(), *partition)));
+            .retain(|partition| seen.insert((name.clone(), id, *partition)));
     }
     topics
 }

@@ -19,7 +19,7 @@ pub struct Authenticator {
 
 impl Authenticator {
     /// The mechanisms that are enabled.
-    pub fn mechanisms(&self) -> impl Iterator<Item = Mechanism> + use<> {
+    pub(crate) fn mechanisms(&self) -> impl Iterator<Item = Mechanism> + use<> {
         let has_users = self.users.is_some();
         let all = [
             (Mechanism::ScramSha512, has_users),

@@ -1,6 +1,5 @@
 //! Where the keys of an issuer come from.
 use std::fmt;
-use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -9,6 +8,8 @@ use http::{Request, Uri};
 use http_body_util::{BodyExt as _, Full, Limited};
 use tidemark_net::http_client::http_client;
 use tidemark_net::secret::{LARGEST_FILE, Secret, read_small};
+use tidemark_net::text;
+use tidemark_net::web::is_loopback;
 
 /// A file or a URL with a JWKS.
 #[derive(Debug, Clone)]
@@ -42,8 +43,7 @@ impl JwksSource {
         {
             return Err("the URL must not hold credentials; use --oauth-jwks-token-file");
         }
-        let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
-        let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+        let is_local = url.host().is_some_and(is_loopback);
         match (url.scheme_str(), is_local) {
             (Some("https"), _) | (Some("http"), true) => Ok(Self::Url(url)),
             _ => Err("the URL must begin with https://, or with http:// for a loopback address"),
@@ -71,7 +71,7 @@ impl JwksSource {
         token: Option<&Secret>,
     ) -> Result<Bytes, String> {
         let url = match self {
-            Self::File(file) => return read_small(file).map(Bytes::from),
+            Self::File(file) => return Ok(text::decode(&read_small(file)?).into_owned().into()),
             Self::Url(url) => url,
         };
         let roots = authorities.map(read_small).transpose();

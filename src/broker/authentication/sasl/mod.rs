@@ -7,7 +7,7 @@ mod bearer;
 mod gs2;
 pub mod jwks_source;
 mod key_set;
-pub mod mechanism;
+pub(crate) mod mechanism;
 mod plain;
 pub mod sasl_session;
 mod scram;

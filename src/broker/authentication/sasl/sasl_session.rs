@@ -41,7 +41,7 @@ pub enum SaslOutcome {
     /// The next frame belongs to this session too.
     Continue,
     Authenticated(Authenticated),
-    /// It is closed; first the client acknowledges if [`SaslSession::awaits_acknowledgement`].
+    /// It is closed; first the client acknowledges if `SaslSession::awaits_acknowledgement`.
     Failed(AuthenticationError),
 }
 
@@ -90,7 +90,7 @@ impl<'a> SaslSession<'a> {
     }
 
     /// Whether the client has failed, and gets its error as the response to one more frame.
-    pub fn awaits_acknowledgement(&self) -> bool {
+    pub(crate) fn awaits_acknowledgement(&self) -> bool {
         matches!(self.stage, SaslStage::Acknowledgement)
     }
 

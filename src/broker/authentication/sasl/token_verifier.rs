@@ -1,12 +1,12 @@
 //! Checks tokens (JWT, RFC 7519) against the keys of one issuer, and keeps those keys up to date.
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use serde_json::Value;
 use tidemark_net::reload_status::ReloadStatus;
-use tidemark_net::secret::{Secret, read_small};
+use tidemark_net::secret::{Secret, read_token};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -148,10 +148,6 @@ impl TokenVerifier {
             false => Ok(()),
         }
     }
-}
-
-fn read_token(file: &Path) -> Result<Secret, String> {
-    Ok(Secret::new(String::from_utf8_lossy(&read_small(file)?).trim()))
 }
 
 async fn discover_issuer(config: &OauthConfig, token: Option<&Secret>) -> Result<String, String> {

@@ -10,8 +10,7 @@ use arc_swap::ArcSwap;
 use ring::hmac;
 use ring::rand::SystemRandom;
 use tidemark_net::reload_status::ReloadStatus;
-use tidemark_net::secret::read_small;
-use zeroize::Zeroizing;
+use tidemark_net::secret::read_password;
 
 use super::scram_keys::{ScramHash, ScramKeys};
 use crate::authentication::authentication_error::AuthenticationError;
@@ -176,9 +175,8 @@ impl Users {
         if version.is_some() && before.is_some_and(|user| user.version == version) {
             return Ok(before.cloned());
         }
-        let content = Zeroizing::new(read_small(&file)?);
-        let password = content.strip_suffix(b"\n").unwrap_or(&content);
-        let password = password.strip_suffix(b"\r").unwrap_or(password);
+        let password = read_password(&file)?;
+        let password = password.expose().as_bytes();
         if !(1..=LONGEST_PASSWORD).contains(&password.len()) {
             return Err(format!("a password must have 1 to {LONGEST_PASSWORD} bytes"));
         }

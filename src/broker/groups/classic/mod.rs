@@ -114,7 +114,7 @@ impl ClassicGroup {
     }
 
     /// Protocol type; `None` before the first member.
-    pub fn protocol_type(&self) -> Option<&str> {
+    pub(crate) fn protocol_type(&self) -> Option<&str> {
         self.protocol_type.as_deref()
     }
 

@@ -5,7 +5,7 @@
 //! *assignment epoch* is the group epoch for which the target assignment was computed; a *member epoch* is
 //! the assignment epoch the member has reached. Invariants: no epoch of the group goes back; a partition is
 //! owned by at most one member; a member that does not answer in time is removed.
-pub mod assignor;
+pub(crate) mod assignor;
 mod heartbeat;
 mod member;
 mod persist;

@@ -52,7 +52,7 @@ impl Coordinator {
 
     /// Deleting a group removes its protection on every topic, also on one that does not name it, and on a
     /// deleted one that may be created again.
-    pub fn authorize_deletion(&self, permissions: &Permissions, id: &str) -> Result<(), ErrorCode> {
+    pub(crate) fn authorize_deletion(&self, permissions: &Permissions, id: &str) -> Result<(), ErrorCode> {
         permissions.check_group(Operation::Delete, id, || self.topics_of(id))?;
         if !permissions.is_restricted() || !(self.groups.contains_key(id) || self.offsets.group(id).is_some())
         {

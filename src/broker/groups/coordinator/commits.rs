@@ -78,7 +78,7 @@ impl Coordinator {
         }
         let mut is_accepted = false;
         let topics = request.topics.into_iter().map(|topic| {
-            let image = self.topics.named(&topic.name, context.version);
+            let image = self.topics.named(&topic.name, topic.topic_id, context.version);
             commit.is_first = image.is_ok_and(|image| {
                 let interest = self.offsets.interest(&commit.group, TopicRef(&image.name));
                 // Partitions are never removed, so more of them were those of an earlier topic of the name.
@@ -100,6 +100,7 @@ impl Coordinator {
             OffsetCommitResponseTopic::default()
                 .with_partitions(partitions.collect())
                 .with_name(topic.name)
+                .with_topic_id(topic.topic_id)
         });
         let response = OffsetCommitResponse::default().with_topics(topics.collect());
         if is_accepted {
@@ -215,7 +216,9 @@ impl Coordinator {
                 let topics = topics.into_iter().map(|topic| {
                     // A name is looked up whether the topic exists or not.
                     let name = if by_id {
-                        self.topics.named(&topic.name, version).map(|topic| &*topic.name)
+                        self.topics
+                            .named(&topic.name, topic.topic_id, version)
+                            .map(|topic| &*topic.name)
                     } else {
                         Ok(topic.name.as_str())
                     };
@@ -226,6 +229,7 @@ impl Coordinator {
                     OffsetFetchResponseTopics::default()
                         .with_partitions(partitions.collect())
                         .with_name(topic.name)
+                        .with_topic_id(topic.topic_id)
                 });
                 topics.collect()
             }
@@ -239,12 +243,11 @@ impl Coordinator {
                         });
                         let partitions: Vec<_> = partitions.collect();
                         // A deleted topic has no id to name it by.
-                        let name = if by_id {
-                            text(self.topics.by_name(topic)?.id.to_string())
+                        let response = if by_id {
+                            OffsetFetchResponseTopics::default().with_topic_id(self.topics.by_name(topic)?.id)
                         } else {
-                            text(&**topic)
+                            OffsetFetchResponseTopics::default().with_name(TopicName(text(&**topic)))
                         };
-                        let response = OffsetFetchResponseTopics::default().with_name(TopicName(name));
                         (!partitions.is_empty()).then(|| response.with_partitions(partitions))
                     });
                 topics.collect()
@@ -253,7 +256,7 @@ impl Coordinator {
         response.with_group_id(request.group_id).with_topics(topics)
     }
 
-    pub fn delete_offsets(
+    pub(crate) fn delete_offsets(
         &mut self,
         request: OffsetDeleteRequest,
         step: &mut CoordinatorStep,

@@ -5,7 +5,7 @@
 //! work when [`Coordinator::next_deadline`] has passed.
 mod access;
 mod commits;
-pub mod patterns;
+pub(crate) mod patterns;
 pub mod readers;
 mod transactional;
 
@@ -79,16 +79,16 @@ impl Coordinator {
         &self.topics
     }
 
-    pub fn load_commit(&mut self, key: &PositionKey, value: CommittedOffset, now: Now) {
+    pub(crate) fn load_commit(&mut self, key: &PositionKey, value: CommittedOffset, now: Now) {
         self.ensure_group(&key.group, now);
         self.offsets.put(key, value);
     }
 
-    pub fn load_former(&mut self, key: &PositionKey, former: FormerPosition) {
+    pub(crate) fn load_former(&mut self, key: &PositionKey, former: FormerPosition) {
         self.offsets.put_former(key, former);
     }
 
-    pub fn load_interest(
+    pub(crate) fn load_interest(
         &mut self,
         group: &Arc<str>,
         TopicRef(topic): TopicRef<'_, Arc<str>>,
@@ -100,7 +100,7 @@ impl Coordinator {
     }
 
     /// Restores a group. Topics and interests are restored before.
-    pub fn load_group(&mut self, id: &str, mut snapshot: GroupSnapshot, now: Now) {
+    pub(crate) fn load_group(&mut self, id: &str, mut snapshot: GroupSnapshot, now: Now) {
         let id: Arc<str> = Arc::from(id);
         let (read_last, left_ms) = match &mut snapshot {
             GroupSnapshot::Classic(snapshot) => {
@@ -482,13 +482,8 @@ impl Coordinator {
 
     /// Removes expired commits, groups and former positions (Kafka's `cleanupGroupMetadata`). `required`
     /// holds topic and group of those that a topic requires; their former positions stay.
-    pub fn expire(&mut self, required: &HashSet<(String, String)>, step: &mut CoordinatorStep) {
-        self.expire_with_logs(required, |_, _| None, step);
-    }
-
-    /// As [`expire`](Self::expire), and remembers a group at the log start where its position is unknown. `log_start`
-    /// returns that by topic and partition.
-    pub fn expire_with_logs(
+    /// A group whose position is unknown is remembered at `log_start`, which takes the topic and the partition.
+    pub fn expire(
         &mut self,
         required: &HashSet<(String, String)>,
         log_start: impl Fn(&str, i32) -> Option<i64>,

@@ -24,7 +24,7 @@ pub(super) fn interest_name(pattern: &str) -> String {
 }
 
 /// Compiles the patterns that [`Coordinator::patterns_left`] returned, and finds the topics that they match.
-pub fn match_patterns(patterns: Vec<Arc<str>>, topics: &TopicImages) -> MatchingTopics {
+pub(crate) fn match_patterns(patterns: Vec<Arc<str>>, topics: &TopicImages) -> MatchingTopics {
     let matching = |pattern: Arc<str>| {
         let found = matching_topics(pattern.strip_prefix(PATTERN), topics);
         (pattern, found)
@@ -34,13 +34,13 @@ pub fn match_patterns(patterns: Vec<Arc<str>>, topics: &TopicImages) -> Matching
 
 impl Coordinator {
     /// The patterns by which groups subscribed until not long ago.
-    pub fn patterns_left(&self) -> Vec<Arc<str>> {
+    pub(crate) fn patterns_left(&self) -> Vec<Arc<str>> {
         self.offsets.topics_from(PATTERN).cloned().collect()
     }
 
     /// Records the interest in matching topics of the groups that left a pattern, as of when they left it. It
     /// is derived again at each start, and not written.
-    pub fn set_matching(&mut self, matching: &MatchingTopics) {
+    pub(crate) fn set_matching(&mut self, matching: &MatchingTopics) {
         for (pattern, topics) in matching.iter().filter(|(_, topics)| !topics.is_empty()) {
             let left = |group: &Arc<str>| {
                 let interest = self.offsets.interest(group, TopicRef(pattern))?;

@@ -126,7 +126,7 @@ pub struct GroupCensus {
 
 impl Coordinator {
     /// Every group, by name; one that only ever committed is a classic one without members.
-    pub fn census(&self) -> Vec<GroupCensus> {
+    pub(crate) fn census(&self) -> Vec<GroupCensus> {
         let census = self.group_ids().into_iter().map(|id| {
             let group = self.groups.get(id);
             GroupCensus {
@@ -148,7 +148,7 @@ impl Coordinator {
     }
 
     /// Every group that reads the topic, by name.
-    pub fn readers_of(&self, topic: &str) -> Vec<GroupReader> {
+    pub(crate) fn readers_of(&self, topic: &str) -> Vec<GroupReader> {
         let committed = self.offsets.groups_on(topic);
         let former = self.offsets.former_on(topic).map(|(group, _)| group);
         let groups = self.groups.iter().filter(|(_, group)| group.reads(topic));
@@ -365,7 +365,7 @@ impl Coordinator {
 
     /// Members whose client has this id, address and principal, of groups that read the topic, as group and
     /// member id.
-    pub fn members_at(
+    pub(crate) fn members_at(
         &self,
         topic: &str,
         client_id: &str,

@@ -156,31 +156,39 @@ fn offsets_of_unknown_groups_are_none_and_no_error() {
 fn topics_are_named_by_their_ids_from_version_10_on() {
     let mut harness = Harness::default();
     let id = harness.coordinator.topics.by_name("orders").unwrap().id;
-    let commit =
-        |harness: &mut Harness, topic: String| harness.commit_version(10, commit_request("g", &topic, 0, 5));
-    let unknown = Some(ErrorCode::UnknownTopicId);
-    assert_eq!(commit(&mut harness, id.to_string()), None);
-    assert_eq!(commit(&mut harness, Uuid::nil().to_string()), unknown);
-    assert_eq!(commit(&mut harness, "orders".to_owned()), unknown);
-    assert_eq!(harness.committed("g", "orders", 0), Some(5));
-    let fetch = |harness: &Harness, topics| {
-        let response = harness.coordinator.fetch_offsets(10, fetch_request("g", topics));
-        offsets(&response).unwrap()
+    let commit = |harness: &mut Harness, id: Uuid| {
+        let mut request = commit_request("g", "orders", 0, 5);
+        request.topics[0].topic_id = id;
+        harness.commit_version(10, request)
     };
-    let one = |topic: Uuid| Some(vec![(topic.to_string(), vec![0])]);
-    let found = vec![(id.to_string(), vec![(0, Ok(Some(5)))])];
-    assert_eq!(fetch(&harness, one(id)), found);
+    let unknown = Some(ErrorCode::UnknownTopicId);
+    assert_eq!(commit(&mut harness, id), None);
+    assert_eq!(commit(&mut harness, Uuid::nil()), unknown);
+    assert_eq!(harness.committed("g", "orders", 0), Some(5));
+    let fetch = |harness: &Harness, id: Option<Uuid>| {
+        let mut request = fetch_request("g", id.map(|_| vec![(String::new(), vec![0])]));
+        for topic in request.topics.iter_mut().flatten() {
+            topic.topic_id = id.unwrap();
+        }
+        let response = harness.coordinator.fetch_offsets(10, request);
+        (
+            response.topics[0].topic_id,
+            offsets(&response).unwrap().remove(0).1,
+        )
+    };
+    let found = (id, vec![(0, Ok(Some(5)))]);
+    assert_eq!(fetch(&harness, Some(id)), found);
     assert_eq!(fetch(&harness, None), found);
+    let new_id = Uuid::from_u128(77);
     harness.coordinator.set_topic(TopicImage {
         name: "orders".into(),
-        id: Uuid::from_u128(77),
+        id: new_id,
         partitions: 4,
     });
-    let gone = vec![(id.to_string(), vec![(0, Err(ErrorCode::UnknownTopicId))])];
-    assert_eq!(fetch(&harness, one(id)), gone);
-    assert_eq!(commit(&mut harness, id.to_string()), unknown);
-    let anew = vec![(Uuid::from_u128(77).to_string(), vec![(0, Ok(None))])];
-    assert_eq!(fetch(&harness, one(Uuid::from_u128(77))), anew);
+    let gone = (id, vec![(0, Err(ErrorCode::UnknownTopicId))]);
+    assert_eq!(fetch(&harness, Some(id)), gone);
+    assert_eq!(commit(&mut harness, id), unknown);
+    assert_eq!(fetch(&harness, Some(new_id)), (new_id, vec![(0, Ok(None))]));
 }
 
 #[test]

@@ -73,12 +73,15 @@ impl Coordinator {
 
     /// Member and generation are checked where they are given (KIP-447), and a rebalance is no obstacle.
     fn check_transactional_commit(&self, request: &TxnOffsetCommitRequest) -> Result<(), ErrorCode> {
-        if request.generation_id < 0 && request.member_id.is_empty() && request.group_instance_id.is_none() {
+        if request.generation_id_or_member_epoch < 0
+            && request.member_id.is_empty()
+            && request.group_instance_id.is_none()
+        {
             return Ok(());
         }
         let commit = OffsetCommitRequest::default()
             .with_group_id(request.group_id.clone())
-            .with_generation_id_or_member_epoch(request.generation_id)
+            .with_generation_id_or_member_epoch(request.generation_id_or_member_epoch)
             .with_member_id(request.member_id.clone())
             .with_group_instance_id(request.group_instance_id.clone());
         match self.check_commit(ANY_MEMBER, &commit) {
@@ -234,7 +237,7 @@ impl Coordinator {
     ) -> OffsetFetchResponseGroup {
         let mut response = self.fetch_offsets(version, request);
         for topic in &mut response.topics {
-            let Ok(image) = self.topics.named(&topic.name, version) else {
+            let Ok(image) = self.topics.named(&topic.name, topic.topic_id, version) else {
                 continue;
             };
             for partition in &mut topic.partitions {

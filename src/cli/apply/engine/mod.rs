@@ -2,7 +2,6 @@
 //!
 //! The engine stores the whole of a request for settings: its readers, and a blocked change as a pending one. So each
 //! such request is followed by one that takes back what was meant for that moment only.
-mod stored_trim;
 mod trim;
 
 use std::time::Duration;
@@ -134,7 +133,7 @@ impl Applier for EngineApplier {
                 ..request.clone()
             },
         };
-        // A trim that was killed has left these behind too, and no later check may miss a group for that.
+        // These were stored for the trim, and no later check may miss a group for them.
         if one.ends_trim() && !verdict.pending {
             kept.readers.ignored.clear();
             kept.readers.commit_last_read.clear();
@@ -158,17 +157,7 @@ impl Applier for EngineApplier {
         if let Err(error) = self.pass().await {
             return all.iter().map(|one| failed(one, &error)).collect();
         }
-        match self.stores_trim(all).await {
-            true => self.trim_stored(all, stop, waits).await,
-            false => self.trim_once(all, stop, waits).await,
-        }
-    }
-
-    async fn stores_trim(&self, all: &[&Candidate]) -> bool {
-        match all.first() {
-            Some(one) => self.lacks_trim_once(one).await,
-            None => false,
-        }
+        self.trim_once(all, stop, waits).await
     }
 }
 

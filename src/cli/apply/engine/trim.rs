@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use tidemark_core::contract::{ProblemCode, TrimOnce, TrimmedOnce};
+use tidemark_core::contract::{TrimOnce, TrimmedOnce};
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::trim::TrimRecord;
@@ -24,12 +24,6 @@ struct Watched<'a> {
 }
 
 impl EngineApplier {
-    /// Whether the engine is of a release that trims only while that is stored with the topic.
-    pub(super) async fn lacks_trim_once(&self, one: &Candidate) -> bool {
-        let answer = self.request(one, BTreeMap::new()).await;
-        answer.is_err_and(|error| error.code() == Some(ProblemCode::RouteNotFound))
-    }
-
     /// Without any offset, it only looks.
     async fn request(&self, one: &Candidate, below: BTreeMap<i32, i64>) -> Result<TrimmedOnce, StorageError> {
         let desired = &one.plan.desired;

@@ -11,6 +11,7 @@ use tidemark_core::keys::effects::{keeps_as_long, rank};
 use tidemark_core::keys::{self, TopicKey};
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::text;
+use tidemark_core::telemetry::text::shortened;
 use tidemark_kafka::RETENTION_MS;
 use tidemark_kafka::observe::settings::fallback::{FALLBACK_WARNING, FallbackRisk};
 use tidemark_operator::preview;
@@ -213,7 +214,7 @@ fn why_no_effect(edit: &DefaultEdit, change: &DefaultsChange, before: &[ConfigSy
         ConfigSource::DynamicDefaultBroker => "the cluster's dynamic",
         _ => "the broker's",
     };
-    let value = keys::shortened(first.value.as_deref().unwrap_or_default());
+    let value = shortened(first.value.as_deref().unwrap_or_default());
     Some(format!("{place} {}={value} comes first", first.name))
 }
 

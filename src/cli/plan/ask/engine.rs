@@ -66,7 +66,7 @@ impl<S: Storage> SettingsPlanner for RunningEngine<'_, S> {
 }
 
 /// The topics behind a control API.
-pub async fn topics_of_engine(client: &ControlClient) -> anyhow::Result<Vec<String>> {
+pub(crate) async fn topics_of_engine(client: &ControlClient) -> anyhow::Result<Vec<String>> {
     let topics = client.all_topics().await?.topics.into_iter();
     Ok(topics.map(|topic| topic.name).collect())
 }
@@ -80,7 +80,7 @@ fn on_a_cluster(question: &Question) -> Option<String> {
 }
 
 /// Opens a data directory on which no engine runs. Must be called within a runtime.
-pub fn at_rest(data: &Path, check_interval: Duration) -> anyhow::Result<AtRest> {
+pub(crate) fn at_rest(data: &Path, check_interval: Duration) -> anyhow::Result<AtRest> {
     let scratch = std::env::temp_dir().join(format!("tidemark-plan-{}", uuid::Uuid::new_v4()));
     std::fs::create_dir(&scratch).with_context(|| format!("make {}", scratch.display()))?;
     let at_rest = AtRest::open(data, &scratch, check_interval, Arc::new(SystemClock::new()));

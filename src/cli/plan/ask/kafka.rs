@@ -10,7 +10,7 @@ use tidemark_core::keys::TopicKey;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
-use tidemark_kafka::apply::managed::ManagedTopic;
+use tidemark_kafka::ManagedTopic;
 use tidemark_kafka::client::{ClusterClient, TopicMetadata};
 use tidemark_kafka::observe::settings::fallback::FallbackRisk;
 use tidemark_kafka::observe::settings::{describe_broker, describe_topic, overrides};
@@ -28,7 +28,7 @@ use crate::plan::declared::{Declared, EarlierVersion, Origin, TopicPresence};
 use crate::plan::question::{Question, Subject};
 
 /// The check itself does not say this, because it counts such groups where a process remembers them.
-pub const EXPIRED_GROUPS: &str = "With --kafka, groups whose offsets have expired are not checked";
+pub(crate) const EXPIRED_GROUPS: &str = "With --kafka, groups whose offsets have expired are not checked";
 
 /// One poll of a cluster.
 pub struct ClusterPlanner<'a, C> {
@@ -50,7 +50,10 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
     ///
     /// # Errors
     /// The cluster does not answer.
-    pub async fn poll_topics(client: &'a C, topics: impl Iterator<Item = &str>) -> anyhow::Result<Self> {
+    pub(crate) async fn poll_topics(
+        client: &'a C,
+        topics: impl Iterator<Item = &str>,
+    ) -> anyhow::Result<Self> {
         let topics: BTreeSet<Arc<str>> = topics.map(Arc::from).collect();
         let state = ClusterState::settled(|| ClusterState::observe(client, Some(&topics))).await?;
         Ok(Self { client, state })
@@ -236,13 +239,13 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
         desired.config.retain(|key, value| is_asked(key, value));
         let topic = Arc::from(topic);
         Ok(with_expiry_caveat(
-            self.planner().plan_known(&topic, known, &desired).await?,
+            self.planner().plan(&topic, known, &desired).await?,
         ))
     }
 }
 
 /// The topics of a cluster but the internal ones.
-pub async fn listed_topics(client: &impl ClusterClient) -> anyhow::Result<Vec<String>> {
+pub(crate) async fn listed_topics(client: &impl ClusterClient) -> anyhow::Result<Vec<String>> {
     let mut topics = client.metadata(None).await?;
     if topics.is_empty() {
         // A poll finds out whether the brokers are only starting.

@@ -1,9 +1,9 @@
 //! Asks an engine or a Kafka cluster for the verdict on each question.
-pub mod defaults;
-pub mod engine;
-pub mod kafka;
+pub(crate) mod defaults;
+pub(crate) mod engine;
+pub(crate) mod kafka;
 mod operator_rules;
-pub mod planner;
-pub mod reader_flags;
-pub mod settings;
+pub(crate) mod planner;
+pub(crate) mod reader_flags;
+pub(crate) mod settings;
 mod terraform;

@@ -9,7 +9,7 @@ use crate::plan::declared::Declared;
 
 /// A Topic on unhealthy storage is not ready, whatever it declares. The exception is a change that deletes
 /// records on a full volume or in a damaged log: that can be the remedy, and a pipeline must not stop it.
-pub fn with_health(mut verdict: Verdict, health: &Health) -> Verdict {
+pub(crate) fn with_health(mut verdict: Verdict, health: &Health) -> Verdict {
     let frees = verdict
         .partitions
         .iter()

@@ -18,7 +18,7 @@ use crate::plan::planned::Planned;
 use crate::plan::question::{Question, Subject};
 
 /// How the step begins that names the entry which accepts a loss.
-pub const ACCEPT_LOSS: &str = "To accept the loss, add this to the file of --readers:";
+pub(crate) const ACCEPT_LOSS: &str = "To accept the loss, add this to the file of --readers:";
 
 /// What a command has in the place of the fields of a Topic.
 const FLAGS: [(&str, &str); 10] = [
@@ -58,7 +58,11 @@ impl<'a> GivenReaders<'a> {
     }
 
     /// Names the patterns of the file that match neither these topics nor those of the subject.
-    pub async fn note_unmatched(&self, subject: &Subject, topics: impl Future<Output = Option<Vec<String>>>) {
+    pub(crate) async fn note_unmatched(
+        &self,
+        subject: &Subject,
+        topics: impl Future<Output = Option<Vec<String>>>,
+    ) {
         let planned = subject
             .questions
             .iter()
@@ -69,14 +73,14 @@ impl<'a> GivenReaders<'a> {
     }
 
     /// Names the patterns of the file that match none of these topics.
-    pub async fn note_unmatched_by(&self, topics: impl Future<Output = Option<Vec<String>>>) {
+    pub(crate) async fn note_unmatched_by(&self, topics: impl Future<Output = Option<Vec<String>>>) {
         if let Some(rules) = &self.rules {
             rules::note_unmatched(rules.policies(), topics).await;
         }
     }
 
     /// Names each `--ignore-group` that has left no reader out of these verdicts, if they have checked any.
-    pub fn note_unmatched_groups(&self, planned: &[Planned]) {
+    pub(crate) fn note_unmatched_groups(&self, planned: &[Planned]) {
         if planned
             .iter()
             .any(|one| one.verdict.readers_checked > 0 && one.verdict.verdict != Outcome::Unchanged)
@@ -92,7 +96,7 @@ impl<'a> GivenReaders<'a> {
         self.flags.is_empty() && self.rules.is_none()
     }
 
-    pub fn has_file(&self) -> bool {
+    pub(crate) fn has_file(&self) -> bool {
         self.rules.is_some()
     }
 
@@ -129,7 +133,7 @@ impl<'a> GivenReaders<'a> {
     }
 
     /// Words a verdict for the command line. It names the entry of a file that would lift it, if there is a file or nothing else would lift it.
-    pub fn offer_with_file(&self, topic: &str, change: &Waiver, verdict: &mut Verdict) {
+    pub(crate) fn offer_with_file(&self, topic: &str, change: &Waiver, verdict: &mut Verdict) {
         if self.rules.is_some() || verdict.reason == Reason::CompactedData {
             offer(topic, change, verdict);
         } else {

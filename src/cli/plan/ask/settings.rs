@@ -24,7 +24,7 @@ use crate::output::note;
 use crate::plan::planned::{Planned, WrittenIn};
 
 /// The one field beside the settings that `--set` takes.
-pub const TRIM_KEY: &str = "trim.olderThan";
+pub(crate) const TRIM_KEY: &str = "trim.olderThan";
 /// The value that removes an override.
 pub const DEFAULT: &str = "default";
 
@@ -109,7 +109,7 @@ enum AskedTrim {
 
 impl SettingsFlags {
     /// Whether `--topic` is given.
-    pub fn is_given(&self) -> bool {
+    pub(crate) fn is_given(&self) -> bool {
         !self.topic.is_empty()
     }
 
@@ -203,7 +203,7 @@ impl SettingsFlags {
             };
             readers.offer_with_file(topic, &change, &mut verdict);
             let is_trim_asked = matches!(settings.trim, AskedTrim::On(_));
-            // An engine of an earlier release does not warn of it, and a pattern can match more than was meant.
+            // A pattern can match more than was meant.
             let state = TopicSurvey::new(topic).looks_like_state();
             if let Some(why) = state.filter(|why| is_trim_asked && !verdict.message.contains(why)) {
                 verdict.add_warning(format!("{why}, so records that are read may still be needed"));

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::Verdict;
-use tidemark_kafka::apply::managed::ManagedTopic;
+use tidemark_kafka::ManagedTopic;
 use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner};
 
@@ -30,7 +30,7 @@ pub async fn declared<C: ClusterClient>(
         ..KnownSpec::from_managed(&managed)
     };
     let topic = Arc::from(declared.topic.topic_name());
-    Ok(planner.plan_known(&topic, known, &declared.desired).await?)
+    Ok(planner.plan(&topic, known, &declared.desired).await?)
 }
 
 /// The verdict on a topic that is deleted.

@@ -2,7 +2,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidemark_core::contract::DeletionPolicy;
-use tidemark_core::keys::shortened;
+use tidemark_core::telemetry::text::shortened;
 use tidemark_operator::resource::document::Node;
 
 use super::hooks;
@@ -35,7 +35,7 @@ pub struct Container {
 }
 
 impl Container {
-    pub fn from_resource(resource: &Node) -> Option<Self> {
+    pub(crate) fn from_resource(resource: &Node) -> Option<Self> {
         let text = |path: &[&str]| resource.at(path).and_then(Node::as_text);
         let group = text(&["apiVersion"])?.split('/').next()?;
         let (kind, name) = (text(&["kind"])?, text(&["metadata", "name"])?);

@@ -1,5 +1,6 @@
 //! The changes of the brokers' defaults that manifests and plans of Terraform make.
 use std::collections::{BTreeMap, BTreeSet};
+use tidemark_core::telemetry::text::shortened;
 
 use tidemark_operator::resource::document::Node;
 use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
@@ -53,7 +54,7 @@ impl StrimziKafka {
 }
 
 /// Picks the defaults that decide what is deleted from all settings of a broker. A null is no value.
-pub fn broker_config(settings: impl Iterator<Item = (String, serde_json::Value)>) -> BrokerConfig {
+pub(crate) fn broker_config(settings: impl Iterator<Item = (String, serde_json::Value)>) -> BrokerConfig {
     let deleting = settings.filter(|(name, value)| is_deleting_default(name) && !value.is_null());
     deleting
         .map(|(name, value)| {
@@ -80,12 +81,7 @@ pub struct ClusterDefaults {
 impl ClusterDefaults {
     /// The note on its unchecked keys, if it has any.
     fn note(&self) -> Option<PlanNote> {
-        let keys = Vec::from_iter(
-            self.unchecked
-                .iter()
-                .map(|key| tidemark_core::keys::shortened(key)),
-        )
-        .join(", ");
+        let keys = Vec::from_iter(self.unchecked.iter().map(|key| shortened(key))).join(", ");
         let sentence = format!(
             "{}: what {} does with {keys} is not checked, so review that yourself",
             self.change.file, self.name
@@ -95,7 +91,7 @@ impl ClusterDefaults {
 }
 
 /// The changes of defaults in the Kafkas that the base has too; without a base, all defaults that they set.
-pub fn of_manifests(now: &Read, base: Option<&Read>) -> Vec<ClusterDefaults> {
+pub(crate) fn of_manifests(now: &Read, base: Option<&Read>) -> Vec<ClusterDefaults> {
     let changed = |(deployment, kafka): &(DeploymentId, StrimziKafka)| {
         let before = match base {
             None => &BrokerConfig::new(),
@@ -109,7 +105,7 @@ pub fn of_manifests(now: &Read, base: Option<&Read>) -> Vec<ClusterDefaults> {
         };
         let (edits, unchecked) = DefaultsChange::edits_between(before, &kafka.config);
         (!edits.is_empty() || !unchecked.is_empty()).then(|| ClusterDefaults {
-            name: tidemark_core::keys::shortened(&format!("Kafka {}", kafka.name)),
+            name: shortened(&format!("Kafka {}", kafka.name)),
             labels: [(CLUSTER_LABEL.to_owned(), kafka.name.clone())].into(),
             change: DefaultsChange {
                 edits,

@@ -3,8 +3,8 @@
 //! A hook is deleted before it is created again, and its topic with it.
 use kube::ResourceExt as _;
 use tidemark_core::contract::{DeletionPolicy, Outcome, Verdict};
-use tidemark_core::keys::shortened;
 use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::text::shortened;
 use tidemark_core::units::MINUTE_MS;
 use tidemark_operator::resource::topic::Topic;
 
@@ -13,12 +13,12 @@ use crate::plan::question::{Question, TopicReplacement};
 
 const HELM_HOOK: &str = "helm.sh/hook";
 const ARGO_HOOK: &str = "argocd.argoproj.io/hook";
-pub const HOOKS: [&str; 2] = [HELM_HOOK, ARGO_HOOK];
+pub(crate) const HOOKS: [&str; 2] = [HELM_HOOK, ARGO_HOOK];
 /// With `keep`, Helm does not delete a resource that leaves its release.
 const HELM_POLICY: &str = "helm.sh/resource-policy";
-pub const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
+pub(crate) const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
 /// With these options, Argo CD deletes and creates a resource at every sync that changes it.
-pub const FORCED: &str = "Force=true,Replace=true";
+pub(crate) const FORCED: &str = "Force=true,Replace=true";
 /// An annotation or a label.
 const FLUX_PRUNE: &str = "kustomize.toolkit.fluxcd.io/prune";
 
@@ -30,12 +30,12 @@ fn has_option(options: &str, option: &str) -> bool {
 }
 
 /// Whether a value of [`ARGO_OPTIONS`] has those of [`FORCED`].
-pub fn is_forced(options: &str) -> bool {
+pub(crate) fn is_forced(options: &str) -> bool {
     FORCED.split(',').all(|option| has_option(options, option))
 }
 
 /// Whether any change of the resource deletes its topic.
-pub fn is_replaced_on_change(topic: &Topic) -> bool {
+pub(crate) fn is_replaced_on_change(topic: &Topic) -> bool {
     let options = topic.annotations().get(ARGO_OPTIONS);
     topic.deletion_policy() == DeletionPolicy::Delete && options.is_some_and(|options| is_forced(options))
 }
@@ -87,7 +87,7 @@ pub fn annotations(topic: &Topic) -> [Option<&String>; 2] {
 }
 
 /// Why each deployment deletes the topic, as a clause; `None` if it does not.
-pub fn why_recurring(topic: &Topic) -> Option<String> {
+pub(crate) fn why_recurring(topic: &Topic) -> Option<String> {
     if topic.deletion_policy() != DeletionPolicy::Delete {
         return None;
     }
@@ -105,7 +105,7 @@ pub fn why_recurring(topic: &Topic) -> Option<String> {
 }
 
 /// The deletion that comes with a declaration, if it is or becomes a hook, or is replaced by force.
-pub fn replacement(declared: &Declared) -> Option<Question> {
+pub(crate) fn replacement(declared: &Declared) -> Option<Question> {
     if let EarlierVersion::Was(was) = &declared.earlier
         && leaves_release(&was.topic, &declared.topic)
     {

@@ -18,9 +18,9 @@ mod comparison;
 mod containers;
 mod defaults;
 mod hooks;
-pub mod manifests;
+pub(crate) mod manifests;
 mod mentions;
-pub mod selector;
+pub(crate) mod selector;
 mod terraform;
 
 /// Which manifests are planned.
@@ -52,7 +52,7 @@ pub struct ManifestFlags {
 
 impl ManifestFlags {
     /// Whether `--file` is given.
-    pub fn is_given(&self) -> bool {
+    pub(crate) fn is_given(&self) -> bool {
         !self.files.is_empty()
     }
 

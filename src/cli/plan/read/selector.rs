@@ -7,8 +7,8 @@ use std::str::FromStr;
 use anyhow::bail;
 use kube::ResourceExt as _;
 use kube::core::{Expression, Selector, SelectorExt as _};
-use tidemark_core::keys::shortened;
 use tidemark_core::retention;
+use tidemark_core::telemetry::text::shortened;
 use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
 
 use crate::output;
@@ -17,10 +17,10 @@ use crate::plan::question::{PlanNote, Subject};
 use crate::plan::show::job_log;
 
 /// The label by which `deploy/` assigns Topics to engines.
-pub const ENGINE_LABEL: &str = "tidemark.dev/engine";
+pub(crate) const ENGINE_LABEL: &str = "tidemark.dev/engine";
 
 /// The label that has the address of a resource of Terraform. Its value in a selector is a pattern.
-pub const ADDRESS: &str = "address";
+pub(crate) const ADDRESS: &str = "address";
 
 /// A label selector in the syntax of `kubectl get -l`, which `kube` prints but does not parse.
 #[derive(Debug, Clone)]
@@ -64,23 +64,23 @@ impl TopicSelector {
         self.labels.matches(labels) && self.matches_address(labels.get(ADDRESS).map(String::as_str))
     }
 
-    pub fn matches_address(&self, address: Option<&str>) -> bool {
+    pub(crate) fn matches_address(&self, address: Option<&str>) -> bool {
         self.addresses.iter().all(|(pattern, is_wanted)| {
             address.is_some_and(|address| retention::matches(pattern, address)) == *is_wanted
         })
     }
 
-    pub fn selects_all(&self) -> bool {
+    pub(crate) fn selects_all(&self) -> bool {
         self.labels.selects_all() && self.addresses.is_empty()
     }
 
     /// Whether an address is all that it asks for.
-    pub fn has_only_addresses(&self) -> bool {
+    pub(crate) fn has_only_addresses(&self) -> bool {
         self.labels.selects_all()
     }
 
     /// Whether it selects one of these, or an engine while none of them names one. Any other may be misspelt.
-    pub fn is_known_to<'a>(&self, mut manifests: impl Iterator<Item = &'a Declared> + Clone) -> bool {
+    pub(crate) fn is_known_to<'a>(&self, mut manifests: impl Iterator<Item = &'a Declared> + Clone) -> bool {
         let names_engine = |manifest: &Declared| manifest.topic.labels().contains_key(ENGINE_LABEL);
         manifests.clone().any(|manifest| self.selects(manifest))
             || (self.to_string().contains(ENGINE_LABEL) && !manifests.any(names_engine))
@@ -113,7 +113,7 @@ impl fmt::Display for TopicSelector {
 }
 
 /// Whether a key or a value of a selector can have the character.
-pub fn is_in_name(character: char) -> bool {
+pub(crate) fn is_in_name(character: char) -> bool {
     character.is_ascii_alphanumeric() || "-_./".contains(character)
 }
 
@@ -138,7 +138,7 @@ fn expression(term: &str) -> anyhow::Result<Expression> {
 }
 
 /// The Kafkas of Strimzi that the KafkaTopics among these name.
-pub fn strimzi_clusters<'a>(manifests: impl Iterator<Item = &'a Declared>) -> BTreeSet<String> {
+pub(crate) fn strimzi_clusters<'a>(manifests: impl Iterator<Item = &'a Declared>) -> BTreeSet<String> {
     let kafka_topics = manifests.filter(|manifest| manifest.origin == Origin::KafkaTopic);
     kafka_topics
         .filter_map(|manifest| manifest.topic.labels().get(CLUSTER_LABEL).cloned())

@@ -16,7 +16,7 @@ pub struct LineFinding {
 
 /// The finding of one Topic: a blocked change, else a broken `maxAge`, else a trim that starts or changes,
 /// else a deletion or a warning. Its message has the others among its warnings.
-pub fn line_finding(one: &Planned) -> Option<LineFinding> {
+pub(crate) fn line_finding(one: &Planned) -> Option<LineFinding> {
     let (level, reason, line) = match (one.verdict.verdict, one.broken_max_age()) {
         (Outcome::Refused, _) | (Outcome::Clamped, Some(_)) => ("error", one.reason(), one.line_of_change()),
         (Outcome::Clamped, None) => ("warning", one.reason(), one.line_of_change()),

@@ -23,11 +23,11 @@ pub struct PlanOutput {
 }
 
 /// What leads those commands.
-pub const PINNING: &str = "Give the blocked topics today's value as an override, in their manifests if they have any; the default can then go down:";
+pub(crate) const PINNING: &str = "Give the blocked topics today's value as an override, in their manifests if they have any; the default can then go down:";
 
 impl PlanOutput {
     /// What there is to say before anything is asked.
-    pub fn for_subject(subject: &Subject) -> Self {
+    pub(crate) fn for_subject(subject: &Subject) -> Self {
         Self {
             errors: subject.errors.clone(),
             notes: subject.notes.clone(),
@@ -35,16 +35,16 @@ impl PlanOutput {
         }
     }
 
-    pub fn error_lines(&self) -> Vec<String> {
+    pub(crate) fn error_lines(&self) -> Vec<String> {
         self.errors.iter().map(ToString::to_string).collect()
     }
 
-    pub fn note_lines(&self) -> Vec<String> {
+    pub(crate) fn note_lines(&self) -> Vec<String> {
         self.notes.iter().map(|note| note.sentence.clone()).collect()
     }
 
     /// All in one line: `1 blocked, 2 safe, 1 not checked (main.tf)`.
-    pub fn heading(&self) -> String {
+    pub(crate) fn heading(&self) -> String {
         let mut parts = planned::counts(&self.planned);
         if !self.errors.is_empty() {
             parts.push("some manifests cannot be planned".to_owned());
@@ -57,7 +57,7 @@ impl PlanOutput {
     }
 
     /// The heading, if it names something that is not checked.
-    pub fn partial_heading(&self) -> Option<String> {
+    pub(crate) fn partial_heading(&self) -> Option<String> {
         self.not_checked(self.notes.iter()).map(|_| self.heading())
     }
 

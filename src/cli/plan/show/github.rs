@@ -40,7 +40,7 @@ pub fn commands(planned: &[Planned], errors: &[ManifestError], notes: &[String])
 }
 
 /// The first annotation of a plan that has not checked everything.
-pub fn heading(heading: &str) -> String {
+pub(crate) fn heading(heading: &str) -> String {
     format!("::warning title=Retention plan::{}\n", data(heading))
 }
 

@@ -7,7 +7,7 @@ use crate::plan::PlanFormat;
 const MARKS: [&str; 2] = ["##[", "##vso["];
 
 /// The text with a backslash in each of those marks.
-pub fn inert(text: &str) -> String {
+pub(crate) fn inert(text: &str) -> String {
     let text = with_bracket(text.to_owned(), r"\[");
     let line = |line: &str| {
         if line.trim_start().starts_with("::") {
@@ -19,7 +19,7 @@ pub fn inert(text: &str) -> String {
 }
 
 /// A plan for standard output; formats for programs read the same as before.
-pub fn inert_output(format: PlanFormat, text: String) -> String {
+pub(crate) fn inert_output(format: PlanFormat, text: String) -> String {
     match format {
         PlanFormat::Table | PlanFormat::Markdown => inert(&text),
         PlanFormat::Json | PlanFormat::Sarif => with_bracket(text, r"\u005b"),

@@ -20,7 +20,7 @@ impl Layout {
         }
     }
 
-    pub fn headline(self, attention: Attention, words: &str) -> String {
+    pub(crate) fn headline(self, attention: Attention, words: &str) -> String {
         self.line(&format!("{} ", mark(attention)), words)
     }
 
@@ -49,7 +49,7 @@ impl Layout {
     }
 
     /// A table whose rows begin with a [`mark`] in the place of the indent. The first row has the headers.
-    pub fn marked_rows(self, mut rows: Vec<Vec<String>>, dispensable: &[&str]) -> String {
+    pub(crate) fn marked_rows(self, mut rows: Vec<Vec<String>>, dispensable: &[&str]) -> String {
         let marks: Vec<String> = rows.iter_mut().map(|row| row.remove(0)).collect();
         let table = self.rows(rows, dispensable);
         let lines = marks.iter().zip(table.split_inclusive('\n'));
@@ -79,7 +79,7 @@ impl Layout {
 }
 
 /// The sign before a verdict.
-pub fn mark(attention: Attention) -> String {
+pub(crate) fn mark(attention: Attention) -> String {
     match attention {
         Attention::Blocked => painted(BAD, "✗"),
         Attention::Deletion | Attention::Warning => painted(PARTLY, "!"),

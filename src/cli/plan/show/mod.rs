@@ -1,15 +1,15 @@
 //! Prints verdicts, errors and notes in each format.
 mod annotations;
-pub mod findings;
+pub(crate) mod findings;
 mod github;
-pub mod job_log;
+pub(crate) mod job_log;
 mod junit;
-pub mod layout;
+pub(crate) mod layout;
 mod markdown;
 mod pattern;
-pub mod render;
-pub mod report;
+pub(crate) mod render;
+pub(crate) mod report;
 mod sarif;
 mod screen;
-pub mod shared;
+pub(crate) mod shared;
 mod trim;

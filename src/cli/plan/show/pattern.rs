@@ -43,7 +43,7 @@ struct Deleted {
 }
 
 /// The table, and the sentences on each set of topics.
-pub fn sections(listed: &[&Planned], shared: &SharedSentences, layout: Layout) -> Vec<String> {
+pub(crate) fn sections(listed: &[&Planned], shared: &SharedSentences, layout: Layout) -> Vec<String> {
     let mut keys: Vec<&str> = listed.iter().flat_map(|one| changed_keys(&one.verdict)).collect();
     keys.sort_unstable();
     keys.dedup();

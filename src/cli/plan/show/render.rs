@@ -15,18 +15,6 @@ use crate::plan::TRIM_KEY;
 use crate::plan::ask::reader_flags::ACCEPT_LOSS;
 use crate::plan::planned::{Planned, WrittenIn};
 
-/// What `tidemark plan --verbose` prints about one topic.
-///
-/// Sentences are broken to `columns`, where that is known.
-pub fn verdict(topic: &str, verdict: &Verdict, columns: Option<usize>) -> String {
-    let layout = Layout::new(columns, true);
-    let (attention, words) = verdict.summary();
-    let headline = layout.headline(attention, &format!("{topic} {words}{}", reason(verdict)));
-    headline
-        + &body(layout, verdict, &verdict.parts().finding, &[], &[])
-        + &layout.sentences(&verdict.parts().caveats)
-}
-
 /// The reason that a headline names, in parentheses after a space.
 pub(in crate::plan) fn reason(verdict: &Verdict) -> String {
     match verdict.reason {
@@ -311,7 +299,12 @@ mod tests {
     }
 
     fn plain(refused: &Verdict) -> String {
-        anstream::adapter::strip_str(&verdict("orders", refused, None)).to_string()
+        let layout = Layout::new(None, true);
+        let (attention, words) = refused.summary();
+        let text = layout.headline(attention, &format!("orders {words}{}", reason(refused)))
+            + &body(layout, refused, &refused.parts().finding, &[], &[])
+            + &layout.sentences(&refused.parts().caveats);
+        anstream::adapter::strip_str(&text).to_string()
     }
 
     #[test]

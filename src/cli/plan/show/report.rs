@@ -26,7 +26,7 @@ pub struct Output {
 
 impl Output {
     /// Whether it puts on standard output what no other text may follow.
-    pub fn takes_stdout(&self) -> bool {
+    pub(crate) fn takes_stdout(&self) -> bool {
         self.file.is_none() && self.format != PlanFormat::Table
     }
 }
@@ -67,7 +67,12 @@ impl PlanOutput {
     ///
     /// # Errors
     /// There are such manifests, the plan `is_strict` and has not checked something, or an output cannot be written.
-    pub fn print(&self, outputs: &[Output], is_strict: bool, is_verbose: bool) -> anyhow::Result<ExitStatus> {
+    pub(crate) fn print(
+        &self,
+        outputs: &[Output],
+        is_strict: bool,
+        is_verbose: bool,
+    ) -> anyhow::Result<ExitStatus> {
         for Output { format, file } in outputs {
             let columns = file.is_none().then(output::columns).flatten();
             let text = self.text(*format, Layout::new(columns, is_verbose))?;

@@ -51,7 +51,7 @@ pub fn log(planned: &[Planned], errors: &[ManifestError], notes: &[String]) -> V
 }
 
 /// Describes the run of a plan that has not checked everything.
-pub fn add_heading(log: &mut Value, heading: &str) {
+pub(crate) fn add_heading(log: &mut Value, heading: &str) {
     log["runs"][0]["automationDetails"] =
         json!({"description": message(&format!("Retention plan: {heading}"))});
 }

@@ -35,21 +35,21 @@ impl SharedSentences {
         Self { caveats, of_trims }
     }
 
-    pub fn own_caveats(&self, one: &Planned) -> Vec<String> {
+    pub(crate) fn own_caveats(&self, one: &Planned) -> Vec<String> {
         let mut caveats = one.verdict.parts().caveats;
         caveats.retain(|caveat| !self.caveats.contains(caveat));
         caveats
     }
 
     /// The sentences that its own section leaves out.
-    pub fn left_out(&self, one: &Planned) -> Vec<String> {
+    pub(crate) fn left_out(&self, one: &Planned) -> Vec<String> {
         let mut sentences = of_trim(one);
         sentences.retain(|sentence| self.of_trims.iter().any(|(shared, _)| shared == sentence));
         sentences
     }
 
     /// `43 topics (a, b, c, …)`, each with the sentences that exactly these have.
-    pub fn by_topics(&self) -> Vec<(String, Vec<String>)> {
+    pub(crate) fn by_topics(&self) -> Vec<(String, Vec<String>)> {
         let groups = by_resources(&self.of_trims).into_iter();
         let titled = groups.map(|(names, sentences)| (format!("For {}:", topics(names)), sentences));
         titled.collect()
@@ -57,7 +57,7 @@ impl SharedSentences {
 }
 
 /// The caveats that every lowering on a Kafka cluster has. A trim has all but the second.
-pub fn standing_caveats() -> [String; 3] {
+pub(crate) fn standing_caveats() -> [String; 3] {
     [
         format!("Not checked: {WITHOUT_COMMITS}"),
         NOT_ATOMIC.to_owned(),
@@ -99,7 +99,7 @@ pub fn topics(names: &[String]) -> String {
 }
 
 /// The sentences that exactly the same resources have, with those.
-pub fn by_resources(sentences: &[(String, Vec<String>)]) -> Vec<(&[String], Vec<String>)> {
+pub(crate) fn by_resources(sentences: &[(String, Vec<String>)]) -> Vec<(&[String], Vec<String>)> {
     let mut groups: Vec<(&[String], Vec<String>)> = Vec::new();
     for (sentence, names) in sentences {
         match groups.iter_mut().find(|(known, _)| known == names) {
@@ -111,7 +111,7 @@ pub fn by_resources(sentences: &[(String, Vec<String>)]) -> Vec<(&[String], Vec<
 }
 
 /// Each sentence in the order of its first verdict, with the resources that have it.
-pub fn grouped(
+pub(crate) fn grouped(
     listed: &[&Planned],
     sentences: impl Fn(&Planned) -> Vec<String>,
 ) -> Vec<(String, Vec<String>)> {

@@ -19,7 +19,7 @@ pub fn summary(verdict: &Verdict) -> Vec<String> {
 }
 
 /// What trim deletes on each partition, and keeps for each reader.
-pub fn tables(verdict: &Verdict, layout: Layout) -> impl Iterator<Item = String> {
+pub(crate) fn tables(verdict: &Verdict, layout: Layout) -> impl Iterator<Item = String> {
     verdict
         .trim
         .iter()

@@ -16,7 +16,7 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
 
 impl TableLoss {
     /// The loss in words.
-    pub fn clause(self) -> &'static str {
+    pub(crate) fn clause(self) -> &'static str {
         match self {
             Self::Limit => {
                 "the topic is compacted, and its limit by age or size would delete the latest value of old keys"

@@ -51,7 +51,7 @@ impl DiskSettings {
         "segment.ms",
     ];
 
-    pub fn inherits(&self, key: &str) -> bool {
+    pub(crate) fn inherits(&self, key: &str) -> bool {
         self.inherited.iter().any(|inherited| inherited == key)
     }
 }
@@ -161,12 +161,8 @@ struct Examined<'a> {
 
 impl TopicSurvey {
     /// The diagnosis of this topic. There is none where it is empty, or where its sizes or settings are unknown.
-    pub fn diagnose(&self, terms: DiagnosisTerms) -> Option<Diagnosis> {
-        self.diagnose_on(terms, false)
-    }
-
-    /// The same, on a volume that may be full.
-    pub(super) fn diagnose_on(&self, terms: DiagnosisTerms, is_full: bool) -> Option<Diagnosis> {
+    /// `is_full` says whether its volume is full.
+    pub(super) fn diagnose(&self, terms: DiagnosisTerms, is_full: bool) -> Option<Diagnosis> {
         let settings = self.disk.as_ref()?;
         let logs = self.partitions.iter().filter_map(|partition| {
             let cause = cause::of_log(self, settings, partition, terms.now_ms)?;
@@ -232,7 +228,7 @@ impl TopicSurvey {
     }
 
     /// Whether it keeps records for months or for ever, so that no command is offered for it.
-    pub fn is_kept_long(&self) -> bool {
+    pub(crate) fn is_kept_long(&self) -> bool {
         let is_long = |age_ms: Option<i64>| age_ms.is_none_or(|ms| ms >= MONTHS_MS);
         !self.compacted && self.all_limits().any(|limits| is_long(limits.age_ms))
     }

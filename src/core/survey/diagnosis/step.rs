@@ -63,7 +63,7 @@ type Freed = BTreeMap<i32, i64>;
 type Found = Result<(FreeingStep, Freed), NoStep>;
 
 impl TopicSurvey {
-    /// The ages for which a diagnosis needs [`first_younger`](crate::survey::LogDetails::first_younger), ms.
+    /// The ages for which a diagnosis needs `first_younger`, ms.
     pub fn ages_to_diagnose(&self, trim_floor_ms: Option<i64>) -> Vec<i64> {
         let is_local = self.disk.as_ref().is_some_and(|disk| disk.remote.is_none());
         if !is_local || self.largest_replicas_bytes() < MIN_DIAGNOSED_BYTES {

@@ -27,7 +27,7 @@ pub fn settings(retention_ms: i64, retention_bytes: i64) -> ReplicaSettings {
 /// From settings without limits to these, seen from `headroom_ms` before a pass.
 fn check(after: ReplicaSettings, headroom_ms: i64) -> ReaderCheck {
     ReaderCheck {
-        lowering: Lowering::of(&[(settings(-1, -1), after)]).unwrap(),
+        lowering: Lowering::limits(&[(settings(-1, -1), after)]),
         now_ms: NOW,
         headroom_ms,
     }
@@ -192,7 +192,7 @@ fn a_compacted_topic_leans_on_the_brokers_clock_only() {
             ..settings
         });
         let check = ReaderCheck {
-            lowering: Lowering::of(&[(before, after)]).unwrap(),
+            lowering: Lowering::limits(&[(before, after)]),
             now_ms: NOW,
             headroom_ms: 0,
         };
@@ -228,7 +228,7 @@ fn remote_storage_has_bounds_of_its_own() {
         ..settings(-1, -1)
     };
     let off = ReaderCheck {
-        lowering: Lowering::of(&[(on, settings(-1, -1))]).unwrap(),
+        lowering: Lowering::limits(&[(on, settings(-1, -1))]),
         ..limited
     };
     assert_eq!(off.verdict(&log, 49, next(NOW, None)), ReaderVerdict::Loses(50));

@@ -4,7 +4,6 @@ use tidemark_core::contract::{Outcome, WhenNone};
 
 use super::*;
 use crate::fake_client::{FakeClient, FakeGroup, group, orders};
-use crate::released::as_applied;
 use tidemark_core::decision::{NOT_ATOMIC, WITHOUT_COMMITS};
 
 const NOW: i64 = 1_700_000_000_000;
@@ -168,22 +167,4 @@ async fn a_leader_that_changes_under_a_poll_has_it_made_again() {
     assert!(state(2).await.is_ok());
     let error = state(100).await.unwrap_err();
     assert_eq!(error.code(), Some(ErrorCode::NotLeaderOrFollower));
-}
-
-#[test]
-fn fewer_partitions_than_there_are_refuse_a_plan() {
-    let reason = |partitions| {
-        let mut verdict = Verdict::of(Outcome::Unchanged, Reason::Applied, String::new());
-        verdict.partition_count = 3;
-        as_applied(
-            verdict,
-            &DesiredTopic {
-                partitions,
-                ..DesiredTopic::default()
-            },
-        )
-        .reason
-    };
-    assert_eq!(reason(Some(2)), Reason::PartitionDecrease);
-    assert_eq!([None, Some(3), Some(4)].map(reason), [Reason::Applied; 3]);
 }

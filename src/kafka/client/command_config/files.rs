@@ -22,7 +22,7 @@ impl fmt::Debug for ConfigFiles {
 
 impl ConfigFiles {
     /// For reading the same properties again.
-    pub fn for_renewal(&self) -> Self {
+    pub(crate) fn for_renewal(&self) -> Self {
         Self {
             is_renewal: true,
             ..self.clone()

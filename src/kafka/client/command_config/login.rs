@@ -281,9 +281,11 @@ impl UnusedProperties<'_> {
 
 /// The options are those of `IAMLoginModule` in AWS's library for Java.
 fn msk_signer(jaas: &mut Jaas, bootstrap: &[String]) -> Result<MskSigner, String> {
-    let mut identity = AwsIdentity::of_process();
-    identity.role_arn = jaas.take(&["awsRoleArn"]);
-    identity.sts_region = jaas.take(&["awsStsRegion"]);
+    let mut identity = AwsIdentity {
+        role_arn: jaas.take(&["awsRoleArn"]),
+        sts_region: jaas.take(&["awsStsRegion"]),
+        ..AwsIdentity::default()
+    };
     if identity.role_arn.is_some() {
         identity.role_external_id = jaas.take(&["awsRoleExternalId"]);
         identity.role_session_name = jaas.take(&["awsRoleSessionName"]);

@@ -2,6 +2,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use tidemark_net::text::{decode, without_blank_lines};
+
 use super::ConfigFiles;
 use crate::client::properties::{Property, properties};
 
@@ -17,7 +19,7 @@ const DIRECTORY: &str = "DirectoryConfigProvider";
 pub(super) struct Providers(BTreeMap<String, String>);
 
 impl Providers {
-    pub fn take_from(properties: &mut BTreeMap<String, Property>) -> Self {
+    pub(crate) fn take_from(properties: &mut BTreeMap<String, Property>) -> Self {
         let mut take = |key: &str| properties.remove(key).map(|property| property.value);
         let names = take("config.providers").unwrap_or_default();
         let declared = names.split(',').map(str::trim).filter_map(|name| {
@@ -75,9 +77,7 @@ impl Providers {
                     .ok_or_else(|| format!("needs the key {key}, which {path} does not have"))?
                     .value
             }
-            DIRECTORY => String::from_utf8_lossy(&read(&Path::new(path).join(key))?)
-                .trim_end_matches(['\r', '\n'])
-                .to_owned(),
+            DIRECTORY => without_blank_lines(&decode(&read(&Path::new(path).join(key))?)).to_owned(),
             _ => {
                 return Err(format!(
                     "has a placeholder of the provider {class}, which is not supported; use {ENVIRONMENT}, {FILE} \

@@ -1,11 +1,11 @@
 use super::*;
 use crate::client::{Credentials, PasswordMechanism, Secret};
 
-fn read(properties: impl AsRef<[u8]>) -> Result<CommandConfig, String> {
+fn read(properties: impl AsRef<[u8]>) -> Result<ClientProperties, String> {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("client.properties");
     std::fs::write(&file, properties).unwrap();
-    CommandConfig::read("a:1, b:2", &file).map_err(|error| {
+    ClientProperties::read("a:1, b:2", &file).map_err(|error| {
         let home = format!("{}/", directory.path().display());
         error.to_string().replace(&home, "")
     })
@@ -19,8 +19,8 @@ fn credentials_are_read_and_never_shown() {
          username=\"ti de\" password=\"s3=\\\\\"cret\";\n",
     )
     .unwrap();
-    assert_eq!(config.options.bootstrap, ["a:1", "b:2"]);
-    assert_eq!(config.options.deadline, Duration::from_secs(5));
+    assert_eq!(config.connector.options.bootstrap, ["a:1", "b:2"]);
+    assert_eq!(config.connector.options.deadline, Duration::from_secs(5));
     assert_eq!(config.ignored.len(), 1);
     assert!(config.ignored[0].ends_with("client.properties:3: client.id"));
     let expected = Credentials::Password {
@@ -28,7 +28,7 @@ fn credentials_are_read_and_never_shown() {
         username: "ti de".to_owned(),
         password: Secret::new("s3=\"cret"),
     };
-    assert_eq!(config.options.credentials, Some(expected));
+    assert_eq!(config.connector.options.credentials, Some(expected));
     assert!(!format!("{config:?}").contains("cret"), "{config:?}");
 }
 
@@ -106,7 +106,7 @@ fn a_wrong_value_names_file_line_and_key() {
 fn password_in(properties: impl AsRef<[u8]>) -> String {
     let config = read(properties).unwrap();
     assert_eq!(config.ignored, Vec::<String>::new());
-    match config.options.credentials {
+    match config.connector.options.credentials {
         Some(Credentials::Password { password, .. }) => password.expose().to_owned(),
         other => panic!("{other:?}"),
     }
@@ -156,6 +156,10 @@ fn placeholders_are_resolved() {
         )),
         "of file, of directory"
     );
+    for saved in [&b"\xef\xbb\xbfpw\r\n"[..], b"\xff\xfep\0w\0\r\0\n\0"] {
+        std::fs::write(directory.path().join("pw"), saved).unwrap();
+        assert_eq!(with(&format!("${{dir:{home}:pw}}")), "pw");
+    }
     assert_eq!(with("${env:PATH}"), std::env::var("PATH").unwrap());
     assert_eq!(with("${a:b}${c}${"), "${a:b}${c}${");
 }
@@ -214,7 +218,7 @@ fn quotes_and_no_break_spaces_are_named_or_do_no_harm() {
         "security.protocol\u{a0}=SASL_PLAINTEXT{login} password=\"b\";"
     ))
     .unwrap();
-    assert!(config.options.credentials.is_some());
+    assert!(config.connector.options.credentials.is_some());
 }
 
 #[test]

@@ -2,6 +2,7 @@
 use std::path::Path;
 
 use tidemark_net::secret::read_small;
+use tidemark_net::text::decode;
 use tidemark_net::tls::client::{CertificateCheck, ClientCertificate, tls_connector_with};
 use tidemark_net::tls::store::{self, KeyAndChain, KeystoreError, Passwords};
 use tokio_rustls::TlsConnector;
@@ -153,12 +154,12 @@ pub(super) fn read_location(path: &Path, files: &mut ConfigFiles) -> Result<Vec<
         .filter(|file| file.is_file());
     let contents: Vec<_> = files
         .take(MAX_CA_FILES)
-        .filter_map(|file| read_small(&file).ok())
+        .filter_map(|file| Some(decode(&read_small(&file).ok()?).into_owned()))
         .collect();
     // The line end keeps a binary file from passing for the format of all.
     Ok(contents
         .iter()
-        .flat_map(|content| [b"\n", content.as_slice()])
+        .flat_map(|content| [b"\n", content.as_bytes()])
         .flatten()
         .copied()
         .collect())

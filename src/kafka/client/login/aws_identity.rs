@@ -1,39 +1,37 @@
-//! AWS credentials from where AWS's own tools find them: the environment, a web identity, a profile, the
-//! container's endpoint, the instance's metadata.
-//!
-//! Not by the chain of `reqsign` (4.0), which drops the error of a web identity that is denied and goes on to the
-//! identity of the container or the machine.
-use std::collections::BTreeMap;
-use std::fmt;
-use std::path::{Path, PathBuf};
+//! AWS credentials, by AWS's own providers. Their default chain asks the profile before the web identity, and goes on
+//! to the machine's identity if a named profile is missing, so the chain is put together here.
+use std::error::Error;
 use std::time::Duration;
 
-use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use http::{Request, Uri, request};
-use jiff::Timestamp;
-use serde_json::Value;
+use aws_config::ecs::EcsCredentialsProvider;
+use aws_config::environment::{EnvironmentVariableCredentialsProvider, EnvironmentVariableRegionProvider};
+use aws_config::imds::credentials::ImdsCredentialsProvider;
+use aws_config::meta::credentials::CredentialsProviderChain;
+use aws_config::meta::region::RegionProviderChain;
+use aws_config::profile::{ProfileFileCredentialsProvider, ProfileFileRegionProvider};
+use aws_config::provider_config::ProviderConfig;
+use aws_config::sts::AssumeRoleProvider;
+use aws_config::web_identity_token::WebIdentityTokenCredentialsProvider;
+use aws_config::{BehaviorVersion, Region};
+use aws_credential_types::Credentials;
+use aws_credential_types::provider::ProvideCredentials as _;
+use aws_credential_types::provider::error::CredentialsError;
+use aws_smithy_http_client::tls::Provider;
+use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
+use aws_smithy_types::error::ErrorMetadata;
+use futures::FutureExt as _;
 use tidemark_core::telemetry::text::shortened;
-use tidemark_net::secret::{Secret, read_small};
+use tidemark_net::secret::Secret;
+use tracing::instrument::WithSubscriber as _;
+use tracing::subscriber::NoSubscriber;
 
-use super::endpoints::{RETRIES, form, is_loopback, send, shown};
-use super::read_token;
-use super::sigv4::AwsRequest;
+use super::endpoints::TIMEOUT;
 
 /// For how long credentials count as valid. Temporary ones are renewed by AWS at least five minutes before
 /// they end, and those in files can change.
 const LIFETIME: Duration = Duration::from_secs(300);
 
-const STS_VERSION: &str = "2011-06-15";
 const SESSION_NAME: &str = "tidemark";
-
-/// The name of the endpoint of STS that has no region, and the region that its requests are signed for.
-const GLOBAL_STS: &str = "aws-global";
-const GLOBAL_STS_REGION: &str = "us-east-1";
-
-/// The endpoints of ECS and of EKS Pod Identity, which have no TLS.
-const ECS_HOST: &str = "169.254.170.2";
-const CONTAINER_HOSTS: [&str; 3] = [ECS_HOST, "169.254.170.23", "[fd00:ec2::23]"];
-const INSTANCE_METADATA: &str = "http://169.254.169.254";
 
 const CURE: &str = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, as `aws configure export-credentials --format env` \
                     prints them";
@@ -49,19 +47,21 @@ pub struct AwsCredentials {
     pub session_token: Option<Secret>,
 }
 
-impl AwsCredentials {
-    /// From a source that has the three parts under these names.
-    fn find<'a>(names: [&str; 3], value: impl Fn(&str) -> Option<&'a str>) -> Option<Self> {
-        Some(Self {
-            access_key_id: value(names[0])?.to_owned(),
-            secret_access_key: Secret::new(value(names[1])?),
-            session_token: value(names[2]).map(Secret::new),
-        })
+impl From<&AwsCredentials> for Credentials {
+    fn from(key: &AwsCredentials) -> Self {
+        let token = key.session_token.as_ref().map(|token| token.expose().to_owned());
+        Self::new(
+            &key.access_key_id,
+            key.secret_access_key.expose(),
+            token,
+            None,
+            SESSION_NAME,
+        )
     }
 }
 
 /// Where AWS credentials come from.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AwsIdentity {
     /// These, and nothing is looked up.
     pub credentials: Option<AwsCredentials>,
@@ -75,315 +75,123 @@ pub struct AwsIdentity {
     pub role_session_name: Option<String>,
     /// The region of STS, if it is not that of the brokers.
     pub sts_region: Option<String>,
-    /// The variables `AWS_*` and `HOME`.
-    pub environment: BTreeMap<String, String>,
-}
-
-impl fmt::Debug for AwsIdentity {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("AwsIdentity")
-    }
-}
-
-type Profile = BTreeMap<String, String>;
-
-/// A role to assume.
-struct Role<'a> {
-    arn: &'a str,
-    external_id: Option<&'a str>,
-    session_name: Option<&'a str>,
 }
 
 impl AwsIdentity {
-    /// That of this process.
-    pub fn of_process() -> Self {
-        let variables = std::env::vars_os()
-            .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
-        let environment = variables
-            .filter(|(name, _)| name.starts_with("AWS_") || name == "HOME")
-            .collect();
-        Self {
-            environment,
-            ..Self::default()
+    /// The region that the environment or the profile names.
+    pub(crate) fn region(&self) -> Option<String> {
+        let mut profile = ProfileFileRegionProvider::builder();
+        if let Some(name) = &self.profile {
+            profile = profile.profile_name(name);
         }
+        let chain =
+            RegionProviderChain::first_try(EnvironmentVariableRegionProvider::new()).or_else(profile.build());
+        // Neither of the two waits for anything.
+        chain.region().now_or_never()?.map(|region| region.to_string())
     }
 
-    /// The region that the environment or the profile names.
-    pub fn region(&self) -> Option<String> {
-        let named = self
-            .variable("AWS_REGION")
-            .or_else(|| self.variable("AWS_DEFAULT_REGION"));
-        named.map(str::to_owned).or_else(|| {
-            self.read_profile(self.profile_name().unwrap_or("default"))
-                .remove("region")
+    pub(super) async fn credentials(&self, region: &str) -> Result<(Credentials, Duration), String> {
+        // The providers log whole requests and responses. What matters of a failure is in the error.
+        let found = Box::pin(self.look_up(region)).with_subscriber(NoSubscriber::new());
+        let found = tokio::time::timeout(TIMEOUT, found).await;
+        let found = found.map_err(|_| "the source of the AWS credentials does not respond")?;
+        Ok((found?, LIFETIME))
+    }
+
+    async fn look_up(&self, region: &str) -> Result<Credentials, String> {
+        let region = Region::new(self.sts_region.as_deref().unwrap_or(region).to_owned());
+        let http = aws_smithy_http_client::Builder::new()
+            .tls_provider(Provider::Rustls(CryptoMode::Ring))
+            .build_https();
+        let found = match &self.credentials {
+            Some(key) => key.into(),
+            None => {
+                let config = ProviderConfig::without_region()
+                    .with_region(Some(region.clone()))
+                    .with_http_client(http.clone());
+                let found = self.sources(&config).provide_credentials().await;
+                found.map_err(|error| self.explain(&error))?
+            }
+        };
+        let Some(arn) = &self.role_arn else {
+            return Ok(found);
+        };
+        let config = aws_config::defaults(BehaviorVersion::latest())
+            .region(region)
+            .http_client(http)
+            .credentials_provider(found);
+        let mut role = AssumeRoleProvider::builder(arn)
+            .session_name(self.role_session_name.as_deref().unwrap_or(SESSION_NAME))
+            .configure(&config.load().await);
+        if let Some(id) = &self.role_external_id {
+            role = role.external_id(id);
+        }
+        role.build().await.provide_credentials().await.map_err(|error| {
+            format!(
+                "AWS STS gives no credentials ({}) for the role {}; check the role's trust policy",
+                cause(&error),
+                shortened(arn)
+            )
         })
     }
 
-    fn variable(&self, name: &str) -> Option<&str> {
-        self.environment
-            .get(name)
-            .map(String::as_str)
-            .filter(|value| !value.is_empty())
+    fn profile_name(&self) -> Option<String> {
+        let of_environment = || std::env::var("AWS_PROFILE").ok().filter(|name| !name.is_empty());
+        self.profile.clone().or_else(of_environment)
     }
 
-    fn profile_name(&self) -> Option<&str> {
-        self.profile.as_deref().or_else(|| self.variable("AWS_PROFILE"))
-    }
-
-    pub(super) async fn credentials(&self, region: &str) -> Result<(AwsCredentials, Duration), String> {
-        let found = self.find(region).await?;
-        let credentials = match &self.role_arn {
-            Some(arn) => {
-                let role = Role {
-                    arn,
-                    external_id: self.role_external_id.as_deref(),
-                    session_name: self.role_session_name.as_deref(),
-                };
-                self.assume(role, &found, region).await?
-            }
-            None => found,
-        };
-        Ok((credentials, LIFETIME))
-    }
-
-    async fn find(&self, region: &str) -> Result<AwsCredentials, String> {
-        if let Some(credentials) = &self.credentials {
-            return Ok(credentials.clone());
+    /// A source that fails ends the search, and so does a profile that is named.
+    fn sources(&self, config: &ProviderConfig) -> CredentialsProviderChain {
+        let name = self.profile_name();
+        let profile = ProfileFileCredentialsProvider::builder()
+            .configure(config)
+            .profile_name(name.as_deref().unwrap_or("default"))
+            .build();
+        if self.profile.is_some() {
+            return CredentialsProviderChain::first_try("profile", profile);
         }
-        if self.profile.is_none() {
-            let names = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
-            if let Some(credentials) = AwsCredentials::find(names, |name| self.variable(name)) {
-                return Ok(credentials);
-            }
-            if let (Some(file), Some(role)) = (
-                self.variable("AWS_WEB_IDENTITY_TOKEN_FILE"),
-                self.variable("AWS_ROLE_ARN"),
-            ) {
-                return self.of_web_identity(file, role, region).await;
-            }
+        let web_identity = WebIdentityTokenCredentialsProvider::builder().configure(config);
+        let chain =
+            CredentialsProviderChain::first_try("environment", EnvironmentVariableCredentialsProvider::new())
+                .or_else("web identity", web_identity.build())
+                .or_else("profile", profile);
+        if name.is_some() {
+            return chain;
         }
-        if let Some(credentials) = self.of_profile(region).await? {
-            return Ok(credentials);
-        }
-        let relative = self
-            .variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
-            .map(|path| format!("http://{ECS_HOST}{path}"));
-        if let Some(url) = relative
-            .as_deref()
-            .or_else(|| self.variable("AWS_CONTAINER_CREDENTIALS_FULL_URI"))
-        {
-            return self.of_container(url).await;
-        }
-        if self
-            .variable("AWS_EC2_METADATA_DISABLED")
-            .is_some_and(|value| value.eq_ignore_ascii_case("true"))
-        {
-            return Err(format!("no AWS credentials were found; {CURE}"));
-        }
-        self.of_instance()
-            .await
-            .map_err(|problem| format!("no AWS credentials were found ({problem}); {CURE}"))
-    }
-
-    /// A profile that is named, or that describes a login, never falls through to another identity.
-    async fn of_profile(&self, region: &str) -> Result<Option<AwsCredentials>, String> {
-        let keys = |profile: &Profile| {
-            let names = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"];
-            AwsCredentials::find(names, |name| profile.get(name).map(String::as_str))
-        };
-        let name = self.profile_name().unwrap_or("default");
-        let profile = self.read_profile(name);
-        let unusable = || {
-            format!(
-                "the AWS profile {} has no access key, and no role with a source_profile that has one; {CURE}",
-                shortened(name)
+        chain
+            .or_else(
+                "container",
+                EcsCredentialsProvider::builder().configure(config).build(),
             )
-        };
-        if let Some(arn) = profile.get("role_arn") {
-            let role = Role {
-                arn,
-                external_id: profile.get("external_id").map(String::as_str),
-                session_name: profile.get("role_session_name").map(String::as_str),
-            };
-            let source = profile
-                .get("source_profile")
-                .and_then(|source| keys(&self.read_profile(source)));
-            return self
-                .assume(role, &source.ok_or_else(unusable)?, region)
-                .await
-                .map(Some);
-        }
-        let is_login = profile
-            .keys()
-            .any(|key| key.starts_with("sso_") || key == "credential_process");
-        match keys(&profile) {
-            None if is_login || self.profile_name().is_some() => Err(unusable()),
-            found => Ok(found),
-        }
+            .or_else(
+                "instance",
+                ImdsCredentialsProvider::builder().configure(config).build(),
+            )
     }
 
-    /// The settings of a profile in both files; a file that cannot be read has none.
-    fn read_profile(&self, name: &str) -> Profile {
-        let mut profile = Profile::new();
-        for (variable, usual) in [
-            ("AWS_CONFIG_FILE", ".aws/config"),
-            ("AWS_SHARED_CREDENTIALS_FILE", ".aws/credentials"),
-        ] {
-            let file = self
-                .variable(variable)
-                .map(PathBuf::from)
-                .or_else(|| Some(Path::new(self.variable("HOME")?).join(usual)));
-            let content = file.and_then(|file| read_small(&file).ok()).unwrap_or_default();
-            let mut is_inside = false;
-            for line in String::from_utf8_lossy(&content)
-                .trim_start_matches('\u{feff}')
-                .lines()
-                .map(str::trim)
-            {
-                if let Some((section, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-                    is_inside = section.trim().trim_start_matches("profile ").trim() == name;
-                } else if is_inside && let Some((key, value)) = line.split_once('=') {
-                    profile.insert(key.trim().to_ascii_lowercase(), value.trim().to_owned());
-                }
+    fn explain(&self, error: &CredentialsError) -> String {
+        match (error, self.profile_name()) {
+            (CredentialsError::CredentialsNotLoaded(_), None) => {
+                format!("no AWS credentials were found; {CURE}")
             }
-        }
-        profile
-    }
-
-    fn sts(&self, region: &str) -> Result<Uri, String> {
-        let usual = match self.sts_region.as_deref().unwrap_or(region) {
-            GLOBAL_STS => "https://sts.amazonaws.com".to_owned(),
-            region if region.starts_with("cn-") => format!("https://sts.{region}.amazonaws.com.cn"),
-            region => format!("https://sts.{region}.amazonaws.com"),
-        };
-        let url = self.variable("AWS_ENDPOINT_URL_STS").unwrap_or(&usual);
-        let url = url
-            .parse::<Uri>()
-            .ok()
-            .filter(|url| url.scheme_str() == Some("https") || is_loopback(url));
-        url.ok_or_else(|| "AWS_ENDPOINT_URL_STS is not an https URL".to_owned())
-    }
-
-    async fn of_web_identity(&self, file: &str, role: &str, region: &str) -> Result<AwsCredentials, String> {
-        let token = read_token(file)?;
-        let body = form(&[
-            ("Action", "AssumeRoleWithWebIdentity"),
-            ("Version", STS_VERSION),
-            ("RoleArn", role),
-            (
-                "RoleSessionName",
-                self.variable("AWS_ROLE_SESSION_NAME").unwrap_or(SESSION_NAME),
+            (CredentialsError::CredentialsNotLoaded(_), Some(name)) => {
+                format!(
+                    "the AWS profile {} has no access key and no role; {CURE}",
+                    shortened(&name)
+                )
+            }
+            _ => format!(
+                "cannot get AWS credentials ({}); correct their source, or {CURE}",
+                cause(error)
             ),
-            ("WebIdentityToken", token.expose()),
-        ]);
-        let request =
-            Request::post(self.sts(region)?).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
-        from_sts(request, body, role).await
-    }
-
-    async fn assume(
-        &self,
-        role: Role<'_>,
-        credentials: &AwsCredentials,
-        region: &str,
-    ) -> Result<AwsCredentials, String> {
-        let url = self.sts(region)?;
-        let host = url.authority().map_or("", |authority| authority.as_str());
-        let mut query = vec![
-            ("Action", "AssumeRole"),
-            ("Version", STS_VERSION),
-            ("RoleArn", role.arn),
-            ("RoleSessionName", role.session_name.unwrap_or(SESSION_NAME)),
-        ];
-        query.extend(role.external_id.map(|id| ("ExternalId", id)));
-        let region = match self.sts_region.as_deref() {
-            Some(GLOBAL_STS) => GLOBAL_STS_REGION,
-            named => named.unwrap_or(region),
-        };
-        let query = AwsRequest {
-            host,
-            region,
-            service: "sts",
-            query: &query,
         }
-        .signed_query(credentials, Timestamp::now());
-        let request = Request::get(format!(
-            "{}://{host}/?{query}",
-            url.scheme_str().unwrap_or("https")
-        ));
-        from_sts(request, String::new(), role.arn).await
-    }
-
-    async fn of_container(&self, url: &str) -> Result<AwsCredentials, String> {
-        let is_allowed = |url: &Uri| {
-            url.scheme_str() == Some("https")
-                || is_loopback(url)
-                || url.host().is_some_and(|host| CONTAINER_HOSTS.contains(&host))
-        };
-        let url = url.parse::<Uri>().ok().filter(is_allowed);
-        let url =
-            url.ok_or("the URL of the container's credentials is neither https nor that of ECS or EKS")?;
-        let token = match self.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") {
-            Some(file) => Some(read_token(file)?),
-            None => self
-                .variable("AWS_CONTAINER_AUTHORIZATION_TOKEN")
-                .map(Secret::new),
-        };
-        let mut request = Request::get(url);
-        if let Some(token) = token {
-            request = request.header(AUTHORIZATION, token.expose());
-        }
-        from_json(&text(request, RETRIES).await?)
-    }
-
-    /// IMDSv2.
-    async fn of_instance(&self) -> Result<AwsCredentials, String> {
-        let base = self
-            .variable("AWS_EC2_METADATA_SERVICE_ENDPOINT")
-            .unwrap_or(INSTANCE_METADATA)
-            .trim_end_matches('/');
-        let session = Request::put(format!("{base}/latest/api/token"))
-            .header("x-aws-ec2-metadata-token-ttl-seconds", "60")
-            .header("content-length", "0");
-        // Outside EC2 there is no such service, and the error should come soon.
-        let session = text(session, 0).await?;
-        let get = |role: &str| {
-            Request::get(format!("{base}/latest/meta-data/iam/security-credentials/{role}"))
-                .header("x-aws-ec2-metadata-token", session.expose())
-        };
-        let role = text(get(""), RETRIES).await?;
-        from_json(&text(get(role.expose()), RETRIES).await?)
     }
 }
 
-/// The body of a successful response.
-async fn text(request: request::Builder, retries: usize) -> Result<Secret, String> {
-    let url = request.uri_ref().map(shown).unwrap_or_default();
-    let (status, body) = send(request, String::new(), None, retries).await?;
-    if !status.is_success() {
-        return Err(format!("{url} responds {status}; check that a role is attached"));
+/// The code of an error of AWS, whose message has the id of the request and would change a status at each attempt.
+fn cause(error: &(dyn Error + 'static)) -> String {
+    match error.downcast_ref().and_then(ErrorMetadata::code) {
+        Some(code) => shortened(code),
+        None => error.source().map_or_else(|| error.to_string(), cause),
     }
-    Ok(Secret::new(String::from_utf8_lossy(&body).trim()))
-}
-
-fn from_json(body: &Secret) -> Result<AwsCredentials, String> {
-    let body: Value = serde_json::from_str(body.expose()).unwrap_or_default();
-    let credentials = AwsCredentials::find(["AccessKeyId", "SecretAccessKey", "Token"], |name| {
-        body[name].as_str()
-    });
-    credentials.ok_or_else(|| "the response with AWS credentials has no access key".to_owned())
-}
-
-async fn from_sts(request: request::Builder, body: String, role: &str) -> Result<AwsCredentials, String> {
-    let (status, body) = send(request, body, None, RETRIES).await?;
-    let body = String::from_utf8_lossy(&body);
-    // The values are base64 or names, which XML does not escape.
-    let element = |name: &str| Some(body.split_once(&format!("<{name}>"))?.1.split_once('<')?.0.trim());
-    AwsCredentials::find(["AccessKeyId", "SecretAccessKey", "SessionToken"], element).ok_or_else(|| {
-        format!(
-            "AWS STS responds {status} ({}) for the role {}; check the role's trust policy",
-            shortened(element("Code").unwrap_or("no credentials")),
-            shortened(role)
-        )
-    })
 }

@@ -1,7 +1,6 @@
 //! Requests to servers that hand out credentials.
 use std::error::Error;
 use std::io;
-use std::net::IpAddr;
 use std::time::Duration;
 
 use backon::{BackoffBuilder as _, ExponentialBuilder};
@@ -15,11 +14,11 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tokio_rustls::rustls;
 
 /// Shorter than the time in which a connection to a broker must be ready, so that the error names the server.
-const TIMEOUT: Duration = Duration::from_secs(8);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The first backoff, which doubles as in Kafka's client, and as many retries as fit into [`TIMEOUT`].
 const BACKOFF: Duration = Duration::from_millis(100);
-pub(super) const RETRIES: usize = 6;
+const RETRIES: usize = 6;
 
 /// All but the unreserved characters of RFC 3986.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
@@ -41,11 +40,6 @@ pub(super) fn form(fields: &[(&str, &str)]) -> String {
     fields.join("&")
 }
 
-pub(super) fn is_loopback(url: &Uri) -> bool {
-    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
-    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-}
-
 /// A URL without its user and its query, which can hold secrets.
 pub(super) fn shown(url: &Uri) -> String {
     let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
@@ -63,7 +57,6 @@ pub(super) async fn send(
     request: request::Builder,
     body: String,
     roots: Option<&[u8]>,
-    retries: usize,
 ) -> Result<(StatusCode, Bytes), String> {
     let request = request
         .body(Full::from(body))
@@ -73,7 +66,7 @@ pub(super) async fn send(
     let deadline = Instant::now() + TIMEOUT;
     let mut backoffs = ExponentialBuilder::new()
         .with_min_delay(BACKOFF)
-        .with_max_times(retries)
+        .with_max_times(RETRIES)
         .build();
     loop {
         let Ok(response) = timeout_at(deadline, exchange(&client, request.clone())).await else {

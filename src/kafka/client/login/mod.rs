@@ -4,19 +4,18 @@ mod cached;
 mod endpoints;
 mod msk;
 mod oauth;
-mod sigv4;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::Timestamp;
 use tidemark_core::telemetry::text::shortened;
-use tidemark_net::secret::{Secret, read_small};
+use tidemark_net::secret::{Secret, read_token};
 
 pub use self::aws_identity::{AwsCredentials, AwsIdentity};
 pub use self::msk::{MskSigner, msk_region};
@@ -179,11 +178,6 @@ impl Extensions {
             .flat_map(|(name, value)| [name.as_str(), "=", value.as_str(), "\x01"])
             .collect()
     }
-}
-
-fn read_token(file: impl AsRef<Path>) -> Result<Secret, String> {
-    let content = read_small(file.as_ref())?;
-    Ok(Secret::new(String::from_utf8_lossy(&content).trim()))
 }
 
 /// When a token ends, if it is a JWT.

@@ -1,21 +1,28 @@
 //! IAM access control of Amazon MSK: OAUTHBEARER with a presigned URL as the token.
+use std::error::Error;
+use std::time::{Duration, SystemTime};
+
+use aws_credential_types::Credentials;
+use aws_sigv4::http_request::{SignableBody, SignableRequest, SignatureLocation, SigningSettings, sign};
+use aws_sigv4::sign::v4::SigningParams;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use jiff::Timestamp;
 use tidemark_net::secret::Secret;
+use tracing::Dispatch;
 
-use super::aws_identity::{AwsCredentials, AwsIdentity};
+use super::aws_identity::AwsIdentity;
 use super::cached::Cached;
 use super::endpoints::form;
-use super::sigv4::AwsRequest;
 use crate::client::address::host_of;
+
+const TOKEN_LIFETIME: Duration = Duration::from_secs(900);
 
 /// Makes the tokens for the clusters of one region.
 #[derive(Debug)]
 pub struct MskSigner {
     region: String,
     identity: AwsIdentity,
-    credentials: Cached<AwsCredentials>,
+    credentials: Cached<Credentials>,
     is_for_msk_only: bool,
 }
 
@@ -62,11 +69,9 @@ impl MskSigner {
             .credentials
             .get(self.identity.credentials(&self.region))
             .await?;
-        Ok(Secret::new(URL_SAFE_NO_PAD.encode(signed_url(
-            &self.region,
-            &credentials,
-            Timestamp::now(),
-        ))))
+        let url = signed_url(&self.region, credentials, SystemTime::now());
+        let url = url.map_err(|error| format!("cannot sign a token for MSK: {error}"))?;
+        Ok(Secret::new(URL_SAFE_NO_PAD.encode(url)))
     }
 
     pub(super) fn has_settings_of(&self, other: &Self) -> bool {
@@ -78,20 +83,31 @@ impl MskSigner {
     }
 }
 
-pub(super) fn signed_url(region: &str, credentials: &AwsCredentials, now: Timestamp) -> String {
-    let host = format!("kafka.{region}.amazonaws.com");
-    let request = AwsRequest {
-        host: &host,
-        region,
-        service: "kafka-cluster",
-        query: &[("Action", "kafka-cluster:Connect")],
-    };
+pub(super) fn signed_url(
+    region: &str,
+    credentials: Credentials,
+    now: SystemTime,
+) -> Result<String, Box<dyn Error>> {
+    let url = format!("https://kafka.{region}.amazonaws.com/?Action=kafka-cluster%3AConnect");
+    let mut settings = SigningSettings::default();
+    settings.signature_location = SignatureLocation::QueryParams;
+    settings.expires_in = Some(TOKEN_LIFETIME);
+    let identity = credentials.into();
+    let parameters = SigningParams::builder()
+        .identity(&identity)
+        .region(region)
+        .name("kafka-cluster")
+        .time(now)
+        .settings(settings)
+        .build()?;
+    let request = SignableRequest::new("GET", &url, std::iter::empty(), SignableBody::empty())?;
+    // The signer would log parts of the token.
+    let signed = tracing::dispatcher::with_default(&Dispatch::none(), || sign(request, &parameters.into()))?;
+    let signature = signed.output().params().iter();
+    let mut query = Vec::from_iter(signature.map(|(name, value)| (*name, value.as_ref())));
     // MSK expects the client's name, outside the signature.
-    let agent = form(&[("User-Agent", concat!("tidemark/", env!("CARGO_PKG_VERSION")))]);
-    format!(
-        "https://{host}/?{}&{agent}",
-        request.signed_query(credentials, now)
-    )
+    query.push(("User-Agent", concat!("tidemark/", env!("CARGO_PKG_VERSION"))));
+    Ok(format!("{url}&{}", form(&query)))
 }
 
 /// The region in the address of a broker of MSK, such as `b-1.NAME.ID.c2.kafka.eu-west-1.amazonaws.com:9098`;

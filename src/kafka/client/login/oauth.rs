@@ -9,9 +9,10 @@ use http::{Request, StatusCode, Uri};
 use jiff::Timestamp;
 use serde_json::Value;
 use tidemark_net::secret::Secret;
+use tidemark_net::web::is_loopback;
 
 use super::cached::Cached;
-use super::endpoints::{RETRIES, form, is_loopback, send, shown, url_encoded};
+use super::endpoints::{form, send, shown, url_encoded};
 use super::expiry;
 
 /// The errors of RFC 6749, 5.2. Nothing else of a response is quoted: it may repeat the request.
@@ -65,7 +66,7 @@ impl TokenEndpoint {
         let url = url.parse::<Uri>().unwrap_or_default();
         match url.scheme_str() {
             Some("https") => {}
-            Some("http") if is_loopback(&url) => {}
+            Some("http") if url.host().is_some_and(is_loopback) => {}
             Some("http") => return Err("would send the client secret in clear text; use https".to_owned()),
             _ => return Err("is not a URL such as https://HOST/PATH".to_owned()),
         }
@@ -110,7 +111,7 @@ impl TokenEndpoint {
         let mut fields = vec![("grant_type", "client_credentials")];
         fields.extend(client.scope.as_deref().map(|scope| ("scope", scope)));
         fields.extend(client.audience.as_deref().map(|audience| ("audience", audience)));
-        let (status, body) = send(request, form(&fields), self.roots.as_deref(), RETRIES).await?;
+        let (status, body) = send(request, form(&fields), self.roots.as_deref()).await?;
         let response: Value = serde_json::from_slice(&body).unwrap_or_default();
         let url = shown(&self.url);
         if !status.is_success() {

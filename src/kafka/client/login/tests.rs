@@ -1,5 +1,5 @@
-//! Credentials are given explicitly, the look-up of instance metadata is off, and every server is the test's
-//! own, on loopback.
+//! Credentials are given explicitly, and every server is the test's own, on loopback. That includes the instance's
+//! metadata, wherever its look-up is not off.
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
@@ -30,9 +30,17 @@ async fn server_after(
                 assert!(stream.read_buf(&mut request).await.unwrap() > 0);
             }
             let status = failures.get(received.lock().len()).unwrap_or(&status);
-            received.lock().push(String::from_utf8(request).unwrap());
+            let request = String::from_utf8(request).unwrap();
+            // The instance's metadata first names its role, and says how long its own token lasts.
+            let body = if request.contains("/security-credentials/ ") {
+                "role"
+            } else {
+                body
+            };
+            received.lock().push(request);
             let response = format!(
-                "HTTP/1.1 {status} x\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
+                "HTTP/1.1 {status} x\r\nconnection: close\r\nx-aws-ec2-metadata-token-ttl-seconds: 600\r\n\
+                 content-length: {}\r\n\r\n{body}",
                 body.len()
             );
             stream.write_all(response.as_bytes()).await.unwrap();
@@ -188,13 +196,19 @@ fn a_token_for_msk_has_the_signature_of_aws_own_signer() {
             secret_access_key: Secret::new("made/up+secret"),
             session_token: session_token.map(Secret::new),
         };
-        let url = msk::signed_url("eu-west-1", &credentials, "2026-12-26T08:26:40Z".parse().unwrap());
+        let now = "2026-12-26T08:26:40Z"
+            .parse::<Timestamp>()
+            .unwrap()
+            .try_into()
+            .unwrap();
+        let url = msk::signed_url("eu-west-1", (&credentials).into(), now).unwrap();
         assert!(
             url.starts_with("https://kafka.eu-west-1.amazonaws.com/?Action=kafka-cluster%3AConnect&"),
             "{url}"
         );
         assert!(
-            url.contains(&format!("&X-Amz-Signature={signature}&User-Agent=tidemark%2F")),
+            url.contains(&format!("&X-Amz-Signature={signature}&"))
+                && url.contains("&User-Agent=tidemark%2F"),
             "{url}"
         );
     }
@@ -216,19 +230,50 @@ fn only_the_brokers_of_msk_tell_a_region() {
     }
 }
 
-async fn key_id(environment: &[(&str, &str)]) -> Result<String, String> {
-    let environment = environment.iter().chain(&[("AWS_EC2_METADATA_DISABLED", "true")]);
-    let identity = AwsIdentity {
-        environment: environment
-            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
-            .collect(),
-        ..AwsIdentity::default()
-    };
-    Ok(identity.credentials("eu-west-1").await?.0.access_key_id)
+/// Set in the process of [`look_up`], to the value of `awsProfileName`.
+const LOOKS_UP: &str = "TEST_AWS_PROFILE_NAME";
+
+/// The region and the key id, or the error. AWS's providers read the environment of the process, so the test runs
+/// once more in a process with only these variables.
+async fn look_up(environment: &[(&str, &str)]) -> String {
+    let mut child = std::process::Command::new(std::env::current_exe().unwrap());
+    child
+        .args([
+            "--nocapture",
+            "aws_credentials_come_from_where_the_environment_says",
+        ])
+        .env_clear()
+        .envs([
+            (LOOKS_UP, ""),
+            ("AWS_EC2_METADATA_DISABLED", "true"),
+            ("HOME", "/nonexistent"),
+        ])
+        .envs(environment.iter().copied());
+    let output = tokio::task::spawn_blocking(move || child.output()).await;
+    String::from_utf8(output.unwrap().unwrap().stderr).unwrap()
+}
+
+fn assumed(action: &str) -> &'static str {
+    format!(
+        "<{action}Response><{action}Result><Credentials><AccessKeyId>OFSTS</AccessKeyId>\
+         <SecretAccessKey>x</SecretAccessKey><SessionToken>y</SessionToken><Expiration>2100-01-01T00:00:00Z</Expiration>\
+         </Credentials></{action}Result></{action}Response>"
+    )
+    .leak()
 }
 
 #[tokio::test]
 async fn aws_credentials_come_from_where_the_environment_says() {
+    if let Ok(profile) = std::env::var(LOOKS_UP) {
+        let identity = AwsIdentity {
+            profile: Some(profile).filter(|name| !name.is_empty()),
+            ..AwsIdentity::default()
+        };
+        let found = identity.credentials("eu-west-1").await;
+        let found = found.map_or_else(|error| error, |(key, _)| key.access_key_id().to_owned());
+        let region = identity.region().map(|region| region + " ").unwrap_or_default();
+        return std::io::Write::write_all(&mut std::io::stderr(), (region + &found).as_bytes()).unwrap();
+    }
     let home = tempfile::tempdir().unwrap();
     let file = |name: &str, content: &str| {
         std::fs::write(home.path().join(name), content).unwrap();
@@ -236,73 +281,115 @@ async fn aws_credentials_come_from_where_the_environment_says() {
     };
     let keys = file(
         "credentials",
-        "[default]\naws_access_key_id = OFFILE\r\naws_secret_access_key=x\n[other]\naws_access_key_id=NO\n",
+        "[default]\naws_access_key_id = OFFILE\r\naws_secret_access_key=x\n\
+         [other]\naws_access_key_id=OFOTHER\naws_secret_access_key=x\nregion=eu-north-1\n",
     );
     let config = file(
         "config",
-        "[profile admin]\nrole_arn=arn:admin\nexternal_id=e1\nsource_profile=default\n[profile sso]\nsso_session=x\n",
+        "[profile admin]\nrole_arn=arn:admin\nexternal_id=e1\nsource_profile=default\n\
+         [profile program]\ncredential_process=true\n",
     );
-    let token = file("token", "web t0ken\n");
-    let assumed =
-        "<Credentials><AccessKeyId>OFSTS</AccessKeyId><SecretAccessKey>x</SecretAccessKey></Credentials>";
-    let (sts, to_sts) = server(200, assumed).await;
-    let (container, to_container) = server(
-        200,
-        r#"{"AccessKeyId": "OFPOD", "SecretAccessKey": "x", "Token": "y"}"#,
+    let token = file("token", "t0ken");
+    let key = |id: &str| {
+        let expiry = r#""Expiration": "2100-01-01T00:00:00Z""#;
+        &*format!(
+            r#"{{"Code": "Success", "AccessKeyId": "{id}", "SecretAccessKey": "x", "Token": "y", {expiry}}}"#
+        )
+        .leak()
+    };
+    let (instance, _) = server(200, key("OFINSTANCE")).await;
+    let (container, to_container) = server(200, key("OFPOD")).await;
+    let (web_sts, to_web_sts) = server(200, assumed("AssumeRoleWithWebIdentity")).await;
+    let (sts, to_sts) = server(200, assumed("AssumeRole")).await;
+    let (denying, _) = server(
+        403,
+        "<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>",
     )
     .await;
-    let with = async |more: &[(&str, &str)]| {
-        let files = [
-            ("AWS_SHARED_CREDENTIALS_FILE", keys.as_str()),
-            ("AWS_CONFIG_FILE", &config),
-            ("AWS_ENDPOINT_URL_STS", &sts),
-        ];
-        key_id(&[&files, more].concat()).await
-    };
-    assert_eq!(with(&[]).await.unwrap(), "OFFILE");
-    assert_eq!(
-        with(&[("AWS_ACCESS_KEY_ID", "OFENV"), ("AWS_SECRET_ACCESS_KEY", "x")])
-            .await
-            .unwrap(),
-        "OFENV"
-    );
-    assert_eq!(with(&[("AWS_PROFILE", "admin")]).await.unwrap(), "OFSTS");
-    let web = [
-        ("AWS_WEB_IDENTITY_TOKEN_FILE", token.as_str()),
-        ("AWS_ROLE_ARN", "arn:web"),
-    ];
-    assert_eq!(with(&web).await.unwrap(), "OFSTS");
-    let requests = to_sts.lock().clone();
-    assert!(
-        requests[0].starts_with("GET /?Action=AssumeRole&ExternalId=e1&RoleArn=arn%3Aadmin&")
-            && requests[0].contains("OFFILE")
-    );
-    assert!(requests[1].ends_with("RoleArn=arn%3Aweb&RoleSessionName=tidemark&WebIdentityToken=web%20t0ken"));
 
-    let pod = [
-        ("AWS_CONTAINER_CREDENTIALS_FULL_URI", container.as_str()),
-        ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", &token),
-    ];
-    assert_eq!(key_id(&pod).await.unwrap(), "OFPOD");
-    assert!(to_container.lock()[0].contains("authorization: web t0ken\r\n"));
-
-    let of_sso = with(&[("AWS_PROFILE", "sso"), pod[0]]).await.unwrap_err();
+    // Each source is preferred to those before it.
+    let mut environment = Vec::new();
     assert!(
-        of_sso.contains("profile sso has no access key") && of_sso.contains("export-credentials"),
-        "{of_sso}"
-    );
-    assert!(
-        key_id(&[])
+        look_up(&environment)
             .await
-            .unwrap_err()
             .starts_with("no AWS credentials were found; set AWS_ACCESS_KEY_ID")
     );
-    let (denying, _) = server(403, "<Error><Code>AccessDenied</Code></Error>").await;
-    let denied = key_id(&[web[0], web[1], ("AWS_ENDPOINT_URL_STS", &denying)])
-        .await
-        .unwrap_err();
+    let sources: [(&[(&str, &str)], &str); 5] = [
+        (
+            &[
+                ("AWS_EC2_METADATA_SERVICE_ENDPOINT", &instance),
+                ("AWS_EC2_METADATA_DISABLED", "false"),
+            ],
+            "OFINSTANCE",
+        ),
+        (
+            &[
+                ("AWS_CONTAINER_CREDENTIALS_FULL_URI", &container),
+                ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", &token),
+            ],
+            "OFPOD",
+        ),
+        (
+            &[
+                ("AWS_SHARED_CREDENTIALS_FILE", &keys),
+                ("AWS_CONFIG_FILE", &config),
+            ],
+            "OFFILE",
+        ),
+        (
+            &[
+                ("AWS_WEB_IDENTITY_TOKEN_FILE", &token),
+                ("AWS_ROLE_ARN", "arn:web"),
+                ("AWS_ENDPOINT_URL_STS", &web_sts),
+            ],
+            "OFSTS",
+        ),
+        (
+            &[("AWS_ACCESS_KEY_ID", "OFENV"), ("AWS_SECRET_ACCESS_KEY", "x")],
+            "OFENV",
+        ),
+    ];
+    for (variables, expected) in sources {
+        environment.extend(variables);
+        assert_eq!(look_up(&environment).await, expected);
+    }
+    assert!(to_container.lock()[0].contains("authorization: t0ken\r\n"));
+    assert!(to_web_sts.lock()[0].contains("WebIdentityToken=t0ken"));
+
+    // With the first so many sources, and further variables.
+    let with = async |count: usize, more: &[(&str, &str)]| {
+        let mut environment = Vec::from_iter(
+            sources[..count]
+                .iter()
+                .flat_map(|(variables, _)| *variables)
+                .copied(),
+        );
+        environment.extend(more);
+        look_up(&environment).await
+    };
+    assert_eq!(with(5, &[(LOOKS_UP, "other")]).await, "eu-north-1 OFOTHER");
+    assert_eq!(
+        with(5, &[("AWS_PROFILE", "other"), ("AWS_REGION", "us-east-2")]).await,
+        "us-east-2 OFENV"
+    );
+    assert_eq!(
+        with(3, &[("AWS_PROFILE", "admin"), ("AWS_ENDPOINT_URL_STS", &sts)]).await,
+        "OFSTS"
+    );
+    let request = to_sts.lock()[0].clone();
     assert!(
-        denied.contains("(AccessDenied) for the role arn:web") && !denied.contains("t0ken"),
+        request.contains("ExternalId=e1") && request.contains("Credential=OFFILE/"),
+        "{request}"
+    );
+
+    // The identity of the container or the machine never stands in.
+    for profile in ["missing", "program"] {
+        let error = with(3, &[("AWS_PROFILE", profile)]).await;
+        assert!(error.contains("export-credentials"), "{error}");
+    }
+    let denied = with(4, &[("AWS_ENDPOINT_URL_STS", &denying)]).await;
+    assert!(
+        denied.contains("(AccessDenied)") && !denied.contains("t0ken"),
         "{denied}"
     );
 }

@@ -21,7 +21,7 @@ const INHERITED_MS: &str = "log.retention.ms";
 /// Takes up a clamp of which only the mark on the cluster is left; returns whether there was one.
 ///
 /// The limit from before it is unknown, so none is assumed: the clamp follows its reader however far.
-pub fn recognise_clamp(managed: &mut TopicRecord, present: &Overrides, declared: &Overrides) -> bool {
+pub(crate) fn recognise_clamp(managed: &mut TopicRecord, present: &Overrides, declared: &Overrides) -> bool {
     // A step that arrives after the declared limit has replaced it is drift like any other.
     let applied = managed.remembered.applied.get(RETENTION_MS);
     let is_replaced = applied.is_some()
@@ -84,7 +84,7 @@ impl FormerLimits {
 
     /// Returns the least time for which a clamp keeps unread records when nothing adjusts it, ms. The brokers go on
     /// deleting while Tidemark is down.
-    pub fn reserve_ms(&self) -> i64 {
+    pub(crate) fn reserve_ms(&self) -> i64 {
         (self.most_ms / 10).min(MAX_RESERVE_MS)
     }
 
@@ -115,7 +115,7 @@ pub struct ClampFacts<'a> {
 
 /// The overrides to try in the place of the declared ones, the closest first: a `retention.ms` that the readers
 /// allow, the same with the other limits from before, and all limits from before. None while no step is due.
-pub fn decide_clamp(facts: ClampFacts<'_>) -> Vec<Overrides> {
+pub(crate) fn decide_clamp(facts: ClampFacts<'_>) -> Vec<Overrides> {
     let (present, declared, former) = (&facts.change.before, &facts.change.after, facts.former);
     let is_due = facts
         .last_step_ms

@@ -9,7 +9,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::DRIFT_REQUEST;
 
-pub use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp};
+pub(crate) use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp};
 use crate::can_clamp;
 pub(super) use crate::edits::CLEANUP_POLICY;
 use crate::topic::change::Wanted;
@@ -49,7 +49,7 @@ pub enum ChangeAction<'a> {
     Lower,
 }
 
-pub fn decide_change(facts: DeclaredChange<'_>) -> ChangeAction<'_> {
+pub(crate) fn decide_change(facts: DeclaredChange<'_>) -> ChangeAction<'_> {
     match facts.competitor.filter(|_| facts.manages) {
         Some(competitor @ CompetingWriter::KafkaTopic(_)) => ChangeAction::Yield(competitor),
         Some(competitor @ CompetingWriter::Unnamed) => ChangeAction::RaiseOnly(competitor),
@@ -63,7 +63,7 @@ pub fn decide_change(facts: DeclaredChange<'_>) -> ChangeAction<'_> {
 
 /// Whether a blocked change is applied as far as readers allow. No limit by age protects from compaction, so
 /// there `Clamp` acts as `Refuse`.
-pub fn is_clamped(blocked: &Verdict, policy: &ReadersPolicy, manages: bool) -> bool {
+pub(crate) fn is_clamped(blocked: &Verdict, policy: &ReadersPolicy, manages: bool) -> bool {
     manages && policy.clamps() && blocked.reason == Reason::SlowReader && can_clamp(blocked)
 }
 
@@ -176,7 +176,7 @@ pub enum RepairAction {
     Restore,
 }
 
-pub fn decide_repair(facts: OutsideFacts) -> RepairAction {
+pub(crate) fn decide_repair(facts: OutsideFacts) -> RepairAction {
     // A lowering that cannot be checked is as bad as one that is blocked.
     match facts.is_blocked.unwrap_or(facts.lowers) {
         true if facts.repairs && facts.is_reversible => RepairAction::Restore,

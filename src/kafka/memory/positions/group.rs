@@ -316,12 +316,12 @@ impl GroupMemory {
     }
 
     /// Whether it is a job that has yet to begin an added partition. Only this memory knows that.
-    pub fn awaits_partition(&self) -> bool {
+    pub(crate) fn awaits_partition(&self) -> bool {
         self.is_job && self.positions.values().any(has_not_begun)
     }
 
     /// Whether it has yet to begin a partition on which the cluster, which has `shown` it, does not count it.
-    pub fn is_awaited_beside(&self, shown: &Reader) -> bool {
+    pub(crate) fn is_awaited_beside(&self, shown: &Reader) -> bool {
         self.positions
             .keys()
             .any(|partition| self.is_awaited_on(*partition, shown))
@@ -340,7 +340,7 @@ impl GroupMemory {
     }
 
     /// Whether a poll has a position wherever one is remembered.
-    pub fn is_shown_by(&self, shown: Option<&Reader>) -> bool {
+    pub(crate) fn is_shown_by(&self, shown: Option<&Reader>) -> bool {
         let mut partitions = self.positions.keys();
         shown.is_some_and(|group| {
             partitions.all(|partition| group.position(*partition).state != PositionState::Absent)
@@ -348,7 +348,12 @@ impl GroupMemory {
     }
 
     /// The positions at which the guard counts the group although a poll does not show them; `None` if there are none.
-    pub fn unshown(&self, name: &Arc<str>, shown: Option<&Reader>, partitions: usize) -> Option<Reader> {
+    pub(crate) fn unshown(
+        &self,
+        name: &Arc<str>,
+        shown: Option<&Reader>,
+        partitions: usize,
+    ) -> Option<Reader> {
         let unshown = |partition| match shown.is_some_and(|shown| self.is_awaited_on(partition, shown)) {
             true => Some(PositionState::Assigned.into()),
             false => self.positions.get(&partition)?.as_gone(),
@@ -369,7 +374,7 @@ impl GroupMemory {
     }
 
     /// By partition, the first unread offset of each position that is gone.
-    pub fn gone_offsets(&self) -> Vec<(i32, i64)> {
+    pub(crate) fn gone_offsets(&self) -> Vec<(i32, i64)> {
         let gone = self
             .positions
             .iter()
@@ -381,7 +386,7 @@ impl GroupMemory {
     }
 
     /// Makes it count as a group that is gone wherever `other` counts.
-    pub fn stand_for(&mut self, other: &Self) {
+    pub(crate) fn stand_for(&mut self, other: &Self) {
         for (partition, position) in &other.positions {
             if matches!(position, KnownPosition::Released { .. }) {
                 continue;

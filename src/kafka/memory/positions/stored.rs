@@ -151,14 +151,18 @@ impl LastPositions {
         }
     }
 
-    pub fn includes(&self, stored: &Remembered) -> bool {
+    pub(crate) fn includes(&self, stored: &Remembered) -> bool {
         let known = |row: Row<'_>| self.groups.get(row.group)?.positions.get(&row.partition);
         let mut rows = stored_rows(stored).take(MOST_RECALLED);
         rows.all(|row| row.state == CommitState::Released || known(row).is_some())
     }
 
     /// What is worth storing, sorted by group and partition. A group that reads on is stored only if it `is_wanted`.
-    pub fn to_store(&self, policy: &ReadersPolicy, is_wanted: impl Fn(&str) -> bool) -> StoredPositions {
+    pub(crate) fn to_store(
+        &self,
+        policy: &ReadersPolicy,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> StoredPositions {
         let (mut needed, mut released, mut times) = (Vec::new(), Vec::new(), Vec::new());
         // The number of partitions shows the next process which ones were added beside a job.
         let mut has_job = self.partitions_source == Source::Store;

@@ -13,7 +13,7 @@ use crate::client::{
 use crate::observe::agreement::Reported;
 
 /// The groups by id, from coordinators that serve their latest state.
-pub async fn list_loaded(
+pub(crate) async fn list_loaded(
     client: &impl ClusterClient,
     cluster: &ClusterDescription,
     coordinators: &CoordinatorsOrError,
@@ -55,7 +55,7 @@ async fn pass_barrier(
 }
 
 /// The commits of `groups`. Where the coordinators are hidden there has been no barrier, so the read itself is one.
-pub async fn read_commits(
+pub(crate) async fn read_commits(
     client: &impl ClusterClient,
     groups: &BTreeSet<Arc<str>>,
     coordinators: &CoordinatorsOrError,

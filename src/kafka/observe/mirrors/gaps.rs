@@ -33,7 +33,7 @@ impl<'a, C: ClusterClient> GapReader<'a, C> {
     }
 
     /// Ends the gaps that have no records, up to the first that has some or cannot be read.
-    pub async fn examine(&mut self, key: &TopicPartition, log_start: i64, progress: &mut Progress) {
+    pub(crate) async fn examine(&mut self, key: &TopicPartition, log_start: i64, progress: &mut Progress) {
         while let Some(offsets) = progress.unexamined() {
             let Some(content) = self.content(key, offsets.start.max(log_start)..offsets.end).await else {
                 return;

@@ -82,7 +82,7 @@ impl Progress {
     }
 
     /// From a sync whose predecessors the cleaner may have removed. Equal offsets on both sides leave room for no gap.
-    pub fn after_compaction(first: OffsetSync) -> Self {
+    pub(crate) fn after_compaction(first: OffsetSync) -> Self {
         Self {
             is_first: false,
             unproven_since_ms: (first.source != first.target).then_some(first.written_ms),
@@ -91,12 +91,12 @@ impl Progress {
     }
 
     /// Whether its task may have died of a gap that no sync shows any more.
-    pub fn is_unproven(&self) -> bool {
+    pub(crate) fn is_unproven(&self) -> bool {
         self.unproven_since_ms.is_some()
     }
 
     /// The offset after the last sync.
-    pub fn synced_to(&self) -> i64 {
+    pub(crate) fn synced_to(&self) -> i64 {
         self.last.source.saturating_add(1)
     }
 
@@ -108,7 +108,7 @@ impl Progress {
     }
 
     /// Whether the position lies before records that were skipped.
-    pub fn has_skipped_records(&self) -> bool {
+    pub(crate) fn has_skipped_records(&self) -> bool {
         self.gaps.first().is_some_and(|gap| gap.has_records)
     }
 
@@ -145,13 +145,13 @@ impl Progress {
     }
 
     /// The first gap, unless the log was read there. Later ones do not matter while it stays.
-    pub fn unexamined(&self) -> Option<Range<i64>> {
+    pub(crate) fn unexamined(&self) -> Option<Range<i64>> {
         let first = self.gaps.first().filter(|gap| !gap.has_records)?;
         Some(first.offsets.clone())
     }
 
     /// Takes in what the log has at [`Self::unexamined`].
-    pub fn examined(&mut self, content: GapContent, log_start: i64) {
+    pub(crate) fn examined(&mut self, content: GapContent, log_start: i64) {
         let Some(gap) = self.gaps.first_mut() else { return };
         let is_empty = content.empty >= gap.skipped || content.empty + content.aborted == gap.skipped;
         if is_empty || log_start >= gap.offsets.end {

@@ -41,7 +41,7 @@ pub struct OffsetSyncs {
 impl OffsetSyncs {
     /// Reads up to the ends that the partitions of `topic` have now. What was read stays if this fails or is
     /// cancelled.
-    pub async fn read_new(
+    pub(crate) async fn read_new(
         &mut self,
         client: &impl ClusterClient,
         topic: &Arc<str>,
@@ -74,7 +74,7 @@ impl OffsetSyncs {
     }
 
     /// Whether it has records, and none is a sync.
-    pub fn is_foreign(&self) -> bool {
+    pub(crate) fn is_foreign(&self) -> bool {
         self.has_other_records && self.by_topic.is_empty()
     }
 

@@ -131,7 +131,7 @@ impl SettingsOnBroker {
     }
 
     /// Whether its `retention.ms` is the fallback.
-    pub fn inherits_fallback(&self) -> bool {
+    pub(crate) fn inherits_fallback(&self) -> bool {
         self.broker.is_fallback && !self.overrides.contains_key(RETENTION_MS)
     }
 }

@@ -39,7 +39,7 @@ fn told(polls: &[Poll]) -> String {
             true => format!("shows {}, maybe 1", position.lost),
             false => format!("shows {}", position.lost),
         };
-        let deleted = tracker.observe_deletions(&Survey {
+        let deleted = tracker.observe(&Survey {
             topics: vec![topic],
             ..Survey::default()
         });

@@ -1,6 +1,7 @@
 //! PEM, also as it is in a properties file, where blanks stand for the ends of its lines.
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use data_encoding::HEXUPPER_PERMISSIVE;
 use zeroize::Zeroizing;
 
 use super::{Contents, KeystoreError, Passwords, PrivateKey, pbe};
@@ -8,7 +9,7 @@ use super::{Contents, KeystoreError, Passwords, PrivateKey, pbe};
 const PLAIN_KEYS: [&str; 3] = ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"];
 
 pub(super) fn read(text: &[u8], passwords: Passwords<'_>, with_key: bool) -> Result<Contents, KeystoreError> {
-    let text = Zeroizing::new(String::from_utf8_lossy(text).replace("\\n", "\n"));
+    let text = Zeroizing::new(crate::text::decode(text).replace("\\n", "\n"));
     let mut contents = Contents::default();
     for section in text.split("-----BEGIN ").skip(1) {
         let parts = section
@@ -46,7 +47,9 @@ fn private_key(label: &str, body: &str, password: Option<&str>) -> Result<Option
             let (cipher, iv) = header.split_once(',').ok_or_else(malformed)?;
             pbe::decrypt_traditional(
                 cipher,
-                &from_hex(iv).ok_or_else(malformed)?,
+                &HEXUPPER_PERMISSIVE
+                    .decode(iv.as_bytes())
+                    .map_err(|_| malformed())?,
                 &decode(body)?,
                 password()?,
             )?
@@ -61,13 +64,6 @@ fn decode(body: &str) -> Result<Zeroizing<Vec<u8>>, KeystoreError> {
         .decode(joined.as_bytes())
         .map(Zeroizing::new)
         .map_err(|_| malformed())
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let pairs = text.as_bytes().chunks(2);
-    pairs
-        .map(|pair| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok())
-        .collect()
 }
 
 fn malformed() -> KeystoreError {

@@ -151,3 +151,23 @@ async fn an_engine_that_hangs_holds_up_one_call_and_not_one_for_each_topic() {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
+
+#[tokio::test]
+async fn a_missing_route_asks_for_an_upgrade_of_the_server() {
+    let problem = |code: &'static str| {
+        let problem = serde_json::json!({"type": "about:blank", "title": "t", "status": 404, "detail": "d", "code": code});
+        get(move || async move { (StatusCode::NOT_FOUND, problem.to_string()) })
+    };
+    let router = Router::new()
+        .route("/of-an-engine", problem("routeNotFound"))
+        .route("/topic", problem("topicNotFound"));
+    let client = ControlClient::new(&serve(router).await, None).expect("client");
+    for (path, is_missing) in [
+        ("/of-an-engine", true),
+        ("/of-an-operator", true),
+        ("/topic", false),
+    ] {
+        let error = client.get::<()>(path).await.expect_err("no answer").to_string();
+        assert_eq!(error.contains("upgrade the server"), is_missing, "{error}");
+    }
+}

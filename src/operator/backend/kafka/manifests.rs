@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tidemark_core::contract::{DesiredTopic, Outcome, ProblemCode, ReadersPolicy, Verdict, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::{self, DeclaredPolicies};
+use tidemark_kafka::ManagedTopic;
 use tidemark_kafka::PlanError;
-use tidemark_kafka::apply::managed::ManagedTopic;
 use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner, internal_deletion};
 
@@ -120,7 +120,7 @@ pub async fn declared<C: ClusterClient>(
         trims_once: false,
         is_applied_by_others: manifest.removes_others,
     };
-    let verdict = planner.plan_known(&Arc::from(name), known, &desired).await;
+    let verdict = planner.plan(&Arc::from(name), known, &desired).await;
     let mut verdict = preview::if_paused(now.topic, verdict.or_else(condition)?);
     if !known.has_policies && !manifest.removes_others && !verdict.topic_id.is_empty() {
         note_policies(&mut verdict, &managed, &desired);

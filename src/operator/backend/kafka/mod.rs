@@ -1,11 +1,13 @@
 //! An Apache Kafka cluster as a storage, which the Kafka crate has, and the verdicts on manifests from one.
 pub mod manifests;
 
+// The rest of the operator names the Kafka crate only through here.
 pub(crate) use tidemark_kafka::Leadership;
 pub(crate) use tidemark_kafka::exporter::metrics::HeldTopic;
-pub use tidemark_kafka::manage::{
-    AnnotatedTopic, ClusterStorage, Declarations, LifetimeReport, WatchedTopics,
-};
+pub(crate) use tidemark_kafka::manage::{AnnotatedTopic, LifetimeReport, WatchedTopics};
+
+use tidemark_kafka::client::KafkaClient;
+use tidemark_kafka::manage::ClusterStorage;
 
 /// A Kafka cluster over the network.
-pub type KafkaStorage = ClusterStorage<tidemark_kafka::client::KafkaClient>;
+pub type KafkaStorage = ClusterStorage<KafkaClient>;

@@ -76,7 +76,7 @@ fn yaml_documents(text: &str) -> Vec<Piece<'_>> {
 
 impl Piece<'_> {
     /// Whether the text in double quotes at `span` has the one escape that YAML 1.1 lacks.
-    pub fn escapes_a_slash(&self, span: &Span) -> bool {
+    pub(crate) fn escapes_a_slash(&self, span: &Span) -> bool {
         let written = span.slice(self.text).unwrap_or_default();
         self.form != PieceForm::Json && written.split(r"\\").any(|part| part.contains(r"\/"))
     }

@@ -1,7 +1,7 @@
 //! What `kubectl` makes of a value without quotes: YAML 1.1 as `go-yaml` 2 resolves it, then JSON.
 use serde_json::{Number, Value as Json};
 
-pub fn is_null(text: &str) -> bool {
+pub(crate) fn is_null(text: &str) -> bool {
     matches!(text, "" | "~" | "null" | "Null" | "NULL")
 }
 
@@ -26,13 +26,13 @@ pub fn resolve(text: &str) -> Option<Json> {
 }
 
 /// Infinity or not a number, which JSON does not have.
-pub fn is_not_finite(text: &str) -> bool {
+pub(crate) fn is_not_finite(text: &str) -> bool {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     matches!(unsigned, ".inf" | ".Inf" | ".INF") || matches!(text, ".nan" | ".NaN" | ".NAN")
 }
 
 /// Whether it looks like a decimal number and is another one.
-pub fn is_octal(text: &str) -> bool {
+pub(crate) fn is_octal(text: &str) -> bool {
     if !text.trim_start_matches(['+', '-']).starts_with('0') {
         return false;
     }

@@ -8,7 +8,7 @@ use super::scheduled::ScheduledTopic;
 use crate::reconcile::{Existence, Owners, Removal};
 
 /// The uid of a Topic from a directory: the same in every run.
-pub fn uid(key: &Key) -> String {
+pub(crate) fn uid(key: &Key) -> String {
     format!("directory/{}/{}", key.0, key.1)
 }
 

@@ -1,6 +1,4 @@
 //! What a file in a tree of manifests means, by its name and its place as well as its text.
-use std::fs;
-use std::io::Read as _;
 use std::path::Path;
 
 use tidemark_core::telemetry::text;
@@ -70,7 +68,7 @@ pub fn unread(path: &Path) -> Option<ManifestEntry> {
     if path
         .extension()
         .is_some_and(|extension| DOCUMENTATION.iter().any(|known| extension == *known))
-        || !is_text(path)
+        || !scan::is_text(path)
     {
         return None;
     }
@@ -83,14 +81,4 @@ pub fn unread(path: &Path) -> Option<ManifestEntry> {
     }
     let reason = "only files that end in .yaml, .yml or .json and do not begin with a dot are read";
     (text.contains("metadata") && skipped::has_topic(&text)).then(|| skipped::file(&text, reason))
-}
-
-/// By its first bytes, so that a data directory or an image among the manifests costs little.
-fn is_text(path: &Path) -> bool {
-    let mut start = Vec::new();
-    let read = fs::metadata(path).is_ok_and(|metadata| metadata.is_file())
-        && scan::open(path)
-            .and_then(|file| file.take(512).read_to_end(&mut start))
-            .is_ok();
-    read && (!start.contains(&0) || start.starts_with(&[0xff, 0xfe]) || start.starts_with(&[0xfe, 0xff]))
 }

@@ -117,12 +117,12 @@ impl Presence {
     }
 
     /// A later manifest is not applied. It may keep the topic, so the applied one no longer suffices to delete it.
-    pub fn mark_outdated(&mut self) {
+    pub(crate) fn mark_outdated(&mut self) {
         self.is_outdated = true;
     }
 
     /// Whether a grace runs.
-    pub fn is_counting(&self) -> bool {
+    pub(crate) fn is_counting(&self) -> bool {
         self.missing
             .as_ref()
             .is_some_and(|missing| missing.grace.is_some())
@@ -137,7 +137,7 @@ impl Presence {
     }
 
     /// Whether the grace is over after which a Topic with another spec takes the topic over; else its end.
-    pub fn hands_over(&mut self, grace: &Grace) -> Result<(), &str> {
+    pub(crate) fn hands_over(&mut self, grace: &Grace) -> Result<(), &str> {
         let missing = self.missing(grace);
         if missing.is_over(grace) {
             Ok(())
@@ -171,7 +171,7 @@ impl Presence {
     }
 
     /// No file declares the Topic. `meant` is why it may still be meant to exist.
-    pub fn absence(
+    pub(crate) fn absence(
         &mut self,
         topic: &Topic,
         scan: &Scan,
@@ -229,7 +229,7 @@ pub struct Effective<'a> {
 /// Another file takes over once the first one has been without the Topic for the grace, or at once where that
 /// changes nothing. Without such a file, several have to agree, unless the topic `is_uncreated`.
 /// `with_defaults` makes of a manifest what would be applied.
-pub fn effective<'a>(
+pub(crate) fn effective<'a>(
     key: &Key,
     files: &'a BTreeMap<String, Declaration>,
     known: Option<(&Topic, &mut Presence)>,
@@ -313,7 +313,7 @@ pub fn unreadable(scan: &Scan, file: &str) -> Option<NotApplied> {
 }
 
 /// Why a Topic that no file declares may still be meant to exist, as a clause.
-pub fn may_be_meant(topic: &Topic, scan: &Scan, unapplied: &Unapplied) -> Option<String> {
+pub(crate) fn may_be_meant(topic: &Topic, scan: &Scan, unapplied: &Unapplied) -> Option<String> {
     if let Some(file) = scan.unreadable.first() {
         return Some(format!("what {file} declares is unknown: nothing is changed"));
     }

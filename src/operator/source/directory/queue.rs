@@ -23,7 +23,7 @@ pub struct ReconcileQueue {
 
 impl ReconcileQueue {
     /// Edits from now on go before those so far.
-    pub fn begin_reading(&mut self) {
+    pub(crate) fn begin_reading(&mut self) {
         self.readings += 1;
     }
 
@@ -32,7 +32,7 @@ impl ReconcileQueue {
     }
 
     /// Makes it due at this time, unless it is earlier.
-    pub fn due_by(&mut self, key: &Key, at: Instant) {
+    pub(crate) fn due_by(&mut self, key: &Key, at: Instant) {
         self.advance(key, Turn::At(at));
     }
 
@@ -46,7 +46,7 @@ impl ReconcileQueue {
         self.order.insert((turn, key.clone()));
     }
 
-    pub fn next_due(&self, now: Instant) -> Option<Instant> {
+    pub(crate) fn next_due(&self, now: Instant) -> Option<Instant> {
         match self.order.first()?.0 {
             Turn::Edited(_) => Some(now),
             Turn::At(at) => Some(at),

@@ -39,7 +39,7 @@ pub struct Unapplied {
 
 impl Unapplied {
     /// The note on something that could still be meant to declare the Topic.
-    pub fn mentioning(&self, topic: &Topic) -> Option<&str> {
+    pub(crate) fn mentioning(&self, topic: &Topic) -> Option<&str> {
         let named = self
             .by_name
             .get(&topic.name_any())

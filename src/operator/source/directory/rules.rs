@@ -129,7 +129,7 @@ impl RulesInForce {
     }
 
     /// When the next entry that has disappeared stops counting.
-    pub fn next_end(&self) -> Option<Instant> {
+    pub(crate) fn next_end(&self) -> Option<Instant> {
         self.leaving.iter().map(|(_, until)| *until).min()
     }
 
@@ -142,7 +142,7 @@ impl RulesInForce {
     ///
     /// # Errors
     /// Why that is unknown.
-    pub fn policy_for(&self, topic: &str) -> Result<ReadersPolicy, UnknownPolicy> {
+    pub(crate) fn policy_for(&self, topic: &str) -> Result<ReadersPolicy, UnknownPolicy> {
         match &self.doubt {
             Some(doubt) => Err(UnknownPolicy::InDoubt { doubt: doubt.clone() }),
             None => (self.defaults_for(topic).policy()).map_err(|_| UnknownPolicy::InvalidRules),

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use rustix::fs::OFlags;
 use tidemark_core::telemetry::text;
+use tidemark_net::text::decode;
 
 use super::reading::DirectoryReader;
 use crate::resource::contents;
@@ -206,22 +207,14 @@ pub fn text(source: impl io::Read) -> io::Result<String> {
             "it is larger than {most} MiB; split it"
         )));
     }
-    Ok(decoded(&bytes))
+    Ok(decode(&bytes).into_owned())
 }
 
-/// The bytes of a file as [`text()`] decodes them, however many they are.
-pub fn decoded(bytes: &[u8]) -> String {
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
-    }
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let half = rest.first().map(|_| 0xfffd);
-    String::from_utf16_lossy(&pairs.iter().copied().map(unit).chain(half).collect::<Vec<_>>())
+/// Whether a file has text, by its first bytes, so that an image or a data directory costs little.
+pub fn is_text(path: &Path) -> bool {
+    let mut start = Vec::new();
+    let read = |file: fs::File| file.take(512).read_to_end(&mut start);
+    path.is_file() && open(path).and_then(read).is_ok() && !decode(&start).contains('\0')
 }
 
 impl Scan {
@@ -305,7 +298,7 @@ pub fn declared(key: &Key, line: usize, message: String) -> ValidationError {
 }
 
 /// The error of a Topic whose topic is on a Kafka cluster: an engine must not create it.
-pub fn needs_a_cluster((namespace, name): &Key, topic: &Topic) -> Option<ValidationError> {
+pub(crate) fn needs_a_cluster((namespace, name): &Key, topic: &Topic) -> Option<ValidationError> {
     topic.spec.cluster_ref.as_ref()?;
     Some(ValidationError {
         field: "spec.clusterRef".to_owned(),

@@ -32,13 +32,13 @@ impl ScheduledTopic {
     }
 
     /// Whether another topic stands in its way, so that a change of any topic may release it.
-    pub fn is_in_conflict(&self) -> bool {
+    pub(crate) fn is_in_conflict(&self) -> bool {
         let ready = self.topic.condition(READY).map(Condition::known_reason);
         matches!(ready, Some(Reason::NameCollision | Reason::Conflict))
     }
 
     /// As an API server marks a resource whose deletion waits for a finalizer.
-    pub fn mark_deleted(&mut self, now: &str) {
+    pub(crate) fn mark_deleted(&mut self, now: &str) {
         self.topic.metadata.deletion_timestamp = serde_json::from_value(now.into()).ok();
         self.topic.metadata.finalizers = Some(vec![FINALIZER.to_owned()]);
     }

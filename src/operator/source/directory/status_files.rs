@@ -24,7 +24,7 @@ pub const VALIDATION_ERRORS: &str = "faults.json";
 const OVERDUE_DELETIONS: &str = "overdue.json";
 
 /// Annotation of a record: the file that declares the Topic. It keeps priority over copies.
-pub const MANIFEST_ANNOTATION: &str = "tidemark.dev/manifest";
+pub(crate) const MANIFEST_ANNOTATION: &str = "tidemark.dev/manifest";
 
 /// The file with the URL of the process that writes the records.
 pub const CONTROL: &str = "control";
@@ -158,7 +158,7 @@ impl StatusFiles {
     ///
     /// # Errors
     /// When the file system fails; the old list stays.
-    pub fn write_errors(&self, errors: &BTreeMap<String, Vec<ValidationError>>) -> io::Result<()> {
+    pub(crate) fn write_errors(&self, errors: &BTreeMap<String, Vec<ValidationError>>) -> io::Result<()> {
         let path = self.root.join(VALIDATION_ERRORS);
         if errors.is_empty() {
             return remove_if_there(&path);

@@ -43,7 +43,7 @@ impl UndeclaredTopics {
     }
 
     /// Returns the Topics that are paused now, with a status that says so.
-    pub async fn pause_if_due(&mut self, storage: &impl Storage, now_ms: i64) -> Vec<(Key, Topic)> {
+    pub(crate) async fn pause_if_due(&mut self, storage: &impl Storage, now_ms: i64) -> Vec<(Key, Topic)> {
         let mut paused = Vec::new();
         if self.due.is_none_or(|due| due > Instant::now()) {
             return paused;

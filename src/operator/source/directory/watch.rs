@@ -51,7 +51,7 @@ pub fn read(reader: &Arc<Mutex<DirectoryReader>>) -> Scanning {
     scanning
 }
 
-pub async fn finished(scanning: &mut Option<Scanning>) -> io::Result<DirectoryReading> {
+pub(crate) async fn finished(scanning: &mut Option<Scanning>) -> io::Result<DirectoryReading> {
     match scanning {
         Some(scanning) => scanning
             .await

@@ -119,7 +119,7 @@ impl SecretData {
     ///
     /// # Errors
     /// As [`Self::read`].
-    pub async fn trust_every_certificate(
+    pub(crate) async fn trust_every_certificate(
         &mut self,
         client: &Client,
         cluster: &KafkaCluster,
@@ -172,11 +172,10 @@ impl Secrets<'_> {
     /// A value as text, without the line end that it has if it was made from a file.
     fn line(&self, secret: &SecretObject, key: &str) -> Result<Secret, NotApplied> {
         let value = self.value(secret, &[key])?;
-        let text = str::from_utf8(&value).map_err(|_| {
-            let message = format!("the key {key} of Secret {} is not valid UTF-8", secret.name_any());
+        Secret::decode(&value).map_err(|problem| {
+            let message = format!("the key {key} of Secret {} {problem}", secret.name_any());
             NotApplied::new(Reason::Invalid, message)
-        })?;
-        Ok(Secret::new(text.trim_end_matches(['\r', '\n'])))
+        })
     }
 
     async fn get(&self, name: &str) -> Result<SecretObject, NotApplied> {
@@ -225,7 +224,7 @@ impl Secrets<'_> {
 ///
 /// # Errors
 /// Why a certificate, a key or a combination of fields is invalid. No secret is in it.
-pub fn connector(spec: &KafkaClusterSpec, secrets: &SecretData) -> Result<Connector, NotApplied> {
+pub(crate) fn connector(spec: &KafkaClusterSpec, secrets: &SecretData) -> Result<Connector, NotApplied> {
     let invalid = |message: String| NotApplied::new(Reason::Invalid, message);
     let mut connector = Connector::from(ConnectOptions::new(spec.bootstrap_servers.iter().cloned()));
     connector.options.deadline = DEADLINE;
@@ -426,7 +425,7 @@ fn msk_signer(
         role_external_id: aws.role_external_id,
         role_session_name: aws.role_session_name,
         sts_region: aws.sts_region,
-        ..AwsIdentity::of_process()
+        ..AwsIdentity::default()
     };
     let region = aws.region.as_deref().or_else(|| regions().flatten().next());
     let region = region.ok_or("spec.sasl.aws.region is missing, and the brokers' names tell none")?;

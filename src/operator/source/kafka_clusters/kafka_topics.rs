@@ -36,7 +36,7 @@ impl KafkaTopic {
 
 /// By topic, the KafkaTopic that manages it on this cluster. One with the id of another topic is about
 /// another cluster.
-pub async fn of_cluster(
+pub(crate) async fn of_cluster(
     client: &impl ClusterClient,
     listed: &[KafkaTopic],
 ) -> Result<BTreeMap<String, String>, ClusterError> {

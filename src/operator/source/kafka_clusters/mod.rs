@@ -37,11 +37,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use self::holds::{KafkaTopicIndex, KafkaTopicWriter, StrimziGuard};
-pub use self::lookup::ClusterLookup;
+pub(crate) use self::lookup::ClusterLookup;
 pub use self::one_owner::Claim;
-pub use self::records::RecordWrites;
-pub use self::same_brokers::{Declaration, WatchedResources};
-pub use self::served_cluster::ServedCluster;
+pub(crate) use self::records::RecordWrites;
+pub(crate) use self::same_brokers::{Declaration, WatchedResources};
+pub(crate) use self::served_cluster::ServedCluster;
 use self::worker::{Worker, every_topic};
 use super::directory::scan::Key;
 use crate::backend::inspect::Storages;
@@ -368,7 +368,7 @@ impl KafkaClusters {
     }
 
     /// Forgets what clusters know of Topics that are gone: their pending changes are not applied any more.
-    pub fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
+    pub(crate) fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
         for run in self.clusters.lock().iter().flat_map(BTreeMap::values) {
             if let ConnectionState::Serving(served) = &*run.connection.lock() {
                 served.forget_missing(&exists);

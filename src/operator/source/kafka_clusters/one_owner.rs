@@ -1,12 +1,12 @@
 //! One owner for a topic, whichever KafkaCluster leads to it.
 use std::sync::Arc;
 
-use jiff::Timestamp;
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, NotApplied, Owner};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::SpecRejection;
-use tidemark_kafka::apply::managed::ManagedTopic;
+use tidemark_kafka::ManagedTopic;
 
 use super::KafkaClusters;
 use super::same_brokers::{ANSWERS_WITHIN, Route};

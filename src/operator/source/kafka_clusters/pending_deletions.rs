@@ -1,14 +1,14 @@
 //! `status.pendingDeletions` of a KafkaCluster: what is stored of a topic whose Topic is gone, until it goes too.
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::jiff::Timestamp;
 use kube::Resource as _;
 use serde_json::json;
 use tidemark_core::contract::Owner;
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::remembered::Remembered;
-use tidemark_kafka::apply::managed::{ManagedTopic, NotDurable};
+use tidemark_kafka::{ManagedTopic, NotDurable};
 
 use crate::events::TopicEvent;
 use crate::resource::kafka_cluster::{KafkaCluster, PendingDeletion};

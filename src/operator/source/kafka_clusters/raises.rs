@@ -3,18 +3,19 @@ use std::sync::Arc;
 
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
-use tidemark_kafka::apply::managed::{ManagedTopic, ManagedTopics};
 use tidemark_kafka::client::KafkaClient;
+use tidemark_kafka::{ManagedTopic, ManagedTopics};
 
 use super::connection::connector;
 use super::served_cluster::{owner, recalled, recorded};
 use super::worker::manages;
 use super::{Shared, discovery};
-use crate::backend::kafka::{ClusterStorage, Declarations, KafkaStorage};
+use crate::backend::kafka::KafkaStorage;
 use crate::resource::conditions::READY;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
 use crate::strimzi::guards::Guards;
+use tidemark_kafka::manage::{ClusterStorage, Declarations};
 
 /// Returns whether `cluster` is managed, and the statuses show that `topic` owns its topic there.
 pub(crate) fn is_managed_on(topic: &Topic, cluster: &KafkaCluster) -> bool {

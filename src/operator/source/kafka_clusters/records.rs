@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tidemark_core::contract::Owner;
 use tidemark_kafka::Leadership;
-use tidemark_kafka::apply::managed::{DurableTopics, ManagedTopic, NotDurable};
+use tidemark_kafka::{DurableTopics, ManagedTopic, NotDurable};
 use tokio::sync::Semaphore;
 
 use super::pending_deletions;

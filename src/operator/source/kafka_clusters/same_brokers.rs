@@ -90,7 +90,7 @@ impl Route {
 
     /// Whether its topic is the one of the same name on `other`, whose brokers have the same id. `topic_ids` are
     /// those that the two have for it.
-    pub fn shares_topic_with(&self, other: &Self, topic_ids: (Option<&str>, Option<&str>)) -> bool {
+    pub(crate) fn shares_topic_with(&self, other: &Self, topic_ids: (Option<&str>, Option<&str>)) -> bool {
         match topic_ids {
             _ if self.key.0 == other.key.0 => true,
             (Some(one), Some(other)) => one == other,

@@ -3,7 +3,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use jiff::Timestamp;
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -13,13 +13,12 @@ use tidemark_core::contract::{
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::storage::DRIFT_REQUEST;
-use tidemark_kafka::apply::managed::{ClampedLimits, ManagedTopic};
 use tidemark_kafka::client::KafkaClient;
+use tidemark_kafka::{ClampedLimits, ManagedTopic};
 use tokio::sync::{Semaphore, watch};
 
 use super::records::names_stored_field;
 use super::{Shared, WatchedResources, WorkerRole, pending_deletions};
-use crate::backend::kafka::ClusterStorage;
 use crate::backend::storage::Storage as _;
 use crate::reconcile::Reconciler;
 use crate::resource::bounded::Readable as _;
@@ -29,6 +28,7 @@ use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
 use crate::resource::overdue_deletion::OverdueDeletion;
 use crate::resource::reader_rules::TopicDefaults;
 use crate::resource::topic::Topic;
+use tidemark_kafka::manage::ClusterStorage;
 
 /// Topics of one cluster that are reconciled at a time.
 const AT_ONCE: usize = 32;

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use kube::{Api, ResourceExt as _};
-use tidemark_kafka::apply::managed::NotDurable;
+use tidemark_kafka::NotDurable;
 use tokio::sync::{Mutex, watch};
 
 use super::{Shared, pending_deletions};

@@ -11,7 +11,7 @@ use tidemark_core::keys::Unit;
 use tidemark_core::reason::Reason;
 use tidemark_core::trim::TrimObstacle;
 use tidemark_kafka::ClusterState;
-use tidemark_kafka::apply::managed::ManagedTopics;
+use tidemark_kafka::ManagedTopics;
 use tidemark_kafka::client::KafkaClient;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::observe::observer::{POLL_INTERVAL, until_next_poll};
@@ -31,11 +31,11 @@ use super::status::{Guarding, status};
 use super::status_writer::StatusWriter;
 use super::{ConnectionState, Place, Shared, WorkerRole, guarding};
 use crate::api_error;
-use crate::backend::kafka::{ClusterStorage, Declarations, KafkaStorage};
+use crate::backend::kafka::KafkaStorage;
 use crate::backend::storage::Storage as _;
 use crate::plan::blocked_by_error;
 use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterSpec};
-use crate::resource::schema::{self, POLL_MS};
+use crate::resource::schema::POLL_MS;
 use crate::resource::strimzi_spec::StrimziEffect;
 use crate::resource::topic::Topic;
 use crate::source::directory::scan::Key;
@@ -43,6 +43,7 @@ use crate::source::unlisted::Unlisted;
 use crate::strimzi::guards::{self, Guards};
 use crate::strimzi::listed::ListedKafkaTopics;
 use crate::strimzi::watch::KafkaTopicWatches;
+use tidemark_kafka::manage::{ClusterStorage, Declarations};
 
 /// On a KafkaCluster, each new value does what `tidemark confirm clock` does.
 const CLOCK_ANNOTATION: &str = "tidemark.dev/confirm-clock";
@@ -421,7 +422,7 @@ impl Worker {
                     cluster = self.name(),
                     "connection settings or credentials changed"
                 );
-                served.reconciler.storage().client().reconnect_with(connector);
+                served.reconciler.storage().client().reconnect(connector);
             }
             None => {
                 let id = resolved
@@ -584,7 +585,7 @@ pub(super) fn manages(cluster: &KafkaCluster) -> bool {
 
 fn poll_interval(cluster: &KafkaCluster) -> Duration {
     let declared = cluster.spec.poll.as_ref().and_then(|value| value.scalar().ok());
-    let declared = declared.and_then(|text| schema::parse_number(&text, Unit::Ms, POLL_MS).ok());
+    let declared = declared.and_then(|text| tidemark_core::keys::parse_number(&text, Unit::Ms, POLL_MS).ok());
     let interval = declared.map_or(POLL_INTERVAL, |ms| Duration::from_millis(ms.unsigned_abs()));
     match cluster.metadata.deletion_timestamp {
         Some(_) => interval.min(POLL_INTERVAL),

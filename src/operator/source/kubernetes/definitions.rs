@@ -79,7 +79,7 @@ impl DefinitionCheck {
     }
 
     /// Returns if the spec of a resource has changed by an edit, and not by a CRD. Each spec comes with its generation.
-    pub async fn pass_edit<S: Serialize + PartialEq>(
+    pub(crate) async fn pass_edit<S: Serialize + PartialEq>(
         &self,
         before: (&S, Option<i64>),
         now: (&S, Option<i64>),

@@ -75,7 +75,7 @@ async fn elect<S: Storage>(
         observed: None,
     };
     let leadership = settings.clusters.leadership.clone();
-    let election = tokio::spawn(elector.run_with(lease, leadership, stop.clone(), stopped.clone()));
+    let election = tokio::spawn(elector.run(lease, leadership, stop.clone(), stopped.clone()));
     while !stop.is_cancelled() {
         let mut following = None;
         let follow = || following = following.take().or_else(&stand_by);

@@ -97,7 +97,7 @@ impl LastWrites {
     }
 
     /// The store of the watch has this version of a Topic.
-    pub fn watched(&self, topic: &Topic) {
+    pub(crate) fn watched(&self, topic: &Topic) {
         let mut all = self.0.lock();
         if let Some(last) = topic.metadata.uid.as_ref().and_then(|uid| all.get_mut(uid)) {
             last.written

@@ -47,7 +47,7 @@ impl TopicIndex {
     }
 
     /// The Topics that declare a topic of this name, on any storage.
-    pub fn declaring(&self, name: &str, stores: &[Store<Topic>]) -> Vec<Arc<Topic>> {
+    pub(crate) fn declaring(&self, name: &str, stores: &[Store<Topic>]) -> Vec<Arc<Topic>> {
         let by_topic_name = self.by_topic_name.lock();
         let references = by_topic_name.get(name).into_iter().flatten();
         let topics = references.filter_map(|reference| find(reference, stores));
@@ -55,7 +55,7 @@ impl TopicIndex {
     }
 
     /// The Topics that are blocked by another owner or name.
-    pub fn in_conflict(&self, stores: &[Store<Topic>]) -> Vec<Arc<Topic>> {
+    pub(crate) fn in_conflict(&self, stores: &[Store<Topic>]) -> Vec<Arc<Topic>> {
         let references = self.in_conflict.lock();
         references
             .iter()
@@ -64,7 +64,7 @@ impl TopicIndex {
     }
 
     /// Drops the entries of deleted Topics.
-    pub fn prune(&self, stores: &[Store<Topic>]) {
+    pub(crate) fn prune(&self, stores: &[Store<Topic>]) {
         self.in_conflict
             .lock()
             .retain(|reference| find(reference, stores).is_some());

@@ -75,7 +75,7 @@ fn an_expired_group_was_at_the_log_start_where_it_had_not_begun_or_was_beyond_th
     let (ids, _) = harness.stable("g", 1);
     harness.leave("g", &[&ids[0]]).unwrap();
     harness.advance(8 * DAY_MS);
-    harness.step(|coordinator, step| coordinator.expire_with_logs(&Default::default(), |_, _| Some(2), step));
+    harness.step(|coordinator, step| coordinator.expire(&Default::default(), |_, _| Some(2), step));
     let removed = harness.coordinator.take_removed().into_iter();
     let partitions = removed.filter(|commit| *commit.key.group == *"g" && commit.key.partition < 3);
     assert_eq!(
@@ -107,7 +107,7 @@ fn a_group_that_expires_again_was_at_the_log_start_where_it_had_not_begun_again(
         harness.leave("g", &[&ids[0]]).unwrap();
         harness.advance(8 * DAY_MS);
         let required = [("orders".to_owned(), "g".to_owned())].into();
-        harness.step(|coordinator, step| coordinator.expire_with_logs(&required, |_, _| Some(2), step));
+        harness.step(|coordinator, step| coordinator.expire(&required, |_, _| Some(2), step));
     }
     let coordinator = harness.restarted().coordinator;
     let id = coordinator.topics.by_name("orders").unwrap().id;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use tidemark_core::telemetry::text;
+use tidemark_net::text::decode;
 use tidemark_operator::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
 use tidemark_operator::resource::manifest::MOST_BYTES;
 use tidemark_operator::resource::{document, kustomization, skipped};
@@ -17,7 +18,7 @@ use super::unjudged::{FileNames, Unjudged};
 use crate::plan::read::terraform::document as terraform;
 
 /// The name that stands for standard input.
-pub const STANDARD_INPUT: &str = "-";
+pub(crate) const STANDARD_INPUT: &str = "-";
 /// What Terragrunt calls the plan of each unit below its `--json-out-dir`.
 const TERRAGRUNT_PLAN: &str = "tfplan.json";
 /// The same below its `--out-dir`.
@@ -94,7 +95,7 @@ impl SourceFile {
 }
 
 /// Whether it declares a topic, or may be meant to.
-pub fn is_declaration(entry: &ManifestEntry) -> bool {
+pub(crate) fn is_declaration(entry: &ManifestEntry) -> bool {
     matches!(
         entry.meaning,
         Meaning::Topic(_) | Meaning::KafkaTopic(_) | Meaning::Invalid(_)
@@ -102,7 +103,7 @@ pub fn is_declaration(entry: &ManifestEntry) -> bool {
 }
 
 /// Kind and name of a Topic or KafkaTopic, valid or not.
-pub fn declared_name(entry: &ManifestEntry) -> Option<(TopicKind, String)> {
+pub(crate) fn declared_name(entry: &ManifestEntry) -> Option<(TopicKind, String)> {
     match &entry.meaning {
         Meaning::Topic(topic) => Some((TopicKind::Topic, contents::key(topic).1)),
         Meaning::KafkaTopic(strimzi) => Some((TopicKind::KafkaTopic, contents::key(&strimzi.topic).1)),
@@ -116,7 +117,7 @@ pub fn shown(path: &Path) -> String {
     text::escaped(&path.to_string_lossy())
 }
 
-pub fn is_absent(path: &Path) -> bool {
+pub(crate) fn is_absent(path: &Path) -> bool {
     path.as_os_str() != STANDARD_INPUT
         && fs::symlink_metadata(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
 }
@@ -283,7 +284,7 @@ fn of_template(names: FileNames<'_>, chart: &Path, text: &str) -> Unjudged {
 }
 
 /// Adds that cause to the first error.
-pub fn explain_no_break_space(text: &str, entries: &mut [ManifestEntry]) {
+pub(crate) fn explain_no_break_space(text: &str, entries: &mut [ManifestEntry]) {
     let mut errors = entries.iter_mut().filter_map(|entry| match &mut entry.meaning {
         Meaning::Invalid(invalid) => invalid.errors.first_mut(),
         _ => None,
@@ -318,7 +319,7 @@ fn named_text(path: &Path) -> io::Result<String> {
     };
     let mut bytes = Vec::new();
     source.by_ref().take(MOST_BYTES + 1).read_to_end(&mut bytes)?;
-    if !terraform::is_output(&scan::decoded(&bytes)) {
+    if !terraform::is_output(&decode(&bytes)) {
         return scan::text(bytes.as_slice());
     }
     if size <= terraform::MAX_BYTES {
@@ -331,5 +332,5 @@ fn named_text(path: &Path) -> io::Result<String> {
             terraform::MAX_BYTES >> 20
         )));
     }
-    Ok(scan::decoded(&bytes))
+    Ok(decode(&bytes).into_owned())
 }

@@ -143,7 +143,7 @@ impl Kustomizations {
         self.all.clone()
     }
 
-    pub fn inclusion(&self, file: &Path) -> Inclusion {
+    pub(crate) fn inclusion(&self, file: &Path) -> Inclusion {
         if self.folders.is_empty() || file.as_os_str() == files::STANDARD_INPUT {
             return Inclusion::Outside;
         }

@@ -20,14 +20,14 @@ use super::defaults::StrimziKafka;
 use super::mentions::keys::names_other_service;
 use crate::plan::declared::{Declared, ManifestError, Origin};
 
-pub mod files;
+pub(crate) mod files;
 mod kustomize;
 mod overlay;
 mod sandbox;
-pub mod unchecked;
+pub(crate) mod unchecked;
 mod unjudged;
 
-pub use self::overlay::LoadRestrictor;
+pub(crate) use self::overlay::LoadRestrictor;
 
 /// Ends the advice to pipe manifests in: without a base, no deletion shows.
 const WITH_BASE: &str =

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
 use clap::ValueEnum;
-use tidemark_core::keys::shortened;
+use tidemark_core::telemetry::text::shortened;
 use tidemark_operator::resource::document::{self, Node};
 use tidemark_operator::resource::kustomization::FILE_NAMES;
 use tidemark_operator::source::directory::scan;
 
 /// Why an overlay with `helmCharts` is not rendered.
-pub const HELM_CHARTS: &str = "its Helm charts are not rendered unasked";
+pub(crate) const HELM_CHARTS: &str = "its Helm charts are not rendered unasked";
 /// Fields whose values kustomize never loads, so a URL in them is only text. In lower case, as it compares them.
 const DATA_FIELDS: [&str; 9] = [
     "annotations",
@@ -42,7 +42,7 @@ pub enum LoadRestrictor {
 
 impl LoadRestrictor {
     /// Ours and that of kustomize.
-    pub const FLAG: &str = "--load-restrictor LoadRestrictionsNone";
+    pub(crate) const FLAG: &str = "--load-restrictor LoadRestrictionsNone";
 }
 
 /// A kustomization with all that it leads to.
@@ -131,7 +131,7 @@ fn is_url(text: &str) -> bool {
 }
 
 impl Overlay {
-    pub fn from_file(file: &Path, restrictor: LoadRestrictor) -> Self {
+    pub(crate) fn from_file(file: &Path, restrictor: LoadRestrictor) -> Self {
         let mut overlay = Self {
             file: file.to_owned(),
             is_component: false,

@@ -25,7 +25,7 @@ pub fn find(name: &str) -> Option<PathBuf> {
 ///
 /// # Errors
 /// It cannot be confined or started.
-pub fn output(
+pub(crate) fn output(
     program: &Path,
     arguments: &[OsString],
     readable: Option<&BTreeSet<PathBuf>>,

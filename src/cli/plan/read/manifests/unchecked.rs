@@ -1,7 +1,7 @@
 //! What may change topics without being the manifest of one: programs, values, and resources that deploy others.
 use std::path::Path;
 
-use tidemark_core::keys::shortened;
+use tidemark_core::telemetry::text::shortened;
 use tidemark_core::telemetry::text::{escaped, shell_word};
 use tidemark_operator::resource::document::{self, Node, Value};
 use tidemark_operator::source::directory::scan;
@@ -9,8 +9,8 @@ use tidemark_operator::source::directory::scan;
 use crate::plan::question::PlanNote;
 use crate::plan::read::terraform::document as terraform;
 
-pub const THE_DOCUMENT: &str = "the document";
-pub const THE_FILE: &str = "the file";
+pub(crate) const THE_DOCUMENT: &str = "the document";
+pub(crate) const THE_FILE: &str = "the file";
 
 const OF_TERRAFORM: [&str; 7] = [
     ".tf",
@@ -122,7 +122,7 @@ pub fn program(path: &Path) -> Option<SkippedManifest> {
 }
 
 /// A file that is not read as manifests, although it may declare topics.
-pub fn whole_file(path: &Path, text: &str) -> Option<SkippedManifest> {
+pub(crate) fn whole_file(path: &Path, text: &str) -> Option<SkippedManifest> {
     if ends_with_any(path, &OF_TERRAFORM) {
         let reason = format!(
             "it is for Terraform or OpenTofu; check their plan: {}",
@@ -163,7 +163,7 @@ pub fn whole_file(path: &Path, text: &str) -> Option<SkippedManifest> {
 }
 
 /// A file that looks like what a failed download or an interrupted write leaves: `404: Not Found`, or mere text.
-pub fn remnant(path: &Path, text: &str) -> Option<SkippedManifest> {
+pub(crate) fn remnant(path: &Path, text: &str) -> Option<SkippedManifest> {
     let is_remnant = |node: &Node| match &node.value {
         Value::Scalar { .. } => !node.is_null(),
         Value::Map(fields) => matches!(fields.as_slice(), [only] if only.name.parse::<u16>().is_ok()),
@@ -178,7 +178,7 @@ pub fn remnant(path: &Path, text: &str) -> Option<SkippedManifest> {
 }
 
 /// A resource of Flux or Argo CD, which renders and applies what is elsewhere.
-pub fn deployer(file: &str, node: &Node) -> Option<SkippedManifest> {
+pub(crate) fn deployer(file: &str, node: &Node) -> Option<SkippedManifest> {
     let group = node.text("apiVersion")?.split('/').next()?;
     let kind = node.text("kind")?;
     let spec = node.at(&["spec"])?;

@@ -1,11 +1,10 @@
 //! What a file has beside the manifests of topics, as far as a change of it may cost records.
-use std::fs::File;
-use std::io::Read as _;
 use std::path::Path;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use tidemark_core::keys::shortened;
+use tidemark_core::telemetry::text::shortened;
+use tidemark_net::text::decode;
 use tidemark_operator::resource::document::{self, Node, Value, fingerprint};
 use tidemark_operator::source::directory::scan;
 
@@ -52,7 +51,7 @@ impl Unjudged {
     }
 
     /// Searches a file of YAML or JSON. What cannot be parsed as a manifest is searched as text.
-    pub fn of_documents(file: FileNames<'_>, text: &str) -> Self {
+    pub(crate) fn of_documents(file: FileNames<'_>, text: &str) -> Self {
         let documents = document::documents(text);
         let mut found = Self::default();
         if documents.iter().any(Result::is_err) && document::is_well_formed(text) {
@@ -70,16 +69,16 @@ impl Unjudged {
         found
     }
 
-    pub fn of_text(file: FileNames<'_>, text: &str) -> Self {
+    pub(crate) fn of_text(file: FileNames<'_>, text: &str) -> Self {
         let mut found = Self::default();
         found.note(file, THE_FILE, file.within, mentions::in_text(file.within, text));
         found
     }
 
     /// Searches a file that is no manifest by its name: a script, or properties.
-    pub fn of_other(file: FileNames<'_>, path: &Path) -> Self {
+    pub(crate) fn of_other(file: FileNames<'_>, path: &Path) -> Self {
         let extension = path.extension().unwrap_or_default();
-        if DOCUMENTATION.iter().any(|known| extension == *known) || !is_text(path) {
+        if DOCUMENTATION.iter().any(|known| extension == *known) || !scan::is_text(path) {
             return Self::default();
         }
         let text = scan::read(path).ok().flatten();
@@ -150,17 +149,10 @@ fn decoded(secret: &Node) -> Node {
             if let Value::Scalar { text, .. } = &mut entry.node.value
                 && let Ok(bytes) = BASE64_STANDARD.decode(text.replace(char::is_whitespace, ""))
             {
-                *text = String::from_utf8_lossy(&bytes).into_owned();
+                *text = decode(&bytes).into_owned();
                 entry.node.line = 0;
             }
         }
     }
     secret
-}
-
-/// By its first bytes, so that an image or a data directory costs little.
-fn is_text(path: &Path) -> bool {
-    let mut start = Vec::new();
-    let read = |file: File| file.take(512).read_to_end(&mut start);
-    path.is_file() && File::open(path).and_then(read).is_ok() && !scan::decoded(&start).contains('\0')
 }

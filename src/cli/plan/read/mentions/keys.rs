@@ -60,7 +60,7 @@ const OTHER_LOGS: [&str; 7] = [
 const MAX_KEY: usize = 256;
 
 /// The words of a name in lower case, between dots: `.log.retention.ms.` for `logRetentionMs` and `LOG_RETENTION_MS`.
-pub fn words(name: &str) -> String {
+pub(crate) fn words(name: &str) -> String {
     let mut words = String::from(".");
     let mut was_lower = false;
     for character in name.chars() {
@@ -84,12 +84,12 @@ fn has_any(words: &str, known: &[&str]) -> bool {
 }
 
 /// Whether a name has Kafka, or something that speaks its protocol, as a word.
-pub fn names_kafka(name: &str) -> bool {
+pub(crate) fn names_kafka(name: &str) -> bool {
     has_any(&words(name), &["kafka", "redpanda", "msk", "tidemark"])
 }
 
 /// Whether a name is that of a service whose topics are not Kafka's.
-pub fn names_other_service(name: &str) -> bool {
+pub(crate) fn names_other_service(name: &str) -> bool {
     has_any(&words(name), &OTHER_SERVICES)
 }
 
@@ -108,7 +108,7 @@ pub struct KeyContext {
 
 impl KeyContext {
     /// At the top of a document with this text. `names` are those of its file, its kind and itself.
-    pub fn for_document(names: &str, text: &str) -> Self {
+    pub(crate) fn for_document(names: &str, text: &str) -> Self {
         let top = Self::default().below(&words(names));
         Self {
             speaks_of_kafka: top.is_below_kafka || has_any(&words(text), &KAFKA),
@@ -131,7 +131,7 @@ impl KeyContext {
     }
 
     /// In a map that has `partitions`, as that of a topic does.
-    pub fn beside_partitions(self) -> Self {
+    pub(crate) fn beside_partitions(self) -> Self {
         Self {
             is_in_topics: true,
             ..self
@@ -169,7 +169,7 @@ impl KeyContext {
     }
 
     /// The word by which a key that is none of Kafka's may still set what a topic keeps.
-    pub fn likeness(self, key: &str) -> Option<&'static str> {
+    pub(crate) fn likeness(self, key: &str) -> Option<&'static str> {
         let own = words(key);
         let here = self.below(&own);
         if key.len() > MAX_KEY || here.is_below_other_service {

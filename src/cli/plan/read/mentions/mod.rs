@@ -10,7 +10,7 @@ use crate::plan::defaults::is_guarded_default;
 
 use self::keys::{KeyContext, words};
 
-pub mod keys;
+pub(crate) mod keys;
 
 /// The most mentions that are kept of one document; further ones count as a part of the last.
 const MAX_MENTIONS: usize = 1_000;
@@ -76,7 +76,7 @@ impl Mention {
 }
 
 /// The mentions in a document. `names` has the names of its file, its kind and the document itself.
-pub fn in_document(names: &str, document: &Node) -> Vec<Mention> {
+pub(crate) fn in_document(names: &str, document: &Node) -> Vec<Mention> {
     let mut text = String::new();
     flatten(document, &mut text);
     let mut search = MentionSearch::new(document.fingerprint());
@@ -98,7 +98,7 @@ pub fn in_text(names: &str, text: &str) -> Vec<Mention> {
 
 /// The lines that are no comments, counted from 0.
 fn code_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+    let lines = text.lines().map(str::trim);
     lines
         .enumerate()
         .filter(|(_, line)| !line.is_empty() && !line.starts_with('#') && !line.starts_with("//"))

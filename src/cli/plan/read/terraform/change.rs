@@ -129,11 +129,11 @@ impl<'a> TerraformChange<'a> {
         ManifestError::new(self.file, 0, format!("{} is not planned: {why}", self.address))
     }
 
-    pub fn name_before(&self) -> Option<&str> {
+    pub(crate) fn name_before(&self) -> Option<&str> {
         self.before[self.resource.name].as_str()
     }
 
-    pub fn name_after(&self) -> Option<&str> {
+    pub(crate) fn name_after(&self) -> Option<&str> {
         self.after[self.resource.name].as_str()
     }
 
@@ -146,7 +146,7 @@ impl<'a> TerraformChange<'a> {
     ///
     /// # Errors
     /// It has no name.
-    pub fn existing(&self, presence: TopicPresence) -> Result<Declared, ChangeError> {
+    pub(crate) fn existing(&self, presence: TopicPresence) -> Result<Declared, ChangeError> {
         let name = self.name_before().ok_or_else(|| self.lacks(self.resource.name))?;
         self.declared(name, presence, Resets::Keys(BTreeSet::new()))
     }
@@ -168,7 +168,7 @@ impl<'a> TerraformChange<'a> {
     ///
     /// # Errors
     /// Something that decides what it keeps is unknown or invalid.
-    pub fn updated(&self) -> Result<Declared, ChangeError> {
+    pub(crate) fn updated(&self) -> Result<Declared, ChangeError> {
         let resource = self.resource;
         if let Some(attribute) = [resource.name, resource.settings]
             .into_iter()

@@ -27,7 +27,7 @@ impl TerraformChange<'_> {
     }
 
     /// Whether a replacement creates the topic where it deletes it.
-    pub fn stays_on_cluster(&self) -> bool {
+    pub(crate) fn stays_on_cluster(&self) -> bool {
         self.cluster_in(&self.after)
             .is_none_or(|after| Some(after) == self.cluster())
     }

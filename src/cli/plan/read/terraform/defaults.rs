@@ -14,7 +14,7 @@ use crate::plan::read::defaults::{BrokerConfig, ClusterDefaults, StrimziKafka, b
 use crate::plan::read::selector::ADDRESS;
 
 /// `None` unless the plan changes defaults in it, and has their values, which are not sensitive.
-pub fn changed(file: &str, entry: &ResourceChange<'_>) -> Option<ClusterDefaults> {
+pub(crate) fn changed(file: &str, entry: &ResourceChange<'_>) -> Option<ClusterDefaults> {
     use TerraformAction::{Create, Replace, Update};
     let (pointer, edited_in) = match (entry.kind.as_str(), TerraformAction::parse(&entry.change.actions)) {
         ("aws_msk_configuration", Update | Replace) => ("/server_properties", EditedIn::File),

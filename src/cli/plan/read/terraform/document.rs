@@ -15,21 +15,21 @@ use super::error::{DocumentError, JsonFlaw};
 use crate::plan::read::mentions;
 
 /// The largest plan that is read, bytes. A topic takes about 1.5 KiB.
-pub const MAX_BYTES: u64 = 256 << 20;
+pub(crate) const MAX_BYTES: u64 = 256 << 20;
 /// The most JSON that is parsed of one resource, bytes.
-pub const MAX_RESOURCE_BYTES: usize = 4 << 20;
+pub(crate) const MAX_RESOURCE_BYTES: usize = 4 << 20;
 /// The longest address of a resource, bytes.
 const MAX_ADDRESS: usize = 4_096;
 /// The command that makes the document and checks it.
-pub const COMMAND: &str =
+pub(crate) const COMMAND: &str =
     "tofu plan -out plan.bin && tofu show -json plan.bin | tidemark plan --kafka HOST:PORT -f -";
 
 /// A saved plan is a ZIP archive.
 const ARCHIVE: &str = "PK\u{3}\u{4}";
 
 /// Whether a text begins as something that Terraform prints or saves: a plan, or what is mistaken for one.
-pub fn is_output(text: &str) -> bool {
-    let text = text.trim_start_matches('\u{feff}').trim_start();
+pub(crate) fn is_output(text: &str) -> bool {
+    let text = text.trim_start();
     if text.starts_with(ARCHIVE) {
         return text.contains("tfplan");
     }
@@ -52,7 +52,7 @@ pub fn is_output(text: &str) -> bool {
 }
 
 /// Whether a text has a plan somewhere, in whatever shape. `deploy/ci/plan` looks for the same words.
-pub fn has_plan(text: &str) -> bool {
+pub(crate) fn has_plan(text: &str) -> bool {
     text.contains("format_version")
         && ["resource_changes", "planned_values", "terraform_version"]
             .iter()
@@ -119,14 +119,14 @@ impl ResourceChange<'_> {
     }
 
     /// Whether any of its values may be marked as sensitive.
-    pub fn is_sensitive(&self) -> bool {
+    pub(crate) fn is_sensitive(&self) -> bool {
         let marks = [self.change.before_sensitive, self.change.after_sensitive];
         marks.into_iter().flatten().any(|raw| raw.get().contains("true"))
     }
 }
 
 /// Whether some part of `after_unknown` or of the marks of sensitive values is set.
-pub fn has_true(value: &Value) -> bool {
+pub(crate) fn has_true(value: &Value) -> bool {
     match value {
         Value::Array(items) => items.iter().any(has_true),
         Value::Object(fields) => fields.values().any(has_true),
@@ -172,8 +172,7 @@ impl<'a> PlanDocument<'a> {
     ///
     /// # Errors
     /// What the text is instead of plans, and what to do.
-    pub fn read_each(text: &'a str, mut take: impl FnMut(Self)) -> Result<(), DocumentError> {
-        let text = text.trim_start_matches('\u{feff}');
+    pub(crate) fn read_each(text: &'a str, mut take: impl FnMut(Self)) -> Result<(), DocumentError> {
         if text.trim().is_empty() {
             return Err(DocumentError::Empty);
         }
@@ -246,7 +245,7 @@ impl<'a> PlanDocument<'a> {
         changes.filter(|change| change.mode != "data")
     }
 
-    pub fn configuration(&self) -> ConfigurationIndex<'_> {
+    pub(crate) fn configuration(&self) -> ConfigurationIndex<'_> {
         let mut by_provider: HashMap<&str, Vec<&str>> = HashMap::new();
         for (key, provider) in &self.configuration.provider_config {
             by_provider

@@ -49,7 +49,7 @@ fn manifest(raw: Option<&RawValue>) -> Value {
 
 impl<'a> ManifestChange<'a> {
     /// `None` for any other resource, and for one that does not change.
-    pub fn from_entry(file: &'a str, entry: &ResourceChange<'_>) -> Option<Self> {
+    pub(crate) fn from_entry(file: &'a str, entry: &ResourceChange<'_>) -> Option<Self> {
         let action = TerraformAction::parse(&entry.change.actions);
         if entry.kind != "kubernetes_manifest" || !action.changes() || entry.size() > MAX_RESOURCE_BYTES {
             return None;

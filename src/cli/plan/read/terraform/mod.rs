@@ -21,7 +21,7 @@ use crate::plan::question::{PlanNote, Question, Subject, TopicReplacement};
 mod change;
 mod clusters;
 mod defaults;
-pub mod document;
+pub(crate) mod document;
 mod error;
 mod manifest;
 mod others;

@@ -50,7 +50,7 @@ pub struct UncheckedResource {
 
 impl UncheckedResource {
     /// `None` if its change is unrelated to topics.
-    pub fn from_entry(entry: &ResourceChange<'_>, facts: &ResourceFacts) -> Option<Self> {
+    pub(crate) fn from_entry(entry: &ResourceChange<'_>, facts: &ResourceFacts) -> Option<Self> {
         let action = TerraformAction::parse(&entry.change.actions);
         let kind = entry.kind.as_str();
         let alone = |why: String| Self {

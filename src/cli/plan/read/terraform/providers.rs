@@ -126,12 +126,12 @@ static RESOURCES: [TopicResource; 6] = [
 ];
 
 impl TopicResource {
-    pub fn for_kind(kind: &str) -> Option<&'static Self> {
+    pub(crate) fn for_kind(kind: &str) -> Option<&'static Self> {
         RESOURCES.iter().find(|resource| resource.kind == kind)
     }
 
     /// The settings among these attributes, by Kafka's names; `None` if they have another shape.
-    pub fn read_settings(&self, attributes: &Value) -> Option<BTreeMap<String, String>> {
+    pub(crate) fn read_settings(&self, attributes: &Value) -> Option<BTreeMap<String, String>> {
         let parsed: Value;
         let map = match (self.format, &attributes[self.settings]) {
             (SettingsFormat::Block, Value::Array(blocks)) if blocks.len() < 2 => {

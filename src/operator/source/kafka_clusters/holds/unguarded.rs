@@ -6,13 +6,13 @@ use tokio::sync::watch;
 
 use super::writer::KafkaTopicWriter;
 use crate::api_error;
-use crate::backend::kafka::LifetimeReport;
 use crate::events::TopicEvent;
 use crate::resource::hold;
 use crate::resource::strimzi_spec::KafkaTopicScope;
 use crate::strimzi::guards::Guards;
 use crate::strimzi::listed::is_held;
 use crate::strimzi::{api, lifetimes};
+use tidemark_kafka::manage::LifetimeReport;
 
 /// Reports on the KafkaTopics that have lost their guard, and removes the conditions that nothing renews any more.
 /// Holds stay, and so does what is remembered of readers: the next guard goes on with both.
