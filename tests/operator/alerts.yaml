@@ -29,6 +29,23 @@ tests:
       - {eval_time: 30m, alertname: TidemarkReaderInDanger}
       - {eval_time: 30m, alertname: TidemarkRecordsLost}
 
+  - name: a failed flush is reported, and one of long ago is not
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_flush_failures_total{namespace="n", job="e", instance="i"}', values: 0+0x9 1+0x50}
+      - {series: 'tidemark_flush_failures_total{namespace="sound", job="e", instance="i"}', values: 3+0x60}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: TidemarkFlushFailed}
+      - eval_time: 11m
+        alertname: TidemarkFlushFailed
+        exp_alerts:
+          - exp_labels: {namespace: n, severity: warning}
+            exp_annotations:
+              summary: The engine's disk has failed a flush
+              description: "Check the volume and the kernel's log. The engine takes writes again by itself once the disk does."
+              runbook_url: docs/how-to/monitoring.md#tidemarkflushfailed
+      - {eval_time: 45m, alertname: TidemarkFlushFailed}
+
   - name: a volume that fills, fast or slowly, is reported while there is time, and until it has grown
     interval: 1m
     input_series:

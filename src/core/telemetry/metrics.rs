@@ -19,7 +19,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
-use super::text;
+use super::{flushes, text};
 
 /// The most series of one name that carry a topic, partition or reader.
 pub const MOST_SERIES: usize = 10_000;
@@ -229,6 +229,9 @@ metrics! {
         "tidemark_authorization_denied", "Operations that no access rule allowed";
     pub bytes_in: Counter, "tidemark_produced_bytes", "Bytes of records taken from producers";
     pub bytes_out: Counter, "tidemark_fetched_bytes", "Bytes of records given to consumers";
+    pub flush_seconds: Histogram = flushes::SECONDS.clone(),
+        "tidemark_flush_duration_seconds", "Time of one flush of a file, a directory or the state store";
+    pub flush_failures: Counter = flushes::FAILURES.clone(), "tidemark_flush_failures", "Flushes that failed";
     fetches_below_log_start: Family<TopicReader, Counter>,
         "tidemark_fetches_below_log_start", "Fetches of offsets below the log start, by client id";
     pub retention_deleted_records: Family<ReasonLabel, Counter>,

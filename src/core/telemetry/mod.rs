@@ -3,6 +3,7 @@ pub mod clock;
 pub mod defences;
 pub mod exposition;
 pub mod failpoints;
+pub mod flushes;
 pub mod logging;
 #[cfg(any(test, feature = "test-support"))]
 pub mod manual_clock;

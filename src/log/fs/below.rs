@@ -12,6 +12,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use rustix::fs::{AtFlags, Mode, OFlags};
+use tidemark_core::telemetry::flushes;
 use tidemark_platform::TO_TRAVERSE;
 
 use crate::fs::files::{
@@ -153,7 +154,8 @@ impl Files for FilesBelow {
     }
 
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
-        File::from(self.readable_directory(directory)?).sync_all()
+        let directory = File::from(self.readable_directory(directory)?);
+        flushes::counted(|| directory.sync_all())
     }
 }
 

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, Stat};
+use tidemark_core::telemetry::flushes;
 
 use crate::error::{LogError, PathContext};
 
@@ -178,6 +179,21 @@ impl dyn FileHandle {
         }
     }
 
+    /// Writes a range again with the bytes that it has, so that the next fsync covers them.
+    ///
+    /// After a failed fsync Linux keeps the pages readable, takes them for written, and lets the next fsync
+    /// succeed. Nothing shows a later process which pages these are.
+    pub(crate) fn rewrite(&self, range: Range<u64>) -> io::Result<()> {
+        const CHUNK: u64 = 1 << 20;
+        let mut buffer = Vec::new();
+        for position in range.clone().step_by(CHUNK as usize) {
+            buffer.resize(CHUNK.min(range.end - position) as usize, 0);
+            self.read_exact_at(&mut buffer, position)?;
+            self.write_all_at(&buffer, position)?;
+        }
+        Ok(())
+    }
+
     /// Writes all bytes, going on after short and interrupted writes.
     pub fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
         let mut done = 0;
@@ -253,7 +269,8 @@ impl Files for DiskFiles {
     }
 
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
-        File::open(directory)?.sync_all()
+        let directory = File::open(directory)?;
+        flushes::counted(|| directory.sync_all())
     }
 }
 
@@ -328,11 +345,11 @@ impl FileHandle for DiskFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        flushes::counted(|| self.0.sync_data())
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        self.0.sync_all()
+        flushes::counted(|| self.0.sync_all())
     }
 
     fn set_modified(&self, modified_ms: i64) -> io::Result<()> {

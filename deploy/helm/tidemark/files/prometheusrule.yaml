@@ -73,6 +73,14 @@ spec:
             summary: "The engine cannot write, read or compact a log: {{ $labels.reason }}"
             description: "`tidemark explain {{ $labels.reason }}` says what to do."
             runbook_url: "docs/reasons/{{ $labels.reason }}.md"
+        - alert: TidemarkFlushFailed
+          expr: sum by (namespace) (increase(tidemark_flush_failures_total[15m])) > 0
+          keep_firing_for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: The engine's disk has failed a flush
+            description: "Check the volume and the kernel's log. The engine takes writes again by itself once the disk does."
+            runbook_url: docs/how-to/monitoring.md#tidemarkflushfailed
         - alert: TidemarkRetentionBlocked
           expr: sum by (namespace, topic, reason) (tidemark_retention_blocked) > 0
           for: 1h
