@@ -9,6 +9,7 @@
 //! disk fails with [`StoreError::Full`] and leaves the old state, and a small reserve file beside the store
 //! is given up once so that the very change that frees the disk can still be recorded.
 pub mod format;
+mod rewrite;
 mod tables;
 mod writer;
 

@@ -6,10 +6,11 @@ use std::sync::atomic::Ordering;
 
 use redb::{Database, Durability, ReadableDatabase, ReadableTable, TableDefinition};
 use tidemark_core::telemetry::failpoints::fail_point;
+use tidemark_core::telemetry::flushes;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 
-use super::{Batch, Mutation, StoreError, StoreState, format, sound};
+use super::{Batch, Mutation, StoreError, StoreState, format, rewrite, sound};
 use crate::fs::files::with_suffix;
 
 /// Operations after which a shared transaction is closed, so that its writers do not wait forever.
@@ -102,8 +103,9 @@ fn commit_or_recover(shared: &StoreState, batches: &[Batch]) -> Result<(), Store
     let Err(error) = first else {
         return Ok(());
     };
-    // A failed write leaves the open file poisoned: it is opened again. What it holds then is the old state,
-    // or the new one where the write failed late; written a second time it is the new one, and known to be.
+    // A failed write leaves the open file poisoned: it is opened again, which fails until the disk has all of it.
+    // What it holds then is the old state, or the new one where the write failed late; written a second time it
+    // is the new one, and known to be.
     reopen(shared);
     let again = match error {
         StoreError::Full { .. } => give_up_reserve(&shared.path),
@@ -190,7 +192,7 @@ fn transact(database: &Database, batches: &[Batch]) -> Result<(), redb::Error> {
             }
         }
     }
-    transaction.commit()?;
+    flushes::counted(|| transaction.commit())?;
     fail_point("store::after-commit");
     Ok(())
 }
@@ -201,6 +203,7 @@ pub(super) fn open(path: &Path) -> Result<Database, StoreError> {
     builder.set_cache_size(CACHE_BYTES);
     match fs::symlink_metadata(path) {
         Ok(metadata) if metadata.is_file() => {
+            rewrite::durably(path).map_err(|error| classify_io(path, &error))?;
             let database = builder.open(path).map_err(|error| classify_open(path, error))?;
             let version = format_version(&database).map_err(|error| classify(path, error))?;
             format::check(version, FORMAT_VERSION).map_err(|newer| StoreError::Newer {
