@@ -60,8 +60,8 @@ const fn append_code(error: &AppendError) -> ErrorCode {
         AppendError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
         AppendError::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
         AppendError::InvalidTxnState { .. } => ErrorCode::InvalidTxnState,
-        // The produce path checks a costly batch on another thread before a client sees this.
-        AppendError::Costly | AppendError::Storage(_) => STORAGE,
+        // The produce path repeats the first two on another thread before a client sees them.
+        AppendError::Costly | AppendError::WouldBlock | AppendError::Storage(_) => STORAGE,
     }
 }
 

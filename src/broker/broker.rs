@@ -144,16 +144,6 @@ pub trait Broker: Send + Sync + 'static {
     /// Whether records may be written now. A full disk or a read-only volume is a retriable error.
     fn accepts_produce(&self) -> Result<(), ApiError>;
 
-    /// Waits until what was appended up to `log_end` of each partition is as durable as the engine promises
-    /// an acknowledgement to be; at once unless acknowledgements wait for the disk.
-    fn make_durable(
-        &self,
-        appended: &[(Arc<Partition>, i64)],
-    ) -> impl Future<Output = Result<(), ApiError>> + Send {
-        let _ = appended;
-        std::future::ready(Ok(()))
-    }
-
     /// Creates a topic; with `validate_only` checks all and changes nothing.
     fn create_topic(
         &self,

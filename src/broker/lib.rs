@@ -11,6 +11,8 @@ pub mod authorization;
 pub mod broker;
 mod connection;
 mod fetch;
+#[cfg(test)]
+mod flush_tests;
 pub mod group_coordinator;
 pub mod groups;
 #[cfg(test)]

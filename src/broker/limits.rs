@@ -5,9 +5,9 @@
 //! decoded into is charged to pools of its own, after the frame: a request that holds a share of them waits
 //! for no other charge, which excludes deadlocks.
 //!
-//! A request that waits for anything but memory (a fetch for records, a member for a rebalance) holds no
-//! charge that others wait for; its memory has a budget that is never waited for. The same applies to
-//! responses that the peer does not read.
+//! A request that waits for anything but memory (a fetch for records, a member for a rebalance, records for
+//! their flush) holds no charge that others wait for; its memory has a budget that is never waited for. The
+//! same applies to responses that the peer does not read.
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -55,6 +55,9 @@ const SEVERAL_CHECKS: usize = 4;
 /// What each check holds: a window of the decompressed records, and a rewritten batch.
 const CHECK_BYTES: usize = 2 * SEVERAL_CHECK_BYTES;
 
+/// The most appends that wait for the disk at the same time, each on a thread. As many markers may.
+pub(crate) const MAX_DISK_WAITS: usize = 64;
+
 /// About how many threads build responses at the same time.
 const BUILDERS: usize = 4;
 
@@ -76,6 +79,9 @@ pub struct Limits {
     pub large_frame_budget_bytes: usize,
     /// Bytes of buffers that producers reuse; beyond that, each of their requests is allocated anew.
     pub producer_buffer_bytes: usize,
+    /// Bytes of Produce requests that wait for their flush, beyond `FREE_FRAME_BYTES` for each connection. A
+    /// connection that gets none of them reads its next request only after the flush.
+    pub unflushed_budget_bytes: usize,
     /// Bytes of waiting fetches beyond `FREE_FRAME_BYTES`; one that exceeds them is answered at once.
     pub parked_budget_bytes: usize,
     /// Bytes of responses beyond `FREE_FRAME_BYTES` that are being sent; beyond that, a peer must read its
@@ -120,6 +126,7 @@ impl Default for Limits {
             frame_budget_bytes: 64 << 20,
             large_frame_budget_bytes: 128 << 20,
             producer_buffer_bytes: 32 << 20,
+            unflushed_budget_bytes: 16 << 20,
             parked_budget_bytes: 64 << 20,
             answer_budget_bytes: 128 << 20,
             crowded_budget_bytes: 32 << 20,
@@ -141,12 +148,13 @@ impl Default for Limits {
 
 impl Limits {
     /// Every budget in bytes.
-    fn budgets(&mut self) -> [&mut usize; 10] {
+    fn budgets(&mut self) -> [&mut usize; 11] {
         [
             &mut self.max_frame_bytes,
             &mut self.frame_budget_bytes,
             &mut self.large_frame_budget_bytes,
             &mut self.producer_buffer_bytes,
+            &mut self.unflushed_budget_bytes,
             &mut self.parked_budget_bytes,
             &mut self.answer_budget_bytes,
             &mut self.crowded_budget_bytes,
@@ -165,6 +173,7 @@ impl Limits {
             self.large_frame_budget_bytes.max(self.max_frame_bytes),
             self.large_frame_budget_bytes,
             self.producer_buffer_bytes,
+            self.unflushed_budget_bytes,
             self.parked_budget_bytes,
             self.answer_budget_bytes,
             self.crowded_budget_bytes,
@@ -247,10 +256,12 @@ pub struct Budget {
     elements: Pool,
     many_elements: Pool,
     producer_buffers: Pool,
+    unflushed: Pool,
     parked: Pool,
     answers: Pool,
     crowded: Pool,
     checks: Arc<Semaphore>,
+    disk_waits: Arc<Semaphore>,
     /// For work that needs so much memory that it runs one at a time.
     alone: Arc<Semaphore>,
     ordinary_answer: usize,
@@ -364,9 +375,11 @@ impl Budget {
             elements: Pool::new(limits.frame_budget_bytes),
             many_elements: Pool::new(limits.large_frame_budget_bytes),
             producer_buffers: Pool::new(limits.producer_buffer_bytes),
+            unflushed: Pool::new(limits.unflushed_budget_bytes),
             parked: Pool::new(limits.parked_budget_bytes),
             answers: Pool::new(limits.answer_budget_bytes),
             checks: Arc::new(Semaphore::new(SEVERAL_CHECKS)),
+            disk_waits: Arc::new(Semaphore::new(MAX_DISK_WAITS)),
             alone: Arc::new(Semaphore::new(1)),
             crowded: Pool::new(limits.crowded_budget_bytes),
             ordinary_answer: limits.ordinary_answer_bytes,
@@ -382,6 +395,16 @@ impl Budget {
             &self.alone
         };
         Charge(Arc::clone(permits).acquire_owned().await.ok())
+    }
+
+    /// Waits until an append may take a thread to wait for the disk.
+    pub(crate) async fn disk_wait(&self) -> Charge {
+        Charge(Arc::clone(&self.disk_waits).acquire_owned().await.ok())
+    }
+
+    /// A charge for a request of `bytes` that waits for its flush, unless the budget is exhausted.
+    pub(crate) fn unflushed(&self, bytes: usize) -> Option<Charge> {
+        self.unflushed.try_charge(bytes)
     }
 
     /// A charge for a buffer of `bytes` that a producer reuses, unless the budget is exhausted.

@@ -6,8 +6,6 @@ use tidemark_core::newtypes::PartitionIndex;
 use tidemark_log::partition::PartitionLog;
 use tidemark_protocol::error_code::ErrorCode;
 
-use crate::api_error::ApiError;
-
 /// The log of a partition, or why it is offline.
 pub type OpenedLog = Result<Arc<PartitionLog>, OfflineLog>;
 
@@ -25,33 +23,12 @@ pub enum OpenRetry {
     /// It never held a record.
     Create,
     /// As after an unclean stop, because a failed attempt may have changed files.
-    Recover { directory: PathBuf, recovery_point: i64 },
-}
-
-/// Makes those of the logs durable for which `is_wanted` holds, up to the log end given with each. Each waits
-/// for the disk on a thread of its own.
-///
-/// # Errors
-/// One of them cannot be flushed.
-pub async fn commit(
-    appended: &[(Arc<Partition>, i64)],
-    is_wanted: impl Fn(&PartitionLog) -> bool,
-) -> Result<(), ApiError> {
-    let logs = appended
-        .iter()
-        .filter_map(|(partition, log_end)| Some((partition.log()?, *log_end)));
-    let commits: Vec<_> = logs
-        .filter(|(log, _)| is_wanted(log))
-        .map(|(log, log_end)| (Arc::clone(log), log_end))
-        .map(|(log, log_end)| tokio::task::spawn_blocking(move || log.commit(log_end)))
-        .collect();
-    for commit in commits {
-        match commit.await {
-            Ok(committed) => committed.map_err(|error| ApiError::from(&error))?,
-            Err(error) => return Err(ApiError::new(ErrorCode::KafkaStorageError, error.to_string())),
-        }
-    }
-    Ok(())
+    Recover {
+        directory: PathBuf,
+        recovery_point: i64,
+        /// The high watermark that readers have seen in this run; 0 if the log was not open.
+        former_end: i64,
+    },
 }
 
 /// A partition of a topic.

@@ -1,12 +1,12 @@
 //! Produce requests that are sent without waiting for the responses to earlier ones.
 use std::io::Cursor;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::{ApiVersionsRequest, ProduceRequest, ProduceResponse};
 use kafka_protocol::protocol::Decodable;
+use tidemark_log::open_log::Durability;
 use tidemark_protocol::client::Client;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -17,7 +17,7 @@ use crate::limits::{ELEMENT_BYTES, Limits};
 use crate::test_broker::TestBroker;
 use crate::test_requests::{batch, codes, produce_request, until};
 
-const VERSION: i16 = 7;
+pub(crate) const VERSION: i16 = 7;
 /// Only a hang takes so long.
 const DEADLINE: Duration = Duration::from_secs(240);
 
@@ -26,14 +26,14 @@ async fn request(topic: &ServedTopic, acks: i16, bytes: usize) -> Vec<u8> {
     frame_of(&produce_request(topic, VERSION, acks, vec![(0, batch(1, bytes))])).await
 }
 
-async fn frame_of(request: &ProduceRequest) -> Vec<u8> {
+pub(crate) async fn frame_of(request: &ProduceRequest) -> Vec<u8> {
     let mut frame = Vec::new();
     let mut client = Client::new(Cursor::new(&mut frame), "tests");
     client.send(VERSION, request).await.unwrap();
     frame
 }
 
-async fn next_response(stream: &mut TcpStream) -> ProduceResponse {
+pub(crate) async fn next_response(stream: &mut TcpStream) -> ProduceResponse {
     let length = tokio::time::timeout(DEADLINE, stream.read_u32()).await;
     let mut frame = vec![0; length.expect("no response").unwrap() as usize];
     stream.read_exact(&mut frame).await.unwrap();
@@ -64,8 +64,13 @@ async fn assert_acknowledged(broker: &Arc<TestBroker>, limits: Limits, requests:
 #[tokio::test]
 async fn requests_of_any_size_are_acknowledged_in_order_with_and_without_a_reused_buffer() {
     let mut random = fastrand::Rng::with_seed(1);
-    for producer_buffer_bytes in [0, 32 << 20] {
-        let broker = TestBroker::new();
+    for (producer_buffer_bytes, unflushed_budget_bytes, durability) in [
+        (0, 16 << 20, Durability::Ack),
+        (32 << 20, 16 << 20, Durability::Ack),
+        (32 << 20, 0, Durability::Ack),
+        (32 << 20, 16 << 20, Durability::PageCache),
+    ] {
+        let broker = TestBroker::with(durability);
         let topic = broker.add("events", 1);
         let mut requests = Vec::new();
         for number in 0..400 {
@@ -74,6 +79,7 @@ async fn requests_of_any_size_are_acknowledged_in_order_with_and_without_a_reuse
         }
         let limits = Limits {
             producer_buffer_bytes,
+            unflushed_budget_bytes,
             ..Limits::default()
         };
         assert_acknowledged(&broker, limits, &requests, 400).await;
@@ -115,11 +121,11 @@ async fn each_of_many_requests_gets_the_outcomes_of_its_own_batches() {
 async fn an_acknowledgement_does_not_depend_on_the_request_after_it() {
     for after in ["not durable", "acks=0", "incomplete", "malformed"] {
         let broker = TestBroker::new();
-        broker.durable_up_to.store(2, Ordering::Relaxed);
-        let topic = broker.add("events", 1);
+        let (topic, stalled) = (broker.add("events", 1), broker.add("stalled", 1));
+        let _stall = broker.files.hold_syncs("stalled");
         let valid = request(&topic, 1, 10).await;
         let last = match after {
-            "not durable" => valid.clone(),
+            "not durable" => request(&stalled, 1, 10).await,
             "acks=0" => request(&topic, 0, 10).await,
             "incomplete" => valid[..30].to_vec(),
             _ => [&30_u32.to_be_bytes(), &valid[4..34]].concat(),
@@ -147,11 +153,12 @@ async fn a_connection_whose_requests_never_wait_lets_other_tasks_run() {
 async fn the_partitions_of_a_request_are_charged_while_it_waits() {
     const COUNT: usize = 200;
     let broker = TestBroker::new();
-    broker.durable_up_to.store(0, Ordering::Relaxed);
     let topic = broker.add("events", 1);
+    let _stall = broker.files.hold_syncs("");
     // Enough for the frames of two requests, and for the partitions of one.
     let limits = Limits {
         frame_budget_bytes: COUNT * ELEMENT_BYTES * 3 / 2,
+        unflushed_budget_bytes: 0,
         ..Limits::default()
     };
     let (address, _stop) = broker.serve(limits).await;

@@ -3,6 +3,7 @@ use std::sync::Arc;
 
 use tidemark_core::telemetry::logging::LineLimit;
 use tidemark_log::error::LogError;
+use tidemark_log::flush::Flusher;
 use tidemark_net::connection_limit::ConnectionLimit;
 use tidemark_net::tls::server_tls::ServerTls;
 use tokio_util::sync::CancellationToken;
@@ -30,6 +31,7 @@ pub(crate) struct Server<S> {
     pub(crate) limits: Limits,
     pub(crate) connections: Arc<ConnectionLimit>,
     pub(crate) budget: Arc<Budget>,
+    pub(crate) flusher: Flusher,
     pub(crate) sessions: Arc<FetchSessions>,
     pub(crate) authentications: Arc<AuthenticationLog>,
     /// Limits the log lines about rejected requests.
@@ -49,6 +51,7 @@ impl<S: Broker> Server<S> {
             table: Arc::new(table),
             connections: ConnectionLimit::new(limits.max_connections),
             budget: Arc::new(Budget::new(&limits)),
+            flusher: Flusher::default(),
             sessions: Arc::new(FetchSessions::new(
                 limits.fetch_sessions,
                 limits.session_budget_bytes,
@@ -79,6 +82,7 @@ impl<S: Broker> Server<S> {
             limits: self.limits.clone(),
             connections: Arc::clone(&self.connections),
             budget: Arc::clone(&self.budget),
+            flusher: self.flusher.clone(),
             sessions: Arc::clone(&self.sessions),
             authentications: Arc::clone(&self.authentications),
             rejected_requests: LineLimit::default(),

@@ -24,6 +24,7 @@ use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::manual_clock::ManualClock;
 use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_log::error::LogError;
+use tidemark_log::fs::faulty_files::FaultyFiles;
 use tidemark_log::fs::files::DiskFiles;
 use tidemark_log::fs::handles::HandleCache;
 use tidemark_log::open_log::{Durability, LogStarts, OpenLog};
@@ -62,8 +63,8 @@ pub(crate) struct TestBroker {
     topics: Mutex<BTreeMap<String, Arc<ServedTopic>>>,
     next_producer: AtomicI64,
     pub(crate) full: AtomicBool,
-    /// Appends that end beyond this offset never become durable.
-    pub(crate) durable_up_to: AtomicI64,
+    pub(crate) files: FaultyFiles,
+    durability: Durability,
     pub(crate) groups: Arc<TestGroups>,
     pub(crate) altered: Mutex<Vec<(ConfigResource, ConfigChange, bool)>>,
     pub(crate) auto_create: AtomicBool,
@@ -81,6 +82,10 @@ pub(crate) const NOW_MS: i64 = 1_700_000_000_000;
 
 impl TestBroker {
     pub(crate) fn new() -> Arc<Self> {
+        Self::with(Durability::default())
+    }
+
+    pub(crate) fn with(durability: Durability) -> Arc<Self> {
         Arc::new(Self {
             directory: TempDir::new().unwrap(),
             clock: Arc::new(ManualClock::at(NOW_MS)),
@@ -89,7 +94,8 @@ impl TestBroker {
             topics: Mutex::default(),
             next_producer: AtomicI64::new(1000),
             full: AtomicBool::new(false),
-            durable_up_to: AtomicI64::new(i64::MAX),
+            files: FaultyFiles::new(DiskFiles::shared()),
+            durability,
             groups: Arc::default(),
             altered: Mutex::default(),
             auto_create: AtomicBool::new(false),
@@ -107,14 +113,14 @@ impl TestBroker {
             let directory = self.directory.path().join(format!("{name}-{index}"));
             std::fs::create_dir_all(&directory).unwrap();
             let log = PartitionLog::open(OpenLog {
-                files: DiskFiles::shared(),
+                files: Arc::new(self.files.clone()),
                 directory,
                 topic: name.to_owned(),
                 partition: index,
                 settings: Arc::clone(&settings),
                 clock: Arc::clone(&self.clock),
                 handles: Arc::clone(&self.handles),
-                durability: Durability::PageCache,
+                durability: self.durability,
                 log_starts: Arc::new(Forgetful),
                 clean: true,
                 recovery_point: 0,
@@ -192,14 +198,6 @@ impl Broker for TestBroker {
 
     fn auto_create_topics(&self) -> bool {
         self.auto_create.load(Ordering::SeqCst)
-    }
-
-    async fn make_durable(&self, appended: &[(Arc<Partition>, i64)]) -> Result<(), ApiError> {
-        let durable = self.durable_up_to.load(Ordering::Relaxed);
-        if appended.iter().any(|(_, end)| *end > durable) {
-            std::future::pending::<()>().await;
-        }
-        Ok(())
     }
 
     fn accepts_produce(&self) -> Result<(), ApiError> {

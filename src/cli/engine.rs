@@ -12,7 +12,7 @@ Examples:
   tidemark engine --data /var/lib/tidemark
   tidemark engine --listen 0.0.0.0:9092 --advertise broker.example.com:9092
   tidemark engine --listener a=SASL_SSL://:9093 --tls-cert tls.crt --tls-key tls.key --users users
-  tidemark engine --default retention.ms=3d --default segment.ms=1h --durability ack
+  tidemark engine --default retention.ms=3d --default segment.ms=1h
   TIDEMARK_DATA=/srv/tidemark tidemark engine --log-format json";
 
 /// Run the storage engine: serve Kafka clients and enforce retention

@@ -69,6 +69,15 @@ impl EngineError {
         }
     }
 
+    /// Whether the disk has failed, which may pass while the data stays as it is.
+    pub(crate) fn is_of_disk(&self) -> bool {
+        match self {
+            Self::Store(error) => matches!(error, StoreError::Io { .. } | StoreError::Full { .. }),
+            Self::Log(error) => error.is_device_error() || error.is_full_disk(),
+            _ => false,
+        }
+    }
+
     /// The error, and what to do about a state store that cannot be read; `data` is the data directory.
     pub fn advice(&self, data: &Path) -> String {
         match self {

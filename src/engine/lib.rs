@@ -6,7 +6,7 @@
 //! | folder | what it does |
 //! |---|---|
 //! | `control`, [`clients`] | serve the control API and Kafka clients |
-//! | [`upkeep`] | periodic work: retention passes, compaction, removals, the checks of clock and volume |
+//! | [`upkeep`] | periodic work: retention passes, compaction, flushes, removals, the checks of clock and volume |
 //! | [`observe`] | what the engine shows of itself |
 //! | [`guard`] | the one way for every change that could delete unread records |
 //! | `readers` | who reads a topic, and how long each reader may stop |
@@ -29,7 +29,6 @@ mod resources;
 mod start;
 pub mod state;
 mod stop;
-mod threads;
 pub mod topics;
 pub mod upkeep;
 mod wiring;
@@ -61,6 +60,7 @@ use tidemark_core::telemetry::metrics::Metrics;
 use topics::registry::TopicRegistry;
 use upkeep::cleaner::Cleaner;
 use upkeep::clock_guard::ClockGuard;
+use upkeep::flushes::PeriodicFlushes;
 use upkeep::health::StorageHealth;
 use upkeep::housekeeping::Housekeeping;
 use upkeep::retention_passes::RetentionPasses;
@@ -90,6 +90,7 @@ pub struct Engine {
     /// Owned here: the metrics registry has a weak reference.
     scrape: Arc<Scrape>,
     housekeeping: Arc<Housekeeping>,
+    flushes: Arc<PeriodicFlushes>,
     /// What Kafka clients may use of memory and connections.
     client_limits: Limits,
     credentials: CredentialStore,
@@ -169,12 +170,14 @@ impl Engine {
 impl Engine {
     /// Does what is due every second, and stores the positions of readers.
     pub async fn tick(&self) {
+        self.flushes.run_once(false).await;
         self.housekeeping.tick_once(false);
         self.groups.flush().await;
     }
 
     /// A tick with a retention pass, checkpoints and the expiry of offsets.
     pub async fn run_periodic_work(&self) {
+        self.flushes.run_once(true).await;
         self.housekeeping.tick_once(true);
         self.groups.flush().await;
     }

@@ -160,6 +160,8 @@ pub async fn serve_error(config: &EngineConfig, error: &EngineError) -> Result<(
                 Ok(Ok(())) | Err(_) => break,
             }
         }
+    } else if error.is_of_disk() {
+        tokio::time::sleep(CHECK_INTERVAL).await;
     } else {
         let left = looks_like(&config.data);
         let tried = Instant::now();
@@ -231,6 +233,11 @@ async fn serve(engine: &Engine, has_upkeep: bool) -> Result<(), EngineError> {
     if has_upkeep {
         let housekeeping = Arc::clone(&engine.housekeeping);
         engine.running.spawn("housekeeping", move || housekeeping.run())?;
+        let (flushes, runtime) = (Arc::clone(&engine.flushes), tokio::runtime::Handle::current());
+        engine.running.spawn("flushes", move || {
+            let _within = runtime.enter();
+            flushes.run();
+        })?;
         let cleaner = Arc::clone(&engine.cleaner);
         engine.running.spawn("cleaner", move || cleaner.run())?;
         let runner = Arc::clone(&engine.runner);

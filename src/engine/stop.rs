@@ -7,9 +7,10 @@ use std::thread::JoinHandle;
 use parking_lot::Mutex;
 use tidemark_log::fs::{checkpoints, names};
 use tidemark_log::partition::PartitionLog;
+use tidemark_log::threads;
 use tokio_util::sync::CancellationToken;
 
-use crate::{Engine, EngineError, threads};
+use crate::{Engine, EngineError};
 
 /// What runs, and has to end at a stop.
 #[derive(Debug)]
@@ -40,6 +41,7 @@ pub(super) async fn in_order(engine: &Arc<Engine>) {
         let _ = server.await;
     }
     engine.housekeeping.stop.set();
+    engine.flushes.stop.set();
     engine.guard.pending.close();
     engine.groups.shutdown().await;
     let engine = Arc::clone(engine);

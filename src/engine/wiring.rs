@@ -13,6 +13,7 @@ use tidemark_core::contract::Outcome;
 use tidemark_core::retention::DeletionReason;
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::metrics::Metrics;
+use tidemark_log::flush::Flusher;
 use tidemark_log::fs::below::FilesBelow;
 use tidemark_log::fs::files::{FileKind, Files};
 use tidemark_log::fs::handles::HandleCache;
@@ -47,6 +48,7 @@ use crate::topics::partitions::PartitionOpener;
 use crate::topics::registry::TopicRegistry;
 use crate::upkeep::cleaner::{Cleaner, CleanerState};
 use crate::upkeep::clock_guard::{ClockGuard, Earlier};
+use crate::upkeep::flushes::PeriodicFlushes;
 use crate::upkeep::health::{AskFileSystem, StorageHealth};
 use crate::upkeep::housekeeping::{Housekeeping, StopSignal};
 use crate::upkeep::kept_tombstones::KeptTombstones;
@@ -189,6 +191,7 @@ impl<'a> Wiring<'a> {
             scrape: Arc::new(self.scrape(&guard, &passes, &cleaner)),
             observer,
             housekeeping: Arc::new(self.housekeeping(&topics, &passes, reports)),
+            flushes: Arc::new(self.flushes()),
             config: self.config,
             directory: self.directory,
             events: self.events,
@@ -426,6 +429,15 @@ impl<'a> Wiring<'a> {
         }
     }
 
+    fn flushes(&self) -> PeriodicFlushes {
+        PeriodicFlushes {
+            config: Arc::clone(&self.config),
+            catalog: Arc::clone(&self.catalog),
+            flusher: Flusher::default(),
+            stop: StopSignal::default(),
+        }
+    }
+
     fn housekeeping(
         &self,
         topics: &Arc<TopicRegistry>,
@@ -446,6 +458,7 @@ impl<'a> Wiring<'a> {
             findings: Mutex::default(),
             last_demand: Mutex::default(),
             closed_and_flushed: 0.into(),
+            reopen_backoff: Mutex::default(),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! What an append did.
+//! What an append may do, and what it did.
+use crate::error::AppendError;
 
 /// The outcome of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -12,4 +13,23 @@ pub struct Appended {
     pub log_start_offset: i64,
     /// The batch was there already; nothing was written.
     pub duplicate: bool,
+}
+
+/// Whether an append may wait for an fsync. Few need one: under [`Durability::Ack`](crate::open_log::Durability::Ack)
+/// none does by itself, but a retention pass may hold the log during one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DiskWait {
+    Allowed,
+    /// It fails with [`AppendError::WouldBlock`] instead.
+    Refused,
+}
+
+impl DiskWait {
+    /// Precedes a step that waits for an fsync.
+    pub(crate) fn check(self) -> Result<(), AppendError> {
+        match self {
+            Self::Allowed => Ok(()),
+            Self::Refused => Err(AppendError::WouldBlock),
+        }
+    }
 }

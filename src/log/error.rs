@@ -35,7 +35,7 @@ pub enum LogError {
         source: crate::record::batch::BatchError,
     },
     /// After a failed fsync it is unknown what is on disk; the partition takes no more writes.
-    #[error("{}: storage failed earlier and takes no more writes until it is opened again: {what}", path.display())]
+    #[error("{}: takes no writes for now: {what}", path.display())]
     Poisoned { path: PathBuf, what: String },
 }
 
@@ -112,6 +112,11 @@ impl LogError {
             Some(Errno::NOMEM) => opening,
             _ => false,
         }
+    }
+
+    /// The device has failed a read or a write (EIO).
+    pub fn is_device_error(&self) -> bool {
+        self.errno() == Some(rustix::io::Errno::IO)
     }
 
     /// The file or directory does not exist (ENOENT).
@@ -206,6 +211,9 @@ pub enum AppendError {
     /// Not refused: the check takes more work than the caller allows. It can try again and allow more.
     #[error("the batch exceeds the work limit for validation")]
     Costly,
+    /// Not refused: the append has to wait for an fsync. The caller can repeat it on a thread that may block.
+    #[error("the append has to wait for the disk")]
+    WouldBlock,
     /// KAFKA_STORAGE_ERROR: the disk, not the request.
     #[error(transparent)]
     Storage(#[from] LogError),

@@ -1,8 +1,8 @@
 //! Which leader epoch began at which offset (`leader-epoch-checkpoint`).
 //!
 //! Kafka's `LeaderEpochFileCache`. Epochs and start offsets both grow strictly along the list. The list in
-//! memory is the truth; the file may lag behind after a crash, but only by holding entries that the loader's
-//! two truncations remove again, never by missing one that was assigned.
+//! memory is the truth; after a crash the file may hold entries that the loader's two truncations remove
+//! again, or lack those of records above the recovery point, which the loader takes from the batches.
 use std::path::Path;
 
 use serde::Serialize;
@@ -38,8 +38,11 @@ impl LeaderEpochs {
         self.entries.last().copied()
     }
 
-    /// Notes that records from `start_offset` on are of `epoch`. True if the list changed and must be written
-    /// before the records are acknowledged.
+    pub fn latest_epoch(&self) -> Option<i32> {
+        self.latest().map(|latest| latest.epoch)
+    }
+
+    /// Notes that records from `start_offset` on are of `epoch`. True if the list changed.
     ///
     /// A repetition of the newest epoch changes nothing; anything else first removes what it contradicts from
     /// the end (entries of the same or a later epoch, or starting at or after it).

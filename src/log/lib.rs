@@ -8,8 +8,8 @@
 //!
 //! | component | what it owns |
 //! |---|---|
-//! | `LocalLog` | the segments: their files and their `LogState`, the flushes, the files of deleted segments |
-//! | `LogWriter` | producers' states, leader epochs and the reserved offsets |
+//! | `LocalLog` | the segments: their files and their `LogState`, the leader epochs, the [flushes](flush), the files of deleted segments |
+//! | `LogWriter` | producers' states and the reserved offsets |
 //! | `LogReader`, `TimestampLookup`, `DataSearch` | nothing: they find records |
 //! | `RetentionPass` | nothing: it deletes what [`retention`](tidemark_core::retention) plans |
 //! | `LogCleaner` | nothing: it replaces closed segments by what [`compaction`] leaves of them |
@@ -19,7 +19,7 @@ mod arrival_rate;
 pub mod compaction;
 pub mod delete;
 pub mod error;
-mod flush_state;
+pub mod flush;
 pub mod fs;
 pub mod index;
 pub mod inspect;
@@ -35,9 +35,10 @@ pub mod producer;
 pub mod read;
 pub mod record;
 pub mod recovery;
-mod reservation;
+pub mod reservation;
 pub mod retain;
 mod retention_pass;
 pub mod segment;
 pub mod store;
+pub mod threads;
 pub mod waiters;

@@ -1,6 +1,6 @@
 //! The segments of one partition on disk, and what is known of them: Kafka's `LocalLog`.
 //!
-//! It writes, rolls, flushes and repairs. What a batch may contain, who wrote it and what retention deletes
+//! It writes, rolls and repairs; [`crate::flush`] has its flushes. What a batch may contain, who wrote it and what retention deletes
 //! is decided elsewhere.
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -10,18 +10,15 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use tidemark_core::newtypes::{Millis, Offset};
 use tidemark_core::retention::{Plan, Promises, Rules};
 use tidemark_core::settings::TopicSettings;
-use tidemark_core::telemetry::failpoints::fail_point;
 
 use crate::compaction::Cleanable;
 use crate::compaction::choice::CleaningChoice;
 use crate::error::{LogError, PathContext};
-use crate::flush_state::FlushScope;
 use crate::fs::names::SegmentFile;
 use crate::fs::partition_directory::PartitionDirectory;
 use crate::index::txn_index::AbortedTxn;
 use crate::index::{index_file, txn_index};
 use crate::log_state::LogState;
-use crate::phase::Phase;
 use crate::read::log_reader::LogReader;
 use crate::record::stamped_batch::StampedBatch;
 use crate::recovery::scan;
@@ -30,6 +27,14 @@ use crate::segment::batch_file;
 use crate::segment::damage::DamagedRange;
 use crate::segment::deleted_files::DeletedFiles;
 use crate::segment::segment_view::SegmentView;
+
+/// Whether a start finds the segment that a roll begins. See [`crate::flush`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NewSegment {
+    Confirmed,
+    /// Only after the next flush.
+    Provisional,
+}
 
 /// The files of a partition and their state. The order of the locks is that of [`crate::partition`].
 #[derive(Debug)]
@@ -44,7 +49,9 @@ pub(crate) struct LocalLog {
     /// while a cleaned segment takes the place of others.
     pub replacing: RwLock<()>,
     /// Held during a flush: those who wait for it find their bytes flushed.
-    flushing: Mutex<()>,
+    pub flushing: Mutex<()>,
+    /// Held while the checkpoint of the leader epochs is replaced.
+    pub storing_epochs: Mutex<()>,
     pub state: Mutex<LogState>,
     /// Indexes that were rebuilt because a read found them wrong.
     rebuilt_indexes: AtomicUsize,
@@ -61,6 +68,7 @@ impl LocalLog {
             deleted: Mutex::default(),
             replacing: RwLock::default(),
             flushing: Mutex::default(),
+            storing_epochs: Mutex::default(),
             state: Mutex::new(state),
             rebuilt_indexes: AtomicUsize::new(0),
             lacks_space_to_roll: AtomicBool::new(false),
@@ -100,10 +108,18 @@ impl LocalLog {
             bounds: state.bounds(),
             settings,
             checkpoint,
-            stop_before,
+            stop_before: stop_before.min(self.last_confirmed_offset()),
             now_ms,
         };
         choice.cleanable()
+    }
+
+    /// An offset in the last segment that a start would find, if a provisional one follows; else `i64::MAX`.
+    pub fn last_confirmed_offset(&self) -> i64 {
+        let provisional = self.directory.provisional_segments();
+        provisional
+            .first()
+            .map_or(i64::MAX, |base_offset| base_offset - 1)
     }
 
     /// What a retention pass at wall time `now_ms` under the settings in force would do without breaking a
@@ -142,14 +158,14 @@ impl LocalLog {
     ///
     /// The new files come first: if one of them cannot be created, the old segment stays the active one,
     /// complete.
-    pub fn roll(&self, now_ms: i64, before: impl FnOnce(i64)) -> Result<(), LogError> {
+    pub fn roll(&self, now_ms: i64, kind: NewSegment, before: impl FnOnce(i64)) -> Result<(), LogError> {
         let settings = self.settings.load();
         let (old_base, empty, new_base) = {
             let segments = &self.state.lock().segments;
             (
                 segments.active.base_offset,
                 segments.active.size == 0,
-                segments.log_end,
+                segments.next_base(),
             )
         };
         let in_place = old_base == new_base;
@@ -160,7 +176,12 @@ impl LocalLog {
                 "the active segment has bytes and no offsets",
             ));
         }
-        let created = self.directory.create_segment(new_base, &settings);
+        let created = match kind {
+            NewSegment::Provisional if !in_place => {
+                self.directory.create_provisional_segment(new_base, &settings)
+            }
+            _ => self.directory.create_segment(new_base, &settings),
+        };
         let closed = created.and_then(|()| match in_place {
             true => Ok(()),
             false => self.state.lock().segments.active.close(&self.directory),
@@ -200,60 +221,6 @@ impl LocalLog {
             Some(Err(_)) | None => -1,
         };
         self.state.lock().segments.active.first_timestamp = FirstTimestamp::Known(first);
-        Ok(())
-    }
-
-    /// Fsyncs what `scope` covers, unless everything below `wanted` is durable already. Appends go on
-    /// meanwhile.
-    ///
-    /// A failed fsync is final: the kernel may have dropped the dirty pages and reports success the next
-    /// time, so the log is poisoned.
-    pub fn flush(
-        &self,
-        scope: FlushScope,
-        wanted: i64,
-        wall_ms: impl FnOnce() -> i64,
-    ) -> Result<(), LogError> {
-        let _flushing = self.flushing.lock();
-        let plan = {
-            let mut state = self.state.lock();
-            let flushed = &state.flushed;
-            let is_durable = flushed.synced >= wanted.min(state.segments.log_end) && !flushed.directory_dirty;
-            if is_durable && scope != FlushScope::Closing {
-                return Ok(());
-            }
-            state.phase.check_writable(&self.directory.path)?;
-            let plan = flushed.plan(&state.segments, scope);
-            state.flushed.directory_dirty = false;
-            plan
-        };
-        fail_point("log::before-fsync");
-        let mut files = plan.files.iter();
-        let synced =
-            files.try_for_each(|(base_offset, file)| self.directory.sync_segment(*base_offset, *file));
-        let synced = synced.and_then(|()| match plan.directory {
-            true => self.directory.sync(),
-            false => Ok(()),
-        });
-        let mut state = self.state.lock();
-        match synced {
-            Ok(()) => {
-                state.set_flushed(Offset(plan.through), Millis(wall_ms()));
-                state.flushed.unflushed_indexes = plan.active;
-            }
-            // The files of a deleted partition have nothing left to lose.
-            Err(_) if state.phase == Phase::Deleted => {}
-            Err(error) => {
-                if error.is_passing() {
-                    state.flushed.directory_dirty |= plan.directory;
-                } else if state.phase == Phase::Open {
-                    tracing::error!(topic = self.directory.topic, partition = self.directory.partition, %error,
-                        "storage failed; the partition takes no more writes until it is opened again");
-                    state.phase = Phase::Poisoned(error.to_string());
-                }
-                return Err(error);
-            }
-        }
         Ok(())
     }
 

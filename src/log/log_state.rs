@@ -8,7 +8,8 @@ use tidemark_core::newtypes::{Millis, Offset};
 use tidemark_core::retention::PassView;
 
 use crate::arrival_rate::ArrivalRate;
-use crate::flush_state::FlushState;
+use crate::flush::flush_state::FlushState;
+use crate::leader_epochs::LeaderEpochs;
 use crate::open_log::Durability;
 use crate::phase::Phase;
 use crate::record::batch::BatchHeader;
@@ -53,6 +54,7 @@ pub(crate) type LogExtent = (OffsetBounds, usize, i64);
 #[derive(Debug)]
 pub(crate) struct LogState {
     pub segments: LogSegments,
+    pub epochs: LeaderEpochs,
     pub log_start: i64,
     /// Up to where [`LogStarts`](crate::open_log::LogStarts) has the log start. Retention moves it by
     /// renaming files, which a power loss may undo.

@@ -1,14 +1,12 @@
-//! What an append needs beside the segments: the producers' states, the leader epochs and the reserved
-//! offsets. Its holder is the only writer.
+//! What an append needs beside the segments: the producers' states and the reserved offsets. Its holder is
+//! the only writer.
 use tidemark_core::telemetry::clock::Clock;
 
-use crate::append::Appended;
+use crate::append::{Appended, DiskWait};
 use crate::error::{AppendError, LogError};
-use crate::flush_state::FlushScope;
-use crate::fs::names::{LEADER_EPOCH_CHECKPOINT, SegmentFile};
-use crate::fs::partition_directory::PartitionDirectory;
-use crate::leader_epochs::LeaderEpochs;
-use crate::local_log::LocalLog;
+use crate::flush::flush_state::FlushScope;
+use crate::fs::names::SegmentFile;
+use crate::local_log::{LocalLog, NewSegment};
 use crate::log_state::{LogExtent, LogState};
 use crate::open_log::Durability;
 use crate::producer::producer_state::{ProducerStates, SequenceCheck};
@@ -21,8 +19,34 @@ use crate::segment::active_segment::Incoming;
 #[derive(Debug)]
 pub(crate) struct LogWriter {
     pub producers: ProducerStates,
-    pub epochs: LeaderEpochs,
     pub reservation: Reservation,
+}
+
+/// How a roll keeps a recovery from trusting a segment that is not durable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Roll {
+    AtOnce(NewSegment),
+    /// The active segment is flushed with its indexes before the next one is created.
+    FlushFirst,
+}
+
+impl Roll {
+    fn plan(log: &LocalLog) -> Self {
+        let mut state = log.state.lock();
+        let (log_end, active) = (state.segments.log_end, &state.segments.active);
+        let roll = match state.durability {
+            _ if active.size == 0 => Self::AtOnce(NewSegment::Confirmed),
+            // The segment is about to be deleted, so only the next one will hold the log end.
+            Durability::Ack if active.is_expiring => Self::FlushFirst,
+            Durability::Ack => Self::AtOnce(NewSegment::Provisional),
+            // A checkpoint may already have the end of a flushed log. Once a segment begins there, a recovery trusts
+            // the indexes of this one, and retention goes by its time index.
+            _ if state.flushed.synced >= log_end => Self::FlushFirst,
+            _ => Self::AtOnce(NewSegment::Confirmed),
+        };
+        state.flushed.rolls_at = (roll == Self::AtOnce(NewSegment::Confirmed)).then_some(log_end);
+        roll
+    }
 }
 
 impl LogWriter {
@@ -38,11 +62,12 @@ impl LogWriter {
         bytes: &[u8],
         leader_epoch: i32,
         now_ms: i64,
+        wait: DiskWait,
     ) -> Result<Appended, AppendError> {
-        let base_offset = {
+        let (base_offset, latest_epoch) = {
             let state = log.state.lock();
             state.phase.check_writable(&log.directory.path)?;
-            state.segments.next_offset()
+            (state.segments.next_offset(), state.epochs.latest_epoch())
         };
         let last_offset = base_offset.saturating_add(i64::from(accepted.last_offset_delta));
         if last_offset >= i64::MAX - 1 {
@@ -50,12 +75,9 @@ impl LogWriter {
         }
         // A request that was under way when a new epoch began still names the old one; the epochs of a log
         // never go back.
-        let leader_epoch = self
-            .epochs
-            .latest()
-            .map_or(leader_epoch, |latest| leader_epoch.max(latest.epoch));
+        let leader_epoch = latest_epoch.map_or(leader_epoch, |latest| leader_epoch.max(latest));
         let batch = StampedBatch::new(accepted, bytes, base_offset, leader_epoch)?;
-        self.assign_epoch(log, leader_epoch, base_offset)?;
+        Self::assign_epoch(log, leader_epoch, base_offset, wait)?;
         log.read_first_timestamp()?;
         let incoming = Incoming {
             size: i64::from(batch.header.size),
@@ -70,7 +92,11 @@ impl LogWriter {
             .active
             .should_roll(&incoming, &settings, now_ms);
         if full {
-            self.roll(log, now_ms)?;
+            let roll = Roll::plan(log);
+            if roll == Roll::FlushFirst {
+                wait.check()?;
+            }
+            self.roll_by(log, roll, now_ms)?;
         }
         if let SequenceCheck::Duplicate(earlier) = self.check_sequence(log, &batch.header)? {
             return Ok(Appended {
@@ -81,7 +107,7 @@ impl LogWriter {
                 duplicate: true,
             });
         }
-        self.reservation.cover(log, last_offset, now_ms)?;
+        self.reservation.cover(log, last_offset, now_ms, wait)?;
         log.write(std::slice::from_ref(&batch))?;
         Ok(self.add(log, &batch.header, now_ms))
     }
@@ -137,44 +163,41 @@ impl LogWriter {
         }
     }
 
-    /// Writes a new leader epoch to disk before its first record.
-    fn assign_epoch(&mut self, log: &LocalLog, epoch: i32, start_offset: i64) -> Result<(), LogError> {
-        if self.epochs.latest().is_some_and(|latest| latest.epoch == epoch) {
+    /// Notes a new leader epoch. It is on disk before a reader can see its first record.
+    fn assign_epoch(
+        log: &LocalLog,
+        epoch: i32,
+        start_offset: i64,
+        wait: DiskWait,
+    ) -> Result<(), AppendError> {
+        let mut state = log.state.lock();
+        if state.epochs.latest_epoch() != Some(epoch) && state.epochs.assign(epoch, start_offset) {
+            state.flushed.unstored_epoch_from.get_or_insert(start_offset);
+        }
+        if state.durability == Durability::Ack || state.flushed.unstored_epoch_from.is_none() {
             return Ok(());
         }
-        let mut epochs = self.epochs.clone();
-        if epochs.assign(epoch, start_offset) {
-            Self::store_epochs(&log.directory, &epochs)?;
-            self.epochs = epochs;
-        }
-        Ok(())
+        drop(state);
+        wait.check()?;
+        Ok(log.store_epochs()?)
     }
 
-    fn store_epochs(directory: &PartitionDirectory, epochs: &LeaderEpochs) -> Result<(), LogError> {
-        epochs.store(
-            directory.files.as_ref(),
-            &directory.path.join(LEADER_EPOCH_CHECKPOINT),
-        )
-    }
-
-    /// Closes the active segment and begins a new one at the log end.
+    /// Closes the active segment and begins a new one at the log end. May wait for an fsync.
     pub fn roll(&self, log: &LocalLog, now_ms: i64) -> Result<(), LogError> {
+        self.roll_by(log, Roll::plan(log), now_ms)
+    }
+
+    fn roll_by(&self, log: &LocalLog, roll: Roll, now_ms: i64) -> Result<(), LogError> {
         let directory = &log.directory;
-        // Under `ack` no loss of power shortens a closed segment, so a short one is known to be damaged. And a
-        // checkpoint may already have the end of a flushed log. Once a segment begins there, a recovery trusts the
-        // indexes of this one, and retention goes by its time index.
-        let is_flushed_first = {
-            let mut state = log.state.lock();
-            let log_end = state.segments.log_end;
-            let is_flushed = state.durability == Durability::Ack || state.flushed.synced >= log_end;
-            state.flushed.rolls_at = (!is_flushed).then_some(log_end);
-            is_flushed && state.segments.active.size > 0
+        let kind = match roll {
+            Roll::AtOnce(kind) => kind,
+            Roll::FlushFirst => {
+                log.state.lock().segments.active.close(directory)?;
+                log.flush(FlushScope::Closing, i64::MAX, || now_ms)?;
+                NewSegment::Confirmed
+            }
         };
-        if is_flushed_first {
-            log.state.lock().segments.active.close(directory)?;
-            log.flush(FlushScope::Closing, i64::MAX, || now_ms)?;
-        }
-        log.roll(now_ms, |base_offset| {
+        log.roll(now_ms, kind, |base_offset| {
             // Without its snapshot a restart only has to read more of the log.
             let written = snapshot::write(directory.files.as_ref(), &directory.path, base_offset, &self.producers);
             if let Err(error) = written {
@@ -189,7 +212,7 @@ impl LogWriter {
         state.raise_log_start(log_start);
         self.producers.set_log_start(state.log_start);
         state.first_unstable = self.producers.first_unstable_offset();
-        self.epochs.truncate_from_start(state.log_start);
+        state.epochs.truncate_from_start(state.log_start);
     }
 
     /// Finishes the files of a log that is being closed: everything fsynced, indexes trimmed, producers'
@@ -238,7 +261,7 @@ impl LogWriter {
         ] {
             directory.sync_segment(offset, file)?;
         }
-        Self::store_epochs(directory, &self.epochs)?;
+        log.store_epochs()?;
         directory.sync()
     }
 }

@@ -16,11 +16,11 @@ use crate::fs::handles::HandleCache;
 pub enum Durability {
     /// When it is in the page cache, as in Kafka: a killed process loses nothing, a power loss what was not
     /// written yet.
-    #[default]
     PageCache,
-    /// As `PageCache`, and the housekeeping flushes at least this often.
+    /// As `PageCache`, and a flush begins this often.
     Interval(Duration),
     /// When it has been fsynced. Appends of several threads share one fsync.
+    #[default]
     Ack,
 }
 

@@ -13,16 +13,18 @@
 //! * A log start is published before the files below it are renamed, and a log start set by DeleteRecords is
 //!   durable before it is acknowledged.
 //! * After a failed fsync the log is *poisoned*: it is read and trimmed, and takes no more writes until it is
-//!   opened again, because it is unknown what is on disk.
+//!   opened again, because it is unknown what is on disk. See [`crate::flush`].
 //!
 //! # Locks
 //! In this order: cleaning (one at a time), the caller's commit lock, deleted files (one retention pass, swap,
 //! deletion or close at a time), writer (one append or roll at a time), flush (one fsync at a time), state.
 //! Readers take the last and access files outside of it, so neither a slow write nor a pass delays them. They
-//! also share a lock that a swap takes, after that of the deleted files, for one rename at a time. An append
-//! releases the writer before it waits for an fsync, so that others append meanwhile and share the next one.
+//! also share a lock that a swap takes, after that of the deleted files, for one rename at a time, and a failed
+//! flush while it cuts the log. An append releases the writer before it waits for its flush, so that others append
+//! meanwhile and share the next one.
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_core::retention::{PartitionView, Proposed, Rules, SegmentFacts, SegmentProfile};
@@ -30,10 +32,9 @@ use tidemark_core::settings::TopicSettings;
 use tidemark_core::telemetry::clock::Clock;
 use tokio::sync::Notify;
 
-use crate::append::Appended;
+use crate::append::{Appended, DiskWait};
 use crate::delete::{DeleteRecordsError, HIGH_WATERMARK};
 use crate::error::{AppendError, LogError};
-use crate::flush_state::FlushScope;
 use crate::local_log::LocalLog;
 use crate::log_state::{LogExtent, OffsetBounds};
 use crate::log_writer::LogWriter;
@@ -50,10 +51,14 @@ use crate::waiters::{Registration, Waiters};
 
 mod compaction;
 mod data;
+mod flushes;
 mod gaps;
 mod pipelined;
 mod retention;
 pub mod transactions;
+
+/// An append that takes longer than this to get the writer has met a holder that waits for the disk.
+const WRITER_PATIENCE: Duration = Duration::from_millis(2);
 
 /// A partition's log. Shared as `Arc<PartitionLog>`; all methods may be called from any thread and may block
 /// on the disk.
@@ -104,8 +109,7 @@ impl PartitionLog {
         };
         log.check_gaps();
         if log.durability == Durability::Ack && !open.clean {
-            // Readers see what a killed process left in the page cache, so it must not be lost any more.
-            log.flush()?;
+            log.flush_recovered()?;
         }
         Ok(log)
     }
@@ -152,7 +156,10 @@ impl PartitionLog {
         let state = self.log.state.lock();
         let flushed = state.flushed.recover_from(&state.segments);
         let in_memory = state.segments.txn_indexes.first_in_memory();
-        in_memory.map_or(flushed, |(base_offset, _)| flushed.min(base_offset))
+        let unstored = in_memory.map(|(base_offset, _)| base_offset).into_iter();
+        unstored
+            .chain(state.flushed.unstored_epoch_from)
+            .fold(flushed, i64::min)
     }
 
     /// Bytes of all `.log` files, as `retention.bytes` counts them.
@@ -192,8 +199,7 @@ impl PartitionLog {
 
     /// The highest leader epoch under which anything was written, also if a crash has taken it.
     pub fn highest_leader_epoch(&self) -> Option<i32> {
-        let latest = self.writer.lock().epochs.latest();
-        latest.map(|latest| latest.epoch).max(self.stored_epoch)
+        self.log.state.lock().epochs.latest_epoch().max(self.stored_epoch)
     }
 
     /// Whether the log takes writes, and why not.
@@ -221,8 +227,8 @@ impl PartitionLog {
         self.log.settings.store(settings);
     }
 
-    /// Wakes `waiter` at every append and every change of the log start or the high watermark, and when the
-    /// log closes, until the registration is dropped. Register first, read second, wait third: then no change
+    /// Wakes `waiter` at every change of the log start or the high watermark, and when the log
+    /// closes, until the registration is dropped. Register first, read second, wait third: then no change
     /// is missed.
     pub fn wake_on_change(&self, waiter: &Arc<Notify>) -> Registration {
         self.waiters.register(waiter)
@@ -234,38 +240,60 @@ impl PartitionLog {
     /// # Errors
     /// See [`AppendError`]; nothing was appended then.
     pub fn append(&self, records: &[u8], leader_epoch: i32) -> Result<Appended, AppendError> {
-        let appended = self.append_within(records, leader_epoch, usize::MAX)?;
-        if self.durability == Durability::Ack || self.flush_is_wanted() {
+        let appended = self.append_within(records, leader_epoch, usize::MAX, DiskWait::Allowed)?;
+        if self.flush_is_wanted() {
             self.commit(appended.last_offset.saturating_add(1))?;
         }
         Ok(appended)
     }
 
-    /// As [`PartitionLog::append`], and returns as soon as the bytes are in the page cache: the caller calls
-    /// [`PartitionLog::commit`] where durability or `flush.messages` ask for it. No more than `most` bytes
-    /// are decompressed.
+    /// As [`PartitionLog::append`], and returns as soon as the bytes are in the page cache: the caller has them
+    /// flushed [if that is wanted](PartitionLog::flush_is_wanted). No more than `most` bytes are decompressed.
     ///
     /// # Errors
-    /// [`AppendError::Costly`] if the batch needs more; it can be appended by a thread that has more time.
+    /// [`AppendError::Costly`] if the batch needs more, and [`AppendError::WouldBlock`] by `wait`; it can be
+    /// appended by a thread that has more time.
     pub fn append_within(
         &self,
         records: &[u8],
         leader_epoch: i32,
         most: usize,
+        wait: DiskWait,
     ) -> Result<Appended, AppendError> {
         let batch = self.check(records, most)?;
-        let mut writer = self.writer.lock();
-        let appended = writer.append(&self.log, &batch.header, &batch.bytes, leader_epoch, batch.now_ms)?;
+        let append = |writer: &mut LogWriter| {
+            writer.append(
+                &self.log,
+                &batch.header,
+                &batch.bytes,
+                leader_epoch,
+                batch.now_ms,
+                wait,
+            )
+        };
+        self.appending(wait, append)
+            .unwrap_or(Err(AppendError::WouldBlock))
+    }
+
+    /// Runs `append` with the writer, and wakes the readers that it concerns. `None` if it would block.
+    fn appending<T>(&self, wait: DiskWait, append: impl FnOnce(&mut LogWriter) -> T) -> Option<T> {
+        let mut writer = match wait {
+            DiskWait::Allowed => self.writer.lock(),
+            DiskWait::Refused => self.writer.try_lock_for(WRITER_PATIENCE)?,
+        };
+        let appended = append(&mut writer);
         drop(writer);
-        self.waiters.wake();
-        Ok(appended)
+        if self.durability != Durability::Ack {
+            self.waiters.wake();
+        }
+        Some(appended)
     }
 
     /// Begins a new segment if `segment.ms` has passed although nothing is appended; returns whether it did.
     /// `now_ms` is wall time. Accesses no file if nothing is to be done.
     ///
     /// # Errors
-    /// The storage refused; the segment stays as it is.
+    /// The storage refused.
     pub fn idle_roll(&self, now_ms: i64) -> Result<bool, LogError> {
         let settings = self.log.settings.load();
         let is_due = || {
@@ -284,66 +312,12 @@ impl PartitionLog {
         if !is_due() {
             return Ok(false);
         }
-        writer.roll(&self.log, now_ms).map(|()| true)
-    }
-
-    /// Fsyncs everything appended so far and moves the recovery point there.
-    ///
-    /// # Errors
-    /// The storage refused; the log is poisoned then.
-    pub fn flush(&self) -> Result<(), LogError> {
-        self.retry_txn_indexes();
-        self.flush_to(FlushScope::All, i64::MAX)
-    }
-
-    /// Fsyncs closed segments that no flush has covered yet, as Kafka does in the background after a roll.
-    /// Accesses no file if there is none.
-    ///
-    /// # Errors
-    /// As [`PartitionLog::flush`].
-    pub fn flush_closed(&self) -> Result<(), LogError> {
-        self.retry_txn_indexes();
-        let done = {
-            let state = self.log.state.lock();
-            state.flushed.recover_from(&state.segments) >= state.segments.active.base_offset
-                || state.phase != Phase::Open
-        };
-        match done {
-            true => Ok(()),
-            false => self.flush_to(FlushScope::Closed, i64::MAX),
+        writer.roll(&self.log, now_ms)?;
+        drop(writer);
+        if self.durability == Durability::Ack {
+            self.flush()?;
         }
-    }
-
-    /// Waits until everything below `offset` is durable, sharing the fsync with all who wait at the same
-    /// time. Under [`Durability::Ack`] readers see the records from then on.
-    ///
-    /// # Errors
-    /// As [`PartitionLog::flush`].
-    pub fn commit(&self, offset: i64) -> Result<(), LogError> {
-        self.flush_to(FlushScope::All, offset)
-    }
-
-    fn flush_to(&self, scope: FlushScope, wanted: i64) -> Result<(), LogError> {
-        let flushed = self.log.flush(scope, wanted, || self.clock.wall_ms());
-        // Either readers may see more, or the log is poisoned.
-        if self.durability == Durability::Ack || flushed.is_err() {
-            self.waiters.wake();
-        }
-        flushed
-    }
-
-    /// Whether `flush.ms` asks for a flush at wall time `now_ms`.
-    pub fn flush_is_due(&self, now_ms: i64) -> bool {
-        let flush_ms = self.log.settings.load().flush_ms;
-        let state = self.log.state.lock();
-        state.unflushed() > 0 && now_ms.saturating_sub(state.flushed.last_flush_ms) >= flush_ms
-    }
-
-    /// Whether `flush.messages` asks for a flush before the last append is acknowledged.
-    pub fn flush_is_wanted(&self) -> bool {
-        let most = self.log.settings.load().flush_messages;
-        // Most topics have no such limit: they need no lock.
-        most < i64::MAX && self.log.state.lock().unflushed() >= most
+        Ok(true)
     }
 
     /// Closes the log in order: everything fsynced, indexes trimmed, producers' states written. Afterwards it
@@ -364,11 +338,12 @@ impl PartitionLog {
         closed
     }
 
-    /// Ends all use of the log because the partition is deleted: waits for the append and the pass that are
-    /// running, then refuses everything. Readers that hold a range keep it. The caller deletes the files.
+    /// Ends all use of the log because the partition is deleted: waits for the append, the flush and the pass
+    /// that are running, then refuses everything. Readers that hold a range keep it. The caller deletes the files.
     pub fn retire(&self) {
         let _deleted = self.log.deleted.lock();
         let _writer = self.writer.lock();
+        let _flushing = self.log.flushing.lock();
         self.end(Phase::Deleted);
     }
 
@@ -483,9 +458,10 @@ impl PartitionLog {
     /// OffsetForLeaderEpoch: its own epoch begins at the next offset, even before it has a record. `(-1, -1)` if
     /// nothing is known.
     pub fn end_offset_for_epoch(&self, epoch: i32, leader_epoch: i32) -> (i32, i64) {
-        let writer = self.writer.lock();
-        let mut epochs = writer.epochs.clone();
-        let log_end = self.next_offset();
+        let (mut epochs, log_end) = {
+            let state = self.log.state.lock();
+            (state.epochs.clone(), state.segments.next_offset())
+        };
         if epochs.latest().is_none_or(|latest| latest.epoch < leader_epoch) {
             epochs.assign(leader_epoch, log_end);
         }
@@ -495,9 +471,9 @@ impl PartitionLog {
     /// The leader epoch at the log start, if the epochs are known that far back; the leader's own if the log
     /// is empty.
     pub fn epoch_at_log_start(&self, leader_epoch: i32) -> Option<i32> {
-        let writer = self.writer.lock();
-        let bounds = self.bounds();
-        match writer.epochs.entries().first() {
+        let state = self.log.state.lock();
+        let bounds = state.bounds();
+        match state.epochs.entries().first() {
             None => (bounds.log_start == bounds.log_end).then_some(leader_epoch),
             Some(first) => (first.start_offset <= bounds.log_start).then_some(first.epoch),
         }

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use tidemark_core::settings::TopicSettings;
 
-use crate::append::Appended;
+use crate::append::{Appended, DiskWait};
 use crate::error::AppendError;
 use crate::local_log::LocalLog;
 use crate::log_writer::LogWriter;
@@ -53,12 +53,13 @@ impl<'a> CheckedBatch<'a> {
 }
 
 impl LogWriter {
-    /// Appends the batches in their order; returns an outcome for each.
+    /// Appends the batches in their order; returns an outcome for each, up to the first that would block.
     pub fn append_all(
         &mut self,
         log: &LocalLog,
         batches: &[CheckedBatch<'_>],
         leader_epoch: i32,
+        wait: DiskWait,
     ) -> Vec<Result<Appended, AppendError>> {
         let mut outcomes = Vec::with_capacity(batches.len());
         let mut together = true;
@@ -77,7 +78,10 @@ impl LogWriter {
                     together = false;
                 }
             }
-            outcomes.push(self.append(log, &first.header, &first.bytes, leader_epoch, first.now_ms));
+            match self.append(log, &first.header, &first.bytes, leader_epoch, first.now_ms, wait) {
+                Err(AppendError::WouldBlock) => break,
+                outcome => outcomes.push(outcome),
+            }
         }
         outcomes
     }
@@ -90,11 +94,13 @@ impl LogWriter {
         batches: &'a [CheckedBatch<'_>],
         leader_epoch: i32,
     ) -> Vec<StampedBatch<'a>> {
-        let Some(epoch) = self.epochs.latest().filter(|latest| latest.epoch >= leader_epoch) else {
-            return Vec::new();
-        };
         let settings = log.settings.load();
         let state = log.state.lock();
+        let is_stored = state.flushed.unstored_epoch_from.is_none();
+        let latest = state.epochs.latest();
+        let Some(epoch) = latest.filter(|latest| is_stored && latest.epoch >= leader_epoch) else {
+            return Vec::new();
+        };
         let follows_gap = state.segments.next_offset() > state.segments.log_end;
         if follows_gap || state.phase.check_writable(&log.directory.path).is_err() {
             return Vec::new();

@@ -14,8 +14,9 @@ use std::path::Path;
 
 use tidemark_core::retention::Gaps;
 
-use crate::error::LogError;
-use crate::fs::files::Files;
+use crate::append::DiskWait;
+use crate::error::{AppendError, LogError, PathContext as _};
+use crate::fs::files::{FileKind, Files};
 use crate::fs::partition_directory::PartitionDirectory;
 use crate::fs::{checkpoints, files};
 use crate::local_log::LocalLog;
@@ -58,6 +59,15 @@ impl StoredOffsets {
         }
     }
 
+    /// The gaps of `log`, with a reservation up to `end`.
+    fn current(log: &LocalLog, end: Option<i64>) -> Self {
+        let directory = &log.directory;
+        let cache = || directory.files.page_cache_id(&directory.path);
+        let reserved = end.map(|end| (end, cache().unwrap_or_else(|| UNNAMED.to_owned())));
+        let gaps = log.state.lock().segments.profile.gaps.clone();
+        Self { reserved, gaps }
+    }
+
     fn parse(text: &str) -> Result<Self, String> {
         let offset = |text: &str| checkpoints::number::<i64>("offset", text);
         let mut stored = Self::default();
@@ -71,8 +81,8 @@ impl StoredOffsets {
         Ok(stored)
     }
 
-    fn store(&self, directory: &PartitionDirectory) -> Result<(), LogError> {
-        let (files, path) = (directory.files.as_ref(), directory.path.join(RESERVED_OFFSETS));
+    fn store(&self, files: &dyn Files, directory: &Path) -> Result<(), LogError> {
+        let path = directory.join(RESERVED_OFFSETS);
         let reserved = self.reserved.iter();
         let reserved = reserved.map(|(end, cache)| format!("reserved {end} {cache}"));
         let gaps = self.gaps.ranges().iter();
@@ -97,6 +107,27 @@ impl StoredOffsets {
             Some((end, _)) => Unflushed::MayBeLost { end: *end },
         }
     }
+}
+
+/// Prepares a directory that takes the place of a lost one, if it is empty. The lost log had reached `known_end` up
+/// to a minute before it stopped, so the new one skips all that a log may hand out in that time too.
+///
+/// # Errors
+/// The storage refused.
+pub fn skip_lost_directory(files: &dyn Files, directory: &Path, known_end: i64) -> Result<(), LogError> {
+    if !files
+        .list(directory)
+        .at("list", directory)?
+        .iter()
+        .any(|entry| entry.kind == FileKind::File)
+    {
+        let stored = StoredOffsets {
+            reserved: Some((known_end.saturating_add(MAX_RESERVED), UNNAMED.to_owned())),
+            gaps: Gaps::default(),
+        };
+        stored.store(files, directory)?;
+    }
+    Ok(())
 }
 
 /// The records that a log had acknowledged without a flush when it last stopped.
@@ -133,14 +164,23 @@ impl Reservation {
     }
 
     /// Lets the log hand out `last_offset`. About once a minute that waits for the disk.
-    pub fn cover(&mut self, log: &LocalLog, last_offset: i64, now_ms: i64) -> Result<(), LogError> {
+    pub fn cover(
+        &mut self,
+        log: &LocalLog,
+        last_offset: i64,
+        now_ms: i64,
+        wait: DiskWait,
+    ) -> Result<(), AppendError> {
         if last_offset < self.end {
             return Ok(());
         }
         let count = next_count(self.last, now_ms);
         let is_needed = log.state.lock().durability != Durability::Ack;
         let end = is_needed.then(|| last_offset.saturating_add(1).saturating_add(count));
-        self.store(log, end)?;
+        if StoredOffsets::current(log, end) != self.stored {
+            wait.check()?;
+            self.store(log, end)?;
+        }
         (self.end, self.last) = (end.unwrap_or(i64::MAX), Some((count, now_ms)));
         Ok(())
     }
@@ -153,20 +193,22 @@ impl Reservation {
     }
 
     /// See [`PartitionLog::skip_lost`](crate::partition::PartitionLog::skip_lost).
-    pub fn skip_lost(&mut self, log: &LocalLog, known_end: i64) -> Option<Vec<Range<i64>>> {
+    pub fn skip_lost(&mut self, log: &LocalLog, flushed_end: i64, seen_end: i64) -> Option<Vec<Range<i64>>> {
         let mut lost = std::mem::take(&mut self.lost);
         {
             let segments = &mut log.state.lock().segments;
             let log_end = segments.log_end;
-            if known_end.saturating_sub(segments.next_offset()) <= MAX_RESERVED {
-                lost.add(log_end..known_end);
-                if known_end > segments.next_offset() {
-                    // No reservation bounds the loss, and a reader may be ahead of its commit.
-                    segments
-                        .profile
-                        .gaps
-                        .add(log_end..known_end.saturating_add(MIN_RESERVED));
-                }
+            // A client may commit any offset.
+            let is_plausible =
+                seen_end.saturating_sub(segments.next_offset().max(flushed_end)) <= MAX_RESERVED;
+            let known_end = flushed_end.max(if is_plausible { seen_end } else { 0 });
+            lost.add(log_end..known_end);
+            if known_end > segments.next_offset() {
+                // No reservation bounds the loss, and a reader may be ahead of its commit.
+                segments
+                    .profile
+                    .gaps
+                    .add(log_end..known_end.saturating_add(MIN_RESERVED));
             }
             let mut gaps = segments.profile.gaps.ranges().iter();
             if gaps.all(|gap| self.stored.gaps.skip(gap.start) >= gap.end) {
@@ -184,13 +226,9 @@ impl Reservation {
     }
 
     fn store(&mut self, log: &LocalLog, end: Option<i64>) -> Result<(), LogError> {
-        let directory = &log.directory;
-        let cache = || directory.files.page_cache_id(&directory.path);
-        let reserved = end.map(|end| (end, cache().unwrap_or_else(|| UNNAMED.to_owned())));
-        let gaps = log.state.lock().segments.profile.gaps.clone();
-        let stored = StoredOffsets { reserved, gaps };
+        let stored = StoredOffsets::current(log, end);
         if stored != self.stored {
-            stored.store(directory)?;
+            stored.store(log.directory.files.as_ref(), &log.directory.path)?;
             self.stored = stored;
         }
         Ok(())

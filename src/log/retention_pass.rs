@@ -17,6 +17,7 @@ use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::{SegmentTrim, TrimRule};
 
 use crate::error::LogError;
+use crate::flush::flush_state::FlushScope;
 use crate::local_log::LocalLog;
 use crate::log_writer::LogWriter;
 use crate::retain::{RetentionOutcome, TrimRequest};
@@ -108,6 +109,23 @@ impl RetentionPass<'_> {
         }
     }
 
+    /// Confirms the provisional segments, if all others are among the `deleted`. Failing that, the last of those
+    /// stays: a start would find no segment, and begin again at an earlier offset.
+    fn keep_log_end(self, deleted: &mut Vec<Deletion>) {
+        let log = self.log;
+        let kept = log
+            .state
+            .lock()
+            .segments
+            .profile
+            .position_of(log.last_confirmed_offset());
+        if let Some(kept) = kept.filter(|kept| *kept < deleted.len())
+            && log.flush(FlushScope::All, i64::MAX, || self.now_ms).is_err()
+        {
+            deleted.truncate(kept);
+        }
+    }
+
     /// Deletes the segments in memory. Their files follow without the writer's lock.
     fn delete_segments(self) -> Result<RetentionOutcome, LogError> {
         let (log, directory) = (self.log, &self.log.directory);
@@ -132,6 +150,9 @@ impl RetentionPass<'_> {
                     deleted.pop();
                 }
             }
+        }
+        if !rolled {
+            self.keep_log_end(&mut deleted);
         }
         let mut state = log.state.lock();
         let old_log_start = state.log_start;

@@ -125,7 +125,7 @@ async fn a_read_only_volume_is_seen_and_recovers_without_a_lost_record() {
     assert_eq!(scene.observe("t").await.health.reason, "Healthy");
 }
 
-/// A failed fsync takes its partition out of writing and nothing else.
+/// A failed fsync takes its partition out of writing and nothing else, until the disk has recovered.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partition_whose_disk_fails_takes_no_other_with_it() {
     let (files, _, platform) = breakable();
@@ -140,8 +140,6 @@ async fn a_partition_whose_disk_fails_takes_no_other_with_it() {
     let mut events = scene.control.watch().await.unwrap();
     files.inject(Fault::every(Operation::Sync, Effect::Eio).on("bad-0"));
     assert_eq!(code(produce(&mut scene, "bad").await).0, KAFKA_STORAGE_ERROR);
-    files.heal();
-    // It is not tried again: the state on disk is unknown.
     assert_eq!(code(produce(&mut scene, "bad").await).0, KAFKA_STORAGE_ERROR);
     assert_eq!(scene.segment("good", 0, 10, T).await, 10);
     let woken = async { while events.next().await.unwrap().unwrap().topic != "bad" {} };
@@ -155,6 +153,13 @@ async fn a_partition_whose_disk_fails_takes_no_other_with_it() {
     scene.pass().await;
     assert_eq!(scene.log_start("good", 0).await, 10);
     scene.ready(200, "Healthy").await;
+    assert_eq!(scene.kafka.fetch("bad", 0, 0, 0).await.unwrap().len(), 10);
+    files.heal();
+    let offset = crate::scene::eventually("records to be taken again", async || {
+        produce(&mut scene, "bad").await
+    });
+    assert_eq!(offset.await, 10);
+    assert!(scene.observe("bad").await.health.is_healthy());
 }
 
 /// A log that is reopened may lack what clients have read, so its epoch grows. Clients ignore a broker that
@@ -167,9 +172,9 @@ async fn the_leader_epoch_of_a_log_that_was_opened_anew_never_goes_back() {
     scene.segment("t", 0, 10, T).await;
     files.inject(Fault::every(Operation::Sync, Effect::Eio).on("t-0"));
     assert_eq!(code(produce(&mut scene, "t").await).0, KAFKA_STORAGE_ERROR);
-    files.heal();
     read_only.store(true, Ordering::SeqCst);
     scene.ready(200, "ReadOnly").await;
+    files.heal();
     read_only.store(false, Ordering::SeqCst);
     scene.ready(200, "Healthy").await;
     let address = scene.engine.listening().unwrap();
@@ -381,9 +386,9 @@ async fn a_position_beyond_the_end_of_a_reopened_log_covers_no_new_record() {
     scene.kafka.commit("g", "t", 0, 5).await.unwrap();
     files.inject(Fault::every(Operation::Sync, Effect::Eio).on("t-0"));
     assert_eq!(code(produce(&mut scene, "t").await).0, KAFKA_STORAGE_ERROR);
-    files.heal();
     read_only.store(true, Ordering::SeqCst);
     scene.ready(200, "ReadOnly").await;
+    files.heal();
     std::fs::write(data.join("logs/t-0/00000000000000000000.log"), "").unwrap();
     files.inject(Fault::every(Operation::List, Effect::Emfile).on("t-0"));
     read_only.store(false, Ordering::SeqCst);

@@ -70,7 +70,7 @@ fn forget_recovery_points(engine: &Tidemark) {
 #[test]
 fn a_closed_segment_without_its_unflushed_end_is_read_past_and_reported_once() {
     let home = TempDir::new("short-segment");
-    let mut engine = killed_after_two_rolls(&home, &[]);
+    let mut engine = killed_after_two_rolls(&home, &["--durability", "page-cache"]);
     forget_recovery_points(&engine);
     let counted = r#"tidemark_reader_lost_records_total{topic="t",reader="(all)",kind=""} 2"#;
     for counted in [&[counted][..], &[]] {
@@ -94,10 +94,10 @@ fn a_closed_segment_without_its_unflushed_end_is_read_past_and_reported_once() {
 
 #[test]
 fn a_closed_segment_that_was_flushed_is_damaged_without_its_end() {
-    for flags in [&[][..], &["--durability", "ack"]] {
+    for flags in [&["--durability", "page-cache"][..], &[]] {
         let home = TempDir::new("damaged-segment");
         let mut engine = killed_after_two_rolls(&home, flags);
-        if !flags.is_empty() {
+        if flags.is_empty() {
             forget_recovery_points(&engine);
         }
         engine.start_again();

@@ -7,13 +7,13 @@ use tokio::task::JoinSet;
 
 use crate::support::temp::TempDir;
 use crate::support::tidemark::Tidemark;
-use crate::support::wait::TIMEOUT;
+use crate::support::wait::{TIMEOUT, until};
 
 const NOW: i64 = 1_700_000_000_000;
 /// More than an engine has threads for its connections.
 const PRODUCERS: i32 = 32;
 
-async fn create(engine: &Tidemark, name: &str, settings: &[(&str, &str)]) {
+pub async fn create(engine: &Tidemark, name: &str, partitions: i32, settings: &[(&str, &str)]) {
     let configs = settings.iter().map(|(key, value)| {
         CreatableTopicConfig::default()
             .with_name(text(*key))
@@ -21,7 +21,7 @@ async fn create(engine: &Tidemark, name: &str, settings: &[(&str, &str)]) {
     });
     let topic = CreatableTopic::default()
         .with_name(topic_name(name))
-        .with_num_partitions(PRODUCERS)
+        .with_num_partitions(partitions)
         .with_replication_factor(1)
         .with_configs(configs.collect());
     let request = CreateTopicsRequest::default()
@@ -34,9 +34,12 @@ async fn create(engine: &Tidemark, name: &str, settings: &[(&str, &str)]) {
 #[tokio::test]
 async fn a_flush_that_hangs_keeps_no_other_connection_waiting() {
     let home = TempDir::new("slow-disk");
-    let engine = Tidemark::engine(home.path(), &["--check-interval", "1h"]);
-    create(&engine, "flushed", &[("flush.messages", "1")]).await;
-    create(&engine, "plain", &[]).await;
+    let engine = Tidemark::engine(
+        home.path(),
+        &["--check-interval", "1h", "--durability", "page-cache"],
+    );
+    create(&engine, "flushed", PRODUCERS, &[("flush.messages", "1")]).await;
+    create(&engine, "plain", 1, &[]).await;
     let hold = engine.http("PUT", "/v1/failpoints/log::before-fsync", None);
     assert_eq!(hold.status, 204, "{}", hold.body);
 
@@ -75,4 +78,36 @@ async fn a_flush_that_hangs_keeps_no_other_connection_waiting() {
     while let Some(offset) = producers.join_next().await {
         assert_eq!(offset.unwrap(), 0);
     }
+}
+
+#[tokio::test]
+async fn an_interval_of_flushes_goes_on_while_a_retention_pass_hangs() {
+    let home = TempDir::new("interval");
+    let engine = Tidemark::engine(
+        home.path(),
+        &["--check-interval", "100ms", "--durability", "interval=50ms"],
+    );
+    create(&engine, "t", 1, &[("retention.ms", "-1")]).await;
+    let mut client = Client::connect(engine.bootstrap(), "tests").await.unwrap();
+    let record = [ClientRecord::new(NOW, "value")];
+    client.produce("t", 0, &record).await.unwrap();
+    let hold = engine.http("PUT", "/v1/failpoints/housekeeping::before-pass", None);
+    assert_eq!(hold.status, 204, "{}", hold.body);
+    // For longer than the pass takes to begin.
+    for _ in 0..20 {
+        let before = metric(&engine, "tidemark_flush_duration_seconds_count");
+        client.produce("t", 0, &record).await.unwrap();
+        until("the next flush", TIMEOUT, || {
+            metric(&engine, "tidemark_flush_duration_seconds_count") > before
+        });
+    }
+}
+
+/// The value of a series without labels.
+pub fn metric(engine: &Tidemark, name: &str) -> f64 {
+    let page = engine.http("GET", "/metrics", None).body;
+    let value = page
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    value.unwrap_or_else(|| panic!("no {name}")).parse().unwrap()
 }

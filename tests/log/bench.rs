@@ -9,6 +9,7 @@ use tempfile::TempDir;
 use tidemark_core::settings::{Overrides, TopicSettings};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_log::append::Appended;
+use tidemark_log::append::DiskWait;
 use tidemark_log::error::{AppendError, LogError};
 use tidemark_log::fs::files::{DiskFiles, Files};
 use tidemark_log::fs::handles::HandleCache;
@@ -120,7 +121,9 @@ impl Bench {
     /// Appends batches of 100 bytes that stay above the high watermark of a lagging log.
     pub fn hidden(&self, count: i64, timestamp: i64) -> &Self {
         for _ in 0..count {
-            self.log().append_within(&one(timestamp), 0, usize::MAX).unwrap();
+            self.log()
+                .append_within(&one(timestamp), 0, usize::MAX, DiskWait::Allowed)
+                .unwrap();
         }
         self
     }

@@ -21,6 +21,7 @@ mod log_start;
 mod model;
 mod pipelined;
 mod power_loss;
+mod provisional;
 mod random_damage;
 mod reading;
 mod recovery;

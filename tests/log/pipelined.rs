@@ -15,7 +15,7 @@ fn append_together(bench: &Bench, batches: &[Vec<u8>], leader_epoch: i32) -> Vec
         .iter()
         .map(|batch| log.check(batch, usize::MAX).unwrap())
         .collect();
-    let outcomes = log.append_all(&checked, leader_epoch);
+    let outcomes = log.append_all(&checked, leader_epoch, tidemark_log::append::DiskWait::Allowed);
     outcomes.iter().map(|outcome| format!("{outcome:?}")).collect()
 }
 

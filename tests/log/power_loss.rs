@@ -1,5 +1,6 @@
 //! Power losses at random moments of random histories: what was acknowledged under the promised durability is
-//! there, byte for byte; nothing was made up; no offset is given twice; an acknowledged DeleteRecords holds.
+//! there, byte for byte; nothing was made up; no offset is given twice; an acknowledged DeleteRecords holds. Before
+//! some of them, flushes fail and the process is killed.
 //!
 //! Under `Durability::Ack` every acknowledged append is promised, under `Durability::PageCache` what an
 //! acknowledged flush covers. `TIDEMARK_HISTORIES` sets how many histories run (150). A failure prints the
@@ -8,9 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::faulty_files::{Effect, Fault, FaultyFiles};
+use crate::faulty_files::{Effect, Fault, FaultyFiles, Operation};
 use tidemark_core::settings::{Overrides, TopicSettings};
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_log::append::DiskWait;
 use tidemark_log::error::LogError;
 use tidemark_log::fs::checkpoints;
 use tidemark_log::fs::checkpoints::Offsets;
@@ -148,6 +150,11 @@ impl History {
         if base > log.log_end() {
             self.lose(log.log_end(), base);
         }
+        // A producer need not wait for one acknowledgement before it sends more.
+        if self.durability == Durability::Ack && self.random.one_in(2) {
+            let appended = log.append_within(&bytes, 0, usize::MAX, DiskWait::Allowed);
+            return appended.map(drop).map_err(drop);
+        }
         let appended = log.append(&bytes, 0).map_err(drop)?;
         assert_eq!((appended.base_offset, appended.last_offset), (base, last));
         self.seen = last + 1;
@@ -173,7 +180,7 @@ impl History {
                 Ok(())
             }
             36..38 => {
-                let (start, end) = (log.log_start(), log.log_end());
+                let (start, end) = (log.log_start(), log.high_watermark());
                 let target = start + self.random.below((end - start) as u64 / 3 + 1) as i64;
                 self.deleted = self
                     .deleted
@@ -196,6 +203,32 @@ impl History {
         let start = log.log_start_to_checkpoint(kept);
         let starts: Offsets = start.map(|start| (key, start)).into_iter().collect();
         checkpoints::write_offsets(&self.files, &path, &starts)
+    }
+
+    /// Works for a while, until a flush fails and the process is killed, perhaps before it has reacted.
+    fn live_until_a_flush_fails(&mut self) {
+        let log = self.open().expect("a disk without faults");
+        log.skip_lost(0);
+        self.hold(&log);
+        let sound_steps = self.random.below(20);
+        for step in 0..150 {
+            if step == sound_steps {
+                self.disk.fail_syncs(true);
+                if self.random.one_in(2) {
+                    self.files.inject(Fault::every(Operation::SetLen, Effect::Eio));
+                }
+            }
+            if self.step(&log).is_err() {
+                break;
+            }
+        }
+        drop(log);
+        self.files.heal();
+        if self.random.one_in(2) {
+            // A start while the disk still fails.
+            drop(self.open());
+        }
+        self.disk.fail_syncs(false);
     }
 
     /// Works for a while, until the power goes in the middle of something.
@@ -315,6 +348,9 @@ fn what_was_promised_survives_a_power_loss() {
         eprintln!("TIDEMARK_SEED={seed}");
         let mut history = History::new(seed);
         for _ in 0..6 {
+            if history.random.one_in(3) {
+                history.live_until_a_flush_fails();
+            }
             history.live_until_the_power_goes();
         }
         let log = history.open().unwrap();

@@ -98,16 +98,16 @@ fn an_end_that_was_on_disk_and_is_gone_is_reported() {
 }
 
 #[test]
-fn a_recovery_rewrites_only_the_indexes_that_are_wrong() {
+fn a_recovery_truncates_only_the_indexes_that_are_wrong() {
     let files = FaultyFiles::new(DiskFiles::shared());
     let mut bench = Bench::with(Arc::new(files.clone()), &[]);
     bench.batches(500, NOW);
     let index = bench.file("00000000000000000005.timeindex");
     let intact = std::fs::read(&index).unwrap();
     std::fs::write(&index, vec![7; intact.len()]).unwrap();
-    let writes = files.count(Operation::Write);
+    let created = files.count(Operation::Create);
     bench.open(false, 0).unwrap();
     assert_eq!(bench.log().load_report().recovered_segments, 100);
-    assert_eq!(files.count(Operation::Write) - writes, 1);
+    assert_eq!(files.count(Operation::Create) - created, 1);
     assert_eq!(std::fs::read(&index).unwrap(), intact);
 }

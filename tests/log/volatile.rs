@@ -4,7 +4,10 @@
 //! throws the first away and makes the second up from the rules that a disk goes by: of bytes that were not
 //! synced each sector is there or not (zeros where the file was shorter), the length lies anywhere between
 //! the two, and of the changes to a directory that were not synced some first part has happened.
-use std::collections::BTreeMap;
+//!
+//! Its fsyncs can fail as under Linux: the sectors stay readable, and no later fsync covers them unless they are
+//! written again.
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
@@ -23,6 +26,38 @@ struct Inode {
     seen: Vec<u8>,
     durable: Vec<u8>,
     modified_ms: i64,
+    /// Sectors whose fsync has failed.
+    dropped: BTreeSet<usize>,
+}
+
+impl Inode {
+    /// What the disk has once it has taken all that is still to be written.
+    fn written_back(&self) -> Vec<u8> {
+        let mut written = self.seen.clone();
+        for (sector, bytes) in written.chunks_mut(SECTOR).enumerate() {
+            if self.dropped.contains(&sector) {
+                for (at, byte) in (sector * SECTOR..).zip(bytes) {
+                    *byte = self.durable.get(at).copied().unwrap_or(0);
+                }
+            }
+        }
+        written
+    }
+
+    fn set_len(&mut self, len: usize) {
+        self.seen.resize(len, 0);
+        self.dropped.retain(|sector| sector * SECTOR < len);
+    }
+
+    fn sync(&mut self, fails: bool) -> io::Result<()> {
+        if !fails {
+            self.durable = self.written_back();
+            return Ok(());
+        }
+        let changed = (0..self.seen.len()).filter(|at| self.seen.get(*at) != self.durable.get(*at));
+        self.dropped.extend(changed.map(|at| at / SECTOR));
+        Err(io::Error::from_raw_os_error(5))
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -71,6 +106,7 @@ struct Disk {
     /// Counts power losses; a handle of an earlier life is dead.
     life: u64,
     now_ms: i64,
+    fails_syncs: bool,
 }
 
 /// See the module. Clones are the same disk.
@@ -90,6 +126,11 @@ impl VolatileFiles {
         files
     }
 
+    /// From now on (or no longer) each fsync of a file fails.
+    pub fn fail_syncs(&self, fails: bool) {
+        self.0.lock().fails_syncs = fails;
+    }
+
     /// The lights go out, and on again.
     pub fn lose_power(&self, random: &mut Random) {
         let mut disk = self.0.lock();
@@ -97,6 +138,8 @@ impl VolatileFiles {
         // How unlucky: nothing lost, everything lost, or a mixture.
         let luck = random.below(4);
         for inode in &mut disk.inodes {
+            inode.seen = inode.written_back();
+            inode.dropped.clear();
             let survived = match luck {
                 0 => inode.seen.clone(),
                 1 => inode.durable.clone(),
@@ -181,7 +224,7 @@ impl Files for VolatileFiles {
             }
         };
         if mode == OpenMode::Truncate {
-            disk.inodes[inode].seen.clear();
+            disk.inodes[inode].set_len(0);
         }
         let life = disk.life;
         drop(disk);
@@ -290,6 +333,8 @@ impl FileHandle for VolatileFile {
                 inode.seen.resize(end, 0);
             }
             inode.seen[position as usize..end].copy_from_slice(bytes);
+            let written = position as usize / SECTOR..end.div_ceil(SECTOR);
+            inode.dropped.retain(|sector| !written.contains(sector));
             bytes.len()
         })
     }
@@ -300,7 +345,7 @@ impl FileHandle for VolatileFile {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.on(|inode| inode.seen.resize(len as usize, 0))
+        self.on(|inode| inode.set_len(len as usize))
     }
 
     fn info(&self) -> io::Result<FileInfo> {
@@ -309,7 +354,8 @@ impl FileHandle for VolatileFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.on(|inode| inode.durable.clone_from(&inode.seen))
+        let fails = self.disk.0.lock().fails_syncs;
+        self.on(|inode| inode.sync(fails))?
     }
 
     fn sync_all(&self) -> io::Result<()> {

@@ -4,10 +4,14 @@
 //! open a second connection for requests that may wait. A malformed frame or body and an unsupported version
 //! close the connection, because the client could not read an error response.
 //!
-//! Produce requests that arrive together are appended together and acknowledged together: one write to a file
-//! or to the socket costs as much as checking and copying a small batch.
+//! Produce requests are the exception. While one waits for its flush, the next ones are read and appended, so
+//! that they share flushes and their partitions are flushed side by side. Those that arrive together are appended
+//! together and acknowledged together: one write to a file or to the socket costs as much as checking and copying
+//! a small batch.
 //!
 //! Before that comes what its listener demands: a TLS handshake, then a SASL authentication.
+mod acknowledgements;
+mod backlog;
 pub(crate) mod close_reason;
 pub(crate) mod request_buffer;
 pub mod response_writer;
@@ -18,12 +22,10 @@ use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bytes::{Buf, BytesMut};
-use futures::future;
+use bytes::{Buf, Bytes, BytesMut};
 use kafka_protocol::messages::ApiKey;
 use tidemark_net::principal::Principal;
 use tidemark_net::tls::server_tls::ServerTls;
@@ -41,6 +43,7 @@ use crate::authentication::sasl::mechanism::Mechanism;
 use crate::authentication::sasl::sasl_session::{Authenticated, SaslOutcome, SaslSession};
 use crate::authorization::Permissions;
 use crate::broker::Broker;
+use crate::connection::backlog::Backlog;
 use crate::connection::close_reason::CloseReason;
 use crate::connection::request_buffer::RequestBuffer;
 use crate::connection::response_writer::{EncodedResponse, ResponseWriter};
@@ -49,6 +52,7 @@ use crate::connection::transport::Transport;
 use crate::group_coordinator::ClientIdentity;
 use crate::limits::{AnswerBudget, Charge, FREE_FRAME_BYTES, UNAUTHENTICATED_BYTES};
 use crate::produce::pipelined::{self, Ahead};
+use crate::produce::produced::Produced;
 use crate::registry::{ApiEntry, ApiHandler, Call};
 use crate::server::Server;
 use crate::{fetch, produce};
@@ -87,6 +91,7 @@ pub(crate) struct Connection<S> {
     writer: ResponseWriter,
     fetch: fetch::FetchState,
     ahead: Ahead,
+    backlog: Backlog,
 }
 
 impl<S: Broker> Connection<S> {
@@ -112,6 +117,7 @@ impl<S: Broker> Connection<S> {
             writer: ResponseWriter::default(),
             fetch: fetch::FetchState::default(),
             ahead: Ahead::new(),
+            backlog: Backlog::default(),
         }
     }
 
@@ -123,8 +129,11 @@ impl<S: Broker> Connection<S> {
     /// Serves until the connection must be closed; returns why.
     pub(crate) async fn run(&mut self) -> CloseReason {
         let Err(reason) = self.serve().await;
-        // Records that were appended are acknowledged, whatever came after them.
-        let _ = Box::pin(self.write(EncodedResponse::none())).await;
+        if !matches!(reason, CloseReason::Io(_) | CloseReason::Stalled) {
+            // Records that were appended are acknowledged, whatever came after them.
+            let _ = self.answer_all().await;
+        }
+        self.abandon_all().await;
         self.count(reason)
     }
 
@@ -133,6 +142,9 @@ impl<S: Broker> Connection<S> {
         Box::pin(self.establish()).await?;
         loop {
             let frame = self.next_frame().await?;
+            if !is_request(&frame.body, ApiKey::Produce) {
+                self.answer_all().await?;
+            }
             match &self.authenticated {
                 Some(_) if is_request(&frame.body, ApiKey::SaslHandshake) => {
                     Box::pin(self.reauthenticate(frame)).await?;
@@ -142,8 +154,11 @@ impl<S: Broker> Connection<S> {
                 }
                 _ => self.handle(frame).await?,
             }
-            if self.ahead.is_empty() && self.server.stop.is_cancelled() {
-                return Err(CloseReason::Stopping);
+            if self.ahead.is_empty() {
+                if self.server.stop.is_cancelled() {
+                    return Err(CloseReason::Stopping);
+                }
+                self.make_room().await?;
             }
             // Requests that have arrived already and need no response never wait for anything.
             tokio::task::consume_budget().await;
@@ -333,7 +348,7 @@ impl<S: Broker> Connection<S> {
     /// for as much, it may not hold it for longer than a frame takes that is sent at once.
     async fn arrival(&mut self, length: usize) -> Result<Charge, CloseReason> {
         let server = Arc::clone(&self.server);
-        let charge = server.budget.charge(length).await;
+        let charge = self.acknowledging(server.budget.charge(length)).await?;
         let (began, before) = (Instant::now(), self.input.len());
         let interval = server.limits.contested_delay / 4;
         loop {
@@ -349,7 +364,8 @@ impl<S: Broker> Connection<S> {
 
     /// Waits for the first bytes of a request. An idle connection holds no buffer.
     async fn first_bytes(&mut self) -> Result<(), CloseReason> {
-        let idle = self.server.limits.idle;
+        let server = Arc::clone(&self.server);
+        let idle = server.limits.idle;
         let mut wait = if self.input.is_allocated() {
             KEEP_BUFFER.min(idle)
         } else {
@@ -364,8 +380,8 @@ impl<S: Broker> Connection<S> {
             }
             tokio::select! {
                 biased;
-                () = self.server.stop.cancelled() => return Err(CloseReason::Stopping),
-                ready = tokio::time::timeout(wait, self.transport.socket.readable()) => match ready {
+                () = server.stop.cancelled() => return Err(CloseReason::Stopping),
+                ready = tokio::time::timeout(wait, self.readable()) => match ready {
                     Ok(ready) => ready?,
                     Err(_) if wait < idle => {
                         self.input.free();
@@ -383,9 +399,7 @@ impl<S: Broker> Connection<S> {
             match self.input.try_fill(&mut self.transport, whole) {
                 Ok(0) => return Err(CloseReason::Closed),
                 Ok(_) => {}
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    self.transport.socket.readable().await?
-                }
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.readable().await?,
                 Err(error) => return Err(error.into()),
             }
         }
@@ -412,7 +426,7 @@ impl<S: Broker> Connection<S> {
             header.skip_tagged_fields()?;
         }
         let body_at = header.position();
-        let call = Call {
+        let mut call = Call {
             version: prefix.version,
             correlation_id: prefix.correlation_id,
             client: Arc::clone(&self.client),
@@ -420,26 +434,40 @@ impl<S: Broker> Connection<S> {
             charges: Vec::new(),
             answer: AnswerBudget::ordinary(&server.budget),
         };
-        if matches!(entry.handler, ApiHandler::Produce)
-            && self.ahead.is_empty()
-            && self.input.has_produce_request()
-        {
-            let frames = std::iter::once(&frame.body[..]).chain(self.input.produce_requests());
-            self.ahead = pipelined::append_ahead(&*server.service, &call.permissions, frames);
+        if matches!(entry.handler, ApiHandler::Produce) {
+            self.append_ahead(&call, &frame);
         }
-        let length = frame.body.len();
-        let response = self.respond(&server, entry, call, frame, body_at).await?;
-        let failed = response.failed;
-        let written = if matches!(entry.handler, ApiHandler::Produce) {
-            self.input.reuse_for(length, &server.budget);
-            match self.input.has_produce_request() && self.writer.defer(&response) {
-                true => Ok(()),
-                false => self.write(response).await,
+        let Frame { mut body, charge } = frame;
+        let length = body.len();
+        body.advance(body_at);
+        let response = match &entry.handler {
+            ApiHandler::Produce => {
+                let produced = self.produce(&call, body.freeze(), charge).await?;
+                self.backlog.push(produced, started, &server.budget);
+                self.input.reuse_for(length, &server.budget);
+                return Ok(());
             }
-        } else {
-            self.input.free();
-            self.write(response).await
+            ApiHandler::ApiVersions => {
+                self.software = api_versions::software(call.version, &body).unwrap_or_default();
+                let response = api_versions::answer(&*server.service, &server.table, &call, &body)?;
+                drop((body, charge));
+                EncodedResponse::whole(response)
+            }
+            ApiHandler::Fetch => {
+                let fetch = fetch::respond(&server, &mut self.fetch, &call, body.freeze(), charge);
+                self.transport.unless_closed(fetch).await?
+            }
+            ApiHandler::Decoded(handler) => {
+                let walked = entry.walk(call.version, &body)?;
+                call.charges = vec![charge, server.budget.charge_elements(walked.elements).await];
+                let response = handler(Arc::clone(&server.service), call, body.freeze());
+                let response = async { response.await.map_err(CloseReason::from) };
+                EncodedResponse::whole(self.transport.unless_closed(response).await?)
+            }
         };
+        let failed = response.failed;
+        self.input.free();
+        let written = self.write(response).await;
         if matches!(entry.handler, ApiHandler::Fetch) {
             self.fetch.answered();
         }
@@ -450,58 +478,21 @@ impl<S: Broker> Connection<S> {
         written
     }
 
-    async fn respond(
-        &mut self,
-        server: &Arc<Server<S>>,
-        entry: &ApiEntry<S>,
-        mut call: Call,
-        frame: Frame,
-        body_at: usize,
-    ) -> Result<EncodedResponse, CloseReason> {
-        let Frame { mut body, charge } = frame;
-        body.advance(body_at);
-        match &entry.handler {
-            ApiHandler::ApiVersions => {
-                self.software = api_versions::software(call.version, &body).unwrap_or_default();
-                let response = api_versions::answer(&*server.service, &server.table, &call, &body)?;
-                Ok(EncodedResponse::whole(response))
-            }
-            ApiHandler::Produce => {
-                let mut ahead = std::mem::take(&mut self.ahead);
-                let response = async {
-                    let (body, _charge) = (body.freeze(), charge);
-                    produce::respond(server, &call, &body, &mut ahead).await
-                };
-                let response = self.without_delaying_others(pin!(response)).await;
-                self.ahead = ahead;
-                response
-            }
-            ApiHandler::Fetch => {
-                let fetch = fetch::respond(server, &mut self.fetch, &call, body.freeze(), charge);
-                self.transport.unless_closed(fetch).await
-            }
-            ApiHandler::Decoded(handler) => {
-                let walked = entry.walk(call.version, &body)?;
-                call.charges = vec![charge, server.budget.charge_elements(walked.elements).await];
-                let response = handler(Arc::clone(&server.service), call, body.freeze());
-                let response = async { response.await.map_err(CloseReason::from) };
-                let response = self.transport.unless_closed(response).await?;
-                Ok(EncodedResponse::whole(response))
-            }
+    /// Appends the batches of a Produce request together with those of the next ones, if these have arrived.
+    fn append_ahead(&mut self, call: &Call, frame: &Frame) {
+        if self.ahead.is_empty() && self.input.has_produce_request() {
+            let frames = std::iter::once(&frame.body[..]).chain(self.input.produce_requests());
+            self.ahead = pipelined::append_ahead(&*self.server.service, &call.permissions, frames);
         }
     }
 
-    /// Waits for a response; deferred ones do not wait with it, as for an fsync.
-    async fn without_delaying_others(
-        &mut self,
-        mut response: impl Future<Output = Result<EncodedResponse, CloseReason>> + Unpin,
-    ) -> Result<EncodedResponse, CloseReason> {
-        if let Some(response) = future::poll_immediate(&mut response).await {
-            return response;
-        }
-        // Side by side: the request may hold what other connections wait for.
-        let (written, response) = future::join(self.write(EncodedResponse::none()), response).await;
-        written.and(response)
+    async fn produce(&mut self, call: &Call, body: Bytes, _charge: Charge) -> Result<Produced, CloseReason> {
+        let (server, mut ahead) = (Arc::clone(&self.server), std::mem::take(&mut self.ahead));
+        let produced = self
+            .acknowledging(produce::handle(&server, call, &body, &mut ahead))
+            .await;
+        self.ahead = ahead;
+        produced?
     }
 
     /// Writes the deferred responses and this one.

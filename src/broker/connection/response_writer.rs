@@ -19,6 +19,7 @@ use tokio::net::TcpStream;
 use crate::connection::close_reason::CloseReason;
 use crate::connection::tls_session::TlsSession;
 use crate::connection::transport::Transport;
+use crate::limits::Charge;
 
 /// Bytes per `sendfile` call. Each call ends a packet and wakes the client, and holds up its thread for as long
 /// as the disk takes.
@@ -101,18 +102,60 @@ pub struct ResponseWriter {
     copy_only: bool,
     /// Responses that are written with the next one.
     deferred: BytesMut,
+    /// The charge for the last of them, which may be large.
+    charge: Option<Charge>,
+    /// Deferred responses are encrypted and not sent.
+    has_ciphertext: bool,
 }
 
 impl ResponseWriter {
     /// Keeps a small response until the next [`Self::write`]; returns whether it did.
     pub(crate) fn defer(&mut self, reply: &EncodedResponse) -> bool {
         match &reply.parts[..] {
+            [] => true,
             [Part::Bytes(bytes)] if self.deferred.len() + bytes.len() <= DEFERRED_BYTES => {
                 self.deferred.extend_from_slice(bytes);
                 true
             }
             _ => false,
         }
+    }
+
+    /// Whether [`Self::defer_charged`] may be called.
+    pub(crate) fn has_room(&self) -> bool {
+        self.deferred.len() < DEFERRED_BYTES
+    }
+
+    /// Keeps a response in memory of any size, for which `charge` pays.
+    pub(crate) fn defer_charged(&mut self, reply: &EncodedResponse, charge: Charge) {
+        if let [Part::Bytes(bytes)] = &reply.parts[..] {
+            self.deferred.extend_from_slice(bytes);
+            self.charge = Some(charge);
+        }
+    }
+
+    pub(crate) fn has_deferred(&self) -> bool {
+        !self.deferred.is_empty() || self.has_ciphertext
+    }
+
+    /// Sends as much of the deferred responses as the socket takes now; returns whether that was all.
+    pub(crate) fn try_send_deferred(&mut self, transport: &mut Transport) -> io::Result<bool> {
+        while self.has_deferred() {
+            if let Some(tls) = &mut transport.tls {
+                self.deferred.advance(tls.encrypt(&self.deferred)?);
+                self.has_ciphertext = !tls.try_flush(&transport.socket)?;
+                if self.has_ciphertext {
+                    return Ok(false);
+                }
+            } else {
+                match try_send(&transport.socket, &self.deferred, false)? {
+                    Some(sent) => self.deferred.advance(sent),
+                    None => return Ok(false),
+                }
+            }
+        }
+        (self.deferred, self.charge) = (BytesMut::new(), None);
+        Ok(true)
     }
 
     /// Writes the deferred responses and `reply`. Fails if the peer takes no byte for `stall`.
@@ -122,11 +165,15 @@ impl ResponseWriter {
         mut reply: EncodedResponse,
         stall: Duration,
     ) -> Result<(), CloseReason> {
-        if !self.deferred.is_empty() {
+        let _charge = self.charge.take();
+        if self.has_deferred() {
+            self.has_ciphertext = false;
             if self.defer(&reply) {
                 reply.parts.clear();
             }
-            reply.parts.insert(0, Part::Bytes(self.deferred.split().freeze()));
+            reply
+                .parts
+                .insert(0, Part::Bytes(std::mem::take(&mut self.deferred).freeze()));
         }
         if reply.parts.is_empty() {
             return Ok(());
@@ -223,17 +270,24 @@ async fn write_bytes(
     stall: Duration,
 ) -> Result<(), CloseReason> {
     while bytes.has_remaining() {
-        let sent = stream.try_io(Interest::WRITABLE, || {
-            tidemark_platform::send(stream.as_fd(), &bytes, more)
-        });
-        match sent {
-            Ok(sent) => bytes.advance(sent),
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => writable(stream, stall).await?,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(error.into()),
+        match try_send(stream, &bytes, more)? {
+            Some(sent) => bytes.advance(sent),
+            None => writable(stream, stall).await?,
         }
     }
     Ok(())
+}
+
+/// Sends some of the bytes and returns how many; `None` if the socket is full.
+fn try_send(stream: &TcpStream, bytes: &[u8], more: bool) -> io::Result<Option<usize>> {
+    match stream.try_io(Interest::WRITABLE, || {
+        tidemark_platform::send(stream.as_fd(), bytes, more)
+    }) {
+        Ok(sent) => Ok(Some(sent)),
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(None),
+        Err(error) if error.kind() == io::ErrorKind::Interrupted => Ok(Some(0)),
+        Err(error) => Err(error),
+    }
 }
 
 /// Sends `range` and advances its start, so that [`copy_range`] can send the rest.

@@ -6,47 +6,43 @@
 //! version 0 (KAFKA-18659).
 pub(crate) mod pipelined;
 pub(crate) mod produce_budget;
+pub(crate) mod produced;
 
 use std::ops::Range;
 use std::sync::Arc;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::protocol::HeaderVersion;
 use tidemark_core::access::Operation;
 use tidemark_log::append::Appended;
-use tidemark_log::error::{AppendError, RecordError};
-use tidemark_log::partition::PartitionLog;
+use tidemark_log::error::AppendError;
 use tidemark_log::record::batch::BatchHeader;
 use tidemark_log::record::compression::Codec;
 use tidemark_log::record::{batch, validate};
 use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
-use tidemark_protocol::codec::CallError;
 use tidemark_protocol::error_code::ErrorCode;
-use tidemark_protocol::{encode, error_code, frame};
 use uuid::Uuid;
 
 use crate::api_error::ApiError;
 use crate::broker::{Broker, ServedTopic};
 use crate::connection::close_reason::CloseReason;
-use crate::connection::response_writer::EncodedResponse;
-use crate::limits::{AnswerBudget, Budget, Charge, FREE_ELEMENTS};
-use crate::partition;
+use crate::limits::{Budget, Charge, FREE_ELEMENTS};
 use crate::partition::Partition;
 use crate::produce::pipelined::Ahead;
 use crate::produce::produce_budget::ProduceBudget;
+use crate::produce::produced::{Produced, ProducedPartition, Rejected};
 use crate::registry::{ApiEntry, ApiHandler, Call};
 use crate::server::Server;
 use crate::transactions::produce::TransactionalProduce;
 
+pub(crate) const NAME: &str = "Produce";
 /// The oldest version served.
 const MIN: i16 = 3;
 /// The newest version served.
 const MAX: i16 = 13;
-const WITH_LOG_START: i16 = 5;
 /// The first version whose clients may send zstd.
 const WITH_ZSTD: i16 = 7;
-const WITH_RECORD_ERRORS: i16 = 8;
 const FLEXIBLE_FROM: i16 = 9;
 const WITH_TOPIC_IDS: i16 = 13;
 
@@ -55,7 +51,7 @@ const TOO_COSTLY: &str = "The batches of this request decompress to too many byt
 pub fn entry<S>() -> ApiEntry<S> {
     ApiEntry {
         key: 0,
-        name: "Produce",
+        name: NAME,
         min: MIN,
         max: MAX,
         shown_from: 0,
@@ -67,12 +63,19 @@ pub fn entry<S>() -> ApiEntry<S> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum NameOrId<'a> {
-    Name(&'a str),
+enum NameOrId<Name> {
+    Name(Name),
     Id(Uuid),
 }
 
-impl NameOrId<'_> {
+impl NameOrId<&str> {
+    fn owned(self) -> NameOrId<Box<str>> {
+        match self {
+            Self::Name(name) => NameOrId::Name(name.into()),
+            Self::Id(id) => NameOrId::Id(id),
+        }
+    }
+
     fn find(self, service: &impl Broker) -> Option<Arc<ServedTopic>> {
         match self {
             Self::Name(name) => service.topic(name),
@@ -92,7 +95,7 @@ struct Envelope<'a> {
 
 #[derive(Debug)]
 struct EnvelopeTopic<'a> {
-    key: NameOrId<'a>,
+    key: NameOrId<&'a str>,
     /// Its partitions within [`Envelope::partitions`].
     partitions: Range<usize>,
 }
@@ -159,56 +162,6 @@ async fn read_charged<'a>(
 /// What became of a batch that reached its log.
 pub(crate) type Attempt = (Arc<Partition>, Result<Appended, AppendError>);
 
-/// Why one partition's records were rejected.
-#[derive(Debug)]
-struct Rejected {
-    error: ApiError,
-    records: Vec<RecordError>,
-    /// Log start offset; -1 where Kafka does not return it.
-    log_start: i64,
-}
-
-impl Rejected {
-    /// Without its messages, once the response has used up its budget.
-    fn within(mut self, answer: &AnswerBudget) -> Self {
-        let records = self
-            .records
-            .iter()
-            .map(|record| size_of_val(record) + record.message.len());
-        if !answer.take(self.error.message.len() + records.sum::<usize>()) {
-            (self.error.message, self.records) = (String::new(), Vec::new());
-        }
-        self
-    }
-}
-
-impl From<ApiError> for Rejected {
-    fn from(error: ApiError) -> Self {
-        Self {
-            error,
-            records: Vec::new(),
-            log_start: -1,
-        }
-    }
-}
-
-impl From<AppendError> for Rejected {
-    fn from(error: AppendError) -> Self {
-        let response = ApiError::from(&error);
-        let records = match error {
-            AppendError::InvalidRecord { records, .. } | AppendError::InvalidTimestamp { records, .. } => {
-                records
-            }
-            _ => Vec::new(),
-        };
-        Self {
-            error: response,
-            records,
-            log_start: -1,
-        }
-    }
-}
-
 /// Whether the response to a failed append has the log start offset: for invalid records and sequences it
 /// does, for sizes, checksums and storage it does not (`ReplicaManager.appendRecordsToLocalLog`).
 fn returns_log_start(error: &AppendError) -> bool {
@@ -223,6 +176,7 @@ fn returns_log_start(error: &AppendError) -> bool {
         | AppendError::MessageTooLarge { .. }
         | AppendError::RecordListTooLarge { .. }
         | AppendError::Costly
+        | AppendError::WouldBlock
         | AppendError::Storage(_) => false,
     }
 }
@@ -231,18 +185,17 @@ fn rejected(code: ErrorCode, message: impl Into<String>) -> Rejected {
     ApiError::new(code, message).into()
 }
 
-/// Appends and answers one request. While there is anything `ahead`, its batches have been appended already.
-pub(crate) async fn respond<S: Broker>(
+/// Appends the batches of one request, unless they are `ahead`, and starts the flushes that its response needs.
+pub(crate) async fn handle<S: Broker>(
     server: &Server<S>,
     call: &Call,
     body: &Bytes,
     ahead: &mut Ahead,
-) -> Result<EncodedResponse, CloseReason> {
+) -> Result<Produced, CloseReason> {
     let service = &server.service;
-    let (envelope, _charge) = read_charged(&server.budget, call.version, body).await?;
+    let (envelope, charge) = read_charged(&server.budget, call.version, body).await?;
     let mut outcomes = Vec::with_capacity(envelope.partitions.len());
-    let mut appended = Vec::new();
-    let mut bytes = 0_u64;
+    let mut record_bytes = 0;
     let mut budget = ProduceBudget::new(&server.budget, body.len());
     let rejection = service.accepts_produce().err();
     let mut transaction = TransactionalProduce::begin(&**service, call, envelope.transactional_id).await;
@@ -270,8 +223,11 @@ pub(crate) async fn respond<S: Broker>(
                 body,
                 records: partition.records.clone().unwrap_or_default(),
             };
-            let size = sent.records.len() as u64;
-            let attempt = match (ahead.pop_front(), denied.as_ref().or(rejection.as_ref())) {
+            let size = sent.records.len();
+            let attempt = match (
+                ahead.pop_front().flatten(),
+                denied.as_ref().or(rejection.as_ref()),
+            ) {
                 (Some(attempt), _) => Ok(attempt),
                 (None, Some(error)) => Err(error.clone().into()),
                 (None, None) => match find(topic.key, known.as_deref(), partition.index) {
@@ -280,38 +236,37 @@ pub(crate) async fn respond<S: Broker>(
                 },
             };
             let outcome = attempt.and_then(|attempt| outcome_of(server, attempt));
-            if let Ok((partition, done)) = &outcome {
-                bytes = bytes.saturating_add(size);
-                appended.push((Arc::clone(partition), done.last_offset.saturating_add(1)));
-            }
-            let outcome = outcome.map_err(|rejected| rejected.within(&call.answer));
-            outcomes.push(outcome.map(|(_, done)| done));
+            let flush = outcome.as_ref().ok().and_then(|(partition, appended)| {
+                record_bytes += size;
+                let (log, end) = (partition.log()?, appended.last_offset.saturating_add(1));
+                let flush = || server.flusher.flush(log, end);
+                transaction.end_after(flush);
+                (transaction.needs_flush() || log.flush_is_wanted()).then(flush)
+            });
+            outcomes.push(ProducedPartition {
+                index: partition.index,
+                outcome: outcome
+                    .map(|(_, appended)| appended)
+                    .map_err(|rejected| rejected.within(&call.answer)),
+                flush,
+            });
         }
     }
-    service.metrics().bytes_in.inc_by(bytes);
-    // `flush.messages`.
-    let is_wanted = |log: &PartitionLog| transaction.needs_flush() || log.flush_is_wanted();
-    let mut durable = partition::commit(&appended, is_wanted).await;
-    if envelope.acks != 0 && !appended.is_empty() && durable.is_ok() {
-        durable = service.make_durable(&appended).await;
-    }
-    if let Err(error) = durable {
-        for outcome in &mut outcomes {
-            if outcome.is_ok() {
-                *outcome = Err(Rejected::from(error.clone()).within(&call.answer));
-            }
-        }
-    }
-    let failed = outcomes.iter().any(Result::is_err);
-    if envelope.acks == 0 {
-        // No response was requested; the closed connection shows the producer that it failed.
-        return if failed {
-            Err(CloseReason::NoAnswer)
-        } else {
-            Ok(EncodedResponse::none())
-        };
-    }
-    write(call, &envelope, &outcomes, failed).map_err(CloseReason::from)
+    service.metrics().bytes_in.inc_by(record_bytes as u64);
+    let topics = envelope.topics.iter();
+    Ok(Produced {
+        version: call.version,
+        correlation_id: call.correlation_id,
+        acks: envelope.acks,
+        topics: topics
+            .map(|topic| (topic.key.owned(), topic.partitions.len()))
+            .collect(),
+        partitions: outcomes,
+        settled: 0,
+        record_bytes,
+        answer: call.answer.clone(),
+        charge,
+    })
 }
 
 /// Topic id, partition and header of each transactional batch for a partition that the client may write.
@@ -344,7 +299,7 @@ fn transactional_batches(
 }
 
 /// An unknown id is answered as unknown to every client, as in Kafka.
-fn authorize(call: &Call, key: NameOrId<'_>, topic: Option<&ServedTopic>) -> Result<(), ErrorCode> {
+fn authorize(call: &Call, key: NameOrId<&str>, topic: Option<&ServedTopic>) -> Result<(), ErrorCode> {
     match (key, topic) {
         (NameOrId::Name(name), _) => call.permissions.check_topic(Operation::Write, name),
         (NameOrId::Id(_), Some(topic)) => call.permissions.check_topic(Operation::Write, &topic.name),
@@ -362,7 +317,7 @@ struct PartitionRecords<'a> {
 }
 
 fn find<'a>(
-    key: NameOrId<'_>,
+    key: NameOrId<&str>,
     topic: Option<&'a ServedTopic>,
     index: i32,
 ) -> Result<(&'a ServedTopic, &'a Arc<Partition>), Rejected> {
@@ -410,7 +365,7 @@ fn outcome_of<S: Broker>(
     (partition, appended): Attempt,
 ) -> Result<(Arc<Partition>, Appended), Rejected> {
     if let Err(AppendError::Storage(error)) = &appended {
-        server.log_storage_error("Produce", error);
+        server.log_storage_error(NAME, error);
     }
     match appended {
         // A code on which clients retry.
@@ -438,71 +393,6 @@ fn check_request(version: i16, records: &[u8]) -> Result<BatchHeader, Rejected> 
         ));
     }
     Ok(validate::single_batch(records)?.header)
-}
-
-fn write(
-    call: &Call,
-    envelope: &Envelope<'_>,
-    outcomes: &[Result<Appended, Rejected>],
-    failed: bool,
-) -> Result<EncodedResponse, CallError> {
-    let flexible = call.version >= FLEXIBLE_FROM;
-    let mut out = BytesMut::with_capacity(64 + envelope.topics.len() * 32 + outcomes.len() * 48);
-    let start = frame::start_response(&mut out, call.correlation_id, i16::from(flexible));
-    encode::array_length(&mut out, envelope.topics.len(), flexible);
-    for topic in &envelope.topics {
-        match topic.key {
-            NameOrId::Name(name) => encode::string(&mut out, name, flexible),
-            NameOrId::Id(id) => out.put_slice(id.as_bytes()),
-        }
-        encode::array_length(&mut out, topic.partitions.len(), flexible);
-        for at in topic.partitions.clone() {
-            if let (Some(partition), Some(outcome)) = (envelope.partitions.get(at), outcomes.get(at)) {
-                write_partition(&mut out, call.version, partition.index, outcome);
-            }
-        }
-        encode::no_tagged_fields(&mut out, flexible);
-    }
-    out.put_i32(0);
-    encode::no_tagged_fields(&mut out, flexible);
-    frame::finish_response(&mut out, start, 0)?;
-    let mut response = EncodedResponse::whole(out);
-    response.failed = failed;
-    Ok(response)
-}
-
-fn write_partition(out: &mut BytesMut, version: i16, index: i32, outcome: &Result<Appended, Rejected>) {
-    let flexible = version >= FLEXIBLE_FROM;
-    let (code, base_offset, time, log_start) = match outcome {
-        Ok(done) => (
-            None,
-            done.base_offset,
-            done.log_append_time_ms,
-            done.log_start_offset,
-        ),
-        Err(rejected) => (Some(rejected.error.code), -1, -1, rejected.log_start),
-    };
-    out.put_i32(index);
-    out.put_i16(error_code::number(code));
-    out.put_i64(base_offset);
-    out.put_i64(time);
-    if version >= WITH_LOG_START {
-        out.put_i64(log_start);
-    }
-    if version >= WITH_RECORD_ERRORS {
-        let (records, message) = match outcome {
-            Ok(_) => (&[][..], None),
-            Err(rejected) => (rejected.records.as_slice(), Some(rejected.error.message.as_str())),
-        };
-        encode::array_length(out, records.len(), flexible);
-        for record in records {
-            out.put_i32(record.index);
-            encode::nullable_string(out, Some(&record.message), flexible);
-            encode::no_tagged_fields(out, flexible);
-        }
-        encode::nullable_string(out, message, flexible);
-    }
-    encode::no_tagged_fields(out, flexible);
 }
 
 #[cfg(test)]

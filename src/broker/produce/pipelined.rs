@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tidemark_core::access::Operation;
+use tidemark_log::append::DiskWait;
 use tidemark_log::pipelined::CheckedBatch;
 use tidemark_protocol::byte_reader::ByteReader;
 use tidemark_protocol::frame;
@@ -22,8 +23,9 @@ use crate::partition::Partition;
 /// The most batches of a run; their outcomes are held without a charge.
 const MOST_BATCHES: usize = 2 * FREE_ELEMENTS;
 
-/// The outcomes of the batches that are appended and not answered yet, in the order in which they were sent.
-pub(crate) type Ahead = VecDeque<Attempt>;
+/// The outcomes of the batches whose requests have not had their turn yet, in the order in which they were sent.
+/// A batch has none if it, or an earlier one of its partition, has to wait for the disk.
+pub(crate) type Ahead = VecDeque<Option<Attempt>>;
 
 type Checked<'a> = (Arc<Partition>, CheckedBatch<'a>);
 
@@ -93,6 +95,7 @@ fn version_and_body(frame: &[u8]) -> Option<(i16, &[u8])> {
 }
 
 fn append(checked: Vec<Checked<'_>>) -> Ahead {
+    let mut outcomes = Ahead::from_iter(checked.iter().map(|_| None));
     let mut by_partition: Vec<(Arc<Partition>, Vec<usize>, Vec<CheckedBatch<'_>>)> = Vec::new();
     for (place, (partition, batch)) in checked.into_iter().enumerate() {
         match by_partition
@@ -106,18 +109,14 @@ fn append(checked: Vec<Checked<'_>>) -> Ahead {
             None => by_partition.push((partition, vec![place], vec![batch])),
         }
     }
-    let mut outcomes = Vec::new();
     for (partition, places, batches) in by_partition {
         let appended = partition
             .log()
             .into_iter()
-            .flat_map(|log| log.append_all(&batches, partition.leader_epoch()));
-        outcomes.extend(
-            places
-                .into_iter()
-                .zip(appended.map(|outcome| (Arc::clone(&partition), outcome))),
-        );
+            .flat_map(|log| log.append_all(&batches, partition.leader_epoch(), DiskWait::Refused));
+        for (place, outcome) in places.into_iter().zip(appended) {
+            outcomes[place] = Some((Arc::clone(&partition), outcome));
+        }
     }
-    outcomes.sort_unstable_by_key(|(place, _)| *place);
-    outcomes.into_iter().map(|(_, outcome)| outcome).collect()
+    outcomes
 }

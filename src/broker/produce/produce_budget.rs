@@ -3,12 +3,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use tidemark_log::append::Appended;
+use tidemark_log::append::{Appended, DiskWait};
 use tidemark_log::error::{AppendError, LogError};
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::record::compression::DEFAULT_CAP;
+use tokio::task::JoinError;
 
-use crate::limits::{Budget, SEVERAL_CHECK_BYTES};
+use crate::limits::{Budget, Charge, SEVERAL_CHECK_BYTES};
 
 /// Plain bytes that each byte of a request may stand for: about the most that gzip achieves.
 const MAX_RATIO: usize = 1_024;
@@ -56,8 +57,13 @@ impl<'a> ProduceBudget<'a> {
             tokio::task::yield_now().await;
             self.slice_began = Instant::now();
         }
-        match log.append_within(records, epoch, checked_at_once(records)) {
+        let most = checked_at_once(records);
+        match log.append_within(records, epoch, most, DiskWait::Refused) {
             Err(AppendError::Costly) => self.append_costly(log, body.slice_ref(records), epoch).await,
+            Err(AppendError::WouldBlock) => {
+                let permit = self.shared.disk_wait().await;
+                append_blocking(log, body.slice_ref(records), epoch, most, permit).await
+            }
             appended => appended,
         }
     }
@@ -69,7 +75,6 @@ impl<'a> ProduceBudget<'a> {
         records: Bytes,
         epoch: i32,
     ) -> Result<Appended, AppendError> {
-        let failed = |error: String| AppendError::Storage(LogError::malformed(log.directory(), error));
         // Up to its own ratio a batch costs the request nothing.
         let own = records.len().saturating_mul(MAX_RATIO);
         let between = (own > SEVERAL_CHECK_BYTES).then_some(own);
@@ -82,18 +87,28 @@ impl<'a> ProduceBudget<'a> {
                 .checked_sub(most.min(DEFAULT_CAP).saturating_sub(own));
             self.plain_bytes = left.ok_or(AppendError::Costly)?;
             let permit = self.shared.check(most).await;
-            let (log, records) = (Arc::clone(log), records.clone());
-            let checked = tokio::task::spawn_blocking(move || {
-                let appended = log.append_within(&records, epoch, most);
-                drop(permit);
-                appended
-            });
-            match checked.await {
-                Ok(Err(AppendError::Costly)) => {}
-                Ok(appended) => return appended,
-                Err(error) => return Err(failed(error.to_string())),
+            match append_blocking(log, records.clone(), epoch, most, permit).await {
+                Err(AppendError::Costly) => {}
+                appended => return appended,
             }
         }
         Err(AppendError::Costly)
     }
+}
+
+/// Appends on a blocking thread, which holds `permit`.
+async fn append_blocking(
+    log: &Arc<PartitionLog>,
+    records: Bytes,
+    epoch: i32,
+    most: usize,
+    permit: Charge,
+) -> Result<Appended, AppendError> {
+    let shared = Arc::clone(log);
+    let appended = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        shared.append_within(&records, epoch, most, DiskWait::Allowed)
+    });
+    let failed = |error: JoinError| LogError::malformed(log.directory(), error.to_string());
+    appended.await.map_err(failed)?
 }

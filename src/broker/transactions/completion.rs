@@ -96,7 +96,7 @@ impl Transactions {
         let Some(partition) = topic.partition(index) else {
             return Ok(());
         };
-        let written = end_in(partition, end).await;
+        let written = self.end_in(partition, end).await;
         // A log that is being replaced by a reopened one counts as deleted too, and has lost its marker.
         let is_retired = partition.log().is_some_and(|log| log.phase() == Phase::Deleted);
         match written {
@@ -145,25 +145,27 @@ impl Transactions {
             },
             only_if_open: true,
         };
-        let partition = Arc::clone(partition);
+        let (transactions, partition) = (Arc::clone(self), Arc::clone(partition));
         super::detached(async move {
             let _locked = locked;
-            end_in(&partition, end)
+            transactions
+                .end_in(&partition, end)
                 .await
                 .map_err(|_| ErrorCode::KafkaStorageError)
         })
         .await
     }
-}
 
-async fn end_in(partition: &Partition, end: TransactionEnd) -> Result<(), String> {
-    let offline = || partition.offline_reason().unwrap_or_default().to_owned();
-    let (log, leader_epoch) = (
-        Arc::clone(partition.log().ok_or_else(offline)?),
-        partition.leader_epoch(),
-    );
-    match tokio::task::spawn_blocking(move || log.end_transaction(&end, leader_epoch)).await {
-        Ok(ended) => ended.map_err(|error| error.to_string()),
-        Err(error) => Err(error.to_string()),
+    async fn end_in(&self, partition: &Partition, end: TransactionEnd) -> Result<(), String> {
+        let offline = || partition.offline_reason().unwrap_or_default().to_owned();
+        let (log, leader_epoch) = (
+            Arc::clone(partition.log().ok_or_else(offline)?),
+            partition.leader_epoch(),
+        );
+        let _permit = self.marker_threads.acquire().await;
+        match tokio::task::spawn_blocking(move || log.end_transaction(&end, leader_epoch)).await {
+            Ok(ended) => ended.map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
+        }
     }
 }

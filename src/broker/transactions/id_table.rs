@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tidemark_log::flush::Flush;
 use tidemark_net::connection_limit::ClientShares;
 use tidemark_protocol::creator::Creator;
 
@@ -34,8 +35,9 @@ pub(super) fn weight(id: &str, metadata: Option<&TransactionMetadata>) -> usize 
 
 #[derive(Debug)]
 pub(super) struct IdEntry {
-    /// Held for a transition, and from the verification of a batch until it is durable.
-    pub turn: Arc<tokio::sync::Mutex<()>>,
+    /// Held for a transition, and from the verification of a batch until it is appended. It has the flushes that
+    /// the end of the transaction waits for.
+    pub turn: Arc<tokio::sync::Mutex<Vec<Flush>>>,
     /// `None` while the id is being created.
     pub metadata: Option<Arc<TransactionMetadata>>,
     /// The store is known to have `metadata`.

@@ -3,6 +3,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tidemark_log::flush::Flush;
 use tidemark_log::store::{Batch, Store, StoreError, Table};
 use tidemark_protocol::creator::Creator;
 use tidemark_protocol::error_code::ErrorCode;
@@ -40,7 +41,8 @@ pub(super) struct LockedId {
     pub metadata: Option<Arc<TransactionMetadata>>,
     pub is_stored: bool,
     pub creator: Option<Creator>,
-    _turn: OwnedMutexGuard<()>,
+    /// Its turn, with the flushes of its batches.
+    flushes: OwnedMutexGuard<Vec<Flush>>,
 }
 
 impl LockedId {
@@ -59,7 +61,7 @@ impl LockedId {
                     metadata: entry.metadata.clone(),
                     is_stored: entry.is_stored,
                     creator: entry.creator.clone(),
-                    _turn: guard,
+                    flushes: guard,
                 });
             }
         }
@@ -67,6 +69,22 @@ impl LockedId {
 
     pub fn known(&self) -> Result<Arc<TransactionMetadata>, ErrorCode> {
         self.metadata.clone().ok_or(ErrorCode::InvalidProducerIdMapping)
+    }
+
+    pub fn add_flush(&mut self, flush: Flush) {
+        if self.flushes.len() == self.flushes.capacity() {
+            self.flushes.retain(|flush| !flush.has_ended());
+        }
+        self.flushes.push(flush);
+    }
+
+    /// Waits until each batch of the transaction is durable, or its producer is told that it is not.
+    pub async fn wait_for_flushes(&mut self) {
+        while let Some(flush) = self.flushes.last_mut() {
+            let _ = flush.await;
+            self.flushes.pop();
+        }
+        self.flushes.shrink_to_fit();
     }
 
     /// Puts a state in force once it is durable.

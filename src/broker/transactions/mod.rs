@@ -39,6 +39,7 @@ use tidemark_log::store::{Store, StoreError};
 use tidemark_net::principal::Principal;
 use tidemark_protocol::creator::Creator;
 use tidemark_protocol::error_code::ErrorCode;
+use tokio::sync::Semaphore;
 use uuid::Uuid;
 
 use self::completion::CompletionAttempt;
@@ -51,6 +52,7 @@ use crate::authorization::Permissions;
 use crate::broker::ServedTopic;
 use crate::group_coordinator::RequestContext;
 use crate::groups::Groups;
+use crate::limits::MAX_DISK_WAITS;
 
 /// The level of the feature `transaction.version`. Clients that know it use the requests of that level.
 pub(crate) const VERSION: i16 = 2;
@@ -93,6 +95,8 @@ pub struct Transactions {
     clock: Arc<dyn Clock>,
     metrics: Metrics,
     lines: LineLimit,
+    /// For the markers that wait for the disk.
+    marker_threads: Semaphore,
 }
 
 impl Transactions {
@@ -119,6 +123,7 @@ impl Transactions {
             clock,
             metrics,
             lines: LineLimit::default(),
+            marker_threads: Semaphore::new(MAX_DISK_WAITS),
         }))
     }
 
@@ -328,6 +333,7 @@ impl Transactions {
         prepared: TransactionMetadata,
         principal: Option<Principal>,
     ) -> Result<(), ErrorCode> {
+        locked.wait_for_flushes().await;
         fail_point("transactions::before-prepare");
         locked.store(prepared).await?;
         fail_point("transactions::prepared");

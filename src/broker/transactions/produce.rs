@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tidemark_core::access::Operation;
 use tidemark_core::newtypes::TopicRef;
+use tidemark_log::flush::Flush;
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::record::batch::BatchHeader;
 use tidemark_protocol::error_code::ErrorCode;
@@ -21,8 +22,7 @@ const ABORTABLE_SINCE: i16 = 11;
 /// The first version of Produce at `transaction.version` 2. Its clients retry after CONCURRENT_TRANSACTIONS.
 const ADDS_PARTITIONS_SINCE: i16 = 12;
 
-/// The transaction of one Produce request. It cannot end while this is held, which is until the batches are
-/// durable.
+/// The transaction of one Produce request. It cannot end while this is held.
 #[derive(Debug)]
 pub(crate) struct TransactionalProduce {
     version: i16,
@@ -86,6 +86,13 @@ impl TransactionalProduce {
     /// lose its records.
     pub fn needs_flush(&self) -> bool {
         self.locked.is_some()
+    }
+
+    /// Keeps the transaction, if there is one, from ending before this flush has.
+    pub fn end_after(&mut self, flush: impl FnOnce() -> Flush) {
+        if let Some(Ok(locked)) = &mut self.locked {
+            locked.add_flush(flush());
+        }
     }
 
     /// The error for a topic that is denied with `code`. As in Kafka, a denied transactional id comes first.

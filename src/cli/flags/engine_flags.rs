@@ -80,9 +80,9 @@ pub struct EngineFlags {
     /// tombstones until they are read
     #[arg(long, env = "TIDEMARK_KAFKA_EXACT")]
     kafka_exact: bool,
-    /// When acknowledged records are flushed to disk: page-cache (by the kernel), interval=DURATION, ack
-    /// (before the acknowledgement)
-    #[arg(long, env = "TIDEMARK_DURABILITY", default_value = "page-cache", value_name = "WHEN", value_parser = durability)]
+    /// When records are flushed to disk: ack (before they are acknowledged or read), interval=DURATION, or
+    /// page-cache (by the kernel). With the last two, a machine that fails loses acknowledged records
+    #[arg(long, env = "TIDEMARK_DURABILITY", default_value = "ack", value_name = "WHEN", value_parser = durability)]
     durability: Durability,
     /// Cluster id that the data directory must have; any when left out
     #[arg(long, env = "TIDEMARK_IDENTITY", value_name = "ID", value_parser = identity)]

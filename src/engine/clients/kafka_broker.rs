@@ -12,8 +12,6 @@ use tidemark_broker::broker::{
 };
 use tidemark_broker::group_coordinator::ClientIdentity;
 use tidemark_broker::groups::Groups;
-use tidemark_broker::partition;
-use tidemark_broker::partition::Partition;
 use tidemark_broker::transactions::Transactions;
 use tidemark_core::newtypes::TopicRef;
 use tidemark_core::reason::Reason;
@@ -21,7 +19,6 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_core::telemetry::text;
-use tidemark_log::open_log::Durability;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::creator::Creator;
 use tidemark_protocol::error_code::ErrorCode;
@@ -134,13 +131,6 @@ impl Broker for KafkaBroker {
             ErrorCode::KafkaStorageError,
             health.message.clone(),
         ))
-    }
-
-    async fn make_durable(&self, appended: &[(Arc<Partition>, i64)]) -> Result<(), ApiError> {
-        if self.config.durability != Durability::Ack || appended.is_empty() {
-            return Ok(());
-        }
-        partition::commit(appended, |_| true).await
     }
 
     async fn create_topic(&self, topic: NewTopic, validate_only: bool) -> Result<CreatedTopic, ApiError> {

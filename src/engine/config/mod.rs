@@ -99,7 +99,7 @@ impl EngineConfig {
             cleaner_backoff: Duration::from_secs(15),
             max_expanded_batch_bytes: 64 << 20,
             kafka_exact: false,
-            durability: Durability::PageCache,
+            durability: Durability::default(),
             identity: None,
             adopt: false,
             node_id: 1,

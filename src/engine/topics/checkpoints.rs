@@ -56,14 +56,17 @@ impl Checkpoints {
     pub fn write(&self, catalog: &Catalog) {
         self.write_recovery_points(catalog);
         let mut written = self.written.lock();
-        let high_watermarks = offsets(catalog, PartitionLog::high_watermark);
+        let high_watermarks = offsets(catalog, &written.high_watermarks, |log, _| {
+            Some(log.high_watermark())
+        });
         self.replace(
             HIGH_WATERMARK_CHECKPOINT,
             &mut written.high_watermarks,
             high_watermarks,
         );
         drop(written);
-        if let Err(error) = self.log_starts.checkpoint(|known| log_starts(catalog, known)) {
+        let log_starts = |known: &Offsets| offsets(catalog, known, PartitionLog::log_start_to_checkpoint);
+        if let Err(error) = self.log_starts.checkpoint(log_starts) {
             tracing::warn!(%error, "cannot write the log start offset checkpoint");
         }
     }
@@ -72,7 +75,9 @@ impl Checkpoints {
     pub fn write_recovery_points(&self, catalog: &Catalog) {
         let mut written = self.written.lock();
         // Read under the lock, so that a topic that is about to be created finds nothing of a deleted one.
-        let recovery_points = offsets(catalog, PartitionLog::recovery_point);
+        let recovery_points = offsets(catalog, &written.recovery_points, |log, _| {
+            Some(log.recovery_point())
+        });
         self.replace(
             RECOVERY_POINT_CHECKPOINT,
             &mut written.recovery_points,
@@ -114,29 +119,21 @@ impl Checkpoints {
     }
 }
 
-/// One offset of each partition that is online.
-fn offsets(catalog: &Catalog, of: fn(&PartitionLog) -> i64) -> Offsets {
+/// One offset of each partition, given what was `known` of it. An offline one keeps that: if its directory is lost,
+/// nothing else says how far its log had come.
+fn offsets(
+    catalog: &Catalog,
+    known: &Offsets,
+    offset_of: fn(&PartitionLog, Option<i64>) -> Option<i64>,
+) -> Offsets {
     let mut offsets = Offsets::new();
-    for topic in catalog.snapshot().iter() {
-        let logs = topic.logs();
-        offsets.extend(logs.map(|(partition, log)| ((topic.record.name.clone(), partition), of(log))));
-    }
-    offsets
-}
-
-/// The log starts of all partitions; an offline one keeps what was `known`.
-fn log_starts(catalog: &Catalog, known: &Offsets) -> Offsets {
-    let mut starts = Offsets::new();
     for topic in catalog.snapshot().iter() {
         for (partition, log) in (0..).zip(&topic.partitions) {
             let key = (topic.record.name.clone(), partition);
             let kept = known.get(&key).copied();
-            let start = match log {
-                Ok(log) => log.log_start_to_checkpoint(kept),
-                Err(_) => kept,
-            };
-            starts.extend(start.map(|start| (key, start)));
+            let offset = log.as_ref().map_or(kept, |log| offset_of(log, kept));
+            offsets.extend(offset.map(|offset| (key, offset)));
         }
     }
-    starts
+    offsets
 }

@@ -44,6 +44,8 @@ pub struct TopicStart {
     pub changed: bool,
     /// Whether nothing was remembered of the topic.
     pub adopted: bool,
+    /// How many of its partitions are remembered to have had a directory.
+    pub former_directories: i32,
     /// Its partitions, by number.
     pub partitions: Vec<PartitionStart>,
 }
@@ -243,6 +245,7 @@ fn open(mut record: TopicRecord, adopted: bool, directories: &[LiveDirectory<'_>
     TopicStart {
         changed: adopted || record != stored,
         adopted,
+        former_directories: if adopted { 0 } else { stored.directories },
         record,
         partitions,
     }

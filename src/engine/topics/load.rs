@@ -13,6 +13,7 @@ use tidemark_log::fs::files::{DirectoryEntry, FileKind, Files};
 use tidemark_log::fs::{checkpoints, names};
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::store::{Batch, Store, Table, format};
+use tidemark_log::{reservation, threads};
 
 use crate::topics::catalog::TopicState;
 use crate::topics::inventory;
@@ -20,7 +21,7 @@ use crate::topics::inventory::{FoundDirectory, Inventory, PartitionStart, TopicS
 use crate::topics::partitions::{LastStop, PartitionOpener, Term, offline_cause, offline_log};
 use crate::topics::record::{DeletionRecord, TopicRecord};
 use crate::topics::registry::TopicRegistry;
-use crate::{EngineError, config, threads};
+use crate::{EngineError, config};
 
 /// Why a partition stays offline whose directory is something else.
 const NO_DIRECTORY: &str =
@@ -244,7 +245,7 @@ impl TopicScan {
             })
             .collect();
         let opened = threads::map(&tasks, threads::for_reads(), |(topic, partition, start)| {
-            self.open_partition(opener, &topic.record, *partition, start)
+            self.open_partition(opener, topic, *partition, start)
         });
         let mut opened = opened.into_iter();
         starts
@@ -256,14 +257,29 @@ impl TopicScan {
     fn open_partition(
         &self,
         opener: &PartitionOpener,
-        record: &TopicRecord,
+        topic: &TopicStart,
         partition: i32,
         start: &PartitionStart,
     ) -> OpenedLog {
+        let record = &topic.record;
         let (opened, retry) = match start {
             PartitionStart::Open { directory, write_id } => {
                 let directory = opener.logs.join(directory);
+                let point = self.recovery_points.get(&(record.name.clone(), partition));
+                let last_stop = LastStop {
+                    clean: self.clean,
+                    recovery_point: point.copied().unwrap_or(0),
+                };
                 if *write_id {
+                    // After a clean stop, the recovery point is the end of a log that may have been lost.
+                    if partition < topic.former_directories && !self.clean {
+                        reservation::skip_lost_directory(
+                            opener.files.as_ref(),
+                            &directory,
+                            last_stop.recovery_point,
+                        )
+                        .map_err(|error| offline_log(&record.name, partition, &error, None))?;
+                    }
                     let metadata = directory.join(names::PARTITION_METADATA);
                     if let Err(error) =
                         checkpoints::write_topic_id(opener.files.as_ref(), &metadata, record.id)
@@ -271,14 +287,10 @@ impl TopicScan {
                         tracing::warn!(%error, "cannot write the topic id into the partition");
                     }
                 }
-                let point = self.recovery_points.get(&(record.name.clone(), partition));
-                let last_stop = LastStop {
-                    clean: self.clean,
-                    recovery_point: point.copied().unwrap_or(0),
-                };
                 let retry = OpenRetry::Recover {
                     directory: directory.clone(),
                     recovery_point: last_stop.recovery_point,
+                    former_end: 0,
                 };
                 (opener.open(record, partition, directory, last_stop), retry)
             }
@@ -296,6 +308,6 @@ impl TopicScan {
                 });
             }
         };
-        opened.map_err(|error| offline_log(&record.name, partition, &error, retry))
+        opened.map_err(|error| offline_log(&record.name, partition, &error, Some(retry)))
     }
 }

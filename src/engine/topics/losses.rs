@@ -6,8 +6,8 @@ use std::sync::Arc;
 use tidemark_core::contract::EventKind;
 use tidemark_core::telemetry::metrics::TopicReader;
 use tidemark_log::partition::PartitionLog;
+use tidemark_log::threads;
 
-use crate::threads;
 use crate::topics::catalog::TopicState;
 use crate::topics::record::TopicRecord;
 use crate::topics::registry::TopicRegistry;
@@ -26,7 +26,11 @@ impl TopicRegistry {
                 (&topic.record, &**log, known_end)
             }));
         }
-        logs.retain(|(_, log, known_end)| *known_end > log.log_end() || !log.gaps().ranges().is_empty());
+        logs.retain(|(_, log, known_end)| {
+            *known_end > log.log_end()
+                || log.load_report().lost_end.is_some()
+                || !log.gaps().ranges().is_empty()
+        });
         let skipped = threads::map(&logs, threads::FOR_FSYNCS, |(record, log, known_end)| {
             self.skip_lost(record, log, *known_end)
         });
@@ -78,11 +82,9 @@ impl TopicRegistry {
     }
 }
 
-/// An offset that a log is known to have reached: a group has committed it, or it was flushed.
+/// The highest offset that a group has committed in a log.
 fn known_end(commits: &BTreeMap<i32, i64>, log: &PartitionLog) -> i64 {
-    let committed = commits.get(&log.partition()).copied();
-    let flushed = log.load_report().lost_end.map(|(_, end)| end);
-    committed.max(flushed).unwrap_or(i64::MIN)
+    commits.get(&log.partition()).copied().unwrap_or(i64::MIN)
 }
 
 fn lost_message(topic: &str, partition: i32, lost: &[Range<i64>], next_offset: i64) -> String {

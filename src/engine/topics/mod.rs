@@ -13,3 +13,4 @@ pub(crate) mod partitions;
 pub(crate) mod promises;
 pub mod record;
 pub(crate) mod registry;
+mod reopen;

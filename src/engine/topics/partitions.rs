@@ -48,12 +48,17 @@ pub(crate) enum Term {
 
 /// Whether a log that cannot be opened is tried again. That happens only while the volume is healthy.
 pub(crate) fn is_transient(error: &LogError) -> bool {
-    error.is_passing() || error.is_full_disk()
+    error.is_passing() || error.is_full_disk() || error.is_device_error()
 }
 
 /// Logs why a partition cannot be opened; keeps `retry` if the cause is transient.
-pub(crate) fn offline_log(topic: &str, partition: i32, error: &LogError, retry: OpenRetry) -> OfflineLog {
-    let retry = is_transient(error).then_some(retry);
+pub(crate) fn offline_log(
+    topic: &str,
+    partition: i32,
+    error: &LogError,
+    retry: Option<OpenRetry>,
+) -> OfflineLog {
+    let retry = retry.filter(|_| is_transient(error));
     if retry.is_some() {
         tracing::warn!(topic, partition, %error, "cannot open partition, will retry");
     } else {
@@ -194,6 +199,7 @@ impl PartitionOpener {
             OpenRetry::Recover {
                 directory,
                 recovery_point,
+                ..
             } => {
                 let last_stop = LastStop {
                     clean: false,

@@ -13,7 +13,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use tidemark_broker::authorization::Authorizer;
 use tidemark_broker::groups::Groups;
-use tidemark_broker::partition::{OpenRetry, OpenedLog};
+use tidemark_broker::partition::OpenedLog;
 use tidemark_core::access::AccessRule;
 use tidemark_core::contract::EventKind;
 use tidemark_core::names as topic_names;
@@ -23,8 +23,8 @@ use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_log::error::{LogError, PathContext as _};
 use tidemark_log::fs::files::FileKind;
 use tidemark_log::fs::names;
-use tidemark_log::phase::Phase;
 use tidemark_log::store::{Batch, Store, Table};
+use tidemark_log::threads;
 use tidemark_net::connection_limit;
 use tidemark_protocol::creator::Creator;
 use uuid::Uuid;
@@ -33,10 +33,9 @@ use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::readers::groups_with_positions;
 use crate::refusal::Refusal;
-use crate::threads;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::topics::checkpoints::Checkpoints;
-use crate::topics::partitions::{PartitionOpener, Term, is_transient, offline_log};
+use crate::topics::partitions::{PartitionOpener, Term};
 use crate::topics::record::{DeletionRecord, Layers, TopicRecord};
 use crate::upkeep::removals;
 use crate::upkeep::removals::Removals;
@@ -280,7 +279,7 @@ impl TopicRegistry {
         }
     }
 
-    fn store_record(&self, record: &TopicRecord) -> Result<(), Refusal> {
+    pub(super) fn store_record(&self, record: &TopicRecord) -> Result<(), Refusal> {
         self.store_record_with(record, Batch::new())
     }
 
@@ -467,78 +466,6 @@ impl TopicRegistry {
         if let Err(error) = self.store.write_blocking(batch) {
             tracing::debug!(%error, "cannot remove completed topic deletions from the state store");
         }
-    }
-
-    /// Opens partitions again whose storage failed.
-    pub(crate) fn reopen_failed(&self) {
-        self.reopen_all(|state| {
-            let log = state.as_ref().ok()?;
-            matches!(log.phase(), Phase::Poisoned(_)).then(|| OpenRetry::Recover {
-                directory: log.directory().to_path_buf(),
-                recovery_point: log.recovery_point(),
-            })
-        });
-    }
-
-    /// Opens partitions that are offline for lack of file descriptors, memory or space; returns the topics
-    /// that changed.
-    pub(crate) fn retry_offline(&self) -> Vec<Arc<TopicState>> {
-        self.reopen_all(|state| state.as_ref().err()?.retry.clone())
-    }
-
-    fn reopen_all(&self, retry_of: fn(&OpenedLog) -> Option<OpenRetry>) -> Vec<Arc<TopicState>> {
-        let topics = self.catalog.snapshot();
-        topics
-            .iter()
-            .filter(|topic| topic.partitions.iter().any(|state| retry_of(state).is_some()))
-            .filter_map(|topic| self.reopen(topic.record.id, retry_of))
-            .collect()
-    }
-
-    /// Returns the new state of the topic, if it changed.
-    fn reopen(&self, id: Uuid, retry_of: fn(&OpenedLog) -> Option<OpenRetry>) -> Option<Arc<TopicState>> {
-        let _lock = self.lock().ok()?;
-        let topic = self.catalog.by_id(id)?;
-        let record = &topic.record;
-        let mut partitions = topic.partitions.clone();
-        let (mut has_changed, mut term) = (false, Term::Continues);
-        for (partition, state) in (0..).zip(&mut partitions) {
-            let Some(retry) = retry_of(state) else { continue };
-            if let Ok(log) = state {
-                log.retire();
-            }
-            *state = match self.opener.retry(record, partition, &retry) {
-                Ok(log) => {
-                    tracing::info!(
-                        topic = record.name,
-                        partition,
-                        "partition reopened after a storage failure"
-                    );
-                    let former_end = state.as_ref().map_or(i64::MIN, |former| former.high_watermark());
-                    self.skip_lost_offsets_of(record, &log, former_end);
-                    term = Term::Begins;
-                    Ok(log)
-                }
-                Err(error) if is_transient(&error) && state.is_err() => continue,
-                Err(error) => Err(offline_log(&record.name, partition, &error, retry)),
-            };
-            has_changed = true;
-        }
-        if !has_changed {
-            return None;
-        }
-        let state = self.opener.topic(record.clone(), partitions, term);
-        // Partitions that return one by one raise the epoch by more than a start after a crash would.
-        if let Err(error) = self.store_record(&state.record) {
-            tracing::warn!(topic = record.name, %error, "cannot store the leader epoch");
-        }
-        // Recovery may have cut the log. Marked before it can grow again, and afterwards for a commit that
-        // was compared with the old end meanwhile.
-        drop(self.groups.mark_beyond_end(&state));
-        let state = Arc::new(state);
-        self.catalog.put(Arc::clone(&state));
-        drop(self.groups.mark_beyond_end(&*state));
-        Some(state)
     }
 
     /// Whether the leader epochs that clients know are stored; stores those that are not yet. Clients ignore

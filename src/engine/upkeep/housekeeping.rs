@@ -1,4 +1,4 @@
-//! The one loop for periodic work on all partitions: passes, unlinking, flushing, checkpoints, expiry.
+//! The one loop for periodic work on all partitions: passes, unlinking, reopening, checkpoints, expiry.
 //!
 //! It checks once a second what is due; for a partition with nothing due that is a few instructions and
 //! touches no file. A partition that fails is reported and skipped.
@@ -14,7 +14,7 @@ use tidemark_core::contract::EventKind;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::Rules;
 use tidemark_core::telemetry::clock::millis;
-use tidemark_log::open_log::Durability;
+use tidemark_core::telemetry::failpoints::fail_point;
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::phase::Phase;
 use tidemark_log::producer::producer_count;
@@ -57,6 +57,22 @@ pub(crate) struct Housekeeping {
     pub last_demand: Mutex<VolumeDemand>,
     /// The sum of the offsets up to which the closed segments of each log were flushed at the last tick.
     pub closed_and_flushed: AtomicI64,
+    pub reopen_backoff: Mutex<Backoff>,
+}
+
+/// Lets attempts follow each other after one tick, then two, and from then on four.
+#[derive(Debug, Default)]
+pub(crate) struct Backoff {
+    /// The ticks for which an attempt has been needed.
+    ticks: u64,
+}
+
+impl Backoff {
+    /// Returns whether this tick has an attempt.
+    fn tick(&mut self, is_needed: bool) -> bool {
+        self.ticks = if is_needed { self.ticks + 1 } else { 0 };
+        is_needed && (self.ticks <= 2 || self.ticks.is_multiple_of(4))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -88,7 +104,6 @@ struct Due {
     pass: Duration,
     checkpoint: Duration,
     expire: Duration,
-    flush: Duration,
     clock: Duration,
 }
 
@@ -100,7 +115,6 @@ impl Housekeeping {
             pass: self.next_pass(start),
             checkpoint: start.saturating_add(CHECKPOINT_EVERY),
             expire: start.saturating_add(EXPIRE_EVERY.min(self.config.offsets_retention)),
-            flush: start,
             clock: start.saturating_add(STORE_CLOCK_EVERY),
         };
         while self.stop.wait(TICK.min(self.config.check_interval)) {
@@ -115,7 +129,6 @@ impl Housekeeping {
             pass: at,
             checkpoint: at,
             expire: at,
-            flush: at,
             clock: at,
         });
     }
@@ -131,9 +144,10 @@ impl Housekeeping {
     fn tick(&self, due: &mut Due) {
         let now = self.config.clock.monotonic();
         self.probe_storage();
-        self.retry_offline();
+        self.reopen_failed();
         if now >= due.pass {
             due.pass = self.next_pass(now);
+            fail_point("housekeeping::before-pass");
             self.passes.run();
         }
         self.passes.begin_trims();
@@ -153,7 +167,7 @@ impl Housekeeping {
             log.unlink_due();
         });
         self.topics.run_removals();
-        self.flush(now, &mut due.flush);
+        self.flush_closed_segments();
         self.checkpoint_closed_segments();
         if now >= due.checkpoint {
             due.checkpoint = now.saturating_add(CHECKPOINT_EVERY);
@@ -281,22 +295,9 @@ impl Housekeeping {
         });
     }
 
-    fn flush(&self, now: Duration, next: &mut Duration) {
-        let interval = match self.config.durability {
-            Durability::Interval(every) if now >= *next => {
-                *next = now.saturating_add(every);
-                true
-            }
-            _ => false,
-        };
-        let wall_ms = self.config.clock.wall_ms();
+    fn flush_closed_segments(&self) {
         self.each_log(|topic, partition, log| {
-            let flushed = if interval || log.flush_is_due(wall_ms) {
-                log.flush()
-            } else {
-                log.flush_closed()
-            };
-            if let Err(error) = flushed
+            if let Err(error) = log.flush_closed()
                 && matches!(log.phase(), Phase::Open)
             {
                 tracing::warn!(topic, partition, %error, "cannot flush partition");
@@ -320,11 +321,12 @@ impl Housekeeping {
     }
 
     /// Only on a healthy volume: any other error than a transient one ends the retries of a partition.
-    fn retry_offline(&self) {
-        if !self.health.now().is_healthy() {
+    fn reopen_failed(&self) {
+        let is_needed = self.health.now().is_healthy() && self.topics.has_failed_partitions();
+        if !self.reopen_backoff.lock().tick(is_needed) {
             return;
         }
-        for topic in self.topics.retry_offline() {
+        for topic in self.topics.reopen_failed() {
             self.runner.guard.pending.wake(&topic.record.name);
             self.events.wake(&topic.record.name, topic.record.owner.as_ref());
         }

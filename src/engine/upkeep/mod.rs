@@ -2,6 +2,7 @@
 pub(crate) mod cleaner;
 pub(crate) mod cleaning_limits;
 pub mod clock_guard;
+pub(crate) mod flushes;
 pub mod health;
 pub(crate) mod housekeeping;
 pub(crate) mod kept_tombstones;

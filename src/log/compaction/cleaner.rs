@@ -20,7 +20,7 @@ use super::rewriter::{BatchRewriter, BuiltBatch};
 use super::segment_batches::SegmentBatches;
 use super::{Cleaning, CleaningError, CleaningLimits, CleaningOutcome, rewriter, swap};
 use crate::error::LogError;
-use crate::flush_state::FlushScope;
+use crate::flush::flush_state::FlushScope;
 use crate::fs::files;
 use crate::fs::names::SegmentFile;
 use crate::local_log::LocalLog;

@@ -8,7 +8,7 @@ use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use rustix::io::Errno;
 
 use crate::fs::files::{DirectoryEntry, FileHandle, FileInfo, Files, OpenMode};
@@ -156,6 +156,13 @@ struct State {
     crashed: bool,
     read_only: bool,
     full: bool,
+    /// The fsyncs of paths that contain this wait.
+    held_syncs: Option<String>,
+    /// How often the fsyncs that waited were let go.
+    sync_rounds: u64,
+    /// The paths of the fsyncs that wait now.
+    waiting_syncs: Vec<PathBuf>,
+    syncs_released: Arc<Condvar>,
 }
 
 impl State {
@@ -186,6 +193,32 @@ impl State {
             self.crashed = true;
         }
         effect
+    }
+}
+
+/// Fsyncs wait until this is dropped.
+#[derive(Debug)]
+pub struct Stall(Arc<Mutex<State>>);
+
+impl Stall {
+    /// The paths of the fsyncs that wait.
+    pub fn waiting(&self) -> Vec<PathBuf> {
+        self.0.lock().waiting_syncs.clone()
+    }
+
+    /// Lets the fsyncs end that wait now; later ones wait again.
+    pub fn release_waiting(&self) {
+        let mut state = self.0.lock();
+        state.sync_rounds += 1;
+        state.waiting_syncs.clear();
+        state.syncs_released.notify_all();
+    }
+}
+
+impl Drop for Stall {
+    fn drop(&mut self) {
+        self.0.lock().held_syncs = None;
+        self.release_waiting();
     }
 }
 
@@ -229,6 +262,12 @@ impl FaultyFiles {
         self.state.lock().full = full;
     }
 
+    /// Has the fsyncs of paths that contain `part` wait, as on a disk that stalls.
+    pub fn hold_syncs(&self, part: &str) -> Stall {
+        self.state.lock().held_syncs = Some(part.to_owned());
+        Stall(Arc::clone(&self.state))
+    }
+
     /// Whether a [`Effect::Crash`] has struck.
     pub fn is_crashed(&self) -> bool {
         self.state.lock().crashed
@@ -259,7 +298,16 @@ impl FaultyFiles {
 }
 
 fn next_effect(state: &Mutex<State>, operation: Operation, path: &Path) -> Option<Effect> {
-    state.lock().next_effect(operation, path)
+    let mut state = state.lock();
+    let is_held = |part: &String| path.to_string_lossy().contains(part);
+    if state.held_syncs.as_ref().is_some_and(is_held)
+        && matches!(operation, Operation::Sync | Operation::SyncDir)
+    {
+        let (round, released) = (state.sync_rounds, Arc::clone(&state.syncs_released));
+        state.waiting_syncs.push(path.to_owned());
+        released.wait_while(&mut state, |state| state.sync_rounds == round);
+    }
+    state.next_effect(operation, path)
 }
 
 fn error_of(effect: Effect) -> io::Error {

@@ -29,6 +29,8 @@ pub(crate) struct PartitionDirectory {
     owner: u64,
     /// Files of a cleaned segment that are in use while they still have the suffix `.swap`.
     swapped: Mutex<Vec<(i64, SegmentFile)>>,
+    /// Base offsets of the [provisional](Self::create_provisional_segment) segments, rising.
+    provisional: Mutex<Vec<i64>>,
 }
 
 impl PartitionDirectory {
@@ -41,6 +43,7 @@ impl PartitionDirectory {
             handles: Arc::clone(&open.handles),
             owner: open.handles.new_owner(),
             swapped: Mutex::default(),
+            provisional: Mutex::default(),
         }
     }
 
@@ -49,7 +52,11 @@ impl PartitionDirectory {
         if self.is_swapped(base_offset, file) {
             return self.path_in(FileState::Swap, base_offset, file);
         }
-        self.path_in(FileState::Live, base_offset, file)
+        let live = self.path_in(FileState::Live, base_offset, file);
+        match file == SegmentFile::Log && self.provisional.lock().contains(&base_offset) {
+            true => files::with_suffix(&live, files::TEMPORARY),
+            false => live,
+        }
     }
 
     /// The path of a numbered file in this state.
@@ -122,7 +129,17 @@ impl PartitionDirectory {
             base_offset,
             file,
         };
-        let open = || self.files.open(&self.segment_path(base_offset, file), mode);
+        let open = || {
+            let path = self.segment_path(base_offset, file);
+            self.files.open(&path, mode).or_else(|error| {
+                // A provisional segment may have been confirmed meanwhile.
+                let renamed = self.segment_path(base_offset, file);
+                match renamed == path {
+                    true => Err(error),
+                    false => self.files.open(&renamed, mode),
+                }
+            })
+        };
         let opened = self.handles.get(key, mode != OpenMode::Read, open);
         opened.map_err(|error| self.error("open", base_offset, file, error))
     }
@@ -154,11 +171,39 @@ impl PartitionDirectory {
         Ok(())
     }
 
-    /// Removes what [`Self::create_segment`] created; the log durably. The next roll empties what is left.
+    /// Creates a segment whose log has a temporary name, so that a start removes it, until it is
+    /// [confirmed](Self::confirm_segment).
+    pub fn create_provisional_segment(
+        &self,
+        base_offset: i64,
+        settings: &TopicSettings,
+    ) -> Result<(), LogError> {
+        self.provisional.lock().push(base_offset);
+        self.create_segment(base_offset, settings)
+    }
+
+    /// Base offsets of the provisional segments, rising.
+    pub fn provisional_segments(&self) -> Vec<i64> {
+        self.provisional.lock().clone()
+    }
+
+    /// Gives the log of a provisional segment its name.
+    pub fn confirm_segment(&self, base_offset: i64) -> Result<(), LogError> {
+        let live = self.path_in(FileState::Live, base_offset, SegmentFile::Log);
+        let temporary = files::with_suffix(&live, files::TEMPORARY);
+        let mut provisional = self.provisional.lock();
+        self.files.rename(&temporary, &live).at("rename", &temporary)?;
+        provisional.retain(|other| *other != base_offset);
+        self.close_segment(base_offset);
+        Ok(())
+    }
+
+    /// Removes a segment that was just created; its log durably. The next roll empties what is left.
     pub fn remove_segment(&self, base_offset: i64) -> Result<(), LogError> {
         self.close_segment(base_offset);
-        for file in SEGMENT_FILES.into_iter().rev() {
-            let path = self.segment_path(base_offset, file);
+        let paths = SEGMENT_FILES.map(|file| (file, self.segment_path(base_offset, file)));
+        self.provisional.lock().retain(|other| *other != base_offset);
+        for (file, path) in paths.into_iter().rev() {
             match (files::unlink_if_present(self.files.as_ref(), &path), file) {
                 (Ok(true), SegmentFile::Log) => self.sync()?,
                 (Err(error), SegmentFile::Log) => return Err(error),

@@ -231,11 +231,13 @@ pub(crate) fn write(files: &dyn Files, path: &Path, content: &[u8], durable: boo
     }
     // Most indexes survive a crash intact, and ext4 writes a file to disk when it was truncated and written
     // again (`auto_da_alloc`): that would be most of the time of a recovery.
+    // An equal one is written over all the same, because its fsync may have failed.
     let found = files::read_small(files, path, content.len() as u64);
-    if found.is_ok_and(|found| found.as_deref() == Some(content)) {
-        return Ok(());
-    }
-    let handle = files.open(path, OpenMode::Truncate).at("create", path)?;
+    let mode = match found.is_ok_and(|found| found.as_deref() == Some(content)) {
+        true => OpenMode::ReadWrite,
+        false => OpenMode::Truncate,
+    };
+    let handle = files.open(path, mode).at("create", path)?;
     handle.write_all_at(content, 0).at("write", path)
 }
 

@@ -113,7 +113,9 @@ pub(crate) fn store(files: &dyn Files, path: &Path, entries: &[AbortedTxn]) -> R
     if bytes.is_empty() {
         files::unlink_if_present(files, path)?;
     } else if files::read_small(files, path, LIMIT).is_ok_and(|found| found.as_ref() == Some(&bytes)) {
-        let file = files.open(path, OpenMode::Read).at("open", path)?;
+        let file = files.open(path, OpenMode::ReadWrite).at("open", path)?;
+        // Its last fsync may have failed.
+        file.write_all_at(&bytes, 0).at("write", path)?;
         file.sync_data().at("fsync", path)?;
     } else {
         return files::replace(files, path, &bytes);

@@ -17,13 +17,23 @@ impl PartitionLog {
         self.log.state.lock().segments.next_offset()
     }
 
-    /// Completes a recovery before the first append. `known_end` is an offset that the log is known to have
-    /// reached, as by a commit; no offset below it is given again.
+    /// Completes a recovery before the first append. `seen_end` is an offset that a reader is known to have
+    /// reached, as by a commit. No offset below it is given again, nor one that was flushed.
     ///
     /// Returns `None` unless the log has new gaps, and else those of their offsets that are known to have had
     /// records. The gaps are stored, so that a later start does not return them again.
-    pub fn skip_lost(&self, known_end: i64) -> Option<Vec<Range<i64>>> {
-        self.writer.lock().reservation.skip_lost(&self.log, known_end)
+    pub fn skip_lost(&self, seen_end: i64) -> Option<Vec<Range<i64>>> {
+        let flushed_end = self.report.lost_end.map_or(0, |(_, end)| end);
+        // Only a damaged checkpoint has an offset that leaves the log no room.
+        let flushed_end = if flushed_end < i64::MAX / 2 {
+            flushed_end
+        } else {
+            0
+        };
+        self.writer
+            .lock()
+            .reservation
+            .skip_lost(&self.log, flushed_end, seen_end)
     }
 
     /// See [`Gaps::without_records`].

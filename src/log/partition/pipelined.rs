@@ -1,5 +1,5 @@
 //! An append in two steps, so that several batches can share the second.
-use crate::append::Appended;
+use crate::append::{Appended, DiskWait};
 use crate::error::AppendError;
 use crate::partition::PartitionLog;
 use crate::pipelined::CheckedBatch;
@@ -15,14 +15,16 @@ impl PartitionLog {
     }
 
     /// Appends batches that this log has checked, as [`PartitionLog::append_within`] would one after the other,
-    /// with as few writes as possible. Returns an outcome for each.
+    /// with as few writes as possible. Returns an outcome for each, up to the first that would block.
     pub fn append_all(
         &self,
         batches: &[CheckedBatch<'_>],
         leader_epoch: i32,
+        wait: DiskWait,
     ) -> Vec<Result<Appended, AppendError>> {
-        let outcomes = self.writer.lock().append_all(&self.log, batches, leader_epoch);
-        self.waiters.wake();
-        outcomes
+        self.appending(wait, |writer| {
+            writer.append_all(&self.log, batches, leader_epoch, wait)
+        })
+        .unwrap_or_default()
     }
 }

@@ -5,13 +5,13 @@ use tidemark_core::settings::TimestampType;
 use tidemark_core::telemetry::failpoints::fail_point;
 
 use super::PartitionLog;
+use crate::append::DiskWait;
 use crate::error::{AppendError, LogError, PathContext};
 use crate::fs::files::{FileHandle, OpenMode};
 use crate::fs::names::SegmentFile;
 use crate::index::txn_index;
 use crate::index::txn_index::AbortedTxn;
 use crate::log_writer::LogWriter;
-use crate::phase::Phase;
 use crate::record::batch;
 use crate::record::batch::BatchHeader;
 use crate::record::compression::Codec;
@@ -94,7 +94,14 @@ impl PartitionLog {
         } else {
             None
         };
-        let appended = writer.append(&self.log, &header, &bytes, leader_epoch, now_ms)?;
+        let appended = writer.append(
+            &self.log,
+            &header,
+            &bytes,
+            leader_epoch,
+            now_ms,
+            DiskWait::Allowed,
+        )?;
         header.base_offset = appended.base_offset;
         let index = match writer.producers.aborted_at(end.producer_id, header.base_offset) {
             Some(aborted) if marker.aborted => self.index_abort(aborted, opened)?,
@@ -148,7 +155,7 @@ impl PartitionLog {
             let path = directory.segment_path(base_offset, SegmentFile::TxnIndex);
             // The marker is in the log, so after a failure a recovery ends the transaction.
             entries = txn_index::read(file.as_ref(), &path, base_offset, true)
-                .inspect_err(|error| self.poison(error))?;
+                .inspect_err(|error| self.log.poison(error))?;
             entries.retain(|entry| entry.last_offset < aborted.last_offset);
         }
         entries.push(aborted);
@@ -208,14 +215,7 @@ impl PartitionLog {
         let directory = &self.log.directory;
         file.sync_data()
             .map_err(|error| directory.error("fsync", *base_offset, SegmentFile::TxnIndex, error))
-            .inspect_err(|error| self.poison(error))
-    }
-
-    fn poison(&self, error: &LogError) {
-        let mut state = self.log.state.lock();
-        if state.phase == Phase::Open {
-            state.phase = Phase::Poisoned(error.to_string());
-        }
+            .inspect_err(|error| self.log.poison(error))
     }
 }
 

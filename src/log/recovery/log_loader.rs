@@ -3,7 +3,7 @@
 //! After a clean stop only the last few batches of the active segment are read (from its last index entry on,
 //! to find its end): the cost is to read each segment's size and the last entry of its time index. After
 //! a crash everything from the segment that holds the recovery point is read, checked and indexed again; what
-//! is below was fsynced and is trusted.
+//! is below was fsynced and is trusted. What is above is also written again, because its fsync may have failed.
 //!
 //! What is bad, and where, decides what happens:
 //! * at the end of the active segment (torn write, zeros, bad checksum): cut off, as in Kafka. Nothing intact
@@ -28,7 +28,7 @@ use tidemark_core::telemetry::failpoints::fail_point;
 
 use crate::arrival_rate::ArrivalRate;
 use crate::error::LogError;
-use crate::flush_state::FlushState;
+use crate::flush::flush_state::FlushState;
 use crate::fs::files;
 use crate::fs::names::{LEADER_EPOCH_CHECKPOINT, SegmentFile};
 use crate::fs::partition_directory::PartitionDirectory;
@@ -45,7 +45,7 @@ use crate::recovery::segment_loader::SegmentLoader;
 use crate::reservation::{Reservation, StoredOffsets, Unflushed};
 use crate::segment::active_segment::{ActiveSegment, SegmentLimits};
 use crate::segment::damage::{Damage, DamagedRange};
-use crate::segment::log_segments::LogSegments;
+use crate::segment::log_segments::{LogPosition, LogSegments};
 use crate::segment::txn_indexes::TxnIndexes;
 
 /// How many damaged ranges of a partition a start names in the log.
@@ -89,7 +89,7 @@ impl<'a> LogLoader<'a> {
     pub fn load(mut self) -> Result<LoadedLog, LogError> {
         let open = self.open;
         self.load_epochs()?;
-        let stored_epoch = self.loader.epochs.latest().map(|latest| latest.epoch);
+        let stored_epoch = self.loader.epochs.latest_epoch();
         let mut segments = self.load_segments()?;
         if self.remove_emptied(&segments.profile)? {
             self.loader.recovered.clear();
@@ -112,6 +112,7 @@ impl<'a> LogLoader<'a> {
             recovered,
             lost,
             mut report,
+            write_failure,
             ..
         } = self.loader;
         if !open.clean && open.recovery_point < segments.first_base() {
@@ -145,8 +146,20 @@ impl<'a> LogLoader<'a> {
             .position_of(durable)
             .and_then(|index| segments.profile.get(index));
         let unflushed_indexes = first_unflushed.map_or(0, |segment| segment.base_offset);
+        let mut unstored_epochs = epochs
+            .entries()
+            .iter()
+            .filter(|entry| Some(entry.epoch) > stored_epoch);
+        let unstored_epoch_from = unstored_epochs
+            .next()
+            .map(|entry| entry.start_offset.max(durable));
+        let position = open.clean.then_some(LogPosition {
+            base_offset: segments.active.base_offset,
+            bytes: segments.active.size,
+        });
         let state = LogState {
             segments,
+            epochs,
             log_start,
             persisted_log_start: open.log_start,
             high_watermark: log_end,
@@ -158,13 +171,15 @@ impl<'a> LogLoader<'a> {
             flushed: FlushState {
                 recovery_point: durable.max(log_start),
                 synced: durable,
+                position,
+                unstored_epoch_from,
                 unflushed_indexes,
                 rolls_at: None,
                 directory_dirty: !open.clean,
                 last_flush_ms: open.clock.wall_ms(),
             },
             durability: open.durability,
-            phase: Phase::Open,
+            phase: write_failure.map_or(Phase::Open, |error| Phase::Poisoned(error.to_string())),
             arrival_rate: ArrivalRate::default(),
         };
         Ok(LoadedLog {
@@ -172,7 +187,6 @@ impl<'a> LogLoader<'a> {
             state,
             writer: LogWriter {
                 producers,
-                epochs,
                 reservation: Reservation::new(self.stored, lost),
             },
             report,
@@ -346,6 +360,7 @@ fn segments(profile: SegmentProfile, active: ActiveSegment, log_end: i64) -> Log
         log_end,
         damage: Damage::default(),
         txn_indexes: TxnIndexes::default(),
+        cut_lengths: Vec::new(),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Loading one segment at start: taken as a clean stop left it, or read from end to end, repaired and indexed
 //! again.
+use std::io;
 use std::ops::Range;
 use std::path::Path;
 
@@ -47,6 +48,8 @@ pub(crate) struct SegmentLoader<'a> {
     /// Base offsets of the segments that were read from end to end, rising.
     pub recovered: Vec<i64>,
     pub report: LoadReport,
+    /// Why unflushed bytes could not be written again. The log can be read then, and must not be built on.
+    pub write_failure: Option<LogError>,
 }
 
 impl<'a> SegmentLoader<'a> {
@@ -72,6 +75,7 @@ impl<'a> SegmentLoader<'a> {
             damage: Vec::new(),
             recovered: Vec::new(),
             report,
+            write_failure: None,
         }
     }
 
@@ -196,6 +200,7 @@ impl<'a> SegmentLoader<'a> {
             }
             None => {}
         }
+        self.rewrite_unflushed(extent.base_offset, &scanned);
         // Nothing is lost with the indexes of an empty segment, and there may be thousands.
         let durable = !above_recovery_point && scanned.end > 0;
         self.write_indexes(extent.base_offset, &scanned, durable);
@@ -209,6 +214,29 @@ impl<'a> SegmentLoader<'a> {
             open if open.clean => i64::MAX,
             open if open.recovery_point <= open.log_start => i64::MIN,
             open => open.recovery_point,
+        }
+    }
+
+    /// Writes the batches again that no flush is known to have covered. See [`crate::flush`].
+    fn rewrite_unflushed(&mut self, base_offset: i64, scanned: &Scanned) {
+        let unflushed_from = self.unflushed_from();
+        if scanned.next_offset <= unflushed_from || scanned.end == 0 {
+            return;
+        }
+        let flushed = scanned
+            .offset_entries
+            .iter()
+            .take_while(|entry| entry.offset < unflushed_from);
+        let from = flushed.last().map_or(0, |entry| entry.position);
+        let path = self.directory.segment_path(base_offset, SegmentFile::Log);
+        let rewritten = self
+            .open
+            .files
+            .open(&path, OpenMode::ReadWrite)
+            .and_then(|file| keeping_time(file.as_ref(), |file| file.rewrite(from..scanned.end)));
+        if let Err(error) = rewritten.at("write", &path) {
+            tracing::error!(%error, "cannot write unflushed records again; the partition takes no writes for now");
+            self.write_failure = Some(error);
         }
     }
 
@@ -274,10 +302,7 @@ impl<'a> SegmentLoader<'a> {
         let bytes = bad.end.saturating_sub(bad.start).cast_signed();
         tracing::warn!(path = %path.display(), position = bad.start, bytes, %reason, "log truncated at its last valid batch");
         let file = self.open.files.open(path, OpenMode::ReadWrite).at("open", path)?;
-        let modified_ms = file.info().at("access", path)?.modified_ms;
-        file.set_len(bad.start).at("truncate", path)?;
-        // The time stands for the arrival of the last record. Only the owner of a file may set it.
-        let _ = file.set_modified(modified_ms);
+        keeping_time(file.as_ref(), |file| file.set_len(bad.start)).at("truncate", path)?;
         // Else a power loss could bring back what was cut off, behind other records.
         file.sync_all().at("fsync", path)?;
         self.report.truncated_bytes += bytes;
@@ -403,6 +428,7 @@ impl<'a> SegmentLoader<'a> {
         if let Some(reason) = &scanned.tail {
             self.truncate(&path, scanned.end..extent.size, reason)?;
         }
+        self.rewrite_unflushed(extent.base_offset, &scanned);
         self.report.rebuilt_indexes += 1;
         extent.size = scanned.end;
         let mut active = self.active_segment(extent, modified_ms);
@@ -446,6 +472,18 @@ impl<'a> SegmentLoader<'a> {
         }
         active
     }
+}
+
+/// Changes a segment's log, and keeps its modification time, which stands for the arrival of the last record.
+fn keeping_time(
+    file: &dyn FileHandle,
+    change: impl FnOnce(&dyn FileHandle) -> io::Result<()>,
+) -> io::Result<()> {
+    let modified_ms = file.info()?.modified_ms;
+    let changed = change(file);
+    // Only the owner of a file may set it.
+    let _ = file.set_modified(modified_ms);
+    changed
 }
 
 /// What the indexes of a segment hold once it is closed.

@@ -22,7 +22,7 @@ const PAGE_BYTES: usize = 4 << 10;
 pub(super) fn durably(path: &Path) -> io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
     // Only redb knows which kind of lock it takes on this system.
-    let lock = FileBackend::new(file.try_clone()?).map_err(io::Error::other)?;
+    let lock = FileBackend::new(file.try_clone()?);
     if matches!(lock.try_lock_range(Unbounded, Unbounded), Ok(false)) {
         // Another process has the store open, which redb is about to report.
         return Ok(());

@@ -188,7 +188,9 @@ async fn no_commit_is_stored_and_no_batch_acknowledged_before_the_batch_is_flush
         204
     );
     let produced = tokio::spawn(async move { producer.produce("out", 0, "x").await });
-    while watching.client.fetch("out", 0, 0, 100).await.unwrap().is_empty() {}
+    while engine.get("/v1/topics/out")["partitions"][0]["logEnd"] == 0 {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
     let ended = tokio::spawn(async move { ending.end(true).await });
     for _ in 0..20 {
         tokio::time::sleep(Duration::from_millis(10)).await;

@@ -128,6 +128,10 @@ impl History {
         self.heal();
         log = self.restart(log)?;
         self.heal();
+        while log.phase() != Phase::Open {
+            log = self.restart(log)?;
+            self.heal();
+        }
         for producer in 0..PRODUCERS {
             self.end(&log, producer)?;
         }

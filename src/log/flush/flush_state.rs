@@ -1,6 +1,6 @@
 //! What of a log is durable, and what a flush has to fsync.
 use crate::fs::names::SegmentFile;
-use crate::segment::log_segments::LogSegments;
+use crate::segment::log_segments::{LogPosition, LogSegments};
 
 /// How far the log has been fsynced.
 #[derive(Debug)]
@@ -10,6 +10,10 @@ pub(crate) struct FlushState {
     /// Everything below this offset is durable. A marker has to be even below the log start: without it a
     /// recovery would find a transaction that never ends.
     pub synced: i64,
+    /// Where the durable bytes end; unknown after a crash, until the first flush.
+    pub position: Option<LogPosition>,
+    /// From this offset on, records may be of a leader epoch that is not in the checkpoint.
+    pub unstored_epoch_from: Option<i64>,
     /// Base offset of the oldest segment whose indexes may not be durable. A roll completes them, possibly
     /// after the last record of the segment was flushed.
     pub unflushed_indexes: i64,
@@ -31,16 +35,23 @@ pub(crate) enum FlushScope {
     Closing,
 }
 
+/// One part of a flush, which needs no other to come first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FlushStep {
+    /// Base offset of a segment, and one of its files.
+    File(i64, SegmentFile),
+    Directory,
+    LeaderEpochs,
+}
+
 /// The work of one flush.
 #[derive(Debug)]
 pub(crate) struct FlushPlan {
-    /// Base offset and kind of each file, oldest segment first.
-    pub files: Vec<(i64, SegmentFile)>,
-    pub directory: bool,
-    /// Everything below this offset is durable once they are fsynced.
+    pub steps: Vec<FlushStep>,
+    /// Everything below this offset is durable afterwards.
     pub through: i64,
-    /// Base offset of the active segment; the indexes of all before it are durable then.
-    pub active: i64,
+    /// Where that is in the active segment. The indexes of all segments before it are durable too.
+    pub end: LogPosition,
 }
 
 impl FlushState {
@@ -75,13 +86,22 @@ impl FlushState {
                 files.extend(kinds.map(|file| (base_offset, file)));
             }
         }
+        let files = files
+            .into_iter()
+            .map(|(base_offset, file)| FlushStep::File(base_offset, file));
+        let steps = files
+            .chain(self.directory_dirty.then_some(FlushStep::Directory))
+            .chain(self.unstored_epoch_from.map(|_| FlushStep::LeaderEpochs));
+        let (through, bytes) = match scope {
+            FlushScope::All | FlushScope::Closing => (segments.log_end, segments.active.size),
+            FlushScope::Closed => (active, 0),
+        };
         FlushPlan {
-            files,
-            active,
-            directory: self.directory_dirty,
-            through: match scope {
-                FlushScope::All | FlushScope::Closing => segments.log_end,
-                FlushScope::Closed => active,
+            steps: steps.collect(),
+            through,
+            end: LogPosition {
+                base_offset: active,
+                bytes,
             },
         }
     }

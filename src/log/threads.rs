@@ -1,19 +1,19 @@
-//! Work on many partitions at once: each of them waits for the disk, which takes the fsyncs of several
+//! Work on many files at once: each of them waits for the disk, which takes the fsyncs of several
 //! threads as one.
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Threads for work that waits for fsyncs.
-pub(crate) const FOR_FSYNCS: usize = 16;
+pub const FOR_FSYNCS: usize = 16;
 
 /// Threads for work that reads many files: enough for all cores, and for a disk when the page cache is cold.
-pub(crate) fn for_reads() -> usize {
+pub fn for_reads() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from).max(8)
 }
 
 /// Applies `work` to each item on up to `threads` threads; the results are in the order of the items. Where
 /// no thread is to be had, the caller's does all of it.
-pub(crate) fn map<T: Sync, R: Send>(items: &[T], threads: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+pub fn map<T: Sync, R: Send>(items: &[T], threads: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let next = AtomicUsize::new(0);
     let share = || {
         let mut results = Vec::new();

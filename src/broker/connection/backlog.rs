@@ -1,0 +1,77 @@
+//! The Produce requests of one connection that are appended and not answered yet, in their order.
+use std::collections::VecDeque;
+use std::task::{Context, Poll, ready};
+use std::time::Instant;
+
+use crate::limits::{Budget, Charge, FREE_FRAME_BYTES};
+use crate::produce::produced::Produced;
+
+/// The weight of a full backlog: 64 MiB of records, or some thousand requests.
+const MAX_WEIGHT: usize = 4 << 20;
+
+#[derive(Debug)]
+pub(super) struct Unanswered {
+    pub produced: Produced,
+    pub received: Instant,
+    weight: usize,
+    is_charged: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Backlog {
+    requests: VecDeque<Unanswered>,
+    weight: usize,
+    /// The requests for which the budget had nothing left.
+    uncharged: usize,
+}
+
+impl Backlog {
+    pub fn is_empty(&self) -> bool {
+        self.requests.is_empty()
+    }
+
+    /// Whether the connection has to answer before it reads on.
+    pub fn is_full(&self) -> bool {
+        self.exceeds_budget() || self.weight >= MAX_WEIGHT
+    }
+
+    pub fn exceeds_budget(&self) -> bool {
+        self.uncharged > 0
+    }
+
+    pub fn push(&mut self, mut produced: Produced, received: Instant, budget: &Budget) {
+        let weight = produced.weight();
+        self.weight += weight;
+        let charge = match self.weight <= FREE_FRAME_BYTES {
+            true => Some(Charge::none()),
+            false => budget.unflushed(weight),
+        };
+        let is_charged = charge.is_some();
+        match charge {
+            // It takes the place of one that other requests wait for.
+            Some(charge) => produced.charge = charge,
+            None => self.uncharged += 1,
+        }
+        self.requests.push_back(Unanswered {
+            produced,
+            received,
+            weight,
+            is_charged,
+        });
+    }
+
+    /// Takes the oldest request once it is flushed.
+    pub fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Unanswered>> {
+        if let Some(oldest) = self.requests.front_mut() {
+            ready!(oldest.produced.poll_flushed(context));
+        }
+        let oldest = self.requests.pop_front().inspect(|oldest| {
+            self.weight -= oldest.weight;
+            self.uncharged -= usize::from(!oldest.is_charged);
+        });
+        if self.requests.len() < self.requests.capacity() / 8 {
+            self.requests.shrink_to((2 * self.requests.len()).max(4));
+        }
+        Poll::Ready(oldest)
+    }
+}

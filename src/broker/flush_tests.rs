@@ -1,0 +1,216 @@
+//! Produce requests and the flushes that they wait for. The disk stalls, so the tests count rounds and not time.
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use kafka_protocol::messages::ApiVersionsRequest;
+use tidemark_core::settings::TopicSettings;
+use tidemark_log::fs::faulty_files::{Effect, Fault, Operation};
+use tidemark_log::open_log::Durability;
+use tidemark_log::partition::PartitionLog;
+use tidemark_protocol::client::Client;
+use tidemark_protocol::error_code::ErrorCode;
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
+
+use crate::broker::ServedTopic;
+use crate::limits::Limits;
+use crate::pipelining_tests::{VERSION, frame_of, next_response};
+use crate::test_broker::TestBroker;
+use crate::test_requests::{Ask, batch, codes, produce, produce_request, sizes, until};
+
+fn log(topic: &ServedTopic, partition: i32) -> &Arc<PartitionLog> {
+    topic.partition(partition).unwrap().log().unwrap()
+}
+
+/// Sends a request with one record of `bytes`.
+async fn send(stream: &mut TcpStream, topic: &ServedTopic, partition: i32, acks: i16, bytes: usize) {
+    let request = produce_request(topic, VERSION, acks, vec![(partition, batch(1, bytes))]);
+    stream.write_all(&frame_of(&request).await).await.unwrap();
+}
+
+/// Gives each partition one record of 600 bytes, and so its leader epoch.
+async fn begin(address: SocketAddr, topic: &ServedTopic) -> Client {
+    let mut client = Client::connect(address, "tests").await.unwrap();
+    let partitions = topic
+        .partitions
+        .iter()
+        .map(|partition| (partition.index(), batch(1, 600)));
+    let response = produce(&mut client, topic, VERSION, partitions.collect()).await;
+    assert!(codes(&response).iter().all(|(_, code, _)| *code == 0));
+    client
+}
+
+fn with_small_segments() -> TopicSettings {
+    TopicSettings {
+        segment_bytes: 1_000,
+        ..TopicSettings::default()
+    }
+}
+
+fn has_no_response(stream: &TcpStream) -> bool {
+    stream.try_read(&mut [0]).is_err()
+}
+
+#[tokio::test]
+async fn the_partitions_of_one_connection_are_flushed_side_by_side() {
+    let broker = TestBroker::new();
+    let topic = broker.add("events", 64);
+    let (address, _stop) = broker.serve(Limits::default()).await;
+    let mut reader = begin(address, &topic).await;
+    let stall = broker.files.hold_syncs("");
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    for partition in 0..64 {
+        // Each arrives while the one before waits.
+        send(&mut stream, &topic, partition, 1, 10).await;
+        until(|| stall.waiting().len() > partition as usize).await;
+    }
+    assert!(has_no_response(&stream));
+    let unflushed = Ask::new(12, vec![(&topic, 0, 1)]).send(&mut reader).await;
+    assert_eq!(sizes(&unflushed), [(0, 0, 0)]);
+    stall.release_waiting();
+    for partition in 0..64 {
+        assert_eq!(codes(&next_response(&mut stream).await), [(partition, 0, 1)]);
+    }
+}
+
+#[tokio::test]
+async fn requests_that_arrive_during_a_flush_share_the_next_and_precede_other_responses() {
+    let broker = TestBroker::new();
+    let topic = broker.add("events", 1);
+    let (address, _stop) = broker.serve(Limits::default()).await;
+    let mut client = begin(address, &topic).await;
+    let stall = broker.files.hold_syncs("");
+    let request = produce_request(&topic, VERSION, 1, vec![(0, batch(1, 10))]);
+    for count in 1..=50 {
+        client.send(VERSION, &request).await.unwrap();
+        until(|| log(&topic, 0).log_end() > count && stall.waiting().len() == 1).await;
+    }
+    client.send(0, &ApiVersionsRequest::default()).await.unwrap();
+    for high_watermark in [2, 51] {
+        until(|| stall.waiting().len() == 1).await;
+        stall.release_waiting();
+        until(|| log(&topic, 0).high_watermark() == high_watermark).await;
+    }
+    for later in (1..=50).rev() {
+        let response = client.receive::<kafka_protocol::messages::ProduceRequest>(VERSION, later);
+        response.await.unwrap();
+    }
+    client.receive::<ApiVersionsRequest>(0, 0).await.unwrap();
+}
+
+#[tokio::test]
+async fn rolls_take_two_rounds_of_flushes_and_keep_no_other_client_waiting() {
+    let broker = TestBroker::new();
+    let topic = broker.add_with("events", 8, with_small_segments());
+    let (address, _stop) = broker.serve(Limits::default()).await;
+    let mut other = begin(address, &topic).await;
+    let stall = broker.files.hold_syncs("");
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    for partition in 0..8 {
+        send(&mut stream, &topic, partition, -1, 600).await;
+    }
+    // Both logs, two indexes and the directory; then the directory again.
+    for files in [5, 1] {
+        until(|| stall.waiting().len() == 8 * files).await;
+        let fetched = Ask::new(12, vec![(&topic, 0, 0)]).send(&mut other).await;
+        assert!(sizes(&fetched)[0].2 > 600);
+        assert!(has_no_response(&stream));
+        stall.release_waiting();
+    }
+    for partition in 0..8 {
+        assert_eq!(codes(&next_response(&mut stream).await), [(partition, 0, 1)]);
+        assert_eq!(log(&topic, partition).segments().len(), 2);
+    }
+}
+
+#[tokio::test]
+async fn an_append_that_needs_an_fsync_keeps_its_place_and_no_other_client_waiting() {
+    let broker = TestBroker::with(Durability::PageCache);
+    let topic = broker.add("events", 1);
+    let (address, _stop) = broker.serve(Limits::default()).await;
+    // The first append reserves offsets.
+    let stall = broker.files.hold_syncs("");
+    let mut requests = Vec::new();
+    for count in 1..=3 {
+        requests.extend(frame_of(&produce_request(&topic, VERSION, 1, vec![(0, batch(count, 10))])).await);
+    }
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    stream.write_all(&requests).await.unwrap();
+    until(|| !stall.waiting().is_empty()).await;
+    let mut other = Client::connect(address, "other").await.unwrap();
+    assert_eq!(
+        sizes(&Ask::new(12, vec![(&topic, 0, 0)]).send(&mut other).await),
+        [(0, 0, 0)]
+    );
+    drop(stall);
+    for offset in [0, 1, 3] {
+        assert_eq!(codes(&next_response(&mut stream).await), [(0, 0, offset)]);
+    }
+}
+
+#[tokio::test]
+async fn a_failed_flush_is_the_error_of_its_partition_alone() {
+    let broker = TestBroker::new();
+    let topic = broker.add("events", 3);
+    let (address, _stop) = broker.serve(Limits::default()).await;
+    let mut client = begin(address, &topic).await;
+    broker
+        .files
+        .inject(Fault::every(Operation::Sync, Effect::Eio).on("events-1"));
+    let partitions = (0..3).map(|partition| (partition, batch(1, 10))).collect();
+    let response = produce(&mut client, &topic, 9, partitions).await;
+    let failed = ErrorCode::KafkaStorageError.code();
+    assert_eq!(codes(&response), [(0, 0, 1), (1, failed, -1), (2, 0, 1)]);
+    let fetched = Ask::new(12, vec![(&topic, 1, 0)]).send(&mut client).await;
+    assert_eq!(sizes(&fetched), [(1, 0, batch(1, 600).len())]);
+    assert_eq!(log(&topic, 1).damage(), []);
+}
+
+#[tokio::test]
+async fn records_without_acks_are_flushed_and_readable_without_a_further_request() {
+    let broker = TestBroker::new();
+    let topic = broker.add("events", 1);
+    let (address, _stop) = broker.serve(Limits::default()).await;
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    send(&mut stream, &topic, 0, 0, 10).await;
+    until(|| log(&topic, 0).high_watermark() == 1).await;
+    assert!(has_no_response(&stream));
+}
+
+#[tokio::test]
+async fn a_connection_stops_reading_once_the_unflushed_records_exceed_their_budget() {
+    const RECORD_BYTES: usize = 64 << 10;
+    let broker = TestBroker::new();
+    let topic = broker.add("events", 1);
+    let limits = Limits {
+        unflushed_budget_bytes: 64 << 10,
+        producer_buffer_bytes: 0,
+        ..Limits::default()
+    };
+    let (address, _stop) = broker.serve(limits).await;
+    let mut other = begin(address, &topic).await;
+    let stall = broker.files.hold_syncs("");
+    let request = frame_of(&produce_request(
+        &topic,
+        VERSION,
+        1,
+        vec![(0, batch(1, RECORD_BYTES))],
+    ))
+    .await;
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    let sending = tokio::spawn(async move {
+        stream.write_all(&request.repeat(100)).await.unwrap();
+        stream
+    });
+    // One is free, twelve fit, and one is beyond.
+    until(|| log(&topic, 0).log_end() > 14).await;
+    for _ in 0..200 {
+        other.call(0, &ApiVersionsRequest::default()).await.unwrap();
+    }
+    assert_eq!(log(&topic, 0).log_end(), 15);
+    drop(stall);
+    let mut stream = sending.await.unwrap();
+    for offset in 1..=100 {
+        assert_eq!(codes(&next_response(&mut stream).await), [(0, 0, offset)]);
+    }
+}

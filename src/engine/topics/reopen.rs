@@ -1,0 +1,112 @@
+//! Partitions whose storage has failed are opened again, as after a crash, once the disk takes a flush.
+use std::sync::Arc;
+
+use tidemark_broker::partition::{OpenRetry, OpenedLog};
+use tidemark_log::partition::PartitionLog;
+use tidemark_log::phase::Phase;
+use tidemark_log::threads;
+use uuid::Uuid;
+
+use crate::topics::catalog::TopicState;
+use crate::topics::partitions::{Term, is_transient, offline_log};
+use crate::topics::record::TopicRecord;
+use crate::topics::registry::TopicRegistry;
+
+fn is_poisoned(log: &PartitionLog) -> bool {
+    matches!(log.phase(), Phase::Poisoned(_))
+}
+
+/// Whether it takes no writes for a cause that may pass.
+fn has_failed(partition: &OpenedLog) -> bool {
+    match partition {
+        Ok(log) => is_poisoned(log),
+        Err(offline) => offline.retry.is_some(),
+    }
+}
+
+impl TopicRegistry {
+    pub fn has_failed_partitions(&self) -> bool {
+        let topics = self.catalog.snapshot();
+        topics.iter().flat_map(|topic| &topic.partitions).any(has_failed)
+    }
+
+    /// Opens the partitions again that have failed; returns the topics that changed.
+    pub fn reopen_failed(&self) -> Vec<Arc<TopicState>> {
+        let topics = self.catalog.snapshot();
+        topics
+            .iter()
+            .filter(|topic| topic.partitions.iter().any(has_failed))
+            .filter_map(|topic| self.reopen(topic.record.id))
+            .collect()
+    }
+
+    /// Returns the new state of the topic, if it changed.
+    fn reopen(&self, id: Uuid) -> Option<Arc<TopicState>> {
+        let _lock = self.lock().ok()?;
+        let topic = self.catalog.by_id(id)?;
+        let record = &topic.record;
+        let mut partitions = topic.partitions.clone();
+        let failed = Vec::from_iter(
+            (0..)
+                .zip(&topic.partitions)
+                .filter(|(_, state)| has_failed(state)),
+        );
+        let reopened = threads::map(&failed, threads::FOR_FSYNCS, |(partition, state)| {
+            Some((*partition, self.reopen_partition(record, *partition, state)?))
+        });
+        let mut term = None;
+        for (partition, state) in reopened.into_iter().flatten() {
+            term = match state.is_ok() {
+                true => Some(Term::Begins),
+                false => term.or(Some(Term::Continues)),
+            };
+            partitions[partition.unsigned_abs() as usize] = state;
+        }
+        let state = self.opener.topic(record.clone(), partitions, term?);
+        // Partitions that return one by one raise the epoch by more than a start after a crash would.
+        if let Err(error) = self.store_record(&state.record) {
+            tracing::warn!(topic = record.name, %error, "cannot store the leader epoch");
+        }
+        // Recovery may have cut the log. Marked before it can grow again, and afterwards for a commit that
+        // was compared with the old end meanwhile.
+        drop(self.groups.mark_beyond_end(&state));
+        let state = Arc::new(state);
+        self.catalog.put(Arc::clone(&state));
+        drop(self.groups.mark_beyond_end(&*state));
+        Some(state)
+    }
+
+    /// Returns the new state of a partition that has failed, if it changed.
+    fn reopen_partition(&self, record: &TopicRecord, partition: i32, state: &OpenedLog) -> Option<OpenedLog> {
+        let retry = match state {
+            Err(offline) => offline.retry.clone()?,
+            Ok(log) => {
+                // Its readers are served for as long as the disk fails.
+                log.probe_disk().ok()?;
+                log.retire();
+                OpenRetry::Recover {
+                    directory: log.directory().to_path_buf(),
+                    recovery_point: log.recovery_point(),
+                    former_end: log.high_watermark(),
+                }
+            }
+        };
+        match self.opener.retry(record, partition, &retry) {
+            Ok(log) => {
+                if !is_poisoned(&log) {
+                    tracing::info!(
+                        topic = record.name,
+                        partition,
+                        "partition reopened after a storage failure"
+                    );
+                }
+                if let OpenRetry::Recover { former_end, .. } = retry {
+                    self.skip_lost_offsets_of(record, &log, former_end);
+                }
+                Some(Ok(log))
+            }
+            Err(error) if is_transient(&error) && state.is_err() => None,
+            Err(error) => Some(Err(offline_log(&record.name, partition, &error, Some(retry)))),
+        }
+    }
+}
