@@ -8,7 +8,10 @@ use crate::engine::{declare, produce, set};
 /// Plays the steps with each of several losses. Some must take records.
 #[track_caller]
 fn with_losses(steps: impl Fn(Step) -> Vec<Step>) -> Vec<tidemark_simulation::Totals> {
-    let outcomes = (0..6).map(|seed| scene(&steps(Step::RestartEngine(Stop::PowerLoss(seed)))).totals);
+    let outcomes = (0..6).map(|seed| {
+        let unflushed = vec![Step::RunWith(Durability::PageCache, Stop::Clean)];
+        scene(&[unflushed, steps(Step::RestartEngine(Stop::PowerLoss(seed)))].concat()).totals
+    });
     let lossy = Vec::from_iter(outcomes.filter(|totals| totals.records_lost_with_power > 0));
     assert!(!lossy.is_empty());
     lossy
@@ -156,4 +159,21 @@ fn a_record_that_awaits_its_flush_is_no_open_transaction() {
     ]);
     let trace = outcome.trace.join("\n");
     assert!(!trace.contains("TrimBlocked"), "{trace}");
+}
+
+#[test]
+fn records_that_are_flushed_after_a_failed_flush_and_a_kill_outlast_a_loss() {
+    let interval = Durability::Interval(std::time::Duration::from_secs(1));
+    for durability in [Durability::Ack, interval, Durability::PageCache] {
+        let steps = [
+            Step::RunWith(durability, Stop::Clean),
+            declare(&Manifest::new(1)),
+            produce(0, &[0, 0]),
+            Step::FailFlush(0),
+            produce(0, &[0, 0]),
+            Step::RestartEngine(Stop::Clean),
+            Step::RestartEngine(Stop::PowerLoss(1)),
+        ];
+        assert_eq!(scene(&steps).totals.records_lost_with_power, 0, "{durability:?}");
+    }
 }

@@ -89,6 +89,13 @@ impl Clients {
             .unwrap()
     }
 
+    /// Sends a batch that the disk does not take.
+    pub async fn produce_in_vain(&mut self, partition: usize, batch: Batch) {
+        let client = self.client(TEAM_ID).await;
+        let produced = client.produce(TOPIC, partition as i32, &batch.records()).await;
+        produced.unwrap_err();
+    }
+
     /// Sends a batch on a connection of its own. The task ends with the response, which is an error if the topic has
     /// been deleted meanwhile.
     pub fn produce_aside(&self, partition: usize, batch: Batch) -> JoinHandle<()> {

@@ -1,4 +1,5 @@
-//! The engine's files behind a page cache that a loss of power empties, and whose flushes can be held up.
+//! The engine's files behind a page cache that a loss of power empties, and whose flushes can be held up or
+//! fail. As under Linux, the bytes of a failed flush stay readable, and reach the disk only if they are written again.
 //!
 //! Of each file, any part of what was not synced may be lost, whatever happens to the other files. Changes of
 //! directories are never lost here; `tests/log/power_loss.rs` loses those too.
@@ -6,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -35,11 +37,34 @@ struct MachineState {
     boots: u32,
     /// By path within the volume, the durable length of each file that the engine has created.
     synced: BTreeMap<PathBuf, u64>,
+    /// The bytes of each file whose flush has failed.
+    dropped: BTreeMap<PathBuf, Range<u64>>,
     holds_flushes: bool,
+    fails_flushes: bool,
+}
+
+impl MachineState {
+    fn drop_unsynced(&mut self, path: &Path, len: u64) {
+        if let Some(synced) = self.synced.get(path).copied().filter(|synced| *synced < len) {
+            let dropped = self.dropped.entry(path.to_owned()).or_insert(synced..len);
+            *dropped = dropped.start.min(synced)..len;
+        }
+    }
+
+    /// Changes the dropped bytes of a file, if it has any.
+    fn change_dropped(&mut self, path: &Path, change: impl FnOnce(&mut Range<u64>)) {
+        self.dropped.get_mut(path).map(change);
+        self.dropped.retain(|_, dropped| !dropped.is_empty());
+    }
 }
 
 pub(super) fn is_segment(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "log")
+}
+
+/// Also a segment that a roll has begun, and no flush has given its name yet.
+fn has_records(path: &Path) -> bool {
+    is_segment(path) || is_segment(&path.with_extension(""))
 }
 
 impl Machine {
@@ -56,6 +81,19 @@ impl Machine {
         self.released.notify_all();
     }
 
+    pub fn fail_flushes(&self, fails: bool) {
+        self.state.lock().fails_flushes = fails;
+    }
+
+    /// A flush of each segment fails, and the engine gets no time to react.
+    pub fn drop_unsynced(&self, volume: &Path) {
+        let mut state = self.state.lock();
+        for path in Vec::from_iter(state.synced.keys().filter(|path| is_segment(path)).cloned()) {
+            let len = volume.join(&path).metadata().map_or(0, |found| found.len());
+            state.drop_unsynced(&path, len);
+        }
+    }
+
     /// The kernel writes everything to the disk by itself.
     pub fn write_back(&self, volume: &Path) {
         for (path, synced) in &mut self.state.lock().synced {
@@ -69,6 +107,7 @@ impl Machine {
         let mut state = self.state.lock();
         state.boots += 1;
         state.synced.retain(|path, _| volume.join(path).exists());
+        let dropped = std::mem::take(&mut state.dropped);
         let (mut kept, mut later_files) = (BTreeMap::new(), BTreeMap::new());
         for (path, synced) in state.synced.iter_mut().rev() {
             // A file has the same fate in both plays of a history, although its offsets and its neighbours may differ.
@@ -78,7 +117,11 @@ impl Machine {
             let mut hasher = DefaultHasher::new();
             (seed, kind, *place).hash(&mut hasher);
             let file = File::options().write(true).open(volume.join(path)).unwrap();
-            let intact = lose_unsynced(&file, *synced, &mut Random::seeded(hasher.finish()));
+            let mut intact = lose_unsynced(&file, *synced, &mut Random::seeded(hasher.finish()));
+            if let Some(dropped) = dropped.get(path).filter(|dropped| dropped.start < intact) {
+                intact = dropped.start;
+                file.set_len(intact).unwrap();
+            }
             *synced = file.metadata().unwrap().len();
             if is_segment(path) {
                 kept.insert(path.clone(), (intact / BATCH_BYTES) as i64 * BATCH_RECORDS);
@@ -134,7 +177,9 @@ impl Files for CachedFiles {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn FileHandle>> {
         let (file, path) = (self.files.open(path, mode)?, self.within(path));
         if matches!(mode, OpenMode::CreateNew | OpenMode::Truncate) {
-            self.machine.state.lock().synced.insert(path.clone(), 0);
+            let mut state = self.machine.state.lock();
+            state.synced.insert(path.clone(), 0);
+            state.dropped.remove(&path);
         }
         let machine = Arc::clone(&self.machine);
         Ok(Arc::new(CachedFile { machine, path, file }))
@@ -190,7 +235,14 @@ impl FileHandle for CachedFile {
     }
 
     fn write_at(&self, bytes: &[u8], position: u64) -> io::Result<usize> {
-        self.file.write_at(bytes, position)
+        let written = self.file.write_at(bytes, position)?;
+        let range = position..position + written as u64;
+        self.machine.state.lock().change_dropped(&self.path, |dropped| {
+            if range.contains(&dropped.start) {
+                dropped.start = range.end;
+            }
+        });
+        Ok(written)
     }
 
     fn write_vectored_at(&self, slices: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
@@ -198,9 +250,11 @@ impl FileHandle for CachedFile {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        if let Some(synced) = self.machine.state.lock().synced.get_mut(&self.path) {
+        let mut state = self.machine.state.lock();
+        if let Some(synced) = state.synced.get_mut(&self.path) {
             *synced = len.min(*synced);
         }
+        state.change_dropped(&self.path, |dropped| dropped.end = len.min(dropped.end));
         self.file.set_len(len)
     }
 
@@ -210,9 +264,13 @@ impl FileHandle for CachedFile {
 
     fn sync_data(&self) -> io::Result<()> {
         let (len, mut state) = (self.file.info()?.len, self.machine.state.lock());
-        while state.holds_flushes && is_segment(&self.path) && state.synced.get(&self.path) < Some(&len) {
+        while state.holds_flushes && has_records(&self.path) && state.synced.get(&self.path) < Some(&len) {
             self.machine.flush_waits.notify_one();
             self.machine.released.wait(&mut state);
+        }
+        if state.fails_flushes && has_records(&self.path) {
+            state.drop_unsynced(&self.path, len);
+            return Err(io::Error::other("the disk fails"));
         }
         state
             .synced

@@ -133,6 +133,7 @@ impl History {
             Step::ProduceSlowly { partition, age_ms } => {
                 self.produce_slowly(partition % count, age_ms).await?
             }
+            Step::FailFlush(partition) => self.fail_flush(partition % count).await?,
             Step::Commit(group, place) => {
                 let offsets = [topic.commit_at(group, place.partition % count, place.percent)];
                 return self.commit(group, &offsets).await;
@@ -210,6 +211,18 @@ impl History {
         assert!(found.high_watermark < found.log_end, "{found:?}");
         self.ledger
             .append(partition, batch, found.log_end - BATCH_RECORDS)
+    }
+
+    async fn fail_flush(&mut self, partition: usize) -> Checked {
+        self.produce(partition, 0).await?;
+        if self.ledger.durability == Durability::Ack {
+            let batch = self.next_batch(0);
+            self.sidecar.machine.fail_flushes(true);
+            self.sidecar.clients.produce_in_vain(partition, batch).await;
+            self.sidecar.machine.fail_flushes(false);
+        }
+        self.sidecar.drop_unsynced();
+        self.restart_engine(Stop::Crash, self.ledger.durability).await
     }
 
     pub fn awaits_flush(&self) -> bool {

@@ -110,6 +110,10 @@ impl Sidecar {
         kept
     }
 
+    pub fn drop_unsynced(&self) {
+        self.machine.drop_unsynced(self.volume.path());
+    }
+
     pub fn write_back(&self) {
         self.machine.write_back(self.volume.path());
     }

@@ -48,6 +48,9 @@ pub enum Step {
         partition: usize,
         age_ms: i64,
     },
+    /// A batch is appended to this partition, a flush fails, and the engine is killed. Under `--durability ack` that
+    /// is the flush of a second batch, and otherwise that of all unflushed records.
+    FailFlush(usize),
     /// A group reads on, or is reset.
     Commit(&'static str, Place),
     CommitBeyondEnd(&'static str, usize),
@@ -94,12 +97,13 @@ enum Trouble {
     QuietWeeks,
     RestartEngine,
     PowerLoss,
+    FailedFlush,
     ChangeDurability,
     StopOperator,
     KillOperator,
 }
 
-const TROUBLES: [Trouble; 17] = {
+const TROUBLES: [Trouble; 18] = {
     use Trouble::*;
     [
         Replay,
@@ -116,6 +120,7 @@ const TROUBLES: [Trouble; 17] = {
         RestartEngine,
         PowerLoss,
         PowerLoss,
+        FailedFlush,
         ChangeDurability,
         StopOperator,
         KillOperator,
@@ -303,6 +308,12 @@ impl Team {
             }
             Trouble::RestartEngine => Step::RestartEngine(random.pick(&[Stop::Clean, Stop::Crash])),
             Trouble::PowerLoss => return self.lose_power(group, place.partition),
+            Trouble::FailedFlush => {
+                self.steps.push(Step::FailFlush(place.partition));
+                // What the engine flushes meanwhile has to outlast the loss.
+                self.wait(MINUTE_MS);
+                return self.lose_power(group, place.partition);
+            }
             Trouble::ChangeDurability => {
                 self.durability = random.pick(&DURABILITIES);
                 let power_loss = Stop::PowerLoss(random.any());
