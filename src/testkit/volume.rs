@@ -1,4 +1,4 @@
-//! A small volume of its own for an engine: full, read-only, grown, or without power. Needs root.
+//! A small volume of its own for an engine: full, read-only, grown, failing, or without power. Needs root.
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -7,6 +7,9 @@ use tidemark_engine::upkeep::health::file_system;
 use super::process::Start;
 use super::temp::TempDir;
 
+/// The smallest xfs has 300 MiB.
+const IMAGE_BYTES: u64 = 512 << 20;
+
 /// A mounted file system; unmounted when dropped.
 pub struct Volume {
     path: PathBuf,
@@ -14,6 +17,59 @@ pub struct Volume {
     image: Option<(PathBuf, String)>,
     /// Goes after the mount.
     _home: Option<TempDir>,
+}
+
+/// An ext4 or xfs whose device can fail the writes of records, while the file system has room. Its image is on a
+/// tmpfs, and has holes for its free blocks, so these cannot be written while the tmpfs is full.
+pub struct FailingDisk {
+    volume: Volume,
+    device: Volume,
+}
+
+impl FailingDisk {
+    /// Room for the image, and for copies that outlast a loss of power.
+    const DEVICE_MEGABYTES: u32 = 8_192;
+
+    #[track_caller]
+    pub fn on(path: &Path, file_system: &str) -> Self {
+        let device = Volume::new("device", Self::DEVICE_MEGABYTES);
+        let volume = Volume::on_disk(path, file_system, &device.path.join("image"));
+        let disk = Self { volume, device };
+        disk.allocate_metadata();
+        disk
+    }
+
+    /// A file system whose journal or tables cannot be written would shut down.
+    #[track_caller]
+    fn allocate_metadata(&self) {
+        let allocate = Start::new("fallocate", "fallocate").args(["--length", &IMAGE_BYTES.to_string()]);
+        allocate.arg(self.device.path.join("image")).run();
+        Start::new("fstrim", "/usr/sbin/fstrim")
+            .arg(&self.volume.path)
+            .run();
+    }
+
+    /// Fails each write to a new block while `meanwhile` runs.
+    #[track_caller]
+    pub fn failing<T>(&self, meanwhile: impl FnOnce() -> T) -> T {
+        Start::new("sync", "sync").arg("-f").arg(&self.volume.path).run();
+        let device = file_system(&self.device.path).expect("a file system");
+        let used_megabytes =
+            u32::try_from((device.total_bytes - device.free_bytes) >> 20).expect("a small device");
+        self.device.grow(used_megabytes + 128);
+        let filler = self.device.fill();
+        let outcome = meanwhile();
+        self.device.grow(Self::DEVICE_MEGABYTES);
+        std::fs::remove_file(filler).expect("a file of our own");
+        outcome
+    }
+
+    /// See [`Volume::lose_power`].
+    #[track_caller]
+    pub fn lose_power(&self, kill: impl FnOnce()) {
+        self.volume.lose_power(kill);
+        self.allocate_metadata();
+    }
 }
 
 impl Volume {
@@ -66,10 +122,14 @@ impl Volume {
     #[track_caller]
     pub fn on_disk(path: &Path, file_system: &str, image: &Path) -> Self {
         let file = std::fs::File::create(image).expect("an empty file");
-        // The smallest xfs has 300 MiB.
-        file.set_len(512 << 20).expect("a sparse file");
+        file.set_len(IMAGE_BYTES).expect("a sparse file");
         let mkfs = format!("/usr/sbin/mkfs.{file_system}");
-        Start::new("mkfs", mkfs).arg("-q").arg(image).run();
+        // Blocks of ext4 are smaller than a page on so small a disk, unlike on a real one.
+        let block_size = if file_system == "xfs" { "size=4096" } else { "4096" };
+        Start::new("mkfs", mkfs)
+            .args(["-q", "-b", block_size])
+            .arg(image)
+            .run();
         std::fs::create_dir(path).expect("a folder in our own");
         mount(path, &["-o", "loop", &image.display().to_string()]);
         Self {
