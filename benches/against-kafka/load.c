@@ -6,6 +6,8 @@
  *
  * With LOAD_TLS_CA in the environment it connects with TLS and trusts that file.
  * With LOAD_KEYS above 0 each record has one of so many keys, at random.
+ * With LOAD_CONNECTIONS, `produce` has so many producers, which take turns.
+ * With the ACKS `default`, `latency` sets no option of the client.
  * Prints one line of `name value` pairs. Records are delivered or the exit code is 1.
  */
 #include <librdkafka/rdkafka.h>
@@ -29,7 +31,7 @@ static void fail(const char *what, const char *why) {
     exit(1);
 }
 
-static long delivered, failed, keys;
+static long delivered, failed, keys, connections;
 static double *latencies;
 
 static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *message, void *opaque) {
@@ -66,13 +68,17 @@ static rd_kafka_t *client(rd_kafka_type_t kind, rd_kafka_conf_t *conf) {
 static rd_kafka_t *producer(const char *broker, const char *batch_bytes, const char *acks, const char *linger) {
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     set(conf, "bootstrap.servers", broker);
+    rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
+    if (!strcmp(acks, "default"))
+        return client(RD_KAFKA_PRODUCER, conf);
     set(conf, "batch.size", batch_bytes);
     set(conf, "batch.num.messages", "1000000");
     set(conf, "acks", acks);
     set(conf, "linger.ms", linger);
-    set(conf, "queue.buffering.max.kbytes", "131072");
+    char kbytes[32];
+    snprintf(kbytes, sizeof kbytes, "%ld", 131072 / connections);
+    set(conf, "queue.buffering.max.kbytes", kbytes);
     set(conf, "queue.buffering.max.messages", "500000");
-    rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
     return client(RD_KAFKA_PRODUCER, conf);
 }
 
@@ -99,24 +105,33 @@ static void produce(char **argument) {
     int partitions = atoi(argument[2]);
     long records = atol(argument[3]);
     size_t bytes = (size_t)atol(argument[4]);
-    rd_kafka_t *to = producer(argument[0], argument[5], argument[6], "5");
-    rd_kafka_topic_t *topic = rd_kafka_topic_new(to, name, NULL);
+    rd_kafka_t *to[connections];
+    rd_kafka_topic_t *topic[connections];
+    for (long one = 0; one < connections; one++) {
+        to[one] = producer(argument[0], argument[5], argument[6], "5");
+        topic[one] = rd_kafka_topic_new(to[one], name, NULL);
+    }
     char *payload = malloc(bytes);
     unsigned state = 1;
     for (size_t i = 0; i < bytes; i++)
         payload[i] = (char)(' ' + (state = state * 1664525u + 1013904223u) % 90);
     /* A few records first: metadata, connections and the leader are then known. */
-    for (int partition = 0; partition < partitions; partition++)
-        send_record(to, topic, partition, payload, bytes);
-    rd_kafka_flush(to, 60000);
+    for (long one = 0; one < connections; one++)
+        for (int partition = 0; partition < partitions; partition++)
+            send_record(to[one], topic[one], partition, payload, bytes);
+    for (long one = 0; one < connections; one++)
+        rd_kafka_flush(to[one], 60000);
     delivered = 0;
     double start = now_seconds();
     for (long i = 0; i < records; i++) {
-        send_record(to, topic, (int)((i / 64) % partitions), payload, bytes);
+        long turn = i / 64, one = turn / partitions % connections;
+        send_record(to[one], topic[one], (int)(turn % partitions), payload, bytes);
         if (i % 256 == 0)
-            rd_kafka_poll(to, 0);
+            rd_kafka_poll(to[one], 0);
     }
-    finish(to, records);
+    for (long one = 1; one < connections; one++)
+        rd_kafka_flush(to[one], 120000);
+    finish(to[0], records);
     double seconds = now_seconds() - start;
     printf("seconds %.3f mb_per_second %.1f records_per_second %.0f\n", seconds,
            (double)records * (double)bytes / 1e6 / seconds, (double)records / seconds);
@@ -216,6 +231,7 @@ static void latency(char **argument) {
 int main(int count, char **argument) {
     const char *what = count > 1 ? argument[1] : "";
     keys = getenv("LOAD_KEYS") ? atol(getenv("LOAD_KEYS")) : 0;
+    connections = getenv("LOAD_CONNECTIONS") ? atol(getenv("LOAD_CONNECTIONS")) : 1;
     if (!strcmp(what, "produce") && count == 9)
         produce(argument + 2);
     else if (!strcmp(what, "consume") && count == 6)
