@@ -57,8 +57,8 @@ spec:
             # The name of the Service; see names.yaml.
             - {name: SERVICE, value: tidemark}
             - {name: TIDEMARK_ADVERTISE, value: "$(SERVICE).$(NAMESPACE).svc:9092"}
-            # There is one copy: what a machine that stops has not flushed is gone.
-            - {name: TIDEMARK_DURABILITY, value: interval=1s}
+            # There is one copy, so a record is on disk before it is acknowledged.
+            - {name: TIDEMARK_DURABILITY, value: ack}
             - name: TIDEMARK_POD_INDEX
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
           # Why an engine did not start is then in `kubectl describe pod`.

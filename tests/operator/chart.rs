@@ -344,9 +344,9 @@ pub fn every_example_is_taken(kube: &KubeApi) {
 
 /// With one copy, no replica makes up for a machine that stops.
 #[test]
-fn an_installation_flushes_every_second() {
+fn an_installation_flushes_before_it_acknowledges() {
     let manifest = std::fs::read_to_string(peers::source("deploy/statefulset.yaml")).unwrap();
-    assert!(manifest.contains("{name: TIDEMARK_DURABILITY, value: interval=1s}"));
+    assert!(manifest.contains("{name: TIDEMARK_DURABILITY, value: ack}"));
 }
 
 #[test]

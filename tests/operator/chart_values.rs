@@ -95,7 +95,7 @@ fn the_values_for_a_hosted_kubernetes_reach_their_objects() {
 
     let pod = &set["spec"]["template"]["spec"];
     let (engine, operator) = (&pod["initContainers"][0], &pod["containers"][0]);
-    assert_eq!(variable(engine, "TIDEMARK_DURABILITY")["value"], "ack");
+    assert_eq!(variable(engine, "TIDEMARK_DURABILITY")["value"], "interval=1s");
     assert_eq!(variable(operator, "TIDEMARK_ADMISSION")["value"], "0.0.0.0:10250");
     assert_eq!(operator["ports"][1]["containerPort"], 10250.0);
     assert_eq!(

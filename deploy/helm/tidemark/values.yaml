@@ -26,8 +26,8 @@ engine:
   defaults: {}
   # HOST:PORT advertised to clients. The name of the Service in the cluster when empty.
   advertise: ""
-  # When a record is on disk: page-cache, or interval=TIME. There is one copy: what a machine that stops has not flushed is gone.
-  durability: interval=1s
+  # When a record is on disk: ack, before it is acknowledged. With interval=TIME or page-cache, a machine that fails loses acknowledged records.
+  durability: ack
   # Further arguments of `tidemark engine`: [--auto-create-topics]
   args: []
   # Further environment variables of the container: [{name: TIDEMARK_HEADROOM_ALERT, value: 2h}]

@@ -11,5 +11,5 @@ extraVolumes:
 operator:
   extraVolumeMounts: [{name: kafka, mountPath: /var/run/secrets/tidemark, readOnly: true}]
 engine:
-  env: [{name: TIDEMARK_DURABILITY, value: ack}]
+  env: [{name: TIDEMARK_DURABILITY, value: interval=1s}]
 monitoring: {rules: true, runbookBase: "https://git.example.org/tidemark/blob/main"}
