@@ -3,11 +3,20 @@ use std::collections::VecDeque;
 use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
+use tidemark_log::flush::Urgency;
+
 use crate::limits::{Budget, Charge, FREE_FRAME_BYTES};
 use crate::produce::produced::Produced;
 
 /// The weight of a full backlog: 64 MiB of records, or some thousand requests.
 const MAX_WEIGHT: usize = 4 << 20;
+
+/// A producer with more unanswered requests than this sends without waiting for acknowledgements. One that waits
+/// mostly keeps five in flight.
+const STREAMING_REQUESTS: usize = 8;
+/// They have to have so many bytes of records too. Only a producer of 100 MB a second or more then keeps its
+/// flushes lingering.
+const STREAMING_BYTES: usize = 512 << 10;
 
 #[derive(Debug)]
 pub(super) struct Unanswered {
@@ -21,6 +30,7 @@ pub(super) struct Unanswered {
 pub(super) struct Backlog {
     requests: VecDeque<Unanswered>,
     weight: usize,
+    record_bytes: usize,
     /// The requests for which the budget had nothing left.
     uncharged: usize,
 }
@@ -35,6 +45,15 @@ impl Backlog {
         self.exceeds_budget() || self.weight >= MAX_WEIGHT
     }
 
+    /// How urgent the flush of the next request is. A producer that streams gains more from fewer flushes than from
+    /// earlier ones.
+    pub fn urgency(&self) -> Urgency {
+        match self.requests.len() > STREAMING_REQUESTS && self.record_bytes >= STREAMING_BYTES {
+            true => Urgency::Soon,
+            false => Urgency::AtOnce,
+        }
+    }
+
     pub fn exceeds_budget(&self) -> bool {
         self.uncharged > 0
     }
@@ -42,6 +61,7 @@ impl Backlog {
     pub fn push(&mut self, mut produced: Produced, received: Instant, budget: &Budget) {
         let weight = produced.weight();
         self.weight += weight;
+        self.record_bytes += produced.record_bytes;
         let charge = match self.weight <= FREE_FRAME_BYTES {
             true => Some(Charge::none()),
             false => budget.unflushed(weight),
@@ -67,6 +87,7 @@ impl Backlog {
         }
         let oldest = self.requests.pop_front().inspect(|oldest| {
             self.weight -= oldest.weight;
+            self.record_bytes -= oldest.produced.record_bytes;
             self.uncharged -= usize::from(!oldest.is_charged);
         });
         if self.requests.len() < self.requests.capacity() / 8 {

@@ -488,8 +488,9 @@ impl<S: Broker> Connection<S> {
 
     async fn produce(&mut self, call: &Call, body: Bytes, _charge: Charge) -> Result<Produced, CloseReason> {
         let (server, mut ahead) = (Arc::clone(&self.server), std::mem::take(&mut self.ahead));
+        let urgency = self.backlog.urgency();
         let produced = self
-            .acknowledging(produce::handle(&server, call, &body, &mut ahead))
+            .acknowledging(produce::handle(&server, call, &body, &mut ahead, urgency))
             .await;
         self.ahead = ahead;
         produced?

@@ -17,6 +17,7 @@ use kafka_protocol::protocol::HeaderVersion;
 use tidemark_core::access::Operation;
 use tidemark_log::append::Appended;
 use tidemark_log::error::AppendError;
+use tidemark_log::flush::Urgency;
 use tidemark_log::record::batch::BatchHeader;
 use tidemark_log::record::compression::Codec;
 use tidemark_log::record::{batch, validate};
@@ -191,6 +192,7 @@ pub(crate) async fn handle<S: Broker>(
     call: &Call,
     body: &Bytes,
     ahead: &mut Ahead,
+    urgency: Urgency,
 ) -> Result<Produced, CloseReason> {
     let service = &server.service;
     let (envelope, charge) = read_charged(&server.budget, call.version, body).await?;
@@ -239,7 +241,7 @@ pub(crate) async fn handle<S: Broker>(
             let flush = outcome.as_ref().ok().and_then(|(partition, appended)| {
                 record_bytes += size;
                 let (log, end) = (partition.log()?, appended.last_offset.saturating_add(1));
-                let flush = || server.flusher.flush(log, end);
+                let flush = || server.flusher.flush(log, end, urgency);
                 transaction.end_after(flush);
                 (transaction.needs_flush() || log.flush_is_wanted()).then(flush)
             });

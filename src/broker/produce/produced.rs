@@ -94,7 +94,7 @@ pub(crate) struct Produced {
     pub(super) partitions: Vec<ProducedPartition>,
     /// The partitions before this one wait for nothing.
     pub(super) settled: usize,
-    pub(super) record_bytes: usize,
+    pub record_bytes: usize,
     pub(super) answer: AnswerBudget,
     /// The charge for its memory.
     pub charge: Charge,

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tidemark_log::flush::Flusher;
+use tidemark_log::flush::{Flusher, Urgency};
 use tidemark_log::open_log::Durability;
 use tidemark_log::partition::PartitionLog;
 
@@ -59,7 +59,7 @@ impl PeriodicFlushes {
         let has_period_ended = has_interval_ended && self.config.durability != Durability::PageCache;
         for log in self.due(has_period_ended) {
             // The log reports its failure.
-            let _ = self.flusher.flush(&log, log.log_end()).await;
+            let _ = self.flusher.flush(&log, log.log_end(), Urgency::AtOnce).await;
         }
     }
 

@@ -21,4 +21,4 @@ pub(crate) mod flush_state;
 mod flusher;
 mod log_flush;
 
-pub use flusher::{Flush, FlushError, Flusher};
+pub use flusher::{Flush, FlushError, Flusher, Urgency};
