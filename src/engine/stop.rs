@@ -81,6 +81,8 @@ fn close(engine: &Engine) {
                 tracing::warn!(%error, "cannot write the clean shutdown marker; the next start recovers the logs")
             }
         }
+    } else {
+        tracing::warn!("the stop is not clean; the next start recovers the logs");
     }
     engine.events.store(&engine.health.now(), engine.health.volume());
     engine.topics.store.close();

@@ -417,6 +417,7 @@ impl<'a> Wiring<'a> {
         Observer {
             cleaner: Arc::clone(cleaner),
             credentials: self.control.credentials().clone(),
+            store: self.store.clone(),
             config: Arc::clone(&self.config),
             catalog: Arc::clone(&self.catalog),
             pending: Arc::clone(&self.listeners.pending),
@@ -458,7 +459,7 @@ impl<'a> Wiring<'a> {
             findings: Mutex::default(),
             last_demand: Mutex::default(),
             closed_and_flushed: 0.into(),
-            reopen_backoff: Mutex::default(),
+            failed_ticks: 0.into(),
         }
     }
 }

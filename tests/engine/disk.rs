@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::faulty_files::{Effect, Fault, FaultyFiles, Operation};
 use futures::StreamExt as _;
+use tidemark_core::contract::EventKind;
 use tidemark_engine::upkeep::health::{AskFileSystem, file_system};
 use tidemark_engine::{Engine, EngineError, Platform};
 use tidemark_log::fs::files::DiskFiles;
@@ -160,6 +161,15 @@ async fn a_partition_whose_disk_fails_takes_no_other_with_it() {
     });
     assert_eq!(offset.await, 10);
     assert!(scene.observe("bad").await.health.is_healthy());
+    crate::scene::eventually("the failure and its end to be told once", async || {
+        let mut events = scene.engine.recent_events(0);
+        events.retain(|event| event.kind == EventKind::StorageChanged);
+        match &events[..] {
+            [failed, ended] if failed.message.contains("bad-0") && ended.message.contains("again") => Ok(()),
+            _ => Err(format!("{events:?}")),
+        }
+    })
+    .await;
 }
 
 /// A log that is reopened may lack what clients have read, so its epoch grows. Clients ignore a broker that

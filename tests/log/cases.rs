@@ -364,11 +364,8 @@ fn one_fsync_serves_everyone_who_appended_before_it() {
     for offset in (1..=10).rev() {
         bench.log().commit(offset).unwrap();
     }
-    assert_eq!(
-        files.count(Operation::Sync),
-        before + 2,
-        "the log, and its first leader epoch"
-    );
+    // The log, and its first leader epoch.
+    assert_eq!(files.count(Operation::Sync), before + 2);
     assert_eq!(bench.log().high_watermark(), 10);
 }
 

@@ -9,6 +9,8 @@ use parking_lot::Mutex;
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::newtypes::TopicRef;
 use tidemark_core::retention::is_throwaway;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_core::telemetry::logging::LineLimit;
 use tidemark_log::store::Store;
 use tidemark_net::principal::Principal;
 use tokio::sync::{mpsc, oneshot};
@@ -44,6 +46,8 @@ pub(super) struct PositionWriter {
     pub coordinator: Arc<Mutex<Coordinator>>,
     pub responses: Arc<PendingResponses>,
     pub listener: Arc<OnceLock<Arc<dyn ReaderListener>>>,
+    pub clock: Arc<dyn Clock>,
+    pub lines: LineLimit,
 }
 
 impl PositionWriter {
@@ -82,8 +86,14 @@ impl PositionWriter {
             }
             Err(error) => Err(error.to_string()),
         };
-        if let Err(error) = &result {
-            tracing::error!(error, "cannot write committed offsets and group metadata");
+        if let Err(error) = &result
+            && let Some(suppressed) = self.lines.pass(self.clock.monotonic())
+        {
+            tracing::error!(
+                error,
+                suppressed,
+                "cannot write committed offsets and group metadata"
+            );
         }
         result.is_ok()
     }

@@ -7,6 +7,7 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::newtypes::TopicRef;
 use tidemark_core::telemetry::clock::{Clock, millis};
+use tidemark_core::telemetry::logging::LineLimit;
 use tidemark_log::store::Store;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::JoinHandle;
@@ -71,6 +72,8 @@ impl CoordinatorRuntime {
             coordinator: Arc::clone(&runtime.coordinator),
             responses: Arc::clone(&runtime.responses),
             listener: Arc::clone(&runtime.listener),
+            clock: Arc::clone(&runtime.clock),
+            lines: LineLimit::default(),
         };
         (Arc::new(runtime), tokio::spawn(writer.run(receiver)))
     }

@@ -12,6 +12,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::Rules;
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_log::phase::Phase;
+use tidemark_log::store::Store;
 
 use crate::clients::credential_store::CredentialStore;
 use crate::config::EngineConfig;
@@ -43,9 +44,22 @@ pub(crate) struct Observer {
     pub state_check: Arc<StateCheck>,
     pub health: Arc<StorageHealth>,
     pub credentials: CredentialStore,
+    pub store: Store,
 }
 
 impl Observer {
+    /// The health of the volume, and then of the state store.
+    fn engine_health(&self) -> Health {
+        let of_volume = self.health.now();
+        match self.store.failure().filter(|_| of_volume.is_healthy()) {
+            Some(error) => Health {
+                reason: Reason::Corrupt,
+                message: format!("commits and changes of settings fail: {error}"),
+            },
+            None => Health::clone(&of_volume),
+        }
+    }
+
     /// Every topic that clients can see, by name.
     pub fn observe_all(&self) -> TopicList {
         let topics = self.catalog.snapshot();
@@ -76,7 +90,7 @@ impl Observer {
 
     /// The reason of `StorageHealthy` of the first topic that has another than `Healthy`, or of the engine.
     pub(crate) fn worst_health(&self) -> Reason {
-        let engine = self.health.now().reason;
+        let engine = self.engine_health().reason;
         if engine != Reason::Healthy {
             return engine;
         }
@@ -148,7 +162,7 @@ impl Observer {
             .collect();
         let readers = self.readers.counted(topic);
         compaction::fill(&mut partitions, &self.cleaner, topic, now_ms);
-        let engine_health = self.health.now();
+        let engine_health = self.engine_health();
         let health = if engine_health.is_healthy() {
             self.state_check
                 .health(record.id)
@@ -159,7 +173,7 @@ impl Observer {
                 })
                 .unwrap_or_else(Health::healthy)
         } else {
-            Health::clone(&engine_health)
+            engine_health
         };
         let pending = self
             .pending

@@ -48,8 +48,8 @@ impl TopicRegistry {
             named.truncate(MAX_NAMED);
             named.extend((more > 0).then(|| format!("and {more} more")));
             let message = format!(
-                "these partitions may have lost records that were not flushed, as when a machine fails, and skip their \
-                 offsets: {}",
+                "these partitions may have lost records, as when a machine fails before a flush or files are removed, \
+                 and skip their offsets: {}",
                 named.join(", ")
             );
             self.events.warn_of_storage(message);

@@ -2,7 +2,6 @@
 use std::sync::Arc;
 
 use tidemark_broker::partition::{OpenRetry, OpenedLog};
-use tidemark_log::partition::PartitionLog;
 use tidemark_log::phase::Phase;
 use tidemark_log::threads;
 use uuid::Uuid;
@@ -12,26 +11,37 @@ use crate::topics::partitions::{Term, is_transient, offline_log};
 use crate::topics::record::TopicRecord;
 use crate::topics::registry::TopicRegistry;
 
-fn is_poisoned(log: &PartitionLog) -> bool {
-    matches!(log.phase(), Phase::Poisoned(_))
+/// Why a partition takes no writes, if that may pass.
+fn failure(partition: &OpenedLog) -> Option<String> {
+    match partition {
+        Ok(log) => match log.phase() {
+            Phase::Poisoned(cause) => Some(cause),
+            Phase::Open | Phase::Closed | Phase::Deleted => None,
+        },
+        Err(offline) => offline.retry.as_ref().map(|_| offline.reason.to_string()),
+    }
 }
 
-/// Whether it takes no writes for a cause that may pass.
 fn has_failed(partition: &OpenedLog) -> bool {
-    match partition {
-        Ok(log) => is_poisoned(log),
-        Err(offline) => offline.retry.is_some(),
-    }
+    failure(partition).is_some()
 }
 
 impl TopicRegistry {
-    pub fn has_failed_partitions(&self) -> bool {
-        let topics = self.catalog.snapshot();
-        topics.iter().flat_map(|topic| &topic.partitions).any(has_failed)
+    /// What has failed first of the store and the partitions, for a cause that may pass.
+    pub fn failure(&self) -> Option<String> {
+        let of_store = self.store.failure().map(|error| error.to_string());
+        of_store.or_else(|| {
+            let topics = self.catalog.snapshot();
+            topics
+                .iter()
+                .flat_map(|topic| &topic.partitions)
+                .find_map(failure)
+        })
     }
 
-    /// Opens the partitions again that have failed; returns the topics that changed.
+    /// Opens the store and the partitions again that have failed; returns the topics that changed.
     pub fn reopen_failed(&self) -> Vec<Arc<TopicState>> {
+        self.store.retry();
         let topics = self.catalog.snapshot();
         topics
             .iter()
@@ -93,7 +103,7 @@ impl TopicRegistry {
         };
         match self.opener.retry(record, partition, &retry) {
             Ok(log) => {
-                if !is_poisoned(&log) {
+                if log.phase() == Phase::Open {
                     tracing::info!(
                         topic = record.name,
                         partition,

@@ -4,7 +4,7 @@
 //! touches no file. A partition that fails is reported and skipped.
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
@@ -57,22 +57,13 @@ pub(crate) struct Housekeeping {
     pub last_demand: Mutex<VolumeDemand>,
     /// The sum of the offsets up to which the closed segments of each log were flushed at the last tick.
     pub closed_and_flushed: AtomicI64,
-    pub reopen_backoff: Mutex<Backoff>,
+    /// For how many ticks in a row the store or a partition has been out of service.
+    pub failed_ticks: AtomicU64,
 }
 
-/// Lets attempts follow each other after one tick, then two, and from then on four.
-#[derive(Debug, Default)]
-pub(crate) struct Backoff {
-    /// The ticks for which an attempt has been needed.
-    ticks: u64,
-}
-
-impl Backoff {
-    /// Returns whether this tick has an attempt.
-    fn tick(&mut self, is_needed: bool) -> bool {
-        self.ticks = if is_needed { self.ticks + 1 } else { 0 };
-        is_needed && (self.ticks <= 2 || self.ticks.is_multiple_of(4))
-    }
+/// Whether an attempt follows a failure that has lasted for so many ticks: after one, then two, then every fourth.
+fn is_attempt_due(failed_ticks: u64) -> bool {
+    failed_ticks <= 2 || failed_ticks.is_multiple_of(4)
 }
 
 #[derive(Debug, Default)]
@@ -202,11 +193,13 @@ impl Housekeeping {
             .map(|(topic, partition)| (topic, partition, "future_timestamp".to_owned()))
             .collect();
         let by_clock = self.passes.state.is_blocked_by_clock();
+        let has_store_failed = self.topics.store.failure().is_some();
         self.each_log(|topic, partition, log| {
             let of_log = [
                 findings::failure(log),
                 findings::oversized_active(log, &Rules::from(&*log.settings())),
                 by_clock.then(|| "clock_jump".to_owned()),
+                has_store_failed.then(|| "store".to_owned()),
             ];
             found.extend(
                 of_log
@@ -320,10 +313,28 @@ impl Housekeeping {
         }
     }
 
-    /// Only on a healthy volume: any other error than a transient one ends the retries of a partition.
+    /// Reports the beginning and the end of a failure, and tries to end it.
     fn reopen_failed(&self) {
-        let is_needed = self.health.now().is_healthy() && self.topics.has_failed_partitions();
-        if !self.reopen_backoff.lock().tick(is_needed) {
+        let Some(failure) = self.topics.failure() else {
+            if self.failed_ticks.swap(0, Ordering::Relaxed) > 0 {
+                let topics = self.topics.catalog.snapshot();
+                let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
+                let message = match partitions.all(Result::is_ok) {
+                    true => "storage takes writes again",
+                    false => "storage takes writes again, except for the partitions that stay offline",
+                };
+                self.events
+                    .emit(EventKind::StorageChanged, "", None, message.to_owned());
+            }
+            return;
+        };
+        let failed_ticks = self.failed_ticks.fetch_add(1, Ordering::Relaxed) + 1;
+        if failed_ticks == 1 {
+            self.events
+                .warn_of_storage(format!("storage has failed, and is tried again: {failure}"));
+        }
+        // Only on a healthy volume: any other error than a transient one ends the retries of a partition.
+        if !is_attempt_due(failed_ticks) || !self.health.now().is_healthy() {
             return;
         }
         for topic in self.topics.reopen_failed() {

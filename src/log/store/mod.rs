@@ -174,6 +174,8 @@ struct StoreState {
     /// `None` while the file could not be opened after an error, or could not be created on a full disk.
     database: RwLock<Option<Database>>,
     writer: parking_lot::Mutex<Option<std::thread::JoinHandle<()>>>,
+    /// Why the file could not be opened after an error, until it is open.
+    failure: parking_lot::Mutex<Option<StoreError>>,
     /// Transactions made durable so far.
     transactions: AtomicU64,
 }
@@ -194,6 +196,7 @@ impl Store {
             path: path.to_path_buf(),
             database: RwLock::new(database),
             writer: parking_lot::Mutex::new(None),
+            failure: parking_lot::Mutex::new(None),
             transactions: AtomicU64::new(0),
         });
         let (jobs, receiver) = tokio::sync::mpsc::unbounded_channel();
@@ -244,6 +247,18 @@ impl Store {
                 reason: reason.clone(),
             }),
             None => Ok(()),
+        }
+    }
+
+    /// Why the store can be neither read nor written since a write has failed.
+    pub fn failure(&self) -> Option<StoreError> {
+        self.shared.failure.lock().clone()
+    }
+
+    /// Has a store that has [failed](Self::failure) opened again, as the next write would. Does not wait.
+    pub fn retry(&self) {
+        if self.failure().is_some() {
+            let _ = self.jobs.send(Job::Reopen);
         }
     }
 

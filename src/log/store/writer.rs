@@ -28,6 +28,7 @@ const VERSION: &str = "version";
 #[derive(Debug)]
 pub(super) enum Job {
     Write(Batch, Reply),
+    Reopen,
     Close,
 }
 
@@ -64,6 +65,8 @@ pub(super) fn run(shared: &StoreState, mut jobs: UnboundedReceiver<Job>) {
                     batches.push(batch);
                     replies.push(reply);
                 }
+                // The store keeps the outcome.
+                Job::Reopen => drop(ensure_open(shared)),
                 Job::Close => {
                     closing = true;
                     break;
@@ -127,19 +130,18 @@ fn ensure_open(shared: &StoreState) -> Result<(), StoreError> {
     if shared.database.read().is_some() {
         return Ok(());
     }
-    let database = sound(&shared.path, || open(&shared.path))?;
-    *shared.database.write() = Some(database);
+    let mut database = shared.database.write();
+    let opened = sound(&shared.path, || open(&shared.path));
+    // A store that a full disk has no room for yet is empty, and can be read.
+    *shared.failure.lock() = opened.as_ref().err().filter(|_| shared.path.exists()).cloned();
+    *database = Some(opened?);
     Ok(())
 }
 
 fn reopen(shared: &StoreState) {
     close(shared);
-    let mut database = shared.database.write();
-    match sound(&shared.path, || open(&shared.path)) {
-        Ok(opened) => *database = Some(opened),
-        Err(error) => {
-            tracing::error!(%error, "cannot reopen the state store; the next write tries again")
-        }
+    if let Err(error) = ensure_open(shared) {
+        tracing::error!(%error, "cannot reopen the state store; the next write tries again");
     }
 }
 

@@ -113,6 +113,28 @@ mod needs_root {
         }
     }
 
+    #[test]
+    #[ignore = "needs root and xfsprogs"]
+    fn a_store_that_fails_is_reported_until_the_disk_has_recovered() {
+        let home = TempDir::new("failed-commits");
+        let disk = FailingDisk::on(&home.join("data"), "ext4");
+        let mut engine = Tidemark::engine(home.path(), &[]);
+        run(create(&engine, "t", 1, &[]));
+        let health = || engine.get("/v1/topics/t")["health"]["reason"].clone();
+        disk.failing(|| {
+            run(async {
+                let mut client = Client::connect(engine.bootstrap(), "tests").await.unwrap();
+                let mut groups = (0..10_000).map(|nth| format!("group-{nth:0200}"));
+                while client.commit(&groups.next().unwrap(), "t", 0, 0).await.is_ok() {}
+            });
+            assert_eq!(health(), "Corrupt");
+        });
+        until("the store to return without a further write", TIMEOUT, || {
+            health() == "Healthy"
+        });
+        engine.stop();
+    }
+
     /// Both the engine and `run --kafka` keep their state in such a store.
     #[test]
     #[ignore = "needs root and xfsprogs"]
