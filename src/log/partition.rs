@@ -94,6 +94,7 @@ impl PartitionLog {
     /// As [`Self::open`].
     pub fn open_with(open: OpenLog, progress: &RecoveryProgress) -> Result<Self, LogError> {
         let loaded = LogLoader::new(&open, progress)?.load()?;
+        let is_flushed = loaded.state.flushed.position.is_some();
         let untouched = open.clean && loaded.report == LoadReport::default();
         let untouched = untouched.then(|| loaded.state.extent());
         let log = Self {
@@ -108,7 +109,7 @@ impl PartitionLog {
             stored_epoch: loaded.stored_epoch,
         };
         log.check_gaps();
-        if log.durability == Durability::Ack && !open.clean {
+        if log.durability == Durability::Ack && !is_flushed {
             log.flush_recovered()?;
         }
         Ok(log)

@@ -75,3 +75,15 @@ fn the_segment_before_it_is_cleanable_only_after_a_flush() {
     bench.log().flush().unwrap();
     assert_eq!(first_uncleanable(), 5);
 }
+
+#[test]
+fn a_start_after_a_crash_flushes_only_a_log_that_has_records_above_its_recovery_point() {
+    for (recovery_point, flushes) in [(6, false), (5, true)] {
+        let (mut bench, files) = rolled(&[]);
+        bench.log().flush().unwrap();
+        let syncs = files.count(Operation::Sync);
+        bench.open(false, recovery_point).unwrap();
+        assert_eq!(files.count(Operation::Sync) > syncs, flushes);
+        assert_eq!(bench.log().high_watermark(), 6);
+    }
+}

@@ -10,7 +10,7 @@ pub(crate) struct FlushState {
     /// Everything below this offset is durable. A marker has to be even below the log start: without it a
     /// recovery would find a transaction that never ends.
     pub synced: i64,
-    /// Where the durable bytes end; unknown after a crash, until the first flush.
+    /// Where the durable bytes end; unknown until the first flush if a start has found unflushed ones.
     pub position: Option<LogPosition>,
     /// From this offset on, records may be of a leader epoch that is not in the checkpoint.
     pub unstored_epoch_from: Option<i64>,

@@ -112,6 +112,7 @@ impl<'a> LogLoader<'a> {
             recovered,
             lost,
             mut report,
+            has_unflushed,
             write_failure,
             ..
         } = self.loader;
@@ -153,7 +154,7 @@ impl<'a> LogLoader<'a> {
         let unstored_epoch_from = unstored_epochs
             .next()
             .map(|entry| entry.start_offset.max(durable));
-        let position = open.clean.then_some(LogPosition {
+        let position = (!has_unflushed && durable == log_end).then_some(LogPosition {
             base_offset: segments.active.base_offset,
             bytes: segments.active.size,
         });

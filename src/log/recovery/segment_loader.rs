@@ -48,6 +48,8 @@ pub(crate) struct SegmentLoader<'a> {
     /// Base offsets of the segments that were read from end to end, rising.
     pub recovered: Vec<i64>,
     pub report: LoadReport,
+    /// Whether it has found bytes that no flush is known to have covered.
+    pub has_unflushed: bool,
     /// Why unflushed bytes could not be written again. The log can be read then, and must not be built on.
     pub write_failure: Option<LogError>,
 }
@@ -75,6 +77,7 @@ impl<'a> SegmentLoader<'a> {
             damage: Vec::new(),
             recovered: Vec::new(),
             report,
+            has_unflushed: false,
             write_failure: None,
         }
     }
@@ -223,6 +226,7 @@ impl<'a> SegmentLoader<'a> {
         if scanned.next_offset <= unflushed_from || scanned.end == 0 {
             return;
         }
+        self.has_unflushed = true;
         let flushed = scanned
             .offset_entries
             .iter()
