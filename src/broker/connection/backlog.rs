@@ -13,10 +13,10 @@ const MAX_WEIGHT: usize = 4 << 20;
 
 /// A producer with more unanswered requests than this sends without waiting for acknowledgements. One that waits
 /// mostly keeps five in flight.
-const STREAMING_REQUESTS: usize = 8;
-/// They have to have so many bytes of records too. Only a producer of 100 MB a second or more then keeps its
+const STREAMING_REQUESTS: usize = 5;
+/// They have to have so many bytes of records too. Only a producer of 50 MB a second or more then keeps its
 /// flushes lingering.
-const STREAMING_BYTES: usize = 512 << 10;
+const STREAMING_BYTES: usize = 256 << 10;
 
 #[derive(Debug)]
 pub(super) struct Unanswered {
