@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::join_all;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use kafka_protocol::messages::{GroupId, OffsetFetchRequest, ProduceRequest, ProduceResponse};
+use kafka_protocol::messages::{FetchRequest, GroupId, OffsetFetchRequest, ProduceRequest, ProduceResponse};
 use kafka_protocol::protocol::Decodable as _;
+use kafka_protocol::records::{Record, RecordBatchDecoder};
 use parking_lot::Mutex;
 use tidemark_broker::apis::{text, topic_name};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
@@ -47,10 +48,37 @@ pub struct Ledger {
     successes: Mutex<BTreeMap<Role, u64>>,
 }
 
-fn serial_of(record: &ClientRecord) -> Option<u64> {
-    let value: &Bytes = record.value.as_ref()?;
-    // A marker is shorter.
-    Some(u64::from_be_bytes(*value.first_chunk()?))
+/// The offset and the serial number of each record from `offset` on. A marker has none. `Client::fetch` hides
+/// markers, and so gets no further than one that ends a segment.
+async fn fetch(client: &mut Client, partition: i32, offset: i64) -> Option<Vec<(i64, Option<u64>)>> {
+    let wanted = FetchPartition::default()
+        .with_partition(partition)
+        .with_fetch_offset(offset)
+        .with_partition_max_bytes(i32::MAX);
+    let topic = FetchTopic::default()
+        .with_topic(topic_name(TOPIC))
+        .with_partitions(vec![wanted]);
+    let request = FetchRequest::default().with_topics(vec![topic]);
+    let found = client
+        .call(4, &request)
+        .await
+        .ok()?
+        .responses
+        .remove(0)
+        .partitions
+        .remove(0);
+    (found.error_code == 0).then_some(())?;
+    let (mut bytes, mut records) = (found.records.unwrap_or_default(), Vec::new());
+    while !bytes.is_empty() {
+        records.extend(RecordBatchDecoder::decode(&mut bytes).unwrap().records);
+    }
+    let serial = |record: &Record| Some(u64::from_be_bytes(*record.value.as_ref()?.first_chunk()?));
+    Some(
+        records
+            .iter()
+            .map(|record| (record.offset, serial(record)))
+            .collect(),
+    )
 }
 
 impl Ledger {
@@ -110,9 +138,9 @@ impl Ledger {
             }
             Role::Consumer(partition) => {
                 let position = *self.positions.lock().entry(partition).or_default();
-                for record in client.fetch(TOPIC, partition, position, 100).await.ok()? {
-                    self.positions.lock().insert(partition, record.offset + 1);
-                    serial_of(&record).inspect(|serial| self.note(partition, record.offset, *serial));
+                for (offset, serial) in fetch(client, partition, position).await? {
+                    self.positions.lock().insert(partition, offset + 1);
+                    serial.inspect(|serial| self.note(partition, offset, *serial));
                 }
                 (self.positions.lock()[&partition] > position).then_some(())?;
             }
@@ -147,13 +175,13 @@ impl Ledger {
             for partition in 0..PARTITIONS {
                 let mut position = 0;
                 loop {
-                    let records = client.fetch(TOPIC, partition, position, 0).await.unwrap();
-                    let Some(last) = records.last() else { break };
-                    position = last.offset + 1;
+                    let records = fetch(&mut client, partition, position).await.unwrap();
+                    let Some((last, _)) = records.last() else { break };
+                    position = last + 1;
                     found.extend(
                         records
                             .iter()
-                            .map(|record| ((partition, record.offset), serial_of(record))),
+                            .map(|(offset, serial)| ((partition, *offset), *serial)),
                     );
                 }
             }
