@@ -15,7 +15,7 @@ const LOST: &str = "ReaderLostRecords";
 pub fn a_real_cut_is_one_event_and_a_kill_is_none(kube: &KubeApi) {
     let home = TempDir::new("power-loss");
     let volume = Volume::on_disk(&home.join("data"), "xfs", &home.join("image"));
-    let mut engine = Tidemark::engine(home.path(), &[]);
+    let mut engine = Tidemark::engine(home.path(), &["--durability", "page-cache"]);
     let mut operator = Operator::start(kube, engine.control());
     apply(kube, "cut", "{}");
     ready(kube, "cut", "True/Applied");
