@@ -214,3 +214,29 @@ async fn a_connection_stops_reading_once_the_unflushed_records_exceed_their_budg
         assert_eq!(codes(&next_response(&mut stream).await), [(0, 0, offset)]);
     }
 }
+
+#[tokio::test]
+async fn a_streaming_producer_gets_every_answer_in_order_and_a_waiting_one_its_own() {
+    const PARTITIONS: i32 = 100;
+    let broker = TestBroker::new();
+    let topic = broker.add("events", PARTITIONS);
+    let (address, _stop) = broker.serve(Limits::default()).await;
+    let mut waiting = begin(address, &topic).await;
+    // Behind this flush the requests pile up, so those of the other partitions linger.
+    let stall = broker.files.hold_syncs("events-0");
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    for request in 0..3 * PARTITIONS {
+        send(&mut stream, &topic, request % PARTITIONS, -1, 16 << 10).await;
+    }
+    let last = PARTITIONS - 1;
+    until(|| log(&topic, last).log_end() == 4).await;
+    let response = produce(&mut waiting, &topic, VERSION, vec![(last, batch(1, 10))]).await;
+    assert_eq!(codes(&response), [(last, 0, 4)]);
+    until(|| (1..PARTITIONS).all(|partition| log(&topic, partition).high_watermark() >= 4)).await;
+    assert!(has_no_response(&stream));
+    drop(stall);
+    for request in 0..3 * PARTITIONS {
+        let expected = (request % PARTITIONS, 0, i64::from(1 + request / PARTITIONS));
+        assert_eq!(codes(&next_response(&mut stream).await), [expected]);
+    }
+}

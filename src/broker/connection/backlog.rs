@@ -1,9 +1,9 @@
 //! The Produce requests of one connection that are appended and not answered yet, in their order.
 use std::collections::VecDeque;
 use std::task::{Context, Poll, ready};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use tidemark_log::flush::Urgency;
+use tidemark_log::flush::{MIN_LINGER, Urgency};
 
 use crate::limits::{Budget, Charge, FREE_FRAME_BYTES};
 use crate::produce::produced::Produced;
@@ -14,9 +14,9 @@ const MAX_WEIGHT: usize = 4 << 20;
 /// A producer with more unanswered requests than this sends without waiting for acknowledgements. One that waits
 /// mostly keeps five in flight.
 const STREAMING_REQUESTS: usize = 5;
-/// They have to have so many bytes of records too. Only a producer of 50 MB a second or more then keeps its
-/// flushes lingering.
-const STREAMING_BYTES: usize = 256 << 10;
+/// Its flushes may linger for as long as its unanswered records take at this rate. So a producer that does wait
+/// after all is not slowed below it, and only a faster one keeps its flushes lingering.
+const STREAMING_BYTES_PER_MS: usize = 50_000;
 
 #[derive(Debug)]
 pub(super) struct Unanswered {
@@ -48,8 +48,9 @@ impl Backlog {
     /// How urgent the flush of the next request is. A producer that streams gains more from fewer flushes than from
     /// earlier ones.
     pub fn urgency(&self) -> Urgency {
-        match self.requests.len() > STREAMING_REQUESTS && self.record_bytes >= STREAMING_BYTES {
-            true => Urgency::Soon,
+        let linger = Duration::from_millis((self.record_bytes / STREAMING_BYTES_PER_MS) as u64);
+        match self.requests.len() > STREAMING_REQUESTS && linger >= MIN_LINGER {
+            true => Urgency::Within(linger),
             false => Urgency::AtOnce,
         }
     }

@@ -1,33 +1,30 @@
 //! Flushes logs on other threads, for callers that go on meanwhile.
 //!
 //! A log has one flush at a time, and all who ask during it share the next one. Different logs are flushed side
-//! by side, and take turns once there are more of them than threads.
-use std::collections::hash_map::Entry;
+//! by side, and take turns once there are more of them than threads. Flushes that are not urgent linger, and then
+//! begin together.
 use std::collections::{HashMap, VecDeque};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Condvar, Mutex, MutexGuard};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
+use super::linger::Linger;
 use crate::error::LogError;
 use crate::partition::PartitionLog;
 
 /// The most logs that are flushed at the same time.
 const MAX_THREADS: usize = 64;
 
-/// How long a flush that is not urgent waits for more records. Each flush costs as much processor time as some
-/// hundred kilobytes.
-const LINGER: Duration = Duration::from_millis(5);
-
 /// When a flush has to begin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Urgency {
     AtOnce,
-    /// Within a few milliseconds, because more records are about to come.
-    Soon,
+    /// Within this time, because more records are about to come.
+    Within(Duration),
 }
 
 /// Why records are not known to be durable.
@@ -65,35 +62,33 @@ struct Waiter {
     outcome: oneshot::Sender<Result<(), FlushError>>,
 }
 
-/// What is asked of a log that is queued or being flushed.
+/// What is asked of a log that lingers, is queued or is being flushed.
 #[derive(Debug, Default)]
 struct Demand {
     offset: i64,
     waiters: Vec<Waiter>,
     /// When the next flush has to begin.
     due: Option<Instant>,
-    /// A thread waits for that time.
-    is_lingering: bool,
 }
 
 #[derive(Debug, Default)]
 struct Queue {
-    /// By the address of the log.
+    /// By [`address`].
     demands: HashMap<usize, Demand>,
+    lingering: HashMap<usize, Arc<PartitionLog>>,
+    /// Set while a thread waits to queue the logs that linger.
+    linger: Option<Linger>,
     next: VecDeque<Arc<PartitionLog>>,
     threads: usize,
 }
 
-#[derive(Debug, Default)]
-struct Shared {
-    queue: Mutex<Queue>,
-    /// Notified when a flush that lingers becomes urgent.
-    hurried: Condvar,
+fn address(log: &Arc<PartitionLog>) -> usize {
+    Arc::as_ptr(log).addr()
 }
 
 /// Starts flushes on the blocking threads of the caller's runtime. Clones share their threads.
 #[derive(Debug, Clone, Default)]
-pub struct Flusher(Arc<Shared>);
+pub struct Flusher(Arc<Mutex<Queue>>);
 
 impl Flusher {
     /// Has everything below `offset` flushed, and returns the outcome to wait for.
@@ -115,45 +110,78 @@ impl Flusher {
     fn demand(&self, log: &Arc<PartitionLog>, offset: i64, urgency: Urgency, waiter: Option<Waiter>) {
         let due = match urgency {
             Urgency::AtOnce => Instant::now(),
-            Urgency::Soon => Instant::now() + LINGER,
+            Urgency::Within(time) => Instant::now() + time,
         };
-        let mut queue = self.0.queue.lock();
-        let entry = queue.demands.entry(Arc::as_ptr(log).addr());
-        let is_new = matches!(entry, Entry::Vacant(_));
-        let demand = entry.or_default();
+        let (mut queue, key) = (self.0.lock(), address(log));
+        let is_under_way = queue.demands.contains_key(&key) && !queue.lingering.contains_key(&key);
+        let demand = queue.demands.entry(key).or_default();
         demand.offset = demand.offset.max(offset);
         demand.waiters.extend(waiter);
         demand.due = Some(demand.due.map_or(due, |earlier| earlier.min(due)));
-        if demand.is_lingering && urgency == Urgency::AtOnce {
-            self.0.hurried.notify_all();
-        }
-        if !is_new {
+        if is_under_way {
             return;
         }
-        queue.next.push_back(Arc::clone(log));
-        if queue.threads < MAX_THREADS {
-            queue.threads += 1;
-            drop(queue);
+        if urgency == Urgency::AtOnce {
+            queue.lingering.remove(&key);
+            queue.next.push_back(Arc::clone(log));
+            self.add_threads(queue, 1);
+        } else {
+            self.let_linger(&mut queue, Arc::clone(log), due);
+        }
+    }
+
+    fn let_linger(&self, queue: &mut Queue, log: Arc<PartitionLog>, due: Instant) {
+        queue.lingering.insert(address(&log), log);
+        let linger = queue.linger.get_or_insert_with(|| {
+            let flusher = self.clone();
+            tokio::task::spawn_blocking(move || flusher.end_linger());
+            Linger::new(Instant::now())
+        });
+        linger.end_by(due);
+    }
+
+    fn end_linger(&self) {
+        let mut queue = self.0.lock();
+        let rest = |queue: &Queue| queue.linger?.next_wait(queue.lingering.len(), Instant::now());
+        while let Some(wait) = rest(&queue) {
+            MutexGuard::unlocked(&mut queue, || std::thread::sleep(wait));
+        }
+        let logs = queue.lingering.len();
+        let Queue { lingering, next, .. } = &mut *queue;
+        next.extend(lingering.drain().map(|(_, log)| log));
+        queue.linger = None;
+        self.add_threads(queue, logs);
+    }
+
+    fn add_threads(&self, mut queue: MutexGuard<'_, Queue>, wanted: usize) {
+        let added = wanted.min(MAX_THREADS - queue.threads);
+        queue.threads += added;
+        drop(queue);
+        for _ in 0..added {
             let flusher = self.clone();
             tokio::task::spawn_blocking(move || flusher.work());
         }
     }
 
     fn work(&self) {
-        let mut queue = self.0.queue.lock();
+        let mut queue = self.0.lock();
         while let Some(log) = queue.next.pop_front() {
-            let key = Arc::as_ptr(&log).addr();
-            let wanted = self.wait_until_due(&mut queue, key);
+            let key = address(&log);
+            let demand = queue.demands.entry(key).or_default();
+            demand.due = None;
+            let wanted = demand.offset;
             let (outcome, answered) = MutexGuard::unlocked(&mut queue, || match log.commit(wanted) {
                 Ok(()) => (Ok(()), log.flushed_offset().max(wanted)),
                 Err(error) => (Err(FlushError::Failed(Arc::new(error))), wanted),
             });
             let demand = queue.demands.entry(key).or_default();
             let ended = Vec::from_iter(demand.waiters.extract_if(.., |waiter| waiter.offset <= answered));
-            if demand.offset > answered {
-                queue.next.push_back(log);
-            } else {
+            if demand.offset <= answered {
                 queue.demands.remove(&key);
+            } else if let Some(due) = demand.due.filter(|due| *due > Instant::now()) {
+                self.let_linger(&mut queue, log, due);
+            } else {
+                queue.next.push_back(log);
             }
             MutexGuard::unlocked(&mut queue, || {
                 // A connection waits for its oldest request, and so wakes once for all of them.
@@ -163,18 +191,5 @@ impl Flusher {
             });
         }
         queue.threads -= 1;
-    }
-
-    /// Returns the offset that is asked for by then.
-    fn wait_until_due(&self, queue: &mut MutexGuard<'_, Queue>, key: usize) -> i64 {
-        loop {
-            let demand = queue.demands.entry(key).or_default();
-            demand.due = demand.due.filter(|due| *due > Instant::now());
-            demand.is_lingering = demand.due.is_some();
-            let Some(due) = demand.due else {
-                return demand.offset;
-            };
-            self.0.hurried.wait_until(queue, due);
-        }
     }
 }

@@ -19,6 +19,8 @@
 //! also cut off at once: ext4 cannot read them any more once the page cache has dropped them.
 pub(crate) mod flush_state;
 mod flusher;
+mod linger;
 mod log_flush;
 
 pub use flusher::{Flush, FlushError, Flusher, Urgency};
+pub use linger::MIN_LINGER;
