@@ -64,8 +64,9 @@ impl Partition {
         self.log.as_ref().ok()
     }
 
-    pub fn offline_reason(&self) -> Option<&str> {
-        self.log.as_ref().err().map(|offline| &*offline.reason)
+    /// Its log, or why it is offline.
+    pub fn online_log(&self) -> Result<&Arc<PartitionLog>, &str> {
+        self.log.as_ref().map_err(|offline| &*offline.reason)
     }
 
     /// Compares a client's leader epoch with the current one; a negative one is not compared (KIP-320).

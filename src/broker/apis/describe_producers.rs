@@ -29,10 +29,9 @@ pub(super) async fn handle<S: Broker>(
             let log = match (denied, partition) {
                 (Some(code), _) => Err(ApiError::denied(code)),
                 (None, None) => Err(ApiError::unknown_partition(&asked.name, index)),
-                (None, Some(partition)) => partition.log().ok_or_else(|| {
-                    let reason = partition.offline_reason().unwrap_or_default();
-                    ApiError::new(ErrorCode::KafkaStorageError, reason)
-                }),
+                (None, Some(partition)) => partition
+                    .online_log()
+                    .map_err(|reason| ApiError::new(ErrorCode::KafkaStorageError, reason)),
             };
             let response = PartitionResponse::default().with_partition_index(index);
             match log {

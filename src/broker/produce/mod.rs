@@ -350,8 +350,7 @@ async fn append(
         let message = format!("The topic {name} is internal and takes no records from clients.");
         return Err(rejected(ErrorCode::InvalidTopicException, message));
     }
-    let log = partition.log().ok_or_else(|| {
-        let reason = partition.offline_reason().unwrap_or_default();
+    let log = partition.online_log().map_err(|reason| {
         let message = format!("Partition {name}-{index} is offline: {reason}");
         rejected(ErrorCode::KafkaStorageError, message)
     })?;

@@ -157,11 +157,7 @@ impl Transactions {
     }
 
     async fn end_in(&self, partition: &Partition, end: TransactionEnd) -> Result<(), String> {
-        let offline = || partition.offline_reason().unwrap_or_default().to_owned();
-        let (log, leader_epoch) = (
-            Arc::clone(partition.log().ok_or_else(offline)?),
-            partition.leader_epoch(),
-        );
+        let (log, leader_epoch) = (Arc::clone(partition.online_log()?), partition.leader_epoch());
         let _permit = self.marker_threads.acquire().await;
         match tokio::task::spawn_blocking(move || log.end_transaction(&end, leader_epoch)).await {
             Ok(ended) => ended.map_err(|error| error.to_string()),
