@@ -1,7 +1,7 @@
 //! `tidemark engine`: the storage engine by itself, as the sidecar of an operator or on its own.
 use anyhow::{Context, bail};
 use clap::Args;
-use tidemark_engine::{Engine, serve_error};
+use tidemark_engine::{Engine, Stopped, serve_error};
 
 use super::ExitStatus;
 use crate::flags::engine_flags::EngineFlags;
@@ -49,8 +49,7 @@ impl EngineCommand {
                 match signals.exit_during(Engine::start(config.clone())).await {
                     Ok(engine) => {
                         signals.come().await;
-                        engine.shutdown().await;
-                        return Ok(ExitStatus::Done);
+                        return exit_status(engine.shutdown().await);
                     }
                     Err(error) => {
                         // If another engine uses the directory, the user or a supervisor has to decide: exit.
@@ -70,4 +69,15 @@ impl EngineCommand {
             }
         })
     }
+}
+
+/// A stop is a failure if it may have left records off the disk.
+pub(crate) fn exit_status(Stopped { failed_logs }: Stopped) -> anyhow::Result<ExitStatus> {
+    if failed_logs > 0 {
+        bail!(
+            "the stop is not clean: {failed_logs} of the partitions could not be flushed and closed; repair the volume \
+             or free space on it, and the next start recovers them"
+        );
+    }
+    Ok(ExitStatus::Done)
 }

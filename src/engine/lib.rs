@@ -52,6 +52,7 @@ pub use start::{Starting, serve_error};
 use state::data_directory::DataDirectory;
 use state::producer_ids::ProducerIds;
 use state::state_check::StateCheck;
+pub use stop::Stopped;
 use tidemark_broker::groups::Groups;
 use tidemark_broker::limits::Limits;
 use tidemark_broker::transactions::Transactions;
@@ -119,8 +120,8 @@ impl Engine {
 
     /// Stops: drains, flushes, writes the marker of a clean stop. A second call does nothing and waits for
     /// nothing.
-    pub async fn shutdown(self: &Arc<Self>) {
-        stop::in_order(self).await;
+    pub async fn shutdown(self: &Arc<Self>) -> Stopped {
+        stop::in_order(self).await
     }
 
     /// The address of the first listener for Kafka clients, once it serves.

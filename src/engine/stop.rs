@@ -29,9 +29,16 @@ impl Running {
     }
 }
 
-pub(super) async fn in_order(engine: &Arc<Engine>) {
+/// How a stop has ended.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Stopped {
+    /// The logs that could not be flushed and closed.
+    pub failed_logs: usize,
+}
+
+pub(super) async fn in_order(engine: &Arc<Engine>) -> Stopped {
     if engine.topics.is_closed.swap(true, Ordering::AcqRel) {
-        return;
+        return Stopped::default();
     }
     engine.running.stop.cancel();
     engine.cleaner.state.stop();
@@ -50,12 +57,14 @@ pub(super) async fn in_order(engine: &Arc<Engine>) {
         for thread in threads {
             let _ = thread.join();
         }
-        close(&engine);
+        close(&engine)
     });
-    let _ = closed.await;
+    closed
+        .await
+        .unwrap_or_else(|ended| std::panic::resume_unwind(ended.into_panic()))
 }
 
-fn close(engine: &Engine) {
+fn close(engine: &Engine) -> Stopped {
     // A change that was under way is complete before the logs close.
     let _lock = engine.topics.lock.lock();
     engine.passes.report_rest();
@@ -66,14 +75,14 @@ fn close(engine: &Engine) {
         .iter()
         .flat_map(|topic| topic.logs().map(|(_, log)| log))
         .collect();
-    let are_closed = close_all(&logs);
+    let failed_logs = close_all(&logs);
     engine.topics.checkpoints.write(&engine.topics.catalog);
     let has_epochs = engine.topics.store_leader_epochs();
     engine.clock_guard.store(&engine.topics.store);
     engine
         .state_check
         .advance(&engine.directory, &engine.topics.store);
-    if are_online && are_closed && has_epochs {
+    if are_online && failed_logs == 0 && has_epochs {
         let marker = engine.directory.logs().join(names::CLEAN_SHUTDOWN);
         match checkpoints::mark_clean_shutdown(engine.topics.opener.files.as_ref(), &marker) {
             Ok(()) => tracing::info!("clean stop"),
@@ -87,10 +96,11 @@ fn close(engine: &Engine) {
     engine.events.store(&engine.health.now(), engine.health.volume());
     engine.topics.store.close();
     engine.directory.release();
+    Stopped { failed_logs }
 }
 
-/// Closes these logs; answers whether each one closed without an error.
-fn close_all(logs: &[&Arc<PartitionLog>]) -> bool {
+/// Closes these logs; returns how many have failed.
+fn close_all(logs: &[&Arc<PartitionLog>]) -> usize {
     let is_closed = |log: &&Arc<PartitionLog>| match log.close() {
         Ok(()) => true,
         Err(error) => {
@@ -99,5 +109,5 @@ fn close_all(logs: &[&Arc<PartitionLog>]) -> bool {
         }
     };
     let closed = threads::map(logs, threads::FOR_FSYNCS, is_closed);
-    closed.into_iter().all(|is_closed| is_closed)
+    closed.into_iter().filter(|is_closed| !is_closed).count()
 }

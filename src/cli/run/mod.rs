@@ -230,9 +230,9 @@ impl Run {
             browsing.await.context("the console stopped unexpectedly")?;
         }
         let reconciled = reconciling.await;
-        engine.shutdown().await;
+        let stopped = engine.shutdown().await;
         reconciled.context("the operator stopped unexpectedly")?;
-        Ok(ExitStatus::Done)
+        crate::engine::exit_status(stopped)
     }
 }
 

@@ -13,7 +13,7 @@ use tidemark_operator::resource::conditions::{MAX_AGE_OK, READY, STORAGE_HEALTHY
 use tidemark_operator::resource::manifest::{ManifestState, ValidationError};
 use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::source::directory::status_files::{
-    CONTROL, StatusFiles, VALIDATION_ERRORS, unreadable_record,
+    CONTROL, StatusFiles, VALIDATION_ERRORS, is_outdated, unreadable_record,
 };
 
 use super::outdated::{mark_unknown, mark_unobserved_edit};
@@ -26,6 +26,9 @@ use crate::output::{paragraph, show};
 
 /// Timeout of a request to `tidemark run`.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(3);
+
+/// The conditions that hold only while a status is up to date.
+const CONDITIONS: [&str; 4] = [READY, STORAGE_HEALTHY, TRIM_ACTIVE, MAX_AGE_OK];
 
 /// The statuses of one data directory.
 #[derive(Debug)]
@@ -75,7 +78,7 @@ impl<'a> StatusDirectory<'a> {
         }
         announce(&self.source());
         let for_people = view.is_for_people();
-        if for_people && !data_directory::is_in_use(self.data) {
+        if for_people && !self.is_running()? {
             let flag = if self.cluster().is_some() { " --kafka" } else { "" };
             output::note(&format!(
                 "`tidemark run{flag}` is not running on {}; these are the last known statuses",
@@ -162,7 +165,7 @@ impl<'a> StatusDirectory<'a> {
     }
 
     fn read(&self) -> anyhow::Result<Shown> {
-        let mut found = Vec::new();
+        let (mut found, is_running) = (Vec::new(), self.is_running()?);
         for namespace in entries(&self.directory)? {
             for file in entries(&namespace)? {
                 if file.extension().is_none_or(|extension| extension != "yaml") {
@@ -172,7 +175,13 @@ impl<'a> StatusDirectory<'a> {
                 let Ok(text) = std::fs::read_to_string(&file) else {
                     continue;
                 };
-                let topic: Topic = serde_saphyr::from_str(&text).with_context(|| unreadable_record(&file))?;
+                let mut topic: Topic =
+                    serde_saphyr::from_str(&text).with_context(|| unreadable_record(&file))?;
+                if is_running && is_outdated(&file) {
+                    let why =
+                        "`tidemark run` cannot write this status to its volume (--control asks it instead)";
+                    mark_unknown(&mut topic, &CONDITIONS, Reason::Corrupt, why);
+                }
                 if self.view.wants_topic(&topic) {
                     found.push(topic);
                 }
@@ -180,20 +189,23 @@ impl<'a> StatusDirectory<'a> {
         }
         found.iter_mut().for_each(mark_unobserved_edit);
         let mut topics = shown(found);
-        if let Some((reason, why)) = self.why_stale() {
-            let kinds = [READY, STORAGE_HEALTHY, TRIM_ACTIVE, MAX_AGE_OK];
+        if is_running && let Some((reason, why)) = self.why_stale() {
             topics
                 .values_mut()
-                .for_each(|topic| mark_unknown(topic, &kinds, reason, &why));
+                .for_each(|topic| mark_unknown(topic, &CONDITIONS, reason, &why));
         }
         Ok(topics)
     }
 
+    fn is_running(&self) -> anyhow::Result<bool> {
+        data_directory::is_in_use(self.data).with_context(|| {
+            let data = self.data.display();
+            format!("cannot find out whether `tidemark run` is running on {data}; --control asks it instead")
+        })
+    }
+
     /// Why the statuses may be out of date although `tidemark run` is running.
     fn why_stale(&self) -> Option<(Reason, String)> {
-        if !data_directory::is_in_use(self.data) {
-            return None;
-        }
         if rustix::fs::statvfs(&self.directory)
             .is_ok_and(|volume| volume.f_blocks > 0 && volume.f_bavail == 0)
         {

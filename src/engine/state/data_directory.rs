@@ -325,12 +325,13 @@ fn lock_out_kafka(logs: &Path) -> Result<Option<File>, DataDirectoryError> {
 /// Whether an engine, or a Kafka broker, has the directory's logs. Asked without taking the lock, so that
 /// a process that starts at this moment is not locked out. Not for the process that has it: closing any
 /// handle of a file drops its POSIX locks.
-pub fn is_in_use(root: &Path) -> bool {
-    let Ok(file) = File::open(root.join("logs/.lock")) else {
-        return false;
+pub fn is_in_use(root: &Path) -> io::Result<bool> {
+    let file = match File::open(root.join("logs/.lock")) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+        file => file?,
     };
     let question = rustix::process::Flock::from(rustix::process::FlockType::ReadLock);
-    matches!(rustix::process::fcntl_getlk(&file, &question), Ok(Some(_)))
+    Ok(rustix::process::fcntl_getlk(&file, &question)?.is_some())
 }
 
 fn is_full(cause: &io::Error) -> bool {

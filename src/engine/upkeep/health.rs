@@ -71,7 +71,7 @@ impl StorageHealth {
     pub fn new(logs: &Path, reserved_bytes: u64, ask: AskFileSystem) -> Self {
         let health = Self {
             logs: logs.to_path_buf(),
-            inode: identity(logs),
+            inode: identity(logs).ok().flatten(),
             ask,
             reserved_bytes,
             state: ArcSwap::from_pointee(Health::healthy()),
@@ -146,14 +146,15 @@ impl StorageHealth {
         let logs = self.logs.display();
         let finding = |reason, message: String| Health { reason, message };
         match identity(&self.logs) {
-            None => return finding(Reason::Corrupt, format!("the log directory {logs} is gone")),
-            found if found != self.inode => {
+            Ok(None) => return finding(Reason::Corrupt, format!("the log directory {logs} is gone")),
+            Err(error) => return finding(Reason::Corrupt, format!("{logs}: {error}")),
+            Ok(found) if found != self.inode => {
                 return finding(
                     Reason::Corrupt,
                     format!("the log directory {logs} was replaced since the start"),
                 );
             }
-            Some(_) => {}
+            Ok(_) => {}
         }
         let found = match (self.ask.0)(&self.logs) {
             Ok(found) => found,
@@ -186,9 +187,13 @@ impl StorageHealth {
     }
 }
 
-fn identity(path: &Path) -> Option<(u64, u64)> {
-    let metadata = std::fs::symlink_metadata(path).ok()?;
-    metadata.is_dir().then(|| (metadata.dev(), metadata.ino()))
+/// Device and inode of a directory; `None` if there is none.
+fn identity(path: &Path) -> std::io::Result<Option<(u64, u64)>> {
+    match std::fs::symlink_metadata(path) {
+        Ok(metadata) => Ok(metadata.is_dir().then(|| (metadata.dev(), metadata.ino()))),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ mod needs_root {
     use crate::slow_disk::{create, metric};
     use crate::support::random::{Random, seed};
     use crate::support::temp::TempDir;
-    use crate::support::tidemark::Tidemark;
+    use crate::support::tidemark::{Tidemark, tidemark};
     use crate::support::volume::FailingDisk;
     use crate::support::wait::{TIMEOUT, until};
 
@@ -133,6 +133,42 @@ mod needs_root {
             health() == "Healthy"
         });
         engine.stop();
+    }
+
+    #[test]
+    #[ignore = "needs root and xfsprogs"]
+    fn neither_status_nor_a_stop_calls_a_failing_disk_sound() {
+        let home = TempDir::new("failed-status");
+        let disk = FailingDisk::on(&home.join("data"), "ext4");
+        let mut engine = Tidemark::run(home.path(), &[]);
+        let manifest =
+            "{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {name: t}, spec: {partitions: 1}}";
+        std::fs::write(home.join("topics/t.yaml"), manifest).unwrap();
+        let until_status_has = |text: &str| {
+            until(text, TIMEOUT, || {
+                let status = tidemark(["status", "t", "-o", "json", "--data"]).arg(home.join("data"));
+                String::from_utf8_lossy(&status.output().stdout).contains(text)
+            });
+        };
+        let fail_a_flush = |engine: &Tidemark| {
+            run(async {
+                let mut client = Client::connect(engine.bootstrap(), "tests").await.unwrap();
+                let records = vec![ClientRecord::new(T, vec![b'v'; 1_000]); 50];
+                client.produce("t", 0, &records).await.unwrap_err();
+            });
+        };
+        until_status_has("\"Healthy\"");
+        disk.failing(|| {
+            fail_a_flush(&engine);
+            until_status_has("cannot write this status");
+        });
+        until_status_has("\"Healthy\"");
+        assert_eq!(engine.stop().code(), Some(0));
+        engine.start_again();
+        disk.failing(|| {
+            fail_a_flush(&engine);
+            assert_eq!(engine.stop().code(), Some(1));
+        });
     }
 
     /// Both the engine and `run --kafka` keep their state in such a store.

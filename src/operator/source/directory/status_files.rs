@@ -33,6 +33,11 @@ pub const CONTROL: &str = "control";
 const FORMAT: &str = "format.json";
 const FORMAT_VERSION: u32 = 1;
 
+/// The extension of a file that is being written.
+const TEMPORARY: &str = "tmp";
+/// The extension that it gets if it was to replace a record, and cannot be written.
+const UNWRITTEN: &str = "unwritten";
+
 const RECORDS_PER_THREAD: usize = 4;
 
 /// The records of a data directory: `DATA/status/<namespace>/<name>.yaml`.
@@ -114,7 +119,12 @@ impl StatusFiles {
     /// When the file system fails; the old record stays.
     pub fn write(&self, key: &Key, topic: &Topic) -> io::Result<()> {
         let text = serde_saphyr::to_string(topic).map_err(io::Error::other)?;
-        self.replace(&self.path(key), text.as_bytes())?;
+        let path = self.path(key);
+        self.replace(&path, text.as_bytes()).inspect_err(|_| {
+            // A disk that fails flushes still lets a file be renamed, and readers see that.
+            let _ = fs::rename(path.with_extension(TEMPORARY), path.with_extension(UNWRITTEN));
+        })?;
+        remove_if_there(&path.with_extension(UNWRITTEN))?;
         let format = self.root.join(FORMAT);
         if format.exists() {
             return Ok(());
@@ -200,6 +210,7 @@ impl StatusFiles {
                 return Ok(());
             }
         }
+        remove_if_there(&path.with_extension(UNWRITTEN))?;
         remove_if_there(&path)
     }
 
@@ -214,7 +225,7 @@ impl StatusFiles {
                 fs::create_dir_all(folder)?;
             }
         }
-        let temporary = path.with_extension("tmp");
+        let temporary = path.with_extension(TEMPORARY);
         remove_if_there(&temporary)?;
         let mut file = fs::File::create_new(&temporary)?;
         file.write_all(content)?;
@@ -245,6 +256,11 @@ fn remove_if_there(path: &Path) -> io::Result<()> {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     }
+}
+
+/// Whether the last attempt to replace this record has failed.
+pub fn is_outdated(record: &Path) -> bool {
+    record.with_extension(UNWRITTEN).exists()
 }
 
 /// The error about a record that cannot be read, with its cure.
