@@ -53,7 +53,7 @@ impl BrowserSessions {
 
     fn token(&self) -> Option<String> {
         let token = read_token(self.access.token_file.as_ref()?).ok()?;
-        Some(token.expose().to_owned()).filter(|token| !token.is_empty())
+        Some(token.expose().to_owned())
     }
 
     fn admits(&self, peer: IpAddr, headers: &HeaderMap) -> bool {

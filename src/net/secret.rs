@@ -27,8 +27,8 @@ impl Secret {
     /// The content is no text. Different secrets would be read as the same one.
     pub fn decode(content: &[u8]) -> Result<Self, &'static str> {
         let text = Zeroizing::new(text::decode(content).into_owned());
-        if text.contains(char::REPLACEMENT_CHARACTER) {
-            return Err("is not valid UTF-8");
+        if text.contains([char::REPLACEMENT_CHARACTER, '\0']) {
+            return Err("is neither UTF-8 text nor UTF-16 with a byte order mark; save it as UTF-8");
         }
         Ok(Self::new(text::without_blank_lines(&text)))
     }
@@ -74,9 +74,12 @@ pub fn read_password(file: &Path) -> Result<Secret, String> {
 /// Reads the token in a file, without the blanks around it.
 ///
 /// # Errors
-/// As [`read_password`].
+/// As [`read_password`], and when the file holds nothing else.
 pub fn read_token(file: &Path) -> Result<Secret, String> {
-    Ok(Secret::new(read_password(file)?.expose().trim()))
+    match read_password(file)?.expose().trim() {
+        "" => Err(format!("{} is empty; put the bearer token in it", file.display())),
+        token => Ok(Secret::new(token)),
+    }
 }
 
 #[cfg(test)]
@@ -85,7 +88,9 @@ mod tests {
 
     #[test]
     fn bytes_that_are_no_text_are_no_secret() {
-        assert_eq!(Secret::decode(b"a\xff"), Err("is not valid UTF-8"));
+        for bytes in [&b"a\xff"[..], b"a\0b\0"] {
+            assert!(Secret::decode(bytes).unwrap_err().contains("save it as UTF-8"));
+        }
         assert_eq!(Secret::decode("aÿ\n".as_bytes()), Ok(Secret::new("aÿ")));
     }
 }

@@ -129,8 +129,7 @@ impl ReadApi {
 
 fn admits(token_file: Option<PathBuf>, headers: &HeaderMap) -> bool {
     match token_file {
-        Some(file) => read_token(&file)
-            .is_ok_and(|token| !token.expose().is_empty() && web::has_token(headers, token.expose())),
+        Some(file) => read_token(&file).is_ok_and(|token| web::has_token(headers, token.expose())),
         None => web::foreign(headers).is_none(),
     }
 }

@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, anyhow};
 use clap::{Args, ValueEnum};
 use tidemark_net::secret::{self, read_small};
 use tidemark_operator::backend::engine::{ControlClient, base_url};
@@ -148,11 +148,7 @@ pub struct LoggingFlags {
 /// When the file cannot be read or holds nothing.
 pub fn read_token(file: &Path) -> anyhow::Result<String> {
     let token = secret::read_token(file).map_err(|problem| anyhow!(problem))?;
-    let token = token.expose();
-    if token.is_empty() {
-        bail!("{} is empty; put the bearer token in it", file.display());
-    }
-    Ok(token.to_owned())
+    Ok(token.expose().to_owned())
 }
 
 /// Writes a token of 122 random bits to `file`, for its owner only, unless it holds one.

@@ -103,17 +103,21 @@ impl<K: Eq + Hash> PeerLineLimit<K> {
 pub fn init(filter: &str, json: bool) -> Result<(), InvalidFilter> {
     // To the parser a word alone is a target, so a misspelt level would silence everything without a word.
     let levels = ["off", "error", "warn", "info", "debug", "trace"];
-    let unclear = |part: &&str| {
-        let part = part.trim();
-        !part.contains(['=', '[']) && !levels.iter().any(|level| level.eq_ignore_ascii_case(part))
-    };
+    let is_level = |part: &str| levels.iter().any(|level| level.eq_ignore_ascii_case(part.trim()));
+    let unclear = |part: &&str| !part.contains(['=', '[']) && !is_level(part);
     if let Some(part) = filter.split(',').find(unclear) {
         return Err(InvalidFilter {
             filter: filter.to_owned(),
             reason: format!("{:?} is not one of {}", part.trim(), levels.join(", ")),
         });
     }
-    let parsed = EnvFilter::try_new(filter).map_err(|error| InvalidFilter {
+    // So would a misspelt target, because the parser turns off whatever a filter does not name.
+    let others = if filter.split(',').any(is_level) {
+        ""
+    } else {
+        "warn,"
+    };
+    let parsed = EnvFilter::try_new(format!("{others}{filter}")).map_err(|error| InvalidFilter {
         filter: filter.to_owned(),
         reason: error.to_string(),
     })?;

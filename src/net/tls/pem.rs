@@ -6,8 +6,15 @@ use zeroize::Zeroizing;
 
 use crate::text::decode;
 
-pub(crate) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(decode(pem).as_bytes()).collect();
+/// Files that were joined have a byte order mark each, which would hide the line that follows it.
+fn text(pem: &[u8]) -> Zeroizing<String> {
+    let mut text = Zeroizing::new(decode(pem).into_owned());
+    text.retain(|character| character != '\u{feff}');
+    text
+}
+
+pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text(pem).as_bytes()).collect();
     let certificates = certificates.map_err(|_| "a certificate is not valid PEM")?;
     if certificates.is_empty() {
         return Err("there is no certificate in it (-----BEGIN CERTIFICATE-----)".to_owned());
@@ -15,8 +22,8 @@ pub(crate) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, S
     Ok(certificates)
 }
 
-pub(crate) fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
-    let pem = Zeroizing::new(decode(pem).into_owned());
+pub fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
+    let pem = text(pem);
     if pem.contains("BEGIN ENCRYPTED PRIVATE KEY") {
         return Err(
             "the private key is encrypted; decrypt it with: openssl pkey -in FILE -out KEY.pem".to_owned(),
@@ -42,4 +49,20 @@ pub(crate) fn trusted_by_system() -> Result<RootCertStore, String> {
         return Err("this system has no trusted certificates; name those of the cluster".to_owned());
     }
     Ok(roots)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn joined_files_may_each_have_a_byte_order_mark() {
+        let file = |kind| format!("\u{feff}-----BEGIN {kind}-----\r\nAAAA\r\n-----END {kind}-----\r\n");
+        let joined = ["CERTIFICATE", "PRIVATE KEY", "CERTIFICATE"].map(file).concat();
+        let utf_16 = Vec::from_iter(joined.encode_utf16().flat_map(u16::to_le_bytes));
+        for pem in [joined.as_bytes(), &utf_16] {
+            assert_eq!(certificates(pem).unwrap().len(), 2);
+            assert_eq!(private_key(pem).unwrap().secret_der(), [0; 3]);
+        }
+    }
 }

@@ -16,7 +16,7 @@ use rcgen::{
 };
 use serde::{Deserialize, Serialize};
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_net::text::decode;
+use tidemark_net::tls::pem;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::{ClientHello, ResolvesServerCert};
@@ -143,15 +143,14 @@ fn mounted(directory: &Path) -> Result<Arc<CertifiedKey>, CertificateError> {
     let [chain, key] = FILES.map(|name| {
         let path = directory.join(name);
         std::fs::read(&path)
-            .map(|bytes| decode(&bytes).into_owned())
             .map_err(|error| CertificateError::File(format!("read {}: {error}", path.display())))
     });
     let no_pem = |name: &str| {
         let path = directory.join(name);
         move |error| CertificateError::File(format!("{} is no PEM: {error}", path.display()))
     };
-    let chain = CertificateDer::pem_slice_iter(chain?.as_bytes()).collect::<Result<Vec<_>, _>>();
-    let key = PrivateKeyDer::from_pem_slice(key?.as_bytes()).map_err(no_pem(FILES[1]))?;
+    let chain = pem::certificates(&chain?);
+    let key = pem::private_key(&key?).map_err(no_pem(FILES[1]))?;
     certified(chain.map_err(no_pem(FILES[0]))?, key)
 }
 

@@ -209,6 +209,10 @@ fn a_usage_error_is_answered_with_what_to_do() {
             &["127.0.0.1:1", "refused", "tidemark run", "--control", "--data"],
         ),
         (
+            "plan -f good.yaml --control 127.0.0.1:1 --control-token-file file",
+            &["file is empty", "bearer token"],
+        ),
+        (
             "plan -f good.yaml --control ftp://127.0.0.1:1",
             &["--control", "ftp://127.0.0.1:1", "http://HOST:PORT"],
         ),
@@ -344,6 +348,24 @@ fn a_run_that_has_just_become_ready_stops_cleanly() {
         }
         let status = running.stop();
         assert!(status.success(), "{status}\n{}", running.log());
+    }
+}
+
+#[test]
+fn a_filter_of_targets_keeps_the_warnings_of_all_others() {
+    for (filter, is_logged) in [("nowhere=debug", true), ("off,nowhere=debug", false)] {
+        let home = TempDir::new("log-filter");
+        std::fs::create_dir(home.join("users")).unwrap();
+        std::fs::write(home.join("users/alice"), "secret").unwrap();
+        std::fs::write(home.join("users/bob"), b"\xff").unwrap();
+        let sasl = "SASL=SASL_PLAINTEXT://127.0.0.1:0";
+        Tidemark::engine(
+            home.path(),
+            &["--log", filter, "--users", "users", "--listener", sasl],
+        )
+        .stop();
+        let log = std::fs::read_to_string(home.join("tidemark.log")).unwrap();
+        assert_eq!(log.contains("is left out"), is_logged, "{log}");
     }
 }
 
