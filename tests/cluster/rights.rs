@@ -86,7 +86,7 @@ pub async fn each_is_named_and_enough(admin: &str, scram: Login<'_>, mutual_tls:
     assert!(!printed.contains("kafka-acls.sh"), "{printed}");
 
     beside_a_group_on_another_topic(admin, &orders, &command(PLAN, scram, &file)).await;
-    beside_a_mirror(admin, &orders, &command(PLAN, scram, &file)).await;
+    beside_a_mirror(admin, &orders, |line| command(line, scram, &file)).await;
 
     let client = KafkaClient::with_connector(ClientProperties::read(scram.0, &file).unwrap().connector);
     to_manage(admin, &orders, client).await;
@@ -127,7 +127,8 @@ async fn beside_a_group_on_another_topic(admin: &str, orders: &Orders, plan: &St
         .await;
 }
 
-async fn beside_a_mirror(admin: &str, orders: &Orders, plan: &Start) {
+/// Offset syncs that cannot be read may be those of a mirror of `orders`.
+async fn beside_a_mirror(admin: &str, orders: &Orders, command: impl Fn(&str) -> Start) {
     let topic = NewTopic {
         name: "mm2-offset-syncs.dr.internal".to_owned(),
         partitions: Some(1),
@@ -135,10 +136,20 @@ async fn beside_a_mirror(admin: &str, orders: &Orders, plan: &Start) {
         made_by: None,
     };
     orders.client.create_topic(&topic, None).await.unwrap();
-    let printed = until_printed(plan, 0, "offset syncs of mirror dr cannot be read");
+    let plan = command(PLAN);
+    let printed = until_printed(&plan, 2, "offset syncs of mirror dr cannot be read");
+    for words in ["(ReadersIncomplete)", "list dr under readers.ignored"] {
+        assert!(printed.contains(words), "{printed}");
+    }
+    until_printed(
+        &command(&format!("{PLAN} --ignore-group dr")),
+        0,
+        "1 reader checked",
+    );
+    until_printed(&command("plan --topic orders --set retention.ms=-1"), 0, "orders");
     grant(admin, &printed, "Read --topic 'mm2-offset-syncs.dr.internal'");
-    let is_checked = async || (!plan.run().contains("offset syncs")).then_some(());
-    orders.until("Read to be enough", is_checked).await;
+    let printed = until_printed(&plan, 0, "1 reader checked");
+    assert!(!printed.contains("offset syncs"), "{printed}");
 }
 
 async fn to_manage(admin: &str, orders: &Orders, client: KafkaClient) {

@@ -85,7 +85,7 @@ impl MirrorMemory {
 
 /// A mirror whose syncs cannot be read. It may read any topic.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the offset syncs of mirror {} cannot be read: {error}", text::name(.alias))]
+#[error("the offset syncs of mirror {} cannot be read: {error}{}", text::name(.alias), self.way_around())]
 pub struct UnreadMirror {
     /// The alias of its target.
     pub alias: Arc<str>,
@@ -94,9 +94,21 @@ pub struct UnreadMirror {
 }
 
 impl UnreadMirror {
-    /// Whether a later poll will fare no better: a right is missing, or the topic holds something else.
+    /// Whether no right and no later poll will show any syncs, because the topic holds something else. No mirror is
+    /// missed then. Any other one may copy the topic of a lowering, and so blocks it.
     pub(crate) fn is_lasting(&self) -> bool {
-        self.error.is_denied() || self.error.code() == Some(ErrorCode::InvalidRecord)
+        self.error.code() == Some(ErrorCode::InvalidRecord)
+    }
+
+    /// A denial has the command that grants the right, which the user may be unable to run.
+    fn way_around(&self) -> String {
+        match self.error.is_denied() {
+            true => format!(
+                "; if the mirror needs no protection, list {} under readers.ignored",
+                text::name(&self.alias)
+            ),
+            false => String::new(),
+        }
     }
 }
 
