@@ -188,13 +188,12 @@ impl AtRest {
             Ok((review, _)) => review,
             Err(rejection) => return Ok(planned::rejected(rejection)?),
         };
-        let defaults = record.map(|record| record.layers.engine_defaults.clone());
-        let declared = declare::declaration(
-            desired,
-            declare::target(desired)?,
-            &defaults.unwrap_or_default(),
-            Vec::new(),
-        );
+        let target = declare::target(desired)?;
+        let layers = match record {
+            Some(record) => record.effective(target.layers(&record.last_engine_defaults())),
+            None => target.layers(&BTreeMap::new()),
+        };
+        let declared = declare::declaration(desired, target, layers, Vec::new());
         let proposed = &declared.layers;
         trim_spec::check(desired, proposed)?;
         let mut verdict = match record {
@@ -285,6 +284,10 @@ impl AtRest {
         {
             facts.doubts.push(Doubt::Because(Reason::ReaderUnknown, why));
         }
+        let has_records = |partition| log(partition).is_none_or(|offsets| !offsets.is_empty());
+        let adoption =
+            record.doubt_about_adoption(proposed, &desired.readers, || readers.clone(), has_records);
+        facts.doubts.extend(adoption);
         let mut verdict = decide(facts).verdict();
         record.describe(&mut verdict);
         if let Some(warning) = forgotten_by_ignoring(&with_ignored, &[], &desired.readers) {

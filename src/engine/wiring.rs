@@ -147,6 +147,7 @@ impl<'a> Wiring<'a> {
         scan.take_marker(files.as_ref(), &logs)?;
         let found = scan.records().map(|record| record.id).collect();
         let state_check = StateCheck::new(&directory, &store, generation, found, is_new_store);
+        scan.exclude_lost_from_adoption(|topic| state_check.doubt(topic).is_some());
         state_check.check_records(&store, scan.records())?;
         let earlier = Earlier::load(&store, is_new_store)?;
         groups.postpone_expiration(earlier.away_ms(config.clock.wall_ms()));

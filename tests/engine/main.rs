@@ -9,6 +9,7 @@
 )]
 
 mod access;
+mod adoption;
 mod agreement;
 mod amplification;
 mod authentication;

@@ -11,7 +11,7 @@ use crate::guard::pending::PendingTarget;
 use crate::guard::transition::DeclaredTopic;
 use crate::refusal::Refusal;
 use crate::topics::alter;
-use crate::topics::record::TopicRecord;
+use crate::topics::record::{Layers, TopicRecord};
 
 /// The settings of a desired state.
 ///
@@ -99,11 +99,11 @@ pub(crate) fn would_be_created(record: &TopicRecord) -> Verdict {
     verdict
 }
 
-/// The declaration of a desired state whose settings are `target`.
+/// The declaration of a desired state whose settings are `target`, and amount to `layers`.
 pub fn declaration(
     desired: &DesiredTopic,
     target: PendingTarget,
-    defaults: &Overrides,
+    layers: Layers,
     not_applied: Vec<NotApplied>,
 ) -> DeclaredTopic {
     DeclaredTopic {
@@ -115,7 +115,7 @@ pub fn declaration(
         deletion_policy: desired.deletion_policy,
         deletion_delay_ms: desired.deletion_delay_ms,
         paused: desired.paused,
-        layers: target.layers(defaults),
+        layers,
         target,
         request_id: desired.request_id.clone(),
         not_applied,

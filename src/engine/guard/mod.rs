@@ -47,6 +47,7 @@ use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_core::contract::{
     ChangeHistory, DesiredTopic, EventKind, NotApplied, Outcome, PlanQuery, ReadersPolicy, Verdict,
 };
+use tidemark_core::decision::{Doubt, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::{self, Review};
 use tidemark_core::telemetry::failpoints::fail_point;
@@ -145,7 +146,8 @@ impl Guard {
             return self.create(&lock, name, spec, plan.is_some());
         };
         let target = declare::target(spec)?;
-        trim_spec::check(spec, &target.layers(&self.config.defaults))?;
+        let layers = topic.record.effective(target.layers(&self.config.defaults));
+        trim_spec::check(spec, &layers)?;
         let review = planned::facts(name, Some(&topic.record)).review(spec)?;
         if let Some(answer) = topic.record.stale_answer(&spec.request_id) {
             return Ok(answer.clone());
@@ -153,7 +155,7 @@ impl Guard {
         let (partitions, not_applied) = self.check_growth(&lock, &topic, review)?;
         spec_rules::check_partition_config(spec, partitions)?;
         let topic = self.grow(&lock, topic, partitions, plan.is_some())?;
-        let declaration = declare::declaration(spec, target, &self.config.defaults, not_applied);
+        let declaration = declare::declaration(spec, target, layers, not_applied);
         self.change_or_plan(
             &lock,
             &topic,
@@ -233,7 +235,12 @@ impl Guard {
         let history = history::change_history(change, pending_record);
         let policy = &policy.with_history(history);
         let before = BeforeCheck::capture(topic, self.checker.clock_guard.now_for_verdict());
-        let evaluation = self.checker.check_from(at_ms, topic, proposal(change), policy);
+        let mut evaluation = self.checker.check_from(at_ms, topic, proposal(change), policy);
+        if let Some(doubt) = self.doubt_about_adoption(topic, proposal(change), policy) {
+            let mut facts = evaluation.decision.into_facts();
+            facts.doubts.push(doubt);
+            evaluation.decision = decide(facts);
+        }
         fail_point("guard::checked");
         let part_in_force = topic.record.before.as_ref().filter(|_| is_paused).map(|_| {
             self.checker
@@ -247,6 +254,22 @@ impl Guard {
             history,
             headroom_ms: self.checker.headroom_ms(policy),
         }
+    }
+
+    fn doubt_about_adoption(
+        &self,
+        topic: &TopicState,
+        proposal: Proposal<'_>,
+        policy: &ReadersPolicy,
+    ) -> Option<Doubt> {
+        let has_records = |partition: i32| {
+            let log = topic.log(partition);
+            log.is_none_or(|log| log.log_start() < log.log_end())
+        };
+        let readers = || self.checker.readers.all_under(topic, policy);
+        topic
+            .record
+            .doubt_about_adoption(proposal.layers()?, policy, readers, has_records)
     }
 
     /// Adds an event if a pending change takes effect because the readers that blocked it are gone.
@@ -288,11 +311,12 @@ impl Guard {
         is_dry_run: bool,
     ) -> Result<Verdict, Refusal> {
         let target = declare::target(desired)?;
-        trim_spec::check(desired, &target.layers(&self.config.defaults))?;
+        let layers = target.layers(&self.config.defaults);
+        trim_spec::check(desired, &layers)?;
         // What is declared is the same on every engine: `num.partitions` is for topics that clients create.
         self.topics.check_new(name, desired.partitions.unwrap_or(1))?;
         let partitions = planned::facts(name, None).review(desired)?.partitions;
-        let declaration = declare::declaration(desired, target, &self.config.defaults, Vec::new());
+        let declaration = declare::declaration(desired, target, layers, Vec::new());
         let mut record = self.topics.new_record(name, partitions, declaration.layers);
         record.owner = declaration.owner;
         record.readers = declaration.readers;

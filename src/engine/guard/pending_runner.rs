@@ -38,17 +38,17 @@ impl PendingRunner {
         let Some(before) = self.guard.pending.get(name) else {
             return self.take_back(&lock, &topic);
         };
-        let change = self.change_of(&before.record);
+        let change = self.change_of(&topic.record, &before.record);
         self.guard.change(&lock, &topic, change, false)?;
         self.report_new_verdict(&topic, &before.verdict);
         Ok(())
     }
 
-    fn change_of(&self, pending: &PendingRecord) -> Change {
+    fn change_of(&self, topic: &TopicRecord, pending: &PendingRecord) -> Change {
         match &pending.target {
             PendingTarget::Deletion => Change::Delete(DeletedBy::Pending),
             target @ PendingTarget::Settings { .. } => {
-                Change::Resume(target.layers(&self.guard.config.defaults))
+                Change::Resume(topic.effective(target.layers(&self.guard.config.defaults)))
             }
         }
     }
@@ -187,7 +187,8 @@ impl PendingRunner {
             // The check takes the history of the change from there.
             let unchecked = Verdict::of(Outcome::Refused, Reason::Progressing, String::new());
             pending.put(&name, Pending::restored(record.clone(), unchecked));
-            let verdict = self.guard.change(lock, &topic, self.change_of(&record), true)?;
+            let change = self.change_of(&topic.record, &record);
+            let verdict = self.guard.change(lock, &topic, change, true)?;
             if may_be_withdrawn(&record, &topic.record, &verdict, is_upgrade) {
                 pending.remove(&name);
                 batch.remove(Table::PendingChanges, name.as_bytes());
@@ -214,21 +215,20 @@ impl PendingRunner {
     }
 
     fn adopt_defaults(&self, lock: &TopicLock<'_>, topic: &Arc<TopicState>) -> Result<(), Refusal> {
-        let defaults = &self.guard.config.defaults;
-        if topic.record.layers.engine_defaults == *defaults {
+        let target = PendingTarget::Settings {
+            config: topic.record.layers.config.clone(),
+            partition_config: topic.record.layers.partition_config.clone(),
+        };
+        let layers = topic.record.effective(target.layers(&self.guard.config.defaults));
+        if topic.record.layers.engine_defaults == layers.engine_defaults {
             return Ok(());
         }
         if !self.guard.checker.is_guarded(topic) {
             let mut record = topic.record.clone();
-            record.layers.engine_defaults.clone_from(defaults);
+            record.layers.engine_defaults = layers.engine_defaults;
             let transition = Transition::of_record(record, PendingUpdate::Keep, None);
             self.guard.commit_unchecked(lock, topic, transition)?;
         } else if self.guard.pending.get(&topic.record.name).is_none() {
-            let target = PendingTarget::Settings {
-                config: topic.record.layers.config.clone(),
-                partition_config: topic.record.layers.partition_config.clone(),
-            };
-            let layers = target.layers(defaults);
             self.guard
                 .change(lock, topic, Change::EngineDefaults(target, layers), false)?;
         }

@@ -33,7 +33,8 @@ impl Guard {
         let mut verdict = self.declare(name, &desired, Some(query))?;
         self.plan_trim_and_max_age(name, &desired, query, &mut verdict)?;
         if let Some(topic) = topics.by_name(name) {
-            let layers = declare::target(&desired)?.layers(&self.config.defaults);
+            let declared = declare::target(&desired)?.layers(&self.config.defaults);
+            let layers = topic.record.effective(declared);
             verdict.changes = topic.record.layers.changes_to(&layers);
             if review.partitions > topic.record.partitions {
                 let (readers, groups) = (self.groups.groups_on(name), self.groups.groups());

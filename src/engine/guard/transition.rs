@@ -250,6 +250,9 @@ fn settle(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFacts<'_>) 
         if decision.is_allowed() || (is_clamped && facts.evaluation.was_compacted) {
             record.was_compacted = facts.evaluation.was_compacted;
         }
+        if decision.is_allowed() {
+            record.end_adoption_if_limited();
+        }
         note_promise(record, facts);
     }
     verdict.in_force = record.layers.in_force();

@@ -91,8 +91,12 @@ impl Guard {
         if desired.trim.is_none() && desired.max_age_ms.is_none() {
             return Ok(());
         }
-        let layers = target(desired)?.layers(&self.config.defaults);
+        let declared = target(desired)?.layers(&self.config.defaults);
         let topic = self.topics.catalog.by_name(name);
+        let layers = match &topic {
+            Some(topic) => topic.record.effective(declared),
+            None => declared,
+        };
         let (checker, policy) = (&self.checker, &desired.readers);
         let now_ms = checker.clock_guard.now_for_verdict().max(query.at_ms);
         if let Some(trim) = desired.trim {

@@ -11,6 +11,7 @@ use tidemark_core::names;
 use tidemark_log::fs::names::{DirectoryState, PartitionDirectoryName};
 use uuid::Uuid;
 
+use crate::topics::adoption;
 use crate::topics::record::{DeletionRecord, Layers, TopicRecord};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -187,14 +188,12 @@ fn adopt(name: &str, directories: &[LiveDirectory<'_>], now_ms: i64) -> Option<T
             .config
             .insert("cleanup.policy".to_owned(), "compact".to_owned());
     } else {
-        layers.config.insert("retention.ms".to_owned(), "-1".to_owned());
-        layers
-            .config
-            .insert("retention.bytes".to_owned(), "-1".to_owned());
+        layers.config = adoption::without_limits();
     }
     let partitions = last.saturating_add(1);
     let mut record = TopicRecord::new(name, id, partitions, layers, now_ms);
     record.directories = partitions;
+    record.adopted = true;
     Some(record)
 }
 

@@ -14,6 +14,7 @@ use tidemark_log::fs::{checkpoints, names};
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::store::{Batch, Store, Table, format};
 use tidemark_log::{reservation, threads};
+use uuid::Uuid;
 
 use crate::topics::catalog::TopicState;
 use crate::topics::inventory;
@@ -74,6 +75,14 @@ impl TopicScan {
             Err(error) => return Err(EngineError::Log(error)),
         };
         Ok(())
+    }
+
+    /// A topic whose record was lost with the state store has not come from Kafka. The doubt about the store protects
+    /// it, and its Topic may rely on the default limits.
+    pub fn exclude_lost_from_adoption(&mut self, is_lost: impl Fn(Uuid) -> bool) {
+        for start in self.inventory.topics.iter_mut().filter(|start| start.adopted) {
+            start.record.adopted = !is_lost(start.record.id);
+        }
     }
 
     pub fn recovery_points(&self) -> &Offsets {

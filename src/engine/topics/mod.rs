@@ -1,4 +1,5 @@
 //! Topics: their names, settings, partitions and directories.
+mod adoption;
 pub(crate) mod alter;
 pub(crate) mod catalog;
 pub(crate) mod checkpoints;

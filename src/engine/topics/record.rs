@@ -58,6 +58,9 @@ pub struct TopicRecord {
     /// Whether it was compacted, and has kept every record since: its first limit is still `CompactedData`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_compacted: bool,
+    /// Whether it was adopted from the directories of a Kafka broker, and no Topic has given it a limit since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub adopted: bool,
     /// Who may do what.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub access: Vec<AccessRule>,
@@ -113,6 +116,7 @@ impl TopicRecord {
             trim_edited_ms: None,
             max_age_ms: None,
             was_compacted: false,
+            adopted: false,
             access: Vec::new(),
             deletion_policy: DeletionPolicy::default(),
             deletion_delay_ms: None,
