@@ -455,7 +455,15 @@ impl Harness {
         results(&response)[0].1[0].1
     }
 
+    /// The offset that the group has committed, and that has not expired.
     pub fn committed(&self, group: &str, topic: &str, partition: i32) -> Option<i64> {
+        let reader = self.coordinator.reader(&group.into(), topic);
+        self.fetched(group, topic, partition)
+            .filter(|_| reader.committed.contains_key(&partition))
+    }
+
+    /// The offset at which a consumer of the group goes on.
+    pub fn fetched(&self, group: &str, topic: &str, partition: i32) -> Option<i64> {
         let request = fetch_request(group, Some(vec![(topic.to_owned(), vec![partition])]));
         offsets(&self.coordinator.fetch_offsets(9, request)).unwrap()[0].1[0]
             .1

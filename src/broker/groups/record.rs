@@ -73,6 +73,14 @@ pub struct FormerPosition {
     pub reason: RemovalReason,
 }
 
+impl FormerPosition {
+    /// The commit at which its group goes on, if it has expired and says something about the topic with this id.
+    pub fn resumable_on(&self, topic_id: Uuid) -> Option<&CommittedOffset> {
+        let is_known = self.last.is_on(topic_id) && !self.last.beyond_end;
+        (self.reason == RemovalReason::Expired && is_known).then_some(&self.last)
+    }
+}
+
 /// What is stored of a group and a topic besides commits. It takes effect before it is durable: after a crash
 /// the coordinator derives it again.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

@@ -460,7 +460,7 @@ async fn an_expired_position_is_known_as_such() {
     node.positions.expire(&Default::default());
     let node = node.restart().await;
     assert_eq!(node.known("batch", 0), PositionState::Expired(Some(300)));
-    assert_eq!(node.committed("batch", 0), None);
+    assert_eq!(node.committed("batch", 0), Some(300));
     let readers = node.positions.readers("orders", ORDERS, 4);
     assert_eq!(readers[0].position(0).updated_ms, START_MS);
 }

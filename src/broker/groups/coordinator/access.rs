@@ -54,8 +54,7 @@ impl Coordinator {
     /// deleted one that may be created again.
     pub(crate) fn authorize_deletion(&self, permissions: &Permissions, id: &str) -> Result<(), ErrorCode> {
         permissions.check_group(Operation::Delete, id, || self.topics_of(id))?;
-        if !permissions.is_restricted() || !(self.groups.contains_key(id) || self.offsets.group(id).is_some())
-        {
+        if !permissions.is_restricted() || !self.can_be_deleted(id) {
             return Ok(());
         }
         // Commits on a deleted topic become former positions only once that is durable.

@@ -193,7 +193,7 @@ impl Coordinator {
     }
 
     /// OffsetFetch for one group. Only positions on the current topic of a name are returned, not those on a
-    /// deleted one.
+    /// deleted one. A partition that is named, as a consumer does, also gets its expired offset.
     pub fn fetch_offsets(&self, version: i16, request: OffsetFetchRequestGroup) -> OffsetFetchResponseGroup {
         let response = OffsetFetchResponseGroup::default();
         let group_id = request.group_id.as_str();
@@ -211,6 +211,9 @@ impl Coordinator {
             let topic = self.topics.by_name(topic);
             topic.is_none_or(|topic| value.is_on(topic.id)).then_some(value)
         };
+        let resumed = |topic: &str, partition: i32| {
+            committed(topic, partition).or_else(|| self.expired_offset(group_id, topic, partition))
+        };
         let topics = match request.topics {
             Some(topics) => {
                 let topics = topics.into_iter().map(|topic| {
@@ -225,7 +228,7 @@ impl Coordinator {
                     let partitions = topic
                         .partition_indexes
                         .iter()
-                        .map(|partition| fetched(*partition, name.map(|name| committed(name, *partition))));
+                        .map(|partition| fetched(*partition, name.map(|name| resumed(name, *partition))));
                     OffsetFetchResponseTopics::default()
                         .with_partitions(partitions.collect())
                         .with_name(topic.name)
@@ -270,7 +273,7 @@ impl Coordinator {
             {
                 Some(ErrorCode::NonEmptyGroup)
             }
-            None if self.offsets.group(&id).is_none() => Some(ErrorCode::GroupIdNotFound),
+            None if !self.can_be_deleted(&id) => Some(ErrorCode::GroupIdNotFound),
             _ => None,
         };
         if let Some(error) = error {
@@ -304,6 +307,7 @@ impl Coordinator {
                 .with_partitions(partitions.collect())
                 .with_name(topic.name);
             records.extend(self.offsets.delete(&id, TopicRef(&name), &deleted));
+            records.extend(self.delete_expired(&id, &name, &deleted));
             let of_topic = self.pending.on_topic(&id, &name);
             pending.extend(
                 of_topic

@@ -5,6 +5,7 @@
 //! work when [`Coordinator::next_deadline`] has passed.
 mod access;
 mod commits;
+mod expired;
 pub(crate) mod patterns;
 pub mod readers;
 mod transactional;
@@ -460,14 +461,14 @@ impl Coordinator {
         let id: Arc<str> = Arc::from(group_id);
         match self.groups.get(&id) {
             Some(group) if !group.is_empty() => return Err(ErrorCode::NonEmptyGroup),
-            None if self.offsets.group(&id).is_none() => return Err(ErrorCode::GroupIdNotFound),
+            None if !self.can_be_deleted(&id) => return Err(ErrorCode::GroupIdNotFound),
             _ => {}
         }
-        if let Some(offsets) = self.offsets.group(&id) {
-            let topics = offsets.topics().keys().chain(offsets.interests().keys());
-            let changed = topics.map(|topic| (Arc::clone(topic), Arc::clone(&id)));
-            step.changed.extend(changed);
-        }
+        let offsets = self.offsets.group(&id).into_iter();
+        let topics = offsets.flat_map(|offsets| offsets.topics().keys().chain(offsets.interests().keys()));
+        let topics = topics.chain(self.offsets.former_topics(&id));
+        step.changed
+            .extend(topics.map(|topic| (Arc::clone(topic), Arc::clone(&id))));
         self.edit_pending(PendingEdit::Remove, self.pending.of_group(&id).cloned().collect());
         self.remove_group(id, true, step);
         Ok(())

@@ -79,13 +79,14 @@ impl GroupReader {
                 (state, committed.commit_ms)
             }
             (None, Some(former)) => {
+                let resumed = former.resumable_on(id).map(|last| last.offset);
                 let state = match former.reason {
                     RemovalReason::TopicDeleted => PositionState::EarlierTopic(former.last.offset),
-                    RemovalReason::Expired if is_assigned => PositionState::Assigned,
-                    RemovalReason::Expired if former.last.beyond_end || !former.last.is_on(id) => {
-                        PositionState::Expired(None)
+                    // The group is back, and may never commit on a partition that gets no further record.
+                    RemovalReason::Expired if is_assigned => {
+                        resumed.map_or(PositionState::Assigned, PositionState::At)
                     }
-                    RemovalReason::Expired => PositionState::Expired(Some(former.last.offset)),
+                    RemovalReason::Expired => PositionState::Expired(resumed),
                 };
                 (state, former.last.commit_ms)
             }
@@ -295,20 +296,10 @@ impl Coordinator {
         };
         let not_begun = (0..image.partitions)
             .filter(|partition| reader.position(image.id, *partition).state == PositionState::Assigned);
-        // A group that has come back and committed nothing is where it was when it expired.
-        let has_not_moved = |partition: &i32| {
-            reader.committed.is_empty()
-                && reader
-                    .former
-                    .get(partition)
-                    .is_some_and(|former| former.last.is_on(image.id))
-        };
-        let retired = not_begun
-            .filter(|partition| !has_not_moved(partition))
-            .filter_map(|partition| {
-                let key = position_key(group, TopicRef(topic), partition);
-                Some(retire_at(key, log_start(topic, partition)?, commit, now_ms))
-            });
+        let retired = not_begun.filter_map(|partition| {
+            let key = position_key(group, TopicRef(topic), partition);
+            Some(retire_at(key, log_start(topic, partition)?, commit, now_ms))
+        });
         retired.collect()
     }
 

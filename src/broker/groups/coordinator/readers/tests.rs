@@ -97,7 +97,7 @@ fn an_expired_group_was_at_the_log_start_where_it_had_not_begun_or_was_beyond_th
 }
 
 #[test]
-fn a_group_that_expires_again_was_at_the_log_start_where_it_had_not_begun_again() {
+fn a_group_that_expires_again_keeps_the_offsets_that_it_has_not_committed_again() {
     let mut harness = Harness::default();
     for partitions in [&[0, 1][..], &[1]] {
         for partition in partitions {
@@ -114,7 +114,7 @@ fn a_group_that_expires_again_was_at_the_log_start_where_it_had_not_begun_again(
     let reader = coordinator.reader(&"g".into(), "orders").reader(id, 2);
     assert_eq!(
         [0, 1].map(|partition| reader.position(partition).state),
-        [2, 8].map(|offset| PositionState::Expired(Some(offset)))
+        [PositionState::Expired(Some(8)); 2]
     );
 }
 
