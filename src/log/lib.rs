@@ -18,6 +18,7 @@ pub mod append;
 mod arrival_rate;
 pub mod compaction;
 pub mod delete;
+mod deleted_markers;
 pub mod error;
 pub mod flush;
 pub mod fs;

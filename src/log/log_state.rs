@@ -117,6 +117,23 @@ impl LogState {
         self.flushed.recovery_point = self.flushed.recovery_point.max(self.log_start);
     }
 
+    /// The offsets without records that end at the log start.
+    pub fn deleted_markers(&self) -> Range<i64> {
+        let (last, log_start) = (&self.segments.profile.gaps.deleted_markers, self.log_start);
+        // The range ends above the log start if a crash has undone the deletion.
+        match last.end >= log_start {
+            true => last.start.min(log_start)..log_start,
+            false => log_start..log_start,
+        }
+    }
+
+    /// Notes the `markers` of a deletion that has moved the log start, unless another deletion has overtaken it.
+    pub fn note_deleted_markers(&mut self, markers: Range<i64>) {
+        if markers.end == self.log_start {
+            self.segments.profile.gaps.deleted_markers = markers;
+        }
+    }
+
     /// Records that everything below `through` is durable. Under [`Durability::Ack`] readers may see it now.
     pub fn set_flushed(&mut self, Offset(through): Offset, Millis(now_ms): Millis) {
         self.flushed.recovery_point = self.flushed.recovery_point.max(through);

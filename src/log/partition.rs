@@ -34,6 +34,7 @@ use tokio::sync::Notify;
 
 use crate::append::{Appended, DiskWait};
 use crate::delete::{DeleteRecordsError, HIGH_WATERMARK};
+use crate::deleted_markers;
 use crate::error::{AppendError, LogError};
 use crate::local_log::LocalLog;
 use crate::log_state::{LogExtent, OffsetBounds};
@@ -386,11 +387,18 @@ impl PartitionLog {
             }
             target
         };
+        let markers = {
+            let _files = self.log.lock_files()?;
+            let markers = deleted_markers::find(&self.log, target);
+            deleted_markers::store(&self.log, &markers);
+            markers
+        };
         self.log_starts.persist(self.topic(), self.partition(), target)?;
         let mut writer = self.writer.lock();
         let mut state = self.log.state.lock();
         state.persisted_log_start = state.persisted_log_start.max(target);
         writer.raise_log_start(&mut state, target);
+        state.note_deleted_markers(markers);
         let log_start = state.log_start;
         drop(state);
         drop(writer);

@@ -64,7 +64,8 @@ impl StoredOffsets {
         let directory = &log.directory;
         let cache = || directory.files.page_cache_id(&directory.path);
         let reserved = end.map(|end| (end, cache().unwrap_or_else(|| UNNAMED.to_owned())));
-        let gaps = log.state.lock().segments.profile.gaps.clone();
+        // The deleted markers have a file of their own.
+        let gaps = Gaps::from_iter(log.state.lock().segments.profile.gaps.ranges().iter().cloned());
         Self { reserved, gaps }
     }
 

@@ -7,6 +7,7 @@
 //!
 //! A pass works on a full disk: only the empty files of the segment after the last one may need space, as on XFS. If
 //! they cannot be created, the active segment is kept.
+use std::ops::Range;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::{SegmentTrim, TrimRule};
 
+use crate::deleted_markers;
 use crate::error::LogError;
 use crate::flush::flush_state::FlushScope;
 use crate::local_log::LocalLog;
@@ -67,8 +69,13 @@ impl RetentionPass<'_> {
                 ..RetentionOutcome::default()
             });
         }
-        let mut deleted_files = self.log.deleted.lock();
-        let mut outcome = self.delete_segments()?;
+        let mut deleted_files = self.log.lock_files()?;
+        // The search reads files, so it comes before appends have to wait.
+        let mut markers = deleted_markers::find(self.log, plan.new_log_start);
+        let mut outcome = self.delete_segments(&mut markers)?;
+        if outcome.new_log_start > outcome.old_log_start {
+            deleted_markers::store(self.log, &markers);
+        }
         let directory = &self.log.directory;
         let delay_ms = self.log.settings.load().file_delete_delay_ms;
         let delay = Duration::from_millis(delay_ms.unsigned_abs());
@@ -126,8 +133,9 @@ impl RetentionPass<'_> {
         }
     }
 
-    /// Deletes the segments in memory. Their files follow without the writer's lock.
-    fn delete_segments(self) -> Result<RetentionOutcome, LogError> {
+    /// Deletes the segments in memory. Their files follow without the writer's lock. `markers` are those of the
+    /// expected log start, and are replaced if it comes out otherwise.
+    fn delete_segments(self, markers: &mut Range<i64>) -> Result<RetentionOutcome, LogError> {
         let (log, directory) = (self.log, &self.log.directory);
         let mut writer = self.writer.lock();
         let plan = self.plan();
@@ -154,11 +162,21 @@ impl RetentionPass<'_> {
         if !rolled {
             self.keep_log_end(&mut deleted);
         }
+        let new_log_start = {
+            let state = log.state.lock();
+            let first_kept = state.segments.profile.get(deleted.len());
+            let first_base = first_kept.map_or(state.log_start, |segment| segment.base_offset);
+            state.log_start.max(first_base.min(state.high_watermark))
+        };
+        if markers.end != new_log_start {
+            *markers = deleted_markers::find(log, new_log_start);
+        }
         let mut state = log.state.lock();
         let old_log_start = state.log_start;
         state.segments.remove_oldest(deleted.len());
         let first_base = state.segments.first_base();
         writer.raise_log_start(&mut state, first_base);
+        state.note_deleted_markers(markers.clone());
         Ok(RetentionOutcome {
             deleted,
             old_log_start,

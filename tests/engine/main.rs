@@ -55,6 +55,7 @@ mod promises;
 mod readers;
 mod recovery;
 mod remembered;
+mod returning;
 mod scene;
 mod segments;
 mod slow_disk;

@@ -111,6 +111,8 @@ pub(crate) struct FetchedPartition {
     /// Aborted transactions in the range: producer id and first offset. `None` for read_uncommitted.
     aborted: Option<Vec<(i64, i64)>>,
     records: Option<FileRange>,
+    /// Takes the place of `records`. See [`PartitionLog::marker_before`].
+    marker: Option<Vec<u8>>,
 }
 
 impl FetchedPartition {
@@ -124,6 +126,7 @@ impl FetchedPartition {
             diverging: None,
             aborted: None,
             records: None,
+            marker: None,
         }
     }
 
@@ -141,7 +144,8 @@ impl FetchedPartition {
     }
 
     fn bytes(&self) -> usize {
-        self.records.as_ref().map_or(0, |records| records.length)
+        let marker = self.marker.as_ref().map_or(0, Vec::len);
+        self.records.as_ref().map_or(marker, |records| records.length)
     }
 }
 
@@ -411,7 +415,13 @@ fn find_one(request: &FetchRequest, target: &FetchTarget, left: i32, first: bool
         max_bytes: i64::from(position.max_bytes.min(left).max(0)),
         at_least_one: first,
     };
-    let slice = match log.read(position.fetch_offset, limit, isolation(request)) {
+    let mut offset = position.fetch_offset;
+    let mut read = log.read(offset, limit, isolation(request));
+    if matches!(read, Err(ReadError::OffsetOutOfRange { .. })) {
+        offset = log.skip_deleted_markers(offset);
+        read = log.read(offset, limit, isolation(request));
+    }
+    let slice = match read {
         Ok(slice) => slice,
         Err(error) => {
             let mut found = failed_read(failure(&error, log), log);
@@ -421,6 +431,9 @@ fn find_one(request: &FetchRequest, target: &FetchTarget, left: i32, first: bool
             return found;
         }
     };
+    let marker = (offset > position.fetch_offset && slice.len == 0).then(|| log.marker_before(offset));
+    let fits =
+        |marker: &Vec<u8>| first || i64::try_from(marker.len()).is_ok_and(|len| len <= limit.max_bytes);
     let aborted = slice.aborted.iter();
     let aborted = aborted.map(|aborted| (aborted.producer_id, aborted.first_offset));
     FetchedPartition {
@@ -435,6 +448,7 @@ fn find_one(request: &FetchRequest, target: &FetchTarget, left: i32, first: bool
             position: slice.position,
             length: slice.len,
         }),
+        marker: marker.filter(fits),
         diverging: None,
     }
 }
@@ -468,7 +482,7 @@ fn diverging(
         return Ok(None);
     }
     let (epoch, end) = log.end_offset_for_epoch(position.last_fetched_epoch, leader_epoch);
-    if epoch < 0 || end < 0 || position.fetch_offset < log.log_start() {
+    if epoch < 0 || end < 0 || log.skip_deleted_markers(position.fetch_offset) < log.log_start() {
         return Err(ErrorCode::OffsetOutOfRange);
     }
     let divergence = epoch < position.last_fetched_epoch || end < position.fetch_offset;

@@ -95,6 +95,11 @@ impl Body {
         let flexible = version >= FLEXIBLE_FROM;
         let before = self.out.len();
         self.partition_head(version, target, found);
+        if let Some(marker) = found.marker.take() {
+            encode::bytes_length(&mut self.out, marker.len(), flexible);
+            self.out.put_slice(&marker);
+            return self.partition_tail(flexible, found, false);
+        }
         let Some(range) = found.records.take() else {
             return self.partition_tail(flexible, found, true);
         };

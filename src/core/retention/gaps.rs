@@ -10,25 +10,32 @@ use crate::contract::ReadersPolicy;
 /// The gaps of one partition. Those that compaction leaves are not among them. Those below the log start stay, so
 /// that no reader is said to have lost records there.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Gaps(Vec<Range<i64>>);
+pub struct Gaps {
+    ranges: Vec<Range<i64>>,
+    /// The offsets that the log start has passed last, if they had only transaction markers and aborted records. They
+    /// are no gap, but a reader that is among them has missed nothing either.
+    pub deleted_markers: Range<i64>,
+}
 
 impl Gaps {
     /// All gaps, by offset.
     pub fn ranges(&self) -> &[Range<i64>] {
-        &self.0
+        &self.ranges
     }
 
     /// The first offset from `offset` on that is in no gap.
     pub fn skip(&self, offset: i64) -> i64 {
-        let mut gaps = self.0.iter();
+        let mut gaps = self.ranges.iter();
         gaps.find(|gap| gap.contains(&offset))
             .map_or(offset, |gap| gap.end)
     }
 
     /// The parts of `offsets` that are in no gap.
     pub fn outside(&self, offsets: Range<i64>) -> impl Iterator<Item = Range<i64>> {
-        let starts = [i64::MIN].into_iter().chain(self.0.iter().map(|gap| gap.end));
-        let ends = self.0.iter().map(|gap| gap.start).chain([i64::MAX]);
+        let starts = [i64::MIN]
+            .into_iter()
+            .chain(self.ranges.iter().map(|gap| gap.end));
+        let ends = self.ranges.iter().map(|gap| gap.start).chain([i64::MAX]);
         starts
             .zip(ends)
             .map(move |(start, end)| start.max(offsets.start)..end.min(offsets.end))
@@ -64,10 +71,18 @@ impl Gaps {
         }
     }
 
-    /// The commit that stands for `offset` outside the gaps.
+    /// As [`Self::cross`], and also past the deleted markers.
+    fn cross_with_markers(&self, next: i64, log_end: i64) -> i64 {
+        match self.cross(next, log_end) {
+            next if self.deleted_markers.contains(&next) => self.cross(self.deleted_markers.end, log_end),
+            next => next,
+        }
+    }
+
+    /// The commit that stands for `offset` outside the gaps and the deleted markers.
     pub fn cross_commit(&self, reading: Reading, offset: i64, log_end: i64) -> i64 {
         let next = reading.next_offset(offset);
-        let moved = self.cross(next, log_end);
+        let moved = self.cross_with_markers(next, log_end);
         match moved == next {
             true => offset,
             // What is negative would be no position.
@@ -75,8 +90,8 @@ impl Gaps {
         }
     }
 
-    /// Moves each position that `readers` have in a gap of this partition, whose `log` has these offsets, to where its
-    /// reader reads on.
+    /// Moves each position that `readers` have in a gap or at a deleted marker of this partition, whose `log` has these
+    /// offsets, to where its reader reads on.
     pub fn move_readers(
         &self,
         readers: &mut [Reader],
@@ -84,7 +99,8 @@ impl Gaps {
         partition: i32,
         log: Range<i64>,
     ) {
-        let Some(index) = usize::try_from(partition).ok().filter(|_| !self.0.is_empty()) else {
+        let moves_any = !self.ranges.is_empty() || !self.deleted_markers.is_empty();
+        let Some(index) = usize::try_from(partition).ok().filter(|_| moves_any) else {
             return;
         };
         for reader in readers {
@@ -100,20 +116,24 @@ impl Gaps {
                 Some(PositionState::At(offset) | PositionState::Expired(Some(offset))) => {
                     *offset = self.cross_commit(reading, *offset, log.end);
                 }
-                Some(PositionState::Gone(next)) => *next = self.cross(*next, log.end),
+                Some(PositionState::Gone(next)) => *next = self.cross_with_markers(*next, log.end),
                 _ => {}
             }
         }
     }
 
-    /// The first and the last position from which a reader reads on in a log with these offsets: the log, and the
-    /// gaps at its two ends.
+    /// The first and the last position from which a reader reads on in a log with these offsets: the log, the
+    /// deleted markers before it, and the gaps at its two ends.
     pub fn around(&self, log: Range<i64>) -> Range<i64> {
+        let start = match self.deleted_markers.end == log.start {
+            true => self.deleted_markers.start,
+            false => log.start,
+        };
         let before = self
-            .0
+            .ranges
             .iter()
-            .find(|gap| (gap.start..=gap.end).contains(&log.start));
-        before.map_or(log.start, |gap| gap.start)..self.skip(log.end)
+            .find(|gap| (gap.start..=gap.end).contains(&start));
+        before.map_or(start, |gap| gap.start)..self.skip(log.end)
     }
 
     /// Takes out the offsets that have records after all: a broker that ignores the gaps has written to the
@@ -123,7 +143,10 @@ impl Gaps {
         let empty = |gap: &Range<i64>| {
             last_data(gap.clone()).map_or(gap.start, |last| last.saturating_add(1))..gap.end
         };
-        self.0.iter().map(empty).collect()
+        Self {
+            deleted_markers: self.deleted_markers.clone(),
+            ..self.ranges.iter().map(empty).collect()
+        }
     }
 
     /// Adds a gap, and joins it with those that it touches.
@@ -131,15 +154,15 @@ impl Gaps {
         if new.is_empty() {
             return;
         }
-        self.0.retain(|gap| {
+        self.ranges.retain(|gap| {
             let is_apart = gap.end < new.start || new.end < gap.start;
             if !is_apart {
                 new = gap.start.min(new.start)..gap.end.max(new.end);
             }
             is_apart
         });
-        let index = self.0.partition_point(|gap| gap.start < new.start);
-        self.0.insert(index, new);
+        let index = self.ranges.partition_point(|gap| gap.start < new.start);
+        self.ranges.insert(index, new);
     }
 }
 
@@ -179,6 +202,28 @@ mod tests {
         Gaps::from_iter([6..20, 40..50]).move_readers(&mut readers, &policy, 0, 5..30);
         recall_expired(&mut readers, &policy, |_| Some(5..30));
         assert_eq!(readers[0].position(0).state, PositionState::Gone(5));
+    }
+
+    #[test]
+    fn an_expired_group_at_a_deleted_marker_counts_and_one_at_a_deleted_record_does_not() {
+        let policy = ReadersPolicy::default();
+        let gaps = Gaps {
+            deleted_markers: 5..8,
+            ..Gaps::default()
+        };
+        let mut readers =
+            [4, 5, 7].map(|offset| Reader::group("billing", [PositionState::Expired(Some(offset))]));
+        gaps.move_readers(&mut readers, &policy, 0, 8..30);
+        recall_expired(&mut readers, &policy, |_| Some(8..30));
+        assert_eq!(
+            readers.map(|reader| reader.position(0).state),
+            [
+                PositionState::Expired(Some(4)),
+                PositionState::Gone(8),
+                PositionState::Gone(8)
+            ]
+        );
+        assert_eq!([gaps.around(8..30), gaps.around(9..30)], [5..30, 9..30]);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Groups of guarded topics whose offsets expired or were deleted. One with unread records is reported with its
-//! last positions, and what it then loses is counted, whatever deletes it. Nothing is committed for it.
+//! last positions, and what it then loses is counted, whatever deletes it. Nothing is committed for it, but the coordinator
+//! gives it its expired offsets if it returns.
 //!
 //! A group is remembered until those records are gone, it is back, or it is ignored; also over a restart.
 use std::collections::BTreeMap;
@@ -119,6 +120,7 @@ impl VanishedReader {
                 return false;
             }
             if let Some(log) = topic.log(*partition) {
+                unread.next = log.skip_deleted_markers(unread.next);
                 let (next, bounds) = (unread.next, log.bounds());
                 let deleted = next..next.saturating_add(unread.follow(bounds.log_start..bounds.log_end));
                 lost = lost.saturating_add(log.records_at_most(deleted));

@@ -6,6 +6,7 @@ use serde::Serialize;
 use tidemark_core::retention::Gaps;
 use tidemark_core::settings::TopicSettings;
 
+use crate::deleted_markers;
 use crate::error::{LogError, PathContext};
 use crate::fs::files::{FileKind, Files};
 use crate::fs::names::{FileState, PartitionDirectoryName, SegmentFile, SegmentFileName};
@@ -154,12 +155,15 @@ pub fn inspect(
     })
 }
 
-/// The gaps that a partition directory has stored. Hold them [against its records](Gaps::without_records).
+/// The gaps and the deleted markers that a partition directory has stored. Hold them
+/// [against its records](Gaps::without_records).
 ///
 /// # Errors
 /// If their file cannot be read.
 pub fn stored_gaps(files: &dyn Files, directory: &Path) -> Result<Gaps, LogError> {
-    Ok(StoredOffsets::load(files, directory)?.gaps)
+    let mut gaps = StoredOffsets::load(files, directory)?.gaps;
+    gaps.deleted_markers = deleted_markers::load(files, directory);
+    Ok(gaps)
 }
 
 /// How often a partition is read while passes or cleanings change its files.
@@ -279,6 +283,7 @@ impl Entries {
                     names::PARTITION_METADATA,
                     damage::DAMAGED_RANGES,
                     RESERVED_OFFSETS,
+                    deleted_markers::DELETED_MARKERS,
                 ]
                 .contains(&entry.name.as_str()) => {}
                 None if entry.name.ends_with(crate::fs::files::TEMPORARY) => leftovers.push(entry.name),

@@ -62,14 +62,27 @@ impl PartitionLog {
         if tail.end == log_end { tail.start } else { log_end }
     }
 
-    /// Whether this offset was the last of the log, and was deleted before the log was opened. Nothing shows whether it
-    /// was a marker.
+    /// Whether this offset was the last of the log, and was deleted before the log was opened. Earlier releases did not
+    /// store whether it was a marker.
     pub fn was_deleted_unseen(&self, offset: i64) -> bool {
         self.log.state.lock().opened_empty_at == Some(offset.saturating_add(1))
     }
 
-    /// The end of the present or a former [empty tail](Self::empty_tail) that has `offset`, or else `offset`.
+    /// Where a reader at `offset` reads on: at the log start if it is below that and has missed no record, because only
+    /// markers and aborted records lay between. Otherwise it is `offset`.
+    pub fn skip_deleted_markers(&self, offset: i64) -> i64 {
+        let markers = self.log.state.lock().deleted_markers();
+        if markers.contains(&offset) {
+            markers.end
+        } else {
+            offset
+        }
+    }
+
+    /// Where a reader at `offset` reads on: after the [deleted markers](Self::skip_deleted_markers), and after the present
+    /// or a former [empty tail](Self::empty_tail) that it is in.
     pub fn skip_empty_tail(&self, offset: i64) -> i64 {
+        let offset = self.skip_deleted_markers(offset);
         let (last, state) = (self.empty_tail(), self.log.state.lock());
         let mut tails = state.former_tails.iter().chain([&last]);
         tails

@@ -40,6 +40,23 @@ impl PartitionLog {
         self.writer.lock().producers.admit(producer_id);
     }
 
+    /// A marker at the offset before `log_start` that ends no transaction. It moves a consumer that is among the
+    /// [deleted markers](Self::skip_deleted_markers) to the log start, where there is no record to do that. A consumer
+    /// that reads up to the end of the log would otherwise wait for ever.
+    pub fn marker_before(&self, log_start: i64) -> Vec<u8> {
+        let marker = EndTxnMarker {
+            aborted: false,
+            coordinator_epoch: 0,
+        };
+        let end = TransactionEnd {
+            producer_id: 0,
+            producer_epoch: 0,
+            marker,
+            only_if_open: false,
+        };
+        marker_batch(log_start - 1, &end, marker, false, self.clock.wall_ms())
+    }
+
     /// Appends a marker and returns once it is durable, and readers of committed records may pass it.
     ///
     /// # Errors
@@ -85,7 +102,7 @@ impl PartitionLog {
         };
         let now_ms = self.clock.wall_ms();
         let append_time = self.log.settings.load().message_timestamp_type == TimestampType::LogAppendTime;
-        let bytes = marker_batch(end, marker, append_time, now_ms);
+        let bytes = marker_batch(0, end, marker, append_time, now_ms);
         let mut header =
             BatchHeader::parse(&bytes).map_err(|error| AppendError::CorruptMessage(error.to_string()))?;
         // Before the marker, which a failure must not leave behind without its entry.
@@ -220,7 +237,13 @@ impl PartitionLog {
 }
 
 /// A control batch of one record, as Kafka's `MemoryRecords.withEndTransactionMarker`.
-fn marker_batch(end: &TransactionEnd, marker: EndTxnMarker, append_time: bool, now_ms: i64) -> Vec<u8> {
+fn marker_batch(
+    base_offset: i64,
+    end: &TransactionEnd,
+    marker: EndTxnMarker,
+    append_time: bool,
+    now_ms: i64,
+) -> Vec<u8> {
     // Key and value begin with their version, 0.
     let key = [0, 0, 0, u8::from(!marker.aborted)];
     let mut value = [0; 6];
@@ -228,7 +251,7 @@ fn marker_batch(end: &TransactionEnd, marker: EndTxnMarker, append_time: bool, n
     let mut records = RecordWriter::default();
     records.push(0, Some(&key), Some(&value), 0, &[]);
     let header = BatchHeader {
-        base_offset: 0,
+        base_offset,
         size: 0,
         leader_epoch: -1,
         magic: 2,

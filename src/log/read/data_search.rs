@@ -39,7 +39,12 @@ impl DataSearch<'_> {
 
     /// See [`PartitionLog::has_unaborted_data`](crate::partition::PartitionLog::has_unaborted_data).
     pub fn has_unaborted(self, range: Range<i64>) -> bool {
-        self.last_of(range, Aborted::Skip).is_some()
+        self.last_unaborted(range).is_some()
+    }
+
+    /// The last offset within `range` that has, or may have, a data record that is not aborted.
+    pub fn last_unaborted(self, range: Range<i64>) -> Option<i64> {
+        self.last_of(range, Aborted::Skip)
     }
 
     /// Whether the log has aborted transactions, and no other record, from `offset` on.

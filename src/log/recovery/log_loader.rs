@@ -27,6 +27,7 @@ use tidemark_core::retention::{Gaps, SegmentProfile};
 use tidemark_core::telemetry::failpoints::fail_point;
 
 use crate::arrival_rate::ArrivalRate;
+use crate::deleted_markers;
 use crate::error::LogError;
 use crate::flush::flush_state::FlushState;
 use crate::fs::files;
@@ -105,6 +106,7 @@ impl<'a> LogLoader<'a> {
         }
         let log_end = segments.log_end;
         segments.profile.gaps = self.gaps(log_end);
+        segments.profile.gaps.deleted_markers = deleted_markers::load(open.files.as_ref(), &open.directory);
         let SegmentLoader {
             directory,
             live,

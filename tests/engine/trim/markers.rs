@@ -24,7 +24,7 @@ async fn start() -> Scene {
 }
 
 /// Appends five records and their marker, and returns the offset of that.
-async fn transact(scene: &mut Scene, commits: bool) -> i64 {
+pub async fn transact(scene: &mut Scene, commits: bool) -> i64 {
     let marker = scene.observe("t").await.partitions[0].high_watermark + 5;
     let records = vec![ClientRecord::new(scene.clock.wall_ms(), "order"); 5];
     let end = open_transaction(&mut scene.kafka, "t", &records).await.unwrap();
@@ -92,6 +92,12 @@ async fn three_quiet_spells_and_a_restart_raise_no_alarm() {
         assert!(!surveyed(&scene).await.0.may_have_lost_one);
         if spell == 1 {
             scene.restart(|_| {}).await;
+            scene.pass().await;
+            assert_quiet(&scene).await;
+            assert!(!surveyed(&scene).await.0.may_have_lost_one);
+            // Earlier releases did not store which deleted offsets were markers.
+            let stored = scene.config.data.join("logs/t-0/deleted-markers");
+            scene.restart(|_| std::fs::remove_file(stored).unwrap()).await;
             scene.pass().await;
             assert_quiet(&scene).await;
             assert!(surveyed(&scene).await.0.may_have_lost_one);

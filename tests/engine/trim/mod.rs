@@ -1,12 +1,12 @@
 //! Trim: a record goes before `retention.ms` only if it is older than `olderThan` and every counted reader has
 //! read it.
 mod kill;
-mod markers;
+pub mod markers;
 mod max_age;
 pub mod reports;
 mod stalls;
 mod undeclared;
-mod vanished;
+pub mod vanished;
 
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, ObservedTrim, Outcome, TrimPolicy};
 use tidemark_core::reason::Reason;
