@@ -115,17 +115,23 @@ pub(crate) fn status(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> TopicSt
     }
     // While the engine does not answer, the status is still about the generation observed last.
     let generation = if unreachable {
-        before.observed_generation.unwrap_or(-1)
+        facts.topic.reconciled_generation().unwrap_or(-1)
     } else {
         facts.topic.metadata.generation.unwrap_or(0)
     };
-    status.observed_generation = Some(generation);
+    let findings = findings(facts, demand);
+    // A pipeline waits for `observedGeneration` and then reads `Ready` once, so the edit must have its verdict by then.
+    let is_under_way = |finding: &Finding| finding.kind == READY && finding.reason == Reason::Progressing;
+    status.observed_generation = Some(match unreachable || findings.iter().any(is_under_way) {
+        true => before.observed_generation.unwrap_or(-1),
+        false => generation,
+    });
     if !unreachable {
         status.edit_deferred = (facts.topic.is_edited() && facts.is_deferred()).then_some(true);
     }
     status.conditions = Some(conditions::conditions(
         &before.conditions.unwrap_or_default(),
-        &findings(facts, demand),
+        &findings,
         generation.max(0),
         &time(facts.now_ms),
     ));

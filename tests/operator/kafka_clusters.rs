@@ -24,6 +24,7 @@ use crate::support::peers;
 use crate::support::ports::free_port;
 use crate::support::random::is_long;
 use crate::support::wait::{eventually, until};
+use crate::with_engine::passes_in_a_pipeline;
 
 const DAY: &str = "86400000";
 const WEEK: &str = "604800000";
@@ -213,8 +214,14 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     cluster.until_setting("retention.ms", WEEK);
     cluster.fill();
     cluster.commit(3);
+    apply(kube, "orders", &orders("6d"));
+    assert!(passes_in_a_pipeline(kube), "a safe lowering");
+    apply(kube, "orders", &orders("7d"));
+    assert!(passes_in_a_pipeline(kube), "a raise");
+    cluster.until_setting("retention.ms", WEEK);
     a_slow_reader_is_in_warnings_and_metrics(&scene, &operator);
     apply(kube, "orders", &orders("1d"));
+    assert!(!passes_in_a_pipeline(kube), "a blocked lowering");
     let blocked = ready(kube, "orders", "False/SlowReader");
     assert_eq!(
         blocked["status"]["plan"]["readersAtRisk"][0]["name"], "billing",

@@ -123,7 +123,7 @@ pub fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on(kube: &KubeApi) 
     }
     let row = kubectl(kube, ["get", "topics", "orders"]).run();
     assert!(row.contains("SlowReader") && row.contains("billing"), "{row}");
-    fails_at_once(kube, &orders);
+    assert!(!passes_in_a_pipeline(kube));
 
     // Blocked another time for fewer records: the event reports how many now.
     read(&engine, "billing", "orders", 40);
@@ -173,9 +173,10 @@ pub fn a_slow_reader_holds_a_lowering_back_until_it_has_read_on(kube: &KubeApi) 
     operator.stop();
 }
 
-/// What the page of `SlowReader` says to a pipeline: it learns of a blocked change without waiting to a
+/// Follows the page of `SlowReader` for the Topic `orders`: a pipeline learns the verdict without waiting to a
 /// timeout.
-fn fails_at_once(kube: &KubeApi, topic: &Value) {
+pub fn passes_in_a_pipeline(kube: &KubeApi) -> bool {
+    let topic = topic(kube, "orders");
     let page = std::fs::read_to_string(crate::support::peers::source("docs/reasons/SlowReader.md"));
     let page = page.unwrap();
     let wait = |condition: &str, timeout: &str| {
@@ -193,8 +194,7 @@ fn fails_at_once(kube: &KubeApi, topic: &Value) {
         "--timeout=60s",
     );
     assert!(decided.status.success(), "{decided:?}");
-    let blocked = wait("condition=Ready", "--timeout=0");
-    assert_eq!(blocked.status.code(), Some(1), "{blocked:?}");
+    wait("condition=Ready", "--timeout=0").status.success()
 }
 
 /// A pending change stays where it is while its Topic is paused, whatever its reader does, and goes in when

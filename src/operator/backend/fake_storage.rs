@@ -25,6 +25,8 @@ pub struct Behaviour {
     pub lies: bool,
     /// Position of a reader called `billing` that a lowering must not pass: while it is set, lowerings wait.
     pub reader_at: Option<i64>,
+    /// Such a lowering is answered with `Progressing`, as on a Kafka cluster.
+    pub queues: bool,
     /// Topics whose names collide with everything.
     pub collides: bool,
     /// The size that the file system reports, if a test overrides the default.
@@ -136,6 +138,10 @@ impl FakeStorage {
             &format!("billing is at {position} of partition 0 and would lose 10"),
         );
         refused.pending = true;
+        if self.behaviour.lock().queues {
+            refused.reason = Reason::Progressing;
+            return Some(refused);
+        }
         refused.readers_at_risk = vec![ReaderAtRisk {
             kind: ReaderKind::Group,
             name: "billing".to_owned(),

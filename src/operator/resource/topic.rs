@@ -352,8 +352,17 @@ impl Topic {
     /// Whether the spec was edited since it was last sent to storage. What differs is then no drift.
     pub fn is_edited(&self) -> bool {
         let status = self.status.as_ref();
-        status.and_then(|status| status.observed_generation) != self.metadata.generation
+        self.reconciled_generation() != self.metadata.generation
             || status.is_some_and(|status| status.edit_deferred == Some(true))
+    }
+
+    /// The last generation that was reconciled with storage. `status.observedGeneration` stays behind it until that
+    /// edit has a verdict.
+    pub(crate) fn reconciled_generation(&self) -> Option<i64> {
+        let observed = self.status.as_ref()?.observed_generation;
+        // A condition has generation 0 where none was reconciled.
+        let of_ready = self.condition(READY).map(|ready| ready.observed_generation);
+        observed.max(of_ready.filter(|generation| *generation > 0))
     }
 
     /// Whether `Ready` is true or false of an earlier generation, because no operator has observed the last edit yet.

@@ -167,3 +167,37 @@ async fn a_pending_change_without_a_known_beginning_is_not_dated_1970() {
         .and_then(|status| status.plan.as_ref());
     assert_eq!(plan.expect("a plan").since, None);
 }
+
+/// A pipeline waits for `observedGeneration`, and then takes `Ready` for the verdict.
+#[tokio::test]
+async fn a_generation_counts_as_observed_once_its_lowering_has_a_verdict() {
+    for (is_safe, verdict) in [(true, "True/Applied"), (false, "False/SlowReader")] {
+        let mut scene = Scene::new("{config: {retention.ms: 7d}}");
+        scene.settle().await;
+        let observed = |scene: &Scene| scene.topic.status.as_ref()?.observed_generation;
+        scene.storage().behaviour.lock().reader_at = Some(40);
+        scene.storage().behaviour.lock().queues = true;
+        scene.edit("{config: {retention.ms: 1d}}");
+        scene.settle().await;
+        assert_eq!(scene.condition("Ready"), "False/Progressing");
+        assert_eq!(observed(&scene), Some(1));
+
+        scene.storage().behaviour.lock().away = true;
+        scene.reconcile().await;
+        assert_eq!(observed(&scene), Some(1));
+        assert!(!scene.topic.is_edited(), "the edit was sent");
+        scene.storage().behaviour.lock().away = false;
+
+        if is_safe {
+            scene.storage().catch_up();
+        }
+        for topic in scene.storage().topics.lock().values_mut() {
+            if let Some(pending) = &mut topic.pending {
+                pending.verdict.reason = tidemark_core::reason::Reason::SlowReader;
+            }
+        }
+        scene.settle().await;
+        assert_eq!(scene.condition("Ready"), verdict);
+        assert_eq!(observed(&scene), Some(2));
+    }
+}
