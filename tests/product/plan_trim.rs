@@ -216,3 +216,31 @@ async fn offsets_of_a_compacted_log_are_upper_bounds_of_its_records() {
     let readers = tidemark(["readers", "--control", engine.control()]).run();
     assert!(readers.contains("compacted: lag is an upper bound"), "{readers}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn more_partitions_get_a_warning_only_where_keys_are_compacted() {
+    let home = TempDir::new("plan-partitions");
+    let mut engine = Tidemark::engine(home.path(), &[]);
+    fill(&engine, "state", json!({"config": {"cleanup.policy": "compact"}})).await;
+    fill(&engine, "orders", json!({})).await;
+    let assert_warnings = |asked| {
+        for (name, policy, partitions, is_warned) in [
+            ("state", "compact", 2, true),
+            ("state", "compact", 1, false),
+            ("orders", "delete", 2, false),
+            ("new", "compact", 2, false),
+        ] {
+            let spec = format!(
+                "  partitions: {partitions}\n  config: {{cleanup.policy: {policy}, retention.ms: 30d, segment.ms: 1h}}\n"
+            );
+            let (code, printed) = plan(home.path(), asked, "table", name, &spec);
+            let has_warning = printed.contains("move keys") && printed.contains("cannot be undone");
+            assert!(code == 0 && has_warning == is_warned, "{printed}");
+            assert!(!is_warned || !printed.contains("applies safely"), "{printed}");
+        }
+    };
+    let control = engine.control().to_owned();
+    assert_warnings(["--control", &control]);
+    assert!(engine.stop().success());
+    assert_warnings(["--data", "data"]);
+}

@@ -118,6 +118,8 @@ pub struct Review {
     /// The number of partitions after the apply. For a new topic that declares none it is 1, which a Kafka
     /// cluster replaces with its default.
     pub partitions: i32,
+    /// Whether a topic that exists gets more partitions.
+    pub adds_partitions: bool,
     /// What changes beside the settings, by its path below `spec`.
     pub changes: Vec<SettingChange>,
     /// Parts that stay as they are while the rest is applied.
@@ -188,6 +190,7 @@ impl SpecFacts<'_> {
         Ok(Review {
             topic: name(),
             partitions,
+            adds_partitions: now.is_some_and(|now| partitions > now),
             ceiling,
             min_age_ms: desired.readers.min_age_ms,
             has_owner: desired.owner.is_some(),
@@ -271,6 +274,9 @@ impl Review {
         }
         if let Some(deleted) = verdict.deleted_by_lowering() {
             verdict.add_sentence(&format!("It {deleted}"));
+        }
+        if self.adds_partitions && warnings::is_compacted_after(&verdict) {
+            self.warnings.push(warnings::KEYS_MOVE.to_owned());
         }
         for warning in self.warnings {
             verdict.add_warning(warning);

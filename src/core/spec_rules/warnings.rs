@@ -22,6 +22,11 @@ const MAX_NAME: usize = 32;
 pub(crate) const UNBOUNDED_TRIM: &str = "retention.bytes is unlimited, so a reader that stops lets the topic grow until \
                                   retention.ms; set retention.bytes to bound the disk";
 
+/// The warning of more partitions for a compacted topic.
+pub(super) const KEYS_MOVE: &str = "more partitions move keys to other partitions, and compaction never removes the old \
+                                    value of a key that has moved; this cannot be undone, so copy the records to a new \
+                                    topic if readers need one value for each key";
+
 /// What a spec with `trim` declares about its ceiling.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeclaredCeiling {
@@ -250,6 +255,15 @@ pub fn has_gaps(verdict: &Verdict) -> bool {
         .chain(of_partitions)
         .filter_map(|config| config.get("cleanup.policy"))
         .any(|policy| policy.value.contains("compact"))
+}
+
+/// Whether a partition is compacted after the apply that has this verdict.
+pub(super) fn is_compacted_after(verdict: &Verdict) -> bool {
+    let changes = verdict.changes.iter();
+    let mut policies = changes.filter(|change| change.key == "cleanup.policy");
+    let ends_compaction =
+        verdict.verdict == Outcome::Applied && policies.clone().any(|change| change.partition.is_none());
+    policies.any(|change| change.to.contains("compact")) || (has_gaps(verdict) && !ends_compaction)
 }
 
 /// Marks losses on a compacted log as upper bounds: only one of the offsets that a reader loses there is
