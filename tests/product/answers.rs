@@ -115,6 +115,40 @@ impl Shop {
 }
 
 #[test]
+fn a_safe_change_that_deletes_most_of_its_topic_is_named_among_many() {
+    let shop = Shop::new("most");
+    let names = Vec::from_iter((0..12).map(|number| format!("t{number:02}")));
+    for name in &names {
+        let ages: &[i64] = if name == "t07" {
+            &[19, 18, 17, 1]
+        } else {
+            &[19, 3, 2, 1]
+        };
+        shop.topic(name, 1, ages, &[("billing", 4)]);
+        shop.declare("new", name, "10d");
+    }
+    let plan = |format| {
+        let plan = tidemark(["plan", "-f", "new", "--base", "old", "-o", format]);
+        let plan = plan.args(["--control", shop.engine.control()]);
+        plan.directory(shop.home.path()).run()
+    };
+    let table = plan("table");
+    let is_named = |line: &str| line.contains("t07") && line.contains("75 % of the topic");
+    assert!(table.lines().any(is_named), "{table}");
+    assert!(table.contains("11 other topics apply safely"), "{table}");
+    assert!(!table.contains("t03"), "{table}");
+    let comment = plan("markdown");
+    let (open, _) = comment.split_once("<details").unwrap();
+    assert!(open.lines().any(is_named) && !open.contains("t03"), "{comment}");
+
+    for name in &names[..8] {
+        shop.declare("new", name, "3d");
+    }
+    let table = plan("table");
+    assert!(table.contains("50 % or more in 8 topics (t07, "), "{table}");
+}
+
+#[test]
 fn a_blocked_a_warned_a_deleting_and_a_safe_change_in_each_format() {
     let shop = Shop::with_four_topics();
     for (name, retention) in [("orders", "3d"), ("clicks", "76h"), (LONG_TOPIC, "7d")] {

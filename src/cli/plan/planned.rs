@@ -1,4 +1,5 @@
 //! The verdict on one Topic of a manifest, and what all of them come to.
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -7,6 +8,7 @@ use tidemark_core::contract::{
     Attention, ObservedMaxAge, ObservedTrim, Outcome, ReaderKind, SettingChange, Verdict,
 };
 use tidemark_core::reason::Reason;
+use tidemark_core::survey::scaled;
 use tidemark_core::telemetry::text;
 use tidemark_core::{spec_rules, units};
 use tidemark_operator::resource::kafka_topic::READERS_ANNOTATION;
@@ -15,6 +17,8 @@ use crate::plan::show::render;
 
 /// Unchanged Topics that are named.
 const MAX_NAMED: usize = 5;
+/// A safe change that deletes this share of its topic is never only counted, percent.
+pub(crate) const LARGE_SHARE: i64 = 50;
 
 /// The verdict on one Topic.
 #[derive(Debug, Clone, Serialize)]
@@ -80,6 +84,13 @@ impl Planned {
         let finding = self.verdict.parts().finding;
         (self.attention() == Attention::Safe && (self.verdict.created || self.changes().is_empty()))
             .then(|| text::without_topic(&self.topic, &finding).to_owned())
+    }
+
+    /// The percentage of its records that a safe lowering deletes, if that is at least [`LARGE_SHARE`].
+    pub(crate) fn large_share(&self) -> Option<i64> {
+        let effect = self.verdict.lowering.as_deref()?;
+        Some(scaled(100, effect.records, effect.of_records))
+            .filter(|share| *share >= LARGE_SHARE && self.attention() == Attention::Safe)
     }
 
     /// `deletes the topic with 1.2 GiB`, of a deletion.
@@ -263,10 +274,11 @@ pub fn unchanged(planned: &[Planned]) -> Option<String> {
     (!named.is_empty()).then(|| format!("unchanged: {}{more}", named.join(", ")))
 }
 
-/// The planned topics that have something to report, the gravest first.
+/// The planned topics that have something to report, the gravest first. Safe changes begin with those that delete most
+/// of their topic.
 pub fn listed(planned: &[Planned]) -> Vec<&Planned> {
     let mut listed: Vec<&Planned> = planned.iter().filter(|one| !one.is_plainly_unchanged()).collect();
-    listed.sort_by_cached_key(|one| one.attention());
+    listed.sort_by_cached_key(|one| (one.attention(), Reverse(one.large_share())));
     listed
 }
 

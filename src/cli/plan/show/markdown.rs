@@ -14,7 +14,7 @@ use crate::plan::planned::{self, Planned, unchanged};
 const MARKER: &str = "<!-- tidemark-plan -->";
 /// The longest comment, bytes: GitHub takes 65,536 characters.
 const LONGEST: usize = 60_000;
-/// More safe changes than these are folded.
+/// More safe changes than these are folded, except those that delete most of their topic.
 const MAX_SAFE_ROWS: usize = 10;
 /// Notes that are listed; more would push the verdicts out of the comment.
 const MAX_NOTES: usize = 20;
@@ -48,7 +48,7 @@ pub fn document(report: &PlanOutput) -> String {
     let listed = planned::listed(planned);
     let notable = listed
         .iter()
-        .take_while(|one| one.attention() < Attention::Safe)
+        .take_while(|one| one.attention() < Attention::Safe || one.large_share().is_some())
         .count();
     if listed.len() - notable <= MAX_SAFE_ROWS {
         text.push_str(&table(&listed));
@@ -111,7 +111,10 @@ fn table(listed: &[&Planned]) -> String {
             (Attention::Deletion, Reason::Applied) => "no known reader has unread records",
             (_, reason) => reason.as_str(),
         };
-        let changes = one.untold().unwrap_or_else(|| one.changes());
+        let mut changes = one.untold().unwrap_or_else(|| one.changes());
+        if let Some(deleted) = one.large_share().and_then(|_| one.verdict.deleted_by_lowering()) {
+            let _ = write!(changes, "; {deleted}");
+        }
         let [resource, changes, reason] = [one.resource.as_str(), &changes, reason].map(cell);
         let _ = writeln!(text, "| {mark} | {resource} | {changes} | {reason} |");
     }

@@ -6,10 +6,10 @@ use tidemark_core::units::about_bytes;
 
 use super::findings::{PINNING, PlanOutput};
 use super::layout::Layout;
-use super::shared::{SharedSentences, standing_caveats};
+use super::shared::{SharedSentences, standing_caveats, topics};
 use super::{pattern, render};
 use crate::output::{PARTLY, painted};
-use crate::plan::planned::{self, Planned, WrittenIn};
+use crate::plan::planned::{self, LARGE_SHARE, Planned, WrittenIn};
 
 /// More safe changes than these are summed up.
 const MAX_SAFE_LISTED: usize = 5;
@@ -81,20 +81,28 @@ fn caveat_line(output: &PlanOutput, caveats: &[String], layout: Layout) -> Optio
     (!caveats.is_empty()).then(|| format!("{} (`tidemark explain guarantee`).", caveats.join(". ")))
 }
 
+/// A line for each of few safe changes. Of many, only those that delete most of their topic have one, if they are few.
 fn safe_lines(safe: &[&Planned], follow_others: bool, layout: Layout) -> String {
-    if safe.len() <= MAX_SAFE_LISTED {
-        return safe
-            .iter()
-            .map(|one| match one.untold() {
-                Some(what) => format!("{}: {what}", text::escaped(&one.title())),
-                None => match one.verdict.deleted_by_lowering() {
-                    Some(deleted) => format!("{} and {deleted}", one.headline()),
-                    None => one.headline(),
-                },
-            })
-            .map(|words| layout.headline(Attention::Safe, &words))
-            .collect();
-    }
+    let large = safe.iter().take_while(|one| one.large_share().is_some()).count();
+    let (own, summed) = safe.split_at(match (safe.len(), large) {
+        (count @ ..=MAX_SAFE_LISTED, _) | (_, count @ ..=MAX_SAFE_LISTED) => count,
+        _ => 0,
+    });
+    let own = own.iter().map(|one| match one.untold() {
+        Some(what) => format!("{}: {what}", text::escaped(&one.title())),
+        None => match one.verdict.deleted_by_lowering() {
+            Some(deleted) => format!("{} and {deleted}", one.headline()),
+            None => one.headline(),
+        },
+    });
+    let follow_others = follow_others || summed.len() < safe.len();
+    let sum = (!summed.is_empty()).then(|| safe_sum(summed, follow_others));
+    own.chain(sum)
+        .map(|words| layout.headline(Attention::Safe, &words))
+        .collect()
+}
+
+fn safe_sum(safe: &[&Planned], follow_others: bool) -> String {
     let partitions = || safe.iter().flat_map(|one| &one.verdict.partitions);
     let freed = match partitions()
         .map(|one| one.bytes_freed)
@@ -117,11 +125,20 @@ fn safe_lines(safe: &[&Planned], follow_others: bool, layout: Layout) -> String 
         ),
     };
     let other = if follow_others { " other" } else { "" };
-    let words = format!(
-        "{}{other} topics apply safely{freed}{deleted} (see --verbose)",
+    let large = safe.iter().filter(|one| one.large_share().is_some());
+    let large = match Vec::from_iter(large.map(|one| text::escaped(&one.resource))) {
+        none if none.is_empty() => String::new(),
+        names => format!(", {LARGE_SHARE} % or more in {}", topics(&names)),
+    };
+    let apply = if safe.len() == 1 {
+        "topic applies"
+    } else {
+        "topics apply"
+    };
+    format!(
+        "{}{other} {apply} safely{freed}{deleted}{large} (see --verbose)",
         safe.len()
-    );
-    layout.headline(Attention::Safe, &words)
+    )
 }
 
 fn last_lines(output: &PlanOutput, caveats: &[String], layout: Layout) -> String {
