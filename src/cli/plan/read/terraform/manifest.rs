@@ -1,4 +1,4 @@
-//! A Topic or KafkaTopic that Terraform applies as a `kubernetes_manifest`.
+//! A Topic or KafkaTopic that Terraform applies as a `kubernetes_manifest` or a `kubectl_manifest`.
 use std::collections::BTreeMap;
 
 use serde_json::Value;
@@ -6,16 +6,21 @@ use serde_json::value::RawValue;
 use tidemark_core::contract::DeletionPolicy;
 use tidemark_core::telemetry::text;
 use tidemark_operator::resource::contents::ReadOptions;
+use tidemark_operator::resource::document;
 use tidemark_operator::resource::manifest::ValidationError;
 
 use super::change::TerraformAction;
 use super::document::{MAX_RESOURCE_BYTES, ResourceChange, has_true};
 use super::error::ChangeError;
+use super::others;
 use crate::plan::declared::{Declared, EarlierVersion, ManifestError};
 use crate::plan::question::{PlanNote, Question, Subject, TopicReplacement};
 use crate::plan::read::manifests::{self, ValidManifest};
 
-/// The change of such a resource. Each value is that of its attribute `manifest`.
+/// The attribute of a `kubectl_manifest` that has its manifest, as text.
+const YAML_BODY: &str = "yaml_body";
+
+/// The change of such a resource. Each value is a manifest.
 #[derive(Debug)]
 pub struct ManifestChange<'a> {
     file: &'a str,
@@ -23,8 +28,9 @@ pub struct ManifestChange<'a> {
     action: TerraformAction,
     before: Value,
     after: Value,
-    is_unknown: bool,
-    /// Before and after.
+    /// The attribute that has the manifest, if that is known only after the apply.
+    unknown: Option<&'static str>,
+    /// The marks on the manifest, before and after.
     sensitive: [Value; 2],
 }
 
@@ -47,24 +53,72 @@ fn manifest(raw: Option<&RawValue>) -> Value {
     }
 }
 
+/// The manifest that a `kubectl_manifest` with these attributes applies. The provider reads only the first document.
+fn body(attributes: &Value) -> Value {
+    let documents = document::documents(attributes[YAML_BODY].as_str().unwrap_or_default());
+    let first = documents.into_iter().flatten().find(|node| !node.is_null());
+    let mut manifest = first.map(|node| node.json()).unwrap_or_default();
+    let namespace = attributes["override_namespace"].as_str();
+    if let Some(namespace) = namespace.filter(|namespace| !namespace.is_empty())
+        && let Some(metadata) = manifest.get_mut("metadata").and_then(Value::as_object_mut)
+    {
+        metadata.insert("namespace".to_owned(), namespace.into());
+    }
+    manifest
+}
+
+/// The marks on the manifest of a `kubectl_manifest`. The provider marks every `yaml_body`, and itself shows the name,
+/// and in `yaml_body_parsed` all values but the `sensitive_fields`.
+fn marks_of_body(attributes: &Value, marks: Option<&RawValue>) -> Value {
+    let marks: Value = marks
+        .and_then(|raw| serde_json::from_str(raw.get()).ok())
+        .unwrap_or_default();
+    let is_marked = |attribute: &str| marks == true || has_true(&marks[attribute]);
+    let is_shown = attributes["yaml_body_parsed"].is_string() && !is_marked("yaml_body_parsed");
+    let hides_fields = attributes["sensitive_fields"].get(0).is_some();
+    serde_json::json!({"spec": {"config": hides_fields || (is_marked(YAML_BODY) && !is_shown)}})
+}
+
 impl<'a> ManifestChange<'a> {
     /// `None` for any other resource, and for one that does not change.
     pub(crate) fn from_entry(file: &'a str, entry: &ResourceChange<'_>) -> Option<Self> {
         let action = TerraformAction::parse(&entry.change.actions);
-        if entry.kind != "kubernetes_manifest" || !action.changes() || entry.size() > MAX_RESOURCE_BYTES {
+        if !action.changes() || entry.size() > MAX_RESOURCE_BYTES {
             return None;
         }
         let change = &entry.change;
-        let (before, after) = (manifest(change.before), manifest(change.after));
-        (declares_topic(&before) || declares_topic(&after)).then(|| Self {
-            file,
-            address: entry.address.clone(),
-            action,
-            before,
-            after,
-            is_unknown: has_true(&manifest(change.after_unknown)),
-            sensitive: [change.before_sensitive, change.after_sensitive].map(manifest),
-        })
+        let found = match entry.kind.as_str() {
+            "kubernetes_manifest" => Self {
+                file,
+                address: entry.address.clone(),
+                action,
+                before: manifest(change.before),
+                after: manifest(change.after),
+                unknown: has_true(&manifest(change.after_unknown)).then_some("manifest"),
+                sensitive: [change.before_sensitive, change.after_sensitive].map(manifest),
+            },
+            "kubectl_manifest" => {
+                let [before, after, unknown] = others::values(entry)?;
+                Self {
+                    file,
+                    address: entry.address.clone(),
+                    // With `apply_only`, the provider deletes nothing.
+                    action: match action.deletes() && before["apply_only"] == true {
+                        true => TerraformAction::Update,
+                        false => action,
+                    },
+                    before: body(&before),
+                    after: body(&after),
+                    unknown: has_true(&unknown[YAML_BODY]).then_some(YAML_BODY),
+                    sensitive: [
+                        marks_of_body(&before, change.before_sensitive),
+                        marks_of_body(&after, change.after_sensitive),
+                    ],
+                }
+            }
+            _ => return None,
+        };
+        (declares_topic(&found.before) || declares_topic(&found.after)).then_some(found)
     }
 
     pub fn add_to(&self, options: ReadOptions<'_>, subject: &mut Subject) {
@@ -78,10 +132,8 @@ impl<'a> ManifestChange<'a> {
         if self.action == TerraformAction::Unknown {
             return Err(ChangeError::UnknownAction);
         }
-        if self.is_unknown {
-            return Err(ChangeError::KnownOnlyLater {
-                attribute: "manifest",
-            });
+        if let Some(attribute) = self.unknown {
+            return Err(ChangeError::KnownOnlyLater { attribute });
         }
         let before = self.read(&self.before, options)?.map(|valid| valid.declared);
         let after = self.read(&self.after, options)?;
