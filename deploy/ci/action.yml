@@ -26,8 +26,8 @@ inputs:
     description: File with reader policy by patterns of topic names
     default: ""
   strict:
-    description: "true: what may change a topic and was not checked fails the step"
-    default: "false"
+    description: "Which unchecked changes fail the step: limits, those that may lower a limit; true, all that may change a topic; false, none"
+    default: limits
   kafka:
     description: Bootstrap servers of the Kafka cluster that is asked, separated by commas
     default: ""

@@ -10,7 +10,8 @@
 #   PLAN_RENDER                   a command that prints the manifests of TOPICS, such as `helm template topics`
 #   PLAN_TERRAFORM                a file with the output of `tofu show -json PLAN`, or a folder with the tfplan.json of Terragrunt
 #   PLAN_READERS                  a file with reader policy by patterns of topic names
-#   PLAN_STRICT                   "true": what may change a topic and was not checked fails the job
+#   PLAN_STRICT                   which unchecked changes fail the job: "limits" (the default), those that may lower a limit;
+#                                 "true", all that may change a topic; "false", none
 tidemark-plan:
   stage: test
   # A variable of a job wins over that of the including file, so none of the above has a default here.

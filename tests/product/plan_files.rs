@@ -390,6 +390,37 @@ fn a_setting_of_kafka_in_any_file_is_named_by_place_and_key() {
 }
 
 #[test]
+fn only_a_lower_limit_in_an_unchecked_file_fails_with_strict_limits() {
+    let (repository, orders) = (Repository::start(), topic("orders", "7d"));
+    let other = topic("theirs", "777").replace("tidemark.dev", "cluster.redpanda.com");
+    for (file, text, cure) in [
+        (
+            "a.sh",
+            "kafka-configs.sh --alter --topic a --add-config retention.ms=777",
+            "--set KEY=VALUE",
+        ),
+        (
+            "main.tf",
+            "resource \"kafka_topic\" \"a\" {\n  config = { \"retention.ms\" = 777 }\n}",
+            "PLAN_TERRAFORM",
+        ),
+        ("other.yaml", &other, "--set KEY=VALUE"),
+    ] {
+        let plan = |changed: &str| {
+            let [old, new] = [text, changed].map(|text| [("orders.yaml", orders.as_str()), (file, text)]);
+            repository.plan(&old, &new).arg("--strict-limits")
+        };
+        let printed = ends_with(&plan(&text.replace("777", "432")), 1, "may lower retention.ms").unwrap();
+        assert!(
+            printed.contains(&format!("new/{file}")) && printed.contains(cure),
+            "{printed}"
+        );
+        ends_with(&plan(&text.replace("777", "4321")), 0, "1 not checked").unwrap();
+        ends_with(&plan(&format!("# a comment\n{text}")), 0, "").unwrap();
+    }
+}
+
+#[test]
 fn the_memory_for_a_plan_of_terraform_grows_with_its_size() {
     let repository = Repository::start();
     let file = repository.home.join("plan.json");

@@ -162,6 +162,18 @@ fn what_is_not_checked_fails_a_strict_job(shell: &Shell) {
         ends_with(&job.env("PLAN_STRICT", "true"), 1, "--strict: 1 not checked").unwrap();
     }
     shell.run("rm topics/main.tf");
+    shell.run("echo 'kafka-configs.sh --alter --topic a --add-config retention.ms=1' > topics/lower.sh");
+    for job in jobs(shell) {
+        let job = job.env("FORK", "true");
+        ends_with(
+            &job,
+            1,
+            "topics/lower.sh: line 1: the change may lower retention.ms",
+        )
+        .unwrap();
+        ends_with(&job.env("PLAN_STRICT", "false"), 0, "1 not checked (lower.sh)").unwrap();
+    }
+    shell.run("rm topics/lower.sh");
     // The variables of a job would win over those of the file that includes it.
     let gitlab: Value = serde_saphyr::from_str(&shell.read("deploy/ci/gitlab.yml")).unwrap();
     assert_eq!(

@@ -18,6 +18,7 @@ mod comparison;
 mod containers;
 mod defaults;
 mod hooks;
+mod limits;
 pub(crate) mod manifests;
 mod mentions;
 pub(crate) mod selector;
@@ -40,6 +41,9 @@ pub struct ManifestFlags {
     /// Do not fail on files that do not exist or hold no Topic
     #[arg(long)]
     ignore_missing: bool,
+    /// Exit with 1 if the change may lower a limit in a file that is not checked, such as a script
+    #[arg(long, requires = "base")]
+    strict_limits: bool,
     /// Which files a kustomization may load, as for kustomize, but never one outside its git repository
     #[arg(
         long,
@@ -91,6 +95,9 @@ impl ManifestFlags {
             selector,
         };
         let mut subject = comparison.subject();
+        if self.strict_limits {
+            subject.errors.extend(limits::lowered(&base, &now));
+        }
         // A path that the change removes has been read in the base.
         let is_removed = paths.is_some() && base.absent.is_empty();
         for path in now.absent.iter().chain(&base.absent).map(|path| shown(path)) {

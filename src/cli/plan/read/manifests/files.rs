@@ -171,14 +171,15 @@ pub fn read(input: usize, path: &Path, options: ReadOptions<'_>) -> anyhow::Resu
     for (within, path) in listing.others() {
         let found = if has_name_of_kustomization(path) {
             (FileRole::Kustomization, Unjudged::default())
-        } else if let Some(skipped) = unchecked::program(path) {
-            (FileRole::Manifests(Vec::new()), skipped.into())
+        } else if let Some((skipped, text)) = unchecked::program(path) {
+            let unjudged = Unjudged::of_whole_file(skipped, (path, within), &text);
+            (FileRole::Manifests(Vec::new()), unjudged)
         } else if let Some(entry) = file_contents::unread(path) {
             (FileRole::Manifests(vec![entry]), Unjudged::default())
         } else {
             let shown = &shown(path);
             let unjudged = Unjudged::of_other(FileNames { shown, within }, path);
-            if unjudged.skipped.is_empty() {
+            if unjudged.skipped.is_empty() && unjudged.limits.is_empty() {
                 continue;
             }
             (FileRole::Manifests(Vec::new()), unjudged)
@@ -251,7 +252,8 @@ fn classify(
     }
     let fingerprint = document::fingerprint(&text);
     if let Some(skipped) = unchecked::whole_file(path, &text) {
-        return (FileRole::Foreign { fingerprint }, skipped.into());
+        let unjudged = Unjudged::of_whole_file(skipped, (path, within), &text);
+        return (FileRole::Foreign { fingerprint }, unjudged);
     }
     let mut entries = file_contents::entries(path, &text, options);
     let mut unjudged = Unjudged::of_documents(names, &text);

@@ -17,6 +17,7 @@ use self::unchecked::SkippedManifest;
 use self::unjudged::Unjudged;
 use super::containers::Container;
 use super::defaults::StrimziKafka;
+use super::limits::WrittenLimits;
 use super::mentions::keys::names_other_service;
 use crate::plan::declared::{Declared, ManifestError, Origin};
 
@@ -125,6 +126,8 @@ pub struct Read {
     pub containers: Vec<(DeploymentId, Container)>,
     /// The Kafkas of Strimzi, with what deploys them.
     pub kafkas: Vec<(DeploymentId, StrimziKafka)>,
+    /// The limits in what is not checked, with what deploys them.
+    pub limits: Vec<(DeploymentId, WrittenLimits)>,
     /// That of manifests that name none.
     pub namespace: String,
     pub foreign: Vec<ForeignFile>,
@@ -221,6 +224,9 @@ impl Read {
                 .into_iter()
                 .map(|kafka| (deployment.clone(), kafka)),
         );
+        let limits = unjudged.limits.into_iter();
+        self.limits
+            .extend(limits.map(|limits| (deployment.clone(), limits)));
         let containers = unjudged.containers.into_iter();
         self.containers
             .extend(containers.map(|container| (deployment.clone(), container)));

@@ -111,19 +111,23 @@ fn steers_deployer(path: &Path) -> bool {
     name == ".sourceignore" || name.starts_with(".argocd-source")
 }
 
-/// A file that is no manifest by its name, if it can declare topics or take them out.
-pub fn program(path: &Path) -> Option<SkippedManifest> {
-    if !ends_with_any(path, &OF_TERRAFORM) && !ends_with_any(path, &OF_GENERATORS) && !steers_deployer(path) {
+pub(super) fn is_of_terraform(path: &Path) -> bool {
+    ends_with_any(path, &OF_TERRAFORM)
+}
+
+/// A file that is no manifest by its name, with its text, if it can declare topics or take them out.
+pub fn program(path: &Path) -> Option<(SkippedManifest, String)> {
+    if !is_of_terraform(path) && !ends_with_any(path, &OF_GENERATORS) && !steers_deployer(path) {
         return None;
     }
     // What cannot be read counts as changed: the paths of the two sides differ.
     let text = scan::read(path).unwrap_or_else(|_| Some(path.to_string_lossy().into_owned()))?;
-    whole_file(path, &text)
+    Some((whole_file(path, &text)?, text))
 }
 
 /// A file that is not read as manifests, although it may declare topics.
 pub(crate) fn whole_file(path: &Path, text: &str) -> Option<SkippedManifest> {
-    if ends_with_any(path, &OF_TERRAFORM) {
+    if is_of_terraform(path) {
         let reason = format!(
             "it is for Terraform or OpenTofu; check their plan: {}",
             terraform::COMMAND

@@ -8,9 +8,10 @@ use tidemark_net::text::decode;
 use tidemark_operator::resource::document::{self, Node, Value, fingerprint};
 use tidemark_operator::source::directory::scan;
 
-use super::unchecked::{self, SkippedManifest, THE_DOCUMENT, THE_FILE};
+use super::unchecked::{self, Relevance, SkippedManifest, THE_DOCUMENT, THE_FILE};
 use crate::plan::read::containers::Container;
 use crate::plan::read::defaults::StrimziKafka;
+use crate::plan::read::limits::WrittenLimits;
 use crate::plan::read::mentions::{self, Mention};
 
 /// Documentation speaks of settings without setting them.
@@ -24,6 +25,7 @@ pub struct Unjudged {
     pub skipped: Vec<SkippedManifest>,
     pub containers: Vec<Container>,
     pub kafkas: Vec<StrimziKafka>,
+    pub limits: Vec<WrittenLimits>,
 }
 
 /// A file as messages name it, and as it is named on both sides of a change.
@@ -34,20 +36,29 @@ pub struct FileNames<'a> {
     pub within: &'a str,
 }
 
-impl From<SkippedManifest> for Unjudged {
-    fn from(skipped: SkippedManifest) -> Self {
-        Self {
-            skipped: vec![skipped],
-            ..Self::default()
-        }
-    }
-}
-
 impl Unjudged {
     pub fn extend(&mut self, other: Self) {
         self.skipped.extend(other.skipped);
         self.containers.extend(other.containers);
         self.kafkas.extend(other.kafkas);
+        self.limits.extend(other.limits);
+    }
+
+    /// A file that has one note as a whole. `within` is its path within the one on the command line.
+    pub(crate) fn of_whole_file(skipped: SkippedManifest, (path, within): (&Path, &str), text: &str) -> Self {
+        let limits = match skipped.relevance {
+            _ if unchecked::is_of_terraform(path) => WrittenLimits::in_terraform(&skipped.file, within, text),
+            // An output of Terraform sets nothing.
+            Relevance::WithoutTerraformPlan => None,
+            Relevance::IfChanged | Relevance::IfTopicsChange => {
+                WrittenLimits::in_text(&skipped.file, within, text)
+            }
+        };
+        Self {
+            limits: Vec::from_iter(limits),
+            skipped: vec![skipped],
+            ..Self::default()
+        }
     }
 
     /// Searches a file of YAML or JSON. What cannot be parsed as a manifest is searched as text.
@@ -73,6 +84,9 @@ impl Unjudged {
         let mut found = Self::default();
         found.note(file, THE_FILE, file.within, mentions::in_text(file.within, text));
         found
+            .limits
+            .extend(WrittenLimits::in_text(file.shown, file.within, text));
+        found
     }
 
     /// Searches a file that is no manifest by its name: a script, or properties.
@@ -88,6 +102,7 @@ impl Unjudged {
     fn add(&mut self, file: FileNames<'_>, resource: &Node) {
         self.containers.extend(Container::from_resource(resource));
         self.kafkas.extend(StrimziKafka::read(file.shown, resource));
+        self.limits.extend(limits_of(file, resource));
         if let Some(deployer) = unchecked::deployer(file.shown, resource) {
             return self.skipped.push(deployer);
         }
@@ -123,6 +138,28 @@ impl Unjudged {
             let fingerprint = fingerprint((identity, mention.fingerprint));
             SkippedManifest::new(file.shown, mention.line, subject, &mention.reason(), fingerprint)
         }));
+    }
+}
+
+/// The limits in a document, unless a plan can check them.
+fn limits_of(file: FileNames<'_>, resource: &Node) -> Option<WrittenLimits> {
+    let Some(kind) = resource.text("kind") else {
+        return WrittenLimits::in_document(file.shown, file.within, resource);
+    };
+    let version = resource.text("apiVersion").unwrap_or_default();
+    let is_of_strimzi = version.starts_with("kafka.strimzi.io/") && matches!(kind, "Kafka" | "KafkaTopic");
+    if is_of_strimzi || version.starts_with("tidemark.dev/") || kind == "CustomResourceDefinition" {
+        return None;
+    }
+    let [name, namespace] = ["name", "namespace"].map(|field| {
+        let written = resource.at(&["metadata", field]);
+        written.and_then(Node::as_text).unwrap_or_default()
+    });
+    let group = version.split('/').next().unwrap_or_default();
+    let names = format!("{group} {kind} {} {namespace}", without_hash(kind, name));
+    match kind {
+        "Secret" => WrittenLimits::in_document(file.shown, &names, &decoded(resource)),
+        _ => WrittenLimits::in_document(file.shown, &names, resource),
     }
 }
 

@@ -48,6 +48,17 @@ const TOOLS: [(&str, &[&str]); 8] = [
     ("rpk", &["topic delete", "topic alter-config", "topic trim"]),
 ];
 
+/// The program by which a command deletes a topic or records.
+pub(super) fn deleting_tool(command: &str) -> Option<&'static str> {
+    let deletes = |how: &&str| match *how {
+        "--delete-config" => false,
+        how => (how.is_empty() || how.contains("delete") || how.contains("trim")) && command.contains(how),
+    };
+    let mut tools = TOOLS.iter();
+    let (tool, _) = tools.find(|(tool, how)| command.contains(tool) && how.iter().any(deletes))?;
+    Some(tool)
+}
+
 /// A key or a command that may decide what a topic keeps.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mention {
@@ -104,7 +115,7 @@ fn code_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
         .filter(|(_, line)| !line.is_empty() && !line.starts_with('#') && !line.starts_with("//"))
 }
 
-fn is_prose(name: &str, node: &Node) -> bool {
+pub(super) fn is_prose(name: &str, node: &Node) -> bool {
     PROSE.contains(&name) && node.as_text().is_some()
 }
 
