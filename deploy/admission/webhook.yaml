@@ -25,6 +25,12 @@ webhooks:
         resources: [topics]
         operations: [CREATE, UPDATE, DELETE]
         scope: Namespaced
+      # An edit that weakens readers or rules gets a warning, and is never denied.
+      - apiGroups: [tidemark.dev]
+        apiVersions: [v1alpha1]
+        resources: [kafkaclusters]
+        operations: [UPDATE]
+        scope: Namespaced
     matchConditions:
       # What the operator itself writes, status and finalizer, is no reason to ask it.
       - name: spec-changes-or-topic-goes

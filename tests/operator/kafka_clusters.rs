@@ -208,6 +208,8 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     cluster_ready(kube, "away", "Unknown/ClusterUnreachable");
     assert_eq!(cluster.setting("retention.ms"), None);
 
+    only_an_edit_that_protects_less_is_warned_of(kube);
+
     // Managed: created, and a lowering blocked by a slow reader until it has read on.
     declare_cluster(kube, "prod", &manage);
     ready(kube, "orders", "True/Applied");
@@ -332,6 +334,29 @@ fn what_the_api_server_refuses(kube: &KubeApi) {
         );
     }
     kubectl(kube, ["delete", "topic", "fixed"]).run();
+}
+
+fn only_an_edit_that_protects_less_is_warned_of(kube: &KubeApi) {
+    let warnings = |readers: &str| {
+        let edit = format!(r#"{{"spec": {{"readers": {readers}}}}}"#);
+        let patch = [
+            "patch",
+            "kafkacluster",
+            "prod",
+            "--dry-run=server",
+            "--type=merge",
+            "-p",
+            &edit,
+        ];
+        let output = kubectl(kube, patch).output();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    };
+    until("a warning", TIMEOUT, || {
+        warnings(r#"{"ignored": [{"group": "billing"}]}"#)
+            .contains("Warning: protects less: group billing is ignored")
+    });
+    assert_eq!(warnings(r#"{"required": ["billing"]}"#), "");
 }
 
 fn a_changed_password_is_picked_up(kube: &KubeApi) {

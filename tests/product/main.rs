@@ -20,6 +20,7 @@ mod plan_against_apply;
 mod plan_at_rest;
 mod plan_changes;
 mod plan_files;
+mod plan_kafka_cluster;
 mod plan_on_kafka;
 mod plan_rules;
 mod plan_trim;

@@ -1,4 +1,6 @@
 //! `tidemark plan --kafka` on what other tools apply. The Kafka cluster is an engine, asked by Kafka's protocol.
+use std::path::PathBuf;
+
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -28,8 +30,12 @@ impl Cluster {
         Self { engine, home }
     }
 
+    pub fn path(&self, file: &str) -> PathBuf {
+        self.home.join(file)
+    }
+
     pub fn write(&self, file: &str, text: &str) {
-        let path = self.home.join(file);
+        let path = self.path(file);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, text).unwrap();
     }

@@ -1,7 +1,7 @@
 //! A topic as something declares it, and why a declaration has no verdict.
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidemark_core::contract::{DesiredTopic, Owner};
+use tidemark_core::contract::{DesiredTopic, NotApplied, Owner};
 use tidemark_operator::resource::manifest::ValidationError;
 use tidemark_operator::resource::topic::Topic;
 
@@ -33,6 +33,7 @@ pub struct Declared {
     pub earlier: EarlierVersion,
     /// The Topic that hands the topic over to this one in the same change.
     pub former_owner: Option<Owner>,
+    pub cluster: ClusterBinding,
 }
 
 impl Declared {
@@ -51,7 +52,29 @@ impl Declared {
             replicas: None,
             earlier: EarlierVersion::Unknown,
             former_owner: None,
+            cluster: ClusterBinding::None,
         }
+    }
+}
+
+/// What the KafkaCluster of a declaration, if it is among the manifests, makes of it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ClusterBinding {
+    /// The manifests have no such KafkaCluster.
+    None,
+    /// The declaration has the defaults of its KafkaCluster.
+    Bound,
+    /// The same, in the mode in which the operator applies nothing.
+    Observed,
+    Rejected(NotApplied),
+    /// Why its defaults are not known, as a clause.
+    Unknown(String),
+}
+
+impl ClusterBinding {
+    /// Whether the declaration has no verdict of its storage.
+    pub(crate) fn is_obstacle(&self) -> bool {
+        matches!(self, Self::Rejected(_) | Self::Unknown(_))
     }
 }
 

@@ -168,18 +168,19 @@ impl PlanCommand {
             self.given.note_ignored::<ManifestFlags>(&[], flag);
             self.given.note_ignored_fields(&["selector", "namespace"], flag);
         }
+        let readers = &self.view.given_readers()?;
         let report = runtime()?.block_on(async {
             if let Some(data) = &self.data {
-                return self.at_rest(data).await;
+                return self.at_rest(data, readers).await;
             }
             self.given
                 .note_ignored_fields(&["check_interval"], "without --data");
             let backend = self.backend.backend();
             let asked = backend.to_string();
             match backend {
-                Backend::Kafka(cluster) => self.on_kafka(cluster, asked).await,
+                Backend::Kafka(cluster) => self.on_kafka(cluster, asked, readers).await,
                 Backend::Engine(engine) => {
-                    let mut subject = self.subject(Kinds::Topic)?;
+                    let mut subject = self.subject(Kinds::Topic, readers)?;
                     let client = engine.client()?;
                     let cluster_id = match subject.has_only_errors() {
                         true => None,
@@ -195,8 +196,14 @@ impl PlanCommand {
                     let report = async {
                         let named = self.topics(&subject, topics_of_engine(&client)).await?;
                         let engine = RunningEngine(&client);
-                        self.ask(&engine, &asked, (subject, &named), topics_behind(&client))
-                            .await
+                        self.ask(
+                            &engine,
+                            &asked,
+                            (subject, &named),
+                            readers,
+                            topics_behind(&client),
+                        )
+                        .await
                     };
                     let mut report = report.await.map_err(|error| helped(error, &asked))?;
                     if let Some(id) = cluster_id {
@@ -209,27 +216,32 @@ impl PlanCommand {
         report.print(&self.view.output, self.view.strict, self.view.verbose)
     }
 
-    async fn at_rest(&self, data: &Path) -> anyhow::Result<PlanOutput> {
+    async fn at_rest(&self, data: &Path, readers: &GivenReaders<'_>) -> anyhow::Result<PlanOutput> {
         if self.given.has("kafka") {
             bail!("--data and --kafka both name what is asked; leave one out");
         }
         self.given.note_ignored::<BackendFlags>(&[], "with --data");
-        let subject = self.subject(Kinds::Topic)?;
+        let subject = self.subject(Kinds::Topic, readers)?;
         if subject.has_only_errors() {
             return Ok(PlanOutput::for_subject(&subject));
         }
         let asked = format!("the data directory {}", data.display());
         let at_rest = ask::engine::at_rest(data, self.check_interval)?;
         let named = self.topics(&subject, async { Ok(at_rest.topic_names()) }).await?;
-        self.ask(&at_rest, &asked, (subject, &named), async {
+        self.ask(&at_rest, &asked, (subject, &named), readers, async {
             Some(at_rest.topic_names())
         })
         .await
     }
 
-    async fn on_kafka(&self, cluster: KafkaAddress<'_>, asked: String) -> anyhow::Result<PlanOutput> {
+    async fn on_kafka(
+        &self,
+        cluster: KafkaAddress<'_>,
+        asked: String,
+        readers: &GivenReaders<'_>,
+    ) -> anyhow::Result<PlanOutput> {
         // KafkaTopics are about topics of a Kafka cluster.
-        let subject = self.subject(Kinds::TopicAndKafkaTopic)?;
+        let subject = self.subject(Kinds::TopicAndKafkaTopic, readers)?;
         if subject.has_only_errors() {
             return Ok(PlanOutput::for_subject(&subject));
         }
@@ -237,14 +249,14 @@ impl PlanCommand {
         let named = self.topics(&subject, listed_topics(&client)).await?;
         let polling = ClusterPlanner::poll(&client, &subject, &named);
         let planner = with_progress(cluster.bootstrap, polling).await?;
-        self.ask(&planner, &asked, (subject, &named), topics_of(&client))
+        self.ask(&planner, &asked, (subject, &named), readers, topics_of(&client))
             .await
     }
 
     /// The manifests, or the defaults; nothing with `--topic`.
-    fn subject(&self, kinds: Kinds) -> anyhow::Result<Subject> {
+    fn subject(&self, kinds: Kinds, readers: &GivenReaders<'_>) -> anyhow::Result<Subject> {
         if self.view.manifests.is_given() {
-            return self.view.read(kinds, &self.namespace);
+            return self.view.read(kinds, &self.namespace, readers);
         }
         Ok(Subject {
             defaults: self.defaults.change(kinds.options(&self.namespace).target)?,
@@ -269,22 +281,22 @@ impl PlanCommand {
         planner: &P,
         asked: &str,
         (mut subject, named): (Subject, &[String]),
+        readers: &GivenReaders<'_>,
         topics: impl Future<Output = Option<Vec<String>>>,
     ) -> anyhow::Result<PlanOutput> {
-        let readers = self.view.given_readers()?;
         readers.note_unmatched(&subject, topics).await;
-        let defaults = ask::defaults::plan(planner, &mut subject, named, &readers).await?;
-        let mut report = report(planner, &readers, asked, &subject).await?;
+        let defaults = ask::defaults::plan(planner, &mut subject, named, readers).await?;
+        let mut report = report(planner, readers, asked, &subject).await?;
         if self.settings.is_given() {
             let plans = self
                 .settings
-                .plan(planner, (named, false), &readers, asked)
+                .plan(planner, (named, false), readers, asked)
                 .await?;
             report.planned.extend(plans.into_iter().map(|plan| plan.planned));
         }
         report.planned.extend(defaults.planned);
         readers.note_unmatched_groups(&report.planned);
-        report.remarks = defaults.remarks;
+        report.remarks.extend(defaults.remarks);
         report.pinning = defaults
             .pins
             .iter()
@@ -321,16 +333,17 @@ impl PlanView {
         namespace: &str,
         topics: impl Future<Output = Option<Vec<String>>>,
     ) -> anyhow::Result<ExitStatus> {
-        let subject = self.read(Kinds::Topic, namespace)?;
         let readers = self.given_readers()?;
+        let subject = self.read(Kinds::Topic, namespace, &readers)?;
         readers.note_unmatched(&subject, topics).await;
         let report = report(planner, &readers, asked, &subject).await?;
         readers.note_unmatched_groups(&report.planned);
         report.print(&self.output, self.strict, self.verbose)
     }
 
-    fn read(&self, kinds: Kinds, namespace: &str) -> anyhow::Result<Subject> {
-        self.manifests.read(kinds, self.selector.as_ref(), namespace)
+    fn read(&self, kinds: Kinds, namespace: &str, readers: &GivenReaders<'_>) -> anyhow::Result<Subject> {
+        self.manifests
+            .read(kinds, self.selector.as_ref(), namespace, readers.rules())
     }
 
     fn given_readers(&self) -> anyhow::Result<GivenReaders<'_>> {

@@ -198,6 +198,10 @@ pub struct Subject {
     pub questions: Vec<Question>,
     pub errors: Vec<ManifestError>,
     pub notes: Vec<PlanNote>,
+    /// About the KafkaClusters that protect less after the change.
+    pub warnings: Vec<String>,
+    /// On the change as a whole: sentences without a full stop.
+    pub remarks: Vec<String>,
     pub defaults: Option<DefaultsChange>,
     /// By topic, the readers that its manifest declares, changed or not. They count for the defaults.
     pub declared_readers: BTreeMap<String, ReadersPolicy>,

@@ -9,7 +9,12 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
-use kube::core::admission::{AdmissionRequest, AdmissionResponse, AdmissionReview, Operation};
+use kube::Resource;
+use kube::core::GroupVersionKind;
+use kube::core::admission::{
+    AdmissionRequest, AdmissionResponse, AdmissionReview, ConvertAdmissionReviewError, Operation,
+};
+use serde::Deserialize;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_net::accept::accept;
@@ -25,9 +30,12 @@ use crate::backend::storage::{Storage, StorageError};
 use crate::metrics::OperatorMetrics;
 use crate::plan::has_finalizer;
 use crate::preview::ManifestChange;
-use crate::resource::bounded::Bounded;
+use crate::resource::bounded::{Bounded, Readable};
+use crate::resource::cluster_manifest::CLUSTER_KIND;
 use crate::resource::desired;
+use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
+use crate::resource::weakening::weakened;
 use crate::source::kafka_clusters::{ClusterLookup, Place};
 use crate::{notes, preview};
 
@@ -160,7 +168,7 @@ impl<S: Storage> Webhook<S> {
         }
     }
 
-    fn response(&self, request: &AdmissionRequest<Bounded<Topic>>, answer: Answer) -> AdmissionResponse {
+    fn response<K: Resource>(&self, request: &AdmissionRequest<K>, answer: Answer) -> AdmissionResponse {
         let mut response = AdmissionResponse::from(request);
         let denied = self.deny && answer.check == Check::Blocked;
         self.metrics.admission(match answer.check {
@@ -241,13 +249,47 @@ async fn handle<S: Storage>(State(webhook): State<Arc<Webhook<S>>>, body: Body) 
     let Ok(Some((_place, body))) = tokio::time::timeout(RECEIVED_WITHIN, received).await else {
         return StatusCode::SERVICE_UNAVAILABLE.into_response();
     };
-    let review: Result<AdmissionReview<Bounded<Topic>>, _> = serde_json::from_slice(&body);
-    drop(body);
-    let request: AdmissionRequest<Bounded<Topic>> = match review.map(TryInto::try_into) {
-        Ok(Ok(request)) => request,
-        Ok(Err(error)) => return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
-        Err(error) => return (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
+    let kind = serde_json::from_slice::<KindOfReview>(&body);
+    let response = if kind.is_ok_and(|review| review.request.kind.kind == CLUSTER_KIND) {
+        request::<KafkaCluster>(&body).map(|request| webhook.response(&request, review_cluster(&request)))
+    } else {
+        let request = request::<Topic>(&body);
+        drop(body);
+        match request {
+            Ok(request) => Ok(webhook.response(&request, webhook.review(&request).await)),
+            Err(error) => Err(error),
+        }
     };
-    let answer = webhook.review(&request).await;
-    axum::Json(webhook.response(&request, answer).into_review()).into_response()
+    match response {
+        Ok(response) => axum::Json(response.into_review()).into_response(),
+        Err(error) => (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
+    }
+}
+
+/// The part of a review that says how to read the rest.
+#[derive(Deserialize)]
+struct KindOfReview {
+    request: KindOfRequest,
+}
+
+#[derive(Deserialize)]
+struct KindOfRequest {
+    kind: GroupVersionKind,
+}
+
+fn request<K: Readable>(body: &[u8]) -> Result<AdmissionRequest<Bounded<K>>, String> {
+    let review: AdmissionReview<Bounded<K>> =
+        serde_json::from_slice(body).map_err(|error| error.to_string())?;
+    AdmissionReview::try_into(review).map_err(|error: ConvertAdmissionReviewError| error.to_string())
+}
+
+/// An edit of a KafkaCluster is never denied: it deletes nothing by itself, and it may be what releases a change.
+fn review_cluster(request: &AdmissionRequest<Bounded<KafkaCluster>>) -> Answer {
+    let (Some(Bounded(before)), Some(Bounded(after))) = (&request.old_object, &request.object) else {
+        return Answer::default();
+    };
+    let clauses = weakened(&before.spec, &after.spec);
+    Answer::default().with_notes(&Vec::from_iter(
+        clauses.iter().map(|clause| format!("protects less: {clause}")),
+    ))
 }

@@ -6,8 +6,9 @@ use std::collections::HashSet;
 use std::sync::LazyLock;
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
-    JSONSchemaProps, JSONSchemaPropsOrArray,
+    CustomResourceDefinition, JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
 };
+use kube::CustomResourceExt as _;
 use serde_json::{Map, Value as Json};
 use tidemark_core::suggestions;
 use tidemark_core::telemetry::text::shortened;
@@ -15,15 +16,31 @@ use tidemark_core::telemetry::text::shortened;
 use super::crd;
 use super::desired::{Path, Violation, Violations};
 use super::document::{MapEntry, Node, Value};
+use super::kafka_cluster::KafkaCluster;
 
 /// The schema of `spec`.
-static SPEC: LazyLock<JSONSchemaProps> = LazyLock::new(|| {
-    let schemas = crd::definition().spec.versions.into_iter();
+static SPEC: LazyLock<JSONSchemaProps> = LazyLock::new(|| schema_of_spec(crd::definition()));
+/// That of a KafkaCluster.
+static CLUSTER_SPEC: LazyLock<JSONSchemaProps> = LazyLock::new(|| schema_of_spec(KafkaCluster::crd()));
+
+fn schema_of_spec(definition: CustomResourceDefinition) -> JSONSchemaProps {
+    let schemas = definition.spec.versions.into_iter();
     schemas
         .filter_map(|version| version.schema?.open_api_v3_schema?.properties?.remove("spec"))
         .next()
         .unwrap_or_default()
-});
+}
+
+/// The valid part of these fields of the spec of a KafkaCluster.
+pub(super) fn cluster_spec(fields: &[MapEntry], line: usize, violations: &mut Violations) -> Json {
+    object(
+        fields,
+        line,
+        (&CLUSTER_SPEC, None),
+        &Path::of(&["spec"]),
+        violations,
+    )
+}
 
 /// The valid part of a spec; each invalid field is left out and reported.
 pub fn spec(node: &Node, violations: &mut Violations) -> Json {
@@ -193,6 +210,10 @@ fn object(
     let settings = schema.x_kubernetes_preserve_unknown_fields == Some(true);
     let is_allowed = |name: &str| only.is_none_or(|only| only.contains(&name));
     let known = schema.properties.as_ref();
+    let of_any_name = match &schema.additional_properties {
+        Some(JSONSchemaPropsOrBool::Schema(schema)) => Some(&**schema),
+        _ => None,
+    };
     let is_required = |name: &String| schema.required.iter().flatten().any(|required| required == name);
     let mut object = Map::new();
     for field in without_duplicates(fields, path, violations) {
@@ -204,6 +225,7 @@ fn object(
         } else if let Some(schema) = known
             .and_then(|known| known.get(&field.name))
             .filter(|_| is_allowed(&field.name))
+            .or(of_any_name)
         {
             // The API server drops a field without a value. A duration without one is a mistake all the same.
             if field.node.is_null() && schema.type_.is_some() && !is_required(&field.name) {

@@ -10,6 +10,7 @@ use tidemark_core::suggestions;
 use tidemark_core::telemetry::text::shortened;
 
 use super::check;
+use super::cluster_manifest::CLUSTER_KIND;
 use super::desired::{self, Path, Violation, Violations};
 use super::document::{self, InvalidDocument, MapEntry, Node, Value};
 use super::kafka_topic::{self, StrimziTopic};
@@ -56,6 +57,8 @@ pub enum Meaning {
     KafkaTopic(Box<StrimziTopic>),
     Invalid(InvalidResource),
     Skipped(Skipped),
+    /// Only a plan reads it; `run` skips it.
+    KafkaCluster(Skipped),
     Kustomization(Kustomization),
     /// It has no bearing on topics.
     Unrelated,
@@ -285,7 +288,7 @@ fn near_miss(node: &Node, group: &str, kind: &str) -> Option<ValidationError> {
     let is_topic = skipped::is_about_topics(kind);
     let strimzi_version = format!("{STRIMZI_GROUP}/v1");
     let (field, known) = match group {
-        GROUP if kind == "KafkaCluster" => return None,
+        GROUP if kind == CLUSTER_KIND => return None,
         GROUP => ("kind", KIND),
         STRIMZI_GROUP if is_topic || kind.is_empty() => ("kind", STRIMZI_KIND),
         _ if is_near("tidemark") => ("apiVersion", API_VERSION),

@@ -1,6 +1,7 @@
 //! The resources Topic and KafkaCluster: types, schemas, manifests and status. Everything here is pure.
 pub mod bounded;
 mod check;
+pub mod cluster_manifest;
 pub mod columns;
 pub mod conditions;
 pub mod contents;
@@ -29,3 +30,4 @@ pub mod topic;
 mod trim_rules;
 pub(crate) mod value;
 pub mod waiver;
+pub mod weakening;

@@ -7,8 +7,10 @@ use tidemark_core::contract::{OnLoss, PolicyRule, PolicyRules, ReadersPolicy};
 use tidemark_core::telemetry::text::shortened;
 use tidemark_core::{names, retention};
 
+use super::cluster_manifest::ClusterManifest;
 use super::desired::{self, Path, PathStep, Violation, Violations};
 use super::document::{self, Node, Value};
+use super::kafka_cluster::KafkaCluster;
 use super::manifest::ValidationError;
 use super::topic::{ConfigValue, Readers, Topic, TopicSpec};
 use super::waiver::Waiver;
@@ -128,10 +130,12 @@ pub struct ReaderRules {
     policies: PolicyRules,
     /// Topics, each with the words of a [`Waiver`].
     accepted: Vec<(String, String)>,
+    /// What the file is, if it is not a list.
+    cluster: Option<Box<KafkaCluster>>,
 }
 
 impl ReaderRules {
-    /// Reads a list of entries with `topics`, `readers`, `minAge` and `acceptLoss`.
+    /// Reads a list of entries with `topics`, `readers`, `minAge` and `acceptLoss`, or manifests with one KafkaCluster.
     ///
     /// # Errors
     /// Every validation error, with its line.
@@ -150,12 +154,23 @@ impl ReaderRules {
             ..ValidationError::of_file(message)
         };
         let documents = document::documents(text);
+        let mut clusters = documents.iter().flatten().filter_map(ClusterManifest::read);
+        if let Some(first) = clusters.next().filter(|_| documents.iter().all(Result::is_ok)) {
+            return match clusters.next() {
+                Some(second) => Err(vec![at(
+                    second.line,
+                    "is a second KafkaCluster; give a file with one",
+                )]),
+                None => first.cluster.map(Self::of_cluster),
+            };
+        }
+        if let Some(Err(invalid)) = documents.iter().find(|document| document.is_err()) {
+            return Err(vec![at(invalid.line, &invalid.message)]);
+        }
         let node = match documents.as_slice() {
             [Ok(node)] if matches!(node.value, Value::List(_)) => node,
-            [Err(invalid), ..] => return Err(vec![at(invalid.line, &invalid.message)]),
             _ => {
-                let message =
-                    "must be one list, such as `- {topics: [orders], readers: {required: [billing]}}`";
+                let message = "must be one list, such as `- {topics: [orders], readers: {required: [billing]}}`, or a KafkaCluster";
                 return Err(vec![at(1, message)]);
             }
         };
@@ -174,6 +189,30 @@ impl ReaderRules {
             ..ValidationError::of_file(violation.message)
         };
         Err(violations.listed.into_iter().map(located).collect())
+    }
+
+    /// `spec.rules`, and then `spec.readers` for all topics. As in any file of rules, `onLoss` accepts no loss.
+    fn of_cluster(cluster: KafkaCluster) -> Self {
+        let for_all = cluster.spec.readers.clone().map(|readers| TopicRule {
+            topics: vec!["*".to_owned()],
+            readers: Some(readers),
+            min_age: None,
+        });
+        let mut written = Vec::from_iter(cluster.spec.rules.iter().cloned().chain(for_all));
+        for readers in written.iter_mut().filter_map(|rule| rule.readers.as_mut()) {
+            readers.on_loss = None;
+        }
+        Self {
+            policies: PolicyRules(written.iter().map(TopicRule::policy).collect()),
+            written,
+            accepted: Vec::new(),
+            cluster: Some(Box::new(cluster)),
+        }
+    }
+
+    /// The KafkaCluster that they were read from.
+    pub fn cluster(&self) -> Option<&KafkaCluster> {
+        self.cluster.as_deref()
     }
 
     /// What they make of the policy of a topic.

@@ -128,15 +128,16 @@ pub(super) fn resource(node: &Node, group: &str, kind: &str) -> Option<ManifestE
         }
         _ => return None,
     };
-    Some(ManifestEntry::new(
-        node.line,
-        fingerprint,
-        Meaning::Skipped(Skipped {
-            subject,
-            reason,
-            mentions,
-        }),
-    ))
+    let skipped = Skipped {
+        subject,
+        reason,
+        mentions,
+    };
+    let meaning = match group {
+        GROUP => Meaning::KafkaCluster(skipped),
+        _ => Meaning::Skipped(skipped),
+    };
+    Some(ManifestEntry::new(node.line, fingerprint, meaning))
 }
 
 fn name_of(node: &Node) -> Option<String> {

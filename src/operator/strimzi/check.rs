@@ -1,7 +1,7 @@
 //! A KafkaTopic as the guard checks it, and the verdict where it cannot.
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
-use tidemark_core::contract::{DeclaredReader, NotApplied, OnLoss, Outcome, Verdict};
+use tidemark_core::contract::{DeclaredReader, NotApplied, OnLoss, Outcome, ReadersPolicy, Verdict};
 use tidemark_core::reason::Reason;
 
 use super::{api, denials, lifetimes};
@@ -13,6 +13,7 @@ use crate::resource::kafka_topic::{self, MANAGED_ANNOTATION, READERS_ANNOTATION,
 use crate::resource::lifetime_annotations::{MAX_AGE_ANNOTATION, TRIM_ANNOTATION};
 use crate::resource::manifest::ValidationError;
 use crate::resource::reader_rules::TopicDefaults;
+use crate::resource::topic::Topic;
 use crate::resource::waiver::{WAIVER_ANNOTATION, Waiver};
 
 /// Errors of one KafkaTopic that are named.
@@ -20,7 +21,7 @@ const MAX_ERRORS: usize = 5;
 
 /// Why a KafkaTopic cannot be checked until it or its KafkaCluster is edited.
 #[derive(Debug, Clone, thiserror::Error)]
-pub(crate) enum InvalidKafkaTopic {
+pub enum InvalidKafkaTopic {
     /// Its KafkaCluster does not fit the definition.
     #[error("{}", .0.message)]
     UnreadableCluster(NotApplied),
@@ -53,27 +54,7 @@ pub(crate) fn read(
     }
     let namespace = object.namespace().unwrap_or_default();
     let mut read = kafka_topic::read(&api::json(object), &namespace).map_err(InvalidKafkaTopic::Fields)?;
-    let weakens = |what: &str| InvalidKafkaTopic::WeakensBinding(cluster.binding_message(what));
-    if let Some(field) = cluster.weakened_field(&read.topic) {
-        return Err(weakens(&format!("{field} in {READERS_ANNOTATION}")));
-    }
-    if cluster.binds_readers_in(Some(&namespace)) && object.annotations().contains_key(WAIVER_ANNOTATION) {
-        return Err(weakens(WAIVER_ANNOTATION));
-    }
-    let defaults = cluster.defaults_for(read.topic.topic_name());
-    if defaults != TopicDefaults::default() {
-        read.topic = defaults.under(read.topic);
-        let readers = read.topic.spec.readers.clone().unwrap_or_default();
-        let when_none = read.desired.readers.when_none;
-        read.desired.readers =
-            desired::policy_of(&read.topic.spec).map_err(|violations| InvalidKafkaTopic::Defaults {
-                cluster: cluster.name_any(),
-                violations,
-            })?;
-        read.desired.readers.when_none = readers.when_none.unwrap_or(when_none);
-        // Strimzi applies no clamp, and only a waiver accepts a loss.
-        read.desired.readers.on_loss = OnLoss::Refuse;
-    }
+    add_defaults(&mut read.topic, &mut read.desired.readers, cluster)?;
     if let Some(remembered) = lifetimes::remembered(object) {
         read.remembered = remembered;
     } else if lifetimes::has_unreadable_memory(object) {
@@ -84,6 +65,42 @@ pub(crate) fn read(
         });
     }
     Ok(read)
+}
+
+/// Puts what its cluster gives a KafkaTopic under the readers of that `topic` and under its `policy`.
+///
+/// # Errors
+/// The KafkaTopic weakens readers that are binding, or the defaults are invalid.
+pub fn add_defaults(
+    topic: &mut Topic,
+    policy: &mut ReadersPolicy,
+    cluster: &KafkaCluster,
+) -> Result<(), InvalidKafkaTopic> {
+    let weakens = |what: &str| InvalidKafkaTopic::WeakensBinding(cluster.binding_message(what));
+    if let Some(field) = cluster.weakened_field(topic) {
+        return Err(weakens(&format!("{field} in {READERS_ANNOTATION}")));
+    }
+    let is_bound = cluster.binds_readers_in(topic.metadata.namespace.as_deref());
+    if is_bound && topic.annotations().contains_key(WAIVER_ANNOTATION) {
+        return Err(weakens(WAIVER_ANNOTATION));
+    }
+    let defaults = cluster.defaults_for(topic.topic_name());
+    if defaults == TopicDefaults::default() {
+        return Ok(());
+    }
+    *topic = defaults.under(topic.clone());
+    let merged = desired::policy_of(&topic.spec).map_err(|violations| InvalidKafkaTopic::Defaults {
+        cluster: cluster.name_any(),
+        violations,
+    })?;
+    let when_none = topic.spec.readers.as_ref().and_then(|readers| readers.when_none);
+    *policy = ReadersPolicy {
+        when_none: when_none.unwrap_or(policy.when_none),
+        // Strimzi applies no clamp, and only a waiver accepts a loss.
+        on_loss: OnLoss::Refuse,
+        ..merged
+    };
+    Ok(())
 }
 
 /// As [`read`], without the settings, trim and `maxAge`: a KafkaTopic with an invalid one can be deleted like

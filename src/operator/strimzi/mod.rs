@@ -4,7 +4,7 @@
 //! [webhook](crate::admission) checks a change against the live topic, and `review` decides what becomes of it: a
 //! blocked one gets a [hold](crate::resource::hold). The leader's worker of each KafkaCluster ends holds and reports.
 pub mod api;
-pub(crate) mod check;
+pub mod check;
 pub(crate) mod denials;
 pub(crate) mod duplicates;
 pub(crate) mod guards;

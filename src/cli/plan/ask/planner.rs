@@ -14,7 +14,7 @@ use tidemark_operator::resource::strimzi::is_managed;
 
 use super::operator_rules::ClaimedNames;
 use crate::output::progress_line::ProgressLine;
-use crate::plan::declared::{Declared, ManifestError, Origin};
+use crate::plan::declared::{ClusterBinding, Declared, ManifestError, Origin};
 use crate::plan::planned::Planned;
 use crate::plan::question::{Question, TopicReplacement};
 
@@ -51,7 +51,14 @@ pub trait Planner: Sized {
     ) -> anyhow::Result<Vec<Planned>> {
         let mut asked = Vec::with_capacity(questions.len());
         for question in questions {
-            match self.cannot_plan(question).filter(|_| question.needs_check()) {
+            let unknown = match &question.manifest().cluster {
+                ClusterBinding::Unknown(why) => Some(why.clone()),
+                _ => None,
+            };
+            match unknown
+                .or_else(|| self.cannot_plan(question))
+                .filter(|_| question.needs_check())
+            {
                 Some(why) => errors.push(question.error(&why)),
                 None => asked.push(question),
             }
@@ -87,6 +94,12 @@ async fn answer<'a>(
     planner: &impl Planner,
     question: &'a Question,
 ) -> anyhow::Result<(&'a Question, Verdict)> {
+    if let ClusterBinding::Rejected(rejection) = &question.manifest().cluster
+        && question.needs_check()
+    {
+        let verdict = Verdict::of(Outcome::Refused, rejection.reason, rejection.message.clone());
+        return Ok((question, verdict));
+    }
     let verdict = match question {
         Question::Declared(declared) => declaration(planner, declared).await,
         Question::Deleted(deleted) => deletion(planner, deleted).await,

@@ -96,6 +96,10 @@ impl<'a> GivenReaders<'a> {
         self.flags.is_empty() && self.rules.is_none()
     }
 
+    pub(crate) fn rules(&self) -> Option<&ReaderRules> {
+        self.rules.as_ref()
+    }
+
     pub(crate) fn has_file(&self) -> bool {
         self.rules.is_some()
     }

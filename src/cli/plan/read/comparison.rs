@@ -388,6 +388,7 @@ fn is_same(before: &ValidManifest, after: &ValidManifest) -> bool {
         && hooks::annotations(was) == hooks::annotations(is)
         && before.declared.replicas == after.declared.replicas
         && before.not_applied == after.not_applied
+        && before.declared.cluster.is_obstacle() == after.declared.cluster.is_obstacle()
         && !was_ambiguous
         && (!hooks::is_replaced_on_change(is) || was.annotations() == is.annotations())
 }

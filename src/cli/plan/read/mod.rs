@@ -4,8 +4,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use clap::Args;
+use tidemark_operator::resource::reader_rules::ReaderRules;
 
 use self::comparison::ManifestComparison;
+use self::kafka_clusters::KafkaClusters;
 use self::manifests::files::{STANDARD_INPUT, shown};
 use self::manifests::{Kinds, LoadRestrictor, Read};
 use self::selector::TopicSelector;
@@ -18,6 +20,7 @@ mod comparison;
 mod containers;
 mod defaults;
 mod hooks;
+mod kafka_clusters;
 mod limits;
 pub(crate) mod manifests;
 mod mentions;
@@ -60,7 +63,7 @@ impl ManifestFlags {
         !self.files.is_empty()
     }
 
-    /// What to plan: without a base every Topic, else those that changed or are gone.
+    /// What to plan: without a base every Topic, else those that changed or are gone. `rules` are those of `--readers`.
     ///
     /// # Errors
     /// A path does not exist or cannot be listed.
@@ -69,15 +72,16 @@ impl ManifestFlags {
         kinds: Kinds,
         selector: Option<&TopicSelector>,
         namespace: &str,
+        rules: Option<&ReaderRules>,
     ) -> anyhow::Result<Subject> {
         let paths = self.files.iter().chain(&self.base);
         if paths.filter(|path| path.as_os_str() == STANDARD_INPUT).count() > 1 {
             bail!("standard input can be read once: name - for only one of --file and --base");
         }
         let options = kinds.options(namespace);
-        let now = manifests::read(&self.files, options, self.load_restrictor)?;
+        let mut now = manifests::read(&self.files, options, self.load_restrictor)?;
         self.check_missing(&now)?;
-        let base = manifests::read(&self.base, options, self.load_restrictor)?;
+        let mut base = manifests::read(&self.base, options, self.load_restrictor)?;
         // A misspelt base would hide every deletion.
         self.check_missing(&base)?;
         if let Some(plan) = base.terraform.iter().find(|plan| plan.is_named) {
@@ -85,6 +89,12 @@ impl ManifestFlags {
                 "--base {}: a plan of Terraform has its own base; name it with --file",
                 job_log::inert(&plan.file)
             );
+        }
+        let on_kafka = kinds == Kinds::TopicAndKafkaTopic;
+        let given = rules.and_then(ReaderRules::cluster);
+        let [clusters, former] = [&now, &base].map(|read| KafkaClusters::new(read, given));
+        if on_kafka {
+            clusters.bind_all(&mut now, (&former, &mut base));
         }
         let paths = self.pair(&now);
         let comparison = ManifestComparison {
@@ -95,6 +105,7 @@ impl ManifestFlags {
             selector,
         };
         let mut subject = comparison.subject();
+        kafka_clusters::compare(comparison.has_base.then_some(&base), &now, on_kafka, &mut subject);
         if self.strict_limits {
             subject.errors.extend(limits::lowered(&base, &now));
         }
@@ -121,13 +132,18 @@ impl ManifestFlags {
             (options, selector),
             &mut subject,
             |mut found, subject| {
-                if kinds == Kinds::TopicAndKafkaTopic {
+                if on_kafka {
                     found.extend(defaults::of_manifests(&now, comparison.has_base.then_some(&base)));
                     let kafkas = now.kafkas.iter().map(|(_, kafka)| kafka.name.as_str());
                     defaults::select(found, &kafkas.collect(), selector, subject);
                 }
             },
         );
+        if on_kafka {
+            for question in &mut subject.questions {
+                clusters.bind_planned(question);
+            }
+        }
         if subject.defaults.is_some() {
             let declared = now.valid.values().map(|valid| &valid.declared);
             let selected =
@@ -140,10 +156,11 @@ impl ManifestFlags {
         let in_base = base.valid.values().map(|valid| &valid.declared);
         let all = in_files.clone().chain(in_plans.clone()).chain(in_base);
         let is_known = selector.is_none_or(|selector| selector.is_known_to(all));
-        let clusters = selector::strimzi_clusters(in_files.chain(in_plans));
-        selector::select(selector, is_known, &clusters, &mut subject);
-        if kinds == Kinds::Topic {
-            keep_to_topics(&mut subject);
+        let kafkas = selector::strimzi_clusters(in_files.chain(in_plans));
+        selector::select(selector, is_known, &kafkas, &mut subject);
+        match on_kafka {
+            true => subject.remarks = kafka_clusters::remarks(&subject.questions, rules.is_some()),
+            false => keep_to_topics(&mut subject),
         }
         Ok(subject)
     }

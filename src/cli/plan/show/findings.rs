@@ -16,7 +16,9 @@ pub struct PlanOutput {
     pub planned: Vec<Planned>,
     pub errors: Vec<ManifestError>,
     pub notes: Vec<PlanNote>,
-    /// On a change of defaults as a whole: sentences without a full stop.
+    /// About the KafkaClusters that protect less after the change.
+    pub warnings: Vec<String>,
+    /// On the change as a whole: sentences without a full stop.
     pub remarks: Vec<String>,
     /// The commands that give blocked topics today's default as an override.
     pub pinning: Vec<String>,
@@ -31,6 +33,8 @@ impl PlanOutput {
         Self {
             errors: subject.errors.clone(),
             notes: subject.notes.clone(),
+            warnings: subject.warnings.clone(),
+            remarks: subject.remarks.clone(),
             ..Self::default()
         }
     }
@@ -39,8 +43,10 @@ impl PlanOutput {
         self.errors.iter().map(ToString::to_string).collect()
     }
 
+    /// The warnings, and then the notes.
     pub(crate) fn note_lines(&self) -> Vec<String> {
-        self.notes.iter().map(|note| note.sentence.clone()).collect()
+        let notes = self.notes.iter().map(|note| note.sentence.clone());
+        self.warnings.iter().cloned().chain(notes).collect()
     }
 
     /// All in one line: `1 blocked, 2 safe, 1 not checked (main.tf)`.
@@ -49,6 +55,9 @@ impl PlanOutput {
         if !self.errors.is_empty() {
             parts.push("some manifests cannot be planned".to_owned());
         }
+        if !self.warnings.is_empty() {
+            parts.push("a KafkaCluster protects less".to_owned());
+        }
         parts.extend(self.not_checked(self.notes.iter()));
         if parts.is_empty() {
             return "nothing changes".to_owned();
@@ -56,9 +65,10 @@ impl PlanOutput {
         parts.join(", ")
     }
 
-    /// The heading, if it names something that is not checked.
+    /// The heading, if it names more than the verdicts.
     pub(crate) fn partial_heading(&self) -> Option<String> {
-        self.not_checked(self.notes.iter()).map(|_| self.heading())
+        let is_partial = !self.warnings.is_empty() || self.not_checked(self.notes.iter()).is_some();
+        is_partial.then(|| self.heading())
     }
 
     /// What `--strict` fails for.

@@ -39,6 +39,12 @@ pub fn commands(planned: &[Planned], errors: &[ManifestError], notes: &[String])
     text
 }
 
+/// One annotation for each warning about a KafkaCluster.
+pub(crate) fn warnings(warnings: &[String]) -> String {
+    let annotation = |warning: &String| format!("::warning title=Less protection::{}\n", data(warning));
+    warnings.iter().map(annotation).collect()
+}
+
 /// The first annotation of a plan that has not checked everything.
 pub(crate) fn heading(heading: &str) -> String {
     format!("::warning title=Retention plan::{}\n", data(heading))

@@ -29,10 +29,11 @@ pub fn document(report: &PlanOutput) -> String {
     for error in &errors {
         let _ = writeln!(text, "❌ {}\n", cell(error));
     }
-    for note in report.notes.iter().take(MAX_NOTES) {
-        let _ = writeln!(text, "⚠️ {}\n", cell(&note.sentence));
+    let notes = report.note_lines();
+    for note in notes.iter().take(MAX_NOTES) {
+        let _ = writeln!(text, "⚠️ {}\n", cell(note));
     }
-    if let more @ 1.. = report.notes.len().saturating_sub(MAX_NOTES) {
+    if let more @ 1.. = notes.len().saturating_sub(MAX_NOTES) {
         let _ = writeln!(text, "⚠️ {more} more notes; `tidemark plan` prints them.\n");
     }
     for remark in &report.remarks {

@@ -143,7 +143,8 @@ impl PlanOutput {
             PlanFormat::Markdown => markdown::document(self),
             PlanFormat::Github => {
                 let heading = heading.as_deref().map(github::heading).unwrap_or_default();
-                heading + &github::commands(planned, errors, &notes)
+                let (warnings, notes) = notes.split_at(self.warnings.len());
+                heading + &github::warnings(warnings) + &github::commands(planned, errors, notes)
             }
             PlanFormat::Sarif => {
                 let mut log = sarif::log(planned, errors, &notes);

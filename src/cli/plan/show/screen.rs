@@ -155,6 +155,10 @@ fn last_lines(output: &PlanOutput, caveats: &[String], layout: Layout) -> String
     if let Some(caveats) = caveat_line(output, caveats, layout) {
         text.push_str(&layout.line("", &caveats));
     }
+    let lead = format!("{} ", painted(PARTLY, "warning:"));
+    for warning in &output.warnings {
+        text.push_str(&layout.line(&lead, &text::escaped(warning)));
+    }
     let lead = format!("{} ", painted(PARTLY, "note:"));
     for note in &output.notes {
         text.push_str(&layout.line(&lead, &text::escaped(&note.sentence)));

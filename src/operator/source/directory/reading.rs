@@ -82,7 +82,7 @@ fn skipped(meaning: &Meaning) -> Option<Skipped> {
         mentions,
     };
     match meaning {
-        Meaning::Skipped(skipped) => Some(skipped.clone()),
+        Meaning::Skipped(skipped) | Meaning::KafkaCluster(skipped) => Some(skipped.clone()),
         Meaning::KafkaTopic(strimzi) => {
             let (name, topic_name) = (strimzi.topic.name_any(), strimzi.handling.topic_name.clone());
             Some(kafka_topic(

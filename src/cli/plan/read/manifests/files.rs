@@ -85,7 +85,9 @@ impl SourceFile {
     pub fn is_about_topics(&self) -> bool {
         match &self.role {
             FileRole::Manifests(entries) => {
-                entries.iter().any(is_declaration) || !self.unjudged.kafkas.is_empty()
+                entries.iter().any(is_declaration)
+                    || !self.unjudged.kafkas.is_empty()
+                    || !self.unjudged.clusters.is_empty()
             }
             FileRole::Template { has_topic, .. } => *has_topic,
             FileRole::Unreadable(_) | FileRole::Terraform(_) => true,

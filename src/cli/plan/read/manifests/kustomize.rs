@@ -55,6 +55,7 @@ impl Rendering {
             Ok(entries) => {
                 entries.iter().any(|(_, entry)| files::is_declaration(entry))
                     || !self.unjudged.kafkas.is_empty()
+                    || !self.unjudged.clusters.is_empty()
             }
             Err(_) => true,
         }
@@ -264,6 +265,10 @@ fn entries(
         let mut found = Unjudged::of_documents(names, document);
         found.skipped.iter_mut().for_each(|skipped| skipped.line = 0);
         found.kafkas.iter_mut().for_each(|kafka| kafka.line = 0);
+        for cluster in &mut found.clusters {
+            let errors = cluster.manifest.cluster.as_mut().err();
+            errors.into_iter().flatten().for_each(|error| error.line = 0);
+        }
         unjudged.extend(found);
         let found = contents::read(document, options).into_iter();
         entries.extend(found.map(|entry| located(entry, &sources, &file)));

@@ -17,6 +17,7 @@ use self::unchecked::SkippedManifest;
 use self::unjudged::Unjudged;
 use super::containers::Container;
 use super::defaults::StrimziKafka;
+use super::kafka_clusters::WrittenCluster;
 use super::limits::WrittenLimits;
 use super::mentions::keys::names_other_service;
 use crate::plan::declared::{Declared, ManifestError, Origin};
@@ -126,6 +127,8 @@ pub struct Read {
     pub containers: Vec<(DeploymentId, Container)>,
     /// The Kafkas of Strimzi, with what deploys them.
     pub kafkas: Vec<(DeploymentId, StrimziKafka)>,
+    /// The KafkaClusters, with what deploys them.
+    pub clusters: Vec<(DeploymentId, WrittenCluster)>,
     /// The limits in what is not checked, with what deploys them.
     pub limits: Vec<(DeploymentId, WrittenLimits)>,
     /// That of manifests that name none.
@@ -224,6 +227,9 @@ impl Read {
                 .into_iter()
                 .map(|kafka| (deployment.clone(), kafka)),
         );
+        let clusters = unjudged.clusters.into_iter();
+        self.clusters
+            .extend(clusters.map(|cluster| (deployment.clone(), cluster)));
         let limits = unjudged.limits.into_iter();
         self.limits
             .extend(limits.map(|limits| (deployment.clone(), limits)));
@@ -296,6 +302,7 @@ impl Read {
         let file = files::shown(&source.path);
         source.unjudged.containers.clear();
         source.unjudged.kafkas.clear();
+        source.unjudged.clusters.clear();
         if let FileRole::Manifests(entries) = &mut source.role {
             for entry in std::mem::take(entries) {
                 let subject = match (files::declared_name(&entry), &entry.meaning) {
@@ -373,7 +380,7 @@ impl Read {
                     SkippedManifest::new(file, line, &skipped.subject, &skipped.reason, fingerprint);
                 return self.skipped.push(skipped);
             }
-            Meaning::Kustomization(_) | Meaning::Unrelated => return,
+            Meaning::KafkaCluster(_) | Meaning::Kustomization(_) | Meaning::Unrelated => return,
         };
         let id = self.name(place, kind, contents::key(&topic));
         let owner = preview::owner(&topic);

@@ -5,12 +5,14 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use tidemark_core::telemetry::text::shortened;
 use tidemark_net::text::decode;
+use tidemark_operator::resource::cluster_manifest::ClusterManifest;
 use tidemark_operator::resource::document::{self, Node, Value, fingerprint};
 use tidemark_operator::source::directory::scan;
 
 use super::unchecked::{self, Relevance, SkippedManifest, THE_DOCUMENT, THE_FILE};
 use crate::plan::read::containers::Container;
 use crate::plan::read::defaults::StrimziKafka;
+use crate::plan::read::kafka_clusters::WrittenCluster;
 use crate::plan::read::limits::WrittenLimits;
 use crate::plan::read::mentions::{self, Mention};
 
@@ -25,6 +27,7 @@ pub struct Unjudged {
     pub skipped: Vec<SkippedManifest>,
     pub containers: Vec<Container>,
     pub kafkas: Vec<StrimziKafka>,
+    pub clusters: Vec<WrittenCluster>,
     pub limits: Vec<WrittenLimits>,
 }
 
@@ -41,6 +44,7 @@ impl Unjudged {
         self.skipped.extend(other.skipped);
         self.containers.extend(other.containers);
         self.kafkas.extend(other.kafkas);
+        self.clusters.extend(other.clusters);
         self.limits.extend(other.limits);
     }
 
@@ -102,6 +106,11 @@ impl Unjudged {
     fn add(&mut self, file: FileNames<'_>, resource: &Node) {
         self.containers.extend(Container::from_resource(resource));
         self.kafkas.extend(StrimziKafka::read(file.shown, resource));
+        self.clusters
+            .extend(ClusterManifest::read(resource).map(|manifest| WrittenCluster {
+                file: file.shown.to_owned(),
+                manifest,
+            }));
         self.limits.extend(limits_of(file, resource));
         if let Some(deployer) = unchecked::deployer(file.shown, resource) {
             return self.skipped.push(deployer);
