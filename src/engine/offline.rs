@@ -294,11 +294,12 @@ impl AtRest {
             verdict.add_warning(warning);
         }
         verdict.changes = record.layers.changes_to(proposed);
-        verdict.trim = first_trim::for_existing_topic(desired, proposed, &reports, &readers, period);
+        let ceiling = &trim_spec::ceiling_after(&verdict, record, proposed);
+        verdict.trim = first_trim::for_existing_topic(desired, ceiling, &reports, &readers, period);
         let log_end = |partition| Some(reports.get(&partition)?.log_end);
         trim_spec::warn_of_trim(
             &mut verdict,
-            (record, proposed),
+            (record, ceiling),
             &desired.readers,
             &readers,
             log_end,

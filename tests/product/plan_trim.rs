@@ -8,6 +8,7 @@ use tidemark_protocol::client::{Client, ClientRecord};
 use crate::snapshot::redacted;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, tidemark};
+use crate::support::wait::{TIMEOUT, until};
 
 const DAY_MS: i64 = 86_400_000;
 const FORMATS: [&str; 5] = ["table", "markdown", "github", "sarif", "junit"];
@@ -243,4 +244,39 @@ async fn more_partitions_get_a_warning_only_where_keys_are_compacted() {
     assert_warnings(["--control", &control]);
     assert!(engine.stop().success());
     assert_warnings(["--data", "data"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_preview_of_a_trim_beside_a_blocked_lowering_is_what_happens() {
+    for on_loss in ["Refuse", "Clamp"] {
+        let home = TempDir::new("plan-trim-blocked");
+        let home = home.path();
+        let mut engine = Tidemark::engine(home, &[]);
+        fill(&engine, "orders", json!({})).await;
+        let spec = format!(
+            "  config: {{retention.ms: 6d, segment.ms: 1h}}\n  trim: {{olderThan: 5d}}\n  \
+             readers: {{headroom: 0, onLoss: {on_loss}}}\n"
+        );
+        let assert_previewed = |asked| {
+            let (code, printed) = plan(home, asked, "table", "orders", &spec);
+            let is_previewed = printed.contains("trim after 5d deletes 200 records");
+            assert!(code == 2 && is_previewed, "{on_loss}: {printed}");
+        };
+        assert!(engine.stop().success());
+        assert_previewed(["--data", "data"]);
+        engine.start_again();
+        assert_previewed(["--control", engine.control()]);
+
+        let desired = json!({
+            "owner": {"uid": "orders", "namespace": "default", "name": "orders"},
+            "config": {"retention.ms": (6 * DAY_MS).to_string(), "segment.ms": "3600000"},
+            "trim": {"olderThanMs": 5 * DAY_MS},
+            "readers": {"headroomMs": 0, "onLoss": on_loss},
+        });
+        engine.http("PUT", "/v1/topics/orders", Some(&desired.to_string()));
+        until("the first trim", TIMEOUT, || {
+            engine.pass();
+            engine.get("/v1/topics/orders")["partitions"][0]["logStart"] == 200
+        });
+    }
 }

@@ -14,6 +14,7 @@ use tidemark_log::fs::checkpoints::format_id;
 
 use crate::guard::Guard;
 use crate::guard::declare::target;
+use crate::guard::layers::{unguarded_part, with_raises};
 use crate::observe::ages::age_settings;
 use crate::observe::trim::{TrimSurvey, doubt_about};
 use crate::refusal::Refusal;
@@ -116,15 +117,16 @@ impl Guard {
                     .or_else(|| doubt_about(topic.as_deref(), &checker.state_check, &checker.clock_guard)),
                 now_ms,
             };
-            verdict.trim = Some(Box::new(match &topic {
+            match &topic {
                 Some(topic) => {
-                    survey.observe_topic(topic, |partition, _| promises::rules(&layers, partition))
+                    let ceiling = ceiling_after(verdict, &topic.record, &layers);
+                    let first =
+                        survey.observe_topic(topic, |partition, _| promises::rules(&ceiling, partition));
+                    verdict.trim = Some(Box::new(first));
+                    let log_end = |partition| Some(topic.log(partition)?.log_end());
+                    warn_of_trim(verdict, (&topic.record, &ceiling), policy, &readers, log_end);
                 }
-                None => survey.of_new_topic(),
-            }));
-            if let Some(topic) = &topic {
-                let log_end = |partition| Some(topic.log(partition)?.log_end());
-                warn_of_trim(verdict, (&topic.record, &layers), policy, &readers, log_end);
+                None => verdict.trim = Some(Box::new(survey.of_new_topic())),
             }
         }
         let in_force = topic.as_ref().map(|topic| topic.record.baseline());
@@ -137,6 +139,17 @@ impl Guard {
             self.config.check_interval,
         );
         Ok(())
+    }
+}
+
+/// The settings under which the first trim runs after an apply with this verdict. A blocked change of settings does not
+/// stop trim, and its lower limits would make the preview hold back records that trim deletes.
+pub(crate) fn ceiling_after(verdict: &Verdict, record: &TopicRecord, proposed: &Layers) -> Layers {
+    match verdict.verdict {
+        Outcome::Applied | Outcome::Unchanged => proposed.clone(),
+        Outcome::Refused => unguarded_part(record.baseline(), proposed),
+        // A clamp keeps every unread record for the headroom, as the limits before it did.
+        Outcome::Clamped => with_raises(record.baseline(), proposed),
     }
 }
 
