@@ -13,7 +13,6 @@ spec:
     segment.bytes: 64Mi
   readers:
     onLoss: Refuse
-    headroom: 10m
     ignored:
       - group: scratch-*
         reason: ad-hoc looks at the data

@@ -214,6 +214,10 @@ impl Terms {
 
     /// The same without `onLoss: Allow`.
     pub fn refusing_loss(mut self) -> Self {
+        if self.accepts_loss() {
+            // A loss that is a day away is not reported as accepted.
+            self.spec.headroom_s.get_or_insert(DEFAULT_MARGIN_S);
+        }
         self.spec.on_loss = None;
         self
     }

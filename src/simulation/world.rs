@@ -172,6 +172,7 @@ impl World {
             self.has_read(group, partition, offset);
             if self.groups_subscribe() {
                 self.assign_uncommitted(group, partition.topic);
+                self.ledgers[partition.topic].has_members = true;
             }
             if has_member {
                 self.left_ms.insert(Arc::clone(group), commit.at_ms);

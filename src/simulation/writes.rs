@@ -208,7 +208,7 @@ impl World {
                     facts.topics[topic].terms_since(began_ms),
                 );
                 ledger.allow_rollback(&sent, edits);
-                sent.is_command = facts.is_command;
+                (sent.is_command, sent.started_ms) = (facts.is_command, facts.started_ms);
                 let lower = |sent: &Sent| ledger.lower(sent, &self.cluster.logs[topic], defaults, edits);
                 let checked = lower(&sent);
                 sent.terms = sent.terms.into_iter().map(Terms::refusing_loss).collect();

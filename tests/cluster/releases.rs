@@ -357,7 +357,7 @@ fn run_goes_on_with_the_directory_of_a_release() {
         scene.declare("heir", false, heir);
         scene.until_reason("heir", "Ready", "Conflict");
         assert_eq!(scene.retention_ms("blocked"), Some(7 * DAY_MS));
-        assert!((2 * DAY_MS..3 * DAY_MS).contains(&scene.retention_ms("clamped").unwrap()));
+        assert!((2 * DAY_MS..4 * DAY_MS).contains(&scene.retention_ms("clamped").unwrap()));
 
         for topic in ["blocked", "clamped"] {
             scene.commit(topic, RECORDS);

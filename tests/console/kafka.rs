@@ -77,15 +77,12 @@ fn a_topic_of_a_cluster_is_shown_with_bounds() {
             "may be deleted",
         ],
     );
-    shows(
-        "/topics/orders/what-if?retention.ms=9d",
-        &["leaves little headroom"],
-    );
+    shows("/topics/orders/what-if?retention.ms=10d", &["The change applies"]);
     let later = shows(
-        "/topics/orders/what-if?retention.ms=9d&at=2d",
+        "/topics/orders/what-if?retention.ms=10d&at=2d",
         &["is blocked", "at most "],
     );
-    shows(&lowest_safe(&later), &["leaves little headroom"]);
+    shows(&lowest_safe(&later), &["The change applies"]);
     assert_shows(&address, "/topics/order", 404, &["Did you mean"]);
 
     // A new reader at the log start keeps all, so the rest of the test finds the same log.

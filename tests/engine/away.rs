@@ -1,5 +1,7 @@
 //! Readers that are away, or that an engine which has just started has not heard of yet: they count as
 //! before.
+mod stopped;
+
 use tidemark_core::contract::{Outcome, Verdict};
 
 use crate::groups::in_time;

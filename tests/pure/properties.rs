@@ -205,7 +205,7 @@ fn a_clamp_is_safe_and_one_less_of_either_limit_is_not() {
             now_ms: T,
             headroom_ms,
         };
-        let clamped = clamp(&view, reader, period, &mut |_, range| Some(range.end - 1))
+        let clamped = clamp(&view, reader.into(), period, &mut |_, range| Some(range.end - 1))
             .expect("settings")
             .rules;
         // A pass takes what awaits its flush a moment later.

@@ -38,6 +38,7 @@ mod races;
 mod same_verdict;
 mod settling;
 mod stale_answers;
+mod stopped;
 mod ten_days;
 mod trim;
 mod ways_out;

@@ -1,9 +1,9 @@
 //! What a lowering deletes.
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, Verdict};
+use super::{Outcome, SafeLimit, Verdict};
 use crate::spec_rules::has_gaps;
-use crate::units::about_bytes;
+use crate::units::{about_bytes, show_bytes, show_duration_ms};
 
 /// What the retention passes within the safety margin delete under a lower limit, on all partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +55,33 @@ impl LoweringEffect {
             "deletes {bound}{} record{plural}{bytes}, {share} % of the topic",
             self.records
         )
+    }
+}
+
+impl SafeLimit {
+    /// `retention.ms 241h`. It is rounded up, so that it stays safe for a while, and can be written in a manifest.
+    pub fn shown(&self) -> String {
+        let Self { key, value, .. } = self;
+        let rounded = |steps: &[i64]| {
+            // The largest step that adds at most a tenth.
+            let step = steps
+                .iter()
+                .copied()
+                .rfind(|step| *step <= value / 10)
+                .unwrap_or(1);
+            value
+                .checked_add(step - 1)
+                .map_or(*value, |value| value / step * step)
+        };
+        let value = if key.ends_with(".bytes") {
+            show_bytes(rounded(&[1 << 10, 1 << 20, 1 << 30]))
+        } else {
+            show_duration_ms(rounded(&[1_000, 60_000, 3_600_000]))
+        };
+        match self.partition {
+            Some(partition) => format!("{key} {value} on partition {partition}"),
+            None => format!("{key} {value}"),
+        }
     }
 }
 

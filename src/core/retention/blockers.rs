@@ -5,7 +5,8 @@ use super::guard::{BlockedPartition, LastData};
 use super::losses::{AtRisk, LastSeen, Losses, Worst};
 use super::projected_partition::ProjectedPartition;
 use super::readers::{Counted, CountedPosition, PositionState, Reader, Reading, Unknown, has_known_reader};
-use crate::contract::{ReaderKind, ReadersPolicy, WhenNone};
+use super::stopped::StoppedReaders;
+use crate::contract::{ClosestReader, ReaderKind, ReadersPolicy, WhenNone};
 
 /// Applies the rule to each partition. `slowest` has the first offset that its slowest reader has not read.
 pub(super) fn find_blockers(
@@ -18,6 +19,7 @@ pub(super) fn find_blockers(
     let has_reader = has_known_reader(counted.all(), policy);
     let needs_reader = !has_reader && policy.when_none == WhenNone::Refuse;
     let mut blockers = Blockers::new(counted, policy);
+    let mut deletes_unread_soon = false;
 
     for (projection, slowest) in projections.iter().zip(slowest) {
         // While `whenNone` finds no reader, every record that the change deletes counts as unread.
@@ -26,15 +28,19 @@ pub(super) fn find_blockers(
         } else {
             *slowest
         };
-        if let Some(first_unread) = first_unread
-            && let Some(last_lost) = last_data_taken(projection, first_unread, last_data)
-        {
-            blockers.add_partition(projection, counted, first_unread, last_lost);
-        }
+        let mut safe_at = |projection: &ProjectedPartition, from: i64| {
+            last_data_taken(projection, from, last_data).map(|last| last.saturating_add(1))
+        };
+        let soon = first_unread.and_then(|from| safe_at(projection, from));
+        let stopped = projection.stopped.as_deref();
+        let later =
+            stopped.and_then(|stopped| Some((stopped, safe_at(&stopped.projection, stopped.slowest)?)));
+        deletes_unread_soon |= soon.is_some();
+        let slowest = first_unread.or(*slowest).unwrap_or(projection.log_start);
+        blockers.add_partition(projection, counted, slowest, soon, later);
     }
-
-    // A blocked partition has the readers from the start among its losses already.
-    if blockers.blocked.is_empty() {
+    // Such a partition has the readers from the start among its losses already.
+    if !deletes_unread_soon {
         blockers.add_readers_from_start(projections, counted);
     }
 
@@ -94,32 +100,43 @@ impl Blockers {
         }
     }
 
-    /// Adds a blocked partition, with each reader that has not read the record `last_lost`.
+    /// Adds a partition with its readers at risk, if it is blocked. Every reader has to reach the offset `soon`, and the
+    /// stopped ones that of `later`. A reader that misses both gets the figures of the next pass.
     fn add_partition(
         &mut self,
         projection: &ProjectedPartition,
         counted: &Counted<'_>,
         slowest: i64,
-        last_lost: i64,
+        soon: Option<i64>,
+        later: Option<(&StoppedReaders, i64)>,
     ) {
+        let (safe_at, release) = match (soon, later) {
+            (Some(safe_at), _) => (safe_at, projection.release),
+            (None, Some((stopped, safe_at))) => (safe_at, stopped.projection.release),
+            (None, None) => return,
+        };
         let mut blocked = BlockedPartition {
             partition: projection.partition,
             slowest,
-            safe_at: last_lost.saturating_add(1),
-            release: projection.release,
+            slowest_stopped: later.map(|(stopped, _)| stopped.slowest),
+            safe_at,
+            release,
             beyond_end: None,
         };
         self.losses.on(projection.partition);
         for (number, (reader, required)) in counted.all().enumerate() {
-            let Some(risk) = at_risk(
-                projection,
-                blocked.safe_at,
-                reader,
-                required,
-                self.readings[number],
-            ) else {
-                continue;
-            };
+            let reading = self.readings[number];
+            let risk = soon.and_then(|safe_at| at_risk(projection, safe_at, reader, required, reading));
+            let risk = risk.or_else(|| {
+                let (stopped, safe_at) = later.filter(|(stopped, _)| stopped.contains(reader))?;
+                let risk = at_risk(&stopped.projection, safe_at, reader, required, reading)?;
+                self.losses.note_time_left(time_left(stopped, &risk));
+                Some(AtRisk {
+                    is_later: true,
+                    ..risk
+                })
+            });
+            let Some(risk) = risk else { continue };
             self.any_unknown |= risk.counted_position.is_unknown();
             if let CountedPosition::Unknown(Unknown::BeyondEnd(position)) = risk.counted_position {
                 blocked.beyond_end = Some(blocked.beyond_end.map_or(position, |least| least.min(position)));
@@ -145,6 +162,21 @@ impl Blockers {
             }
         }
     }
+}
+
+/// How long a stopped reader would have left, if it is the slowest one.
+fn time_left(stopped: &StoppedReaders, risk: &AtRisk) -> Option<ClosestReader> {
+    let is_slowest = risk.counted_position.next_offset(risk.log_start) == stopped.slowest;
+    let (headroom_ms, limit) = stopped.time_left.filter(|_| is_slowest)?;
+    Some(ClosestReader {
+        kind: risk.kind,
+        name: risk.name.to_string(),
+        partition: risk.partition,
+        headroom_ms,
+        limit: limit.to_owned(),
+        is_endangered: true,
+        live: None,
+    })
 }
 
 /// What a reader loses on a partition, if it has not reached `safe_at`.
@@ -182,6 +214,7 @@ fn at_risk(
         reading,
         gone: is_gone.then_some(LastSeen(position.updated_ms)),
         is_expired: is_remembered && !is_gone,
+        is_later: false,
         safe_at,
         log_start: projection.log_start,
         start: projection.start_proposed,
@@ -204,6 +237,7 @@ fn at_risk_later(projection: &ProjectedPartition, reader: &Reader) -> AtRisk {
         reading: Reading::FromStart,
         gone: None,
         is_expired: false,
+        is_later: false,
         safe_at: i64::MAX,
         log_start: projection.log_start,
         start: projection.start_proposed,

@@ -1,7 +1,8 @@
 //! The lowest settings between those in force and the proposed ones that delete no unread record now.
 use std::ops::Range;
 
-use super::guard::LastData;
+use super::activity::STOPPED_MARGIN_MS;
+use super::guard::{BlockedPartition, LastData};
 use super::projected_partition::{CheckPeriod, PartitionView, Proposed, last_append_kept_apart, taken};
 use super::rules::Rules;
 
@@ -15,9 +16,35 @@ pub struct Clamped {
     pub steps_at: i64,
 }
 
-/// Finds them for one partition of [`GuardVerdict::blocked`](super::GuardVerdict::blocked). `slowest` is the
-/// first offset that the slowest reader has not read. `None` where what is asked for is not a matter of
-/// settings.
+/// The first unread offsets of the slowest readers of a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Slowest {
+    pub of_all: i64,
+    /// That of the readers with the longer safety margin, which have stopped.
+    pub of_stopped: Option<i64>,
+}
+
+impl From<i64> for Slowest {
+    /// All readers run.
+    fn from(of_all: i64) -> Self {
+        Self {
+            of_all,
+            of_stopped: None,
+        }
+    }
+}
+
+impl From<&BlockedPartition> for Slowest {
+    fn from(blocked: &BlockedPartition) -> Self {
+        Self {
+            of_all: blocked.slowest,
+            of_stopped: blocked.slowest_stopped,
+        }
+    }
+}
+
+/// Finds the safe settings for one partition of [`GuardVerdict::blocked`](super::GuardVerdict::blocked). `None`
+/// where what is asked for is not a matter of settings.
 ///
 /// Each of `retention.ms` and `retention.bytes` is the least that is safe given the other, to the millisecond
 /// and the byte: the size limit is found first, with the loosest age limit allowed, then the age limit beside
@@ -27,10 +54,29 @@ pub struct Clamped {
 /// once.
 pub fn clamp(
     view: &PartitionView<'_>,
-    slowest: i64,
+    slowest: Slowest,
     period: CheckPeriod,
     last_data: &mut LastData<'_>,
 ) -> Option<Clamped> {
+    clamp_with_reserve(view, slowest, period, 0, last_data)
+}
+
+/// [`clamp()`] with safety margins that are longer by `reserve_ms`.
+fn clamp_with_reserve(
+    view: &PartitionView<'_>,
+    slowest: Slowest,
+    period: CheckPeriod,
+    reserve_ms: i64,
+    last_data: &mut LastData<'_>,
+) -> Option<Clamped> {
+    let Slowest {
+        of_all: slowest,
+        of_stopped,
+    } = slowest;
+    let [period, longer] = [period.headroom_ms.max(0), STOPPED_MARGIN_MS].map(|margin_ms| CheckPeriod {
+        headroom_ms: margin_ms.saturating_add(reserve_ms),
+        ..period
+    });
     let Proposed::Rules(asked) = view.proposed else {
         return None;
     };
@@ -48,6 +94,8 @@ pub fn clamp(
         [period, period.beginning()]
             .into_iter()
             .any(|period| loses_within(view, &rules, slowest, period, &mut cached))
+            || of_stopped
+                .is_some_and(|from| loses_within(&view.for_stopped(), &rules, from, longer, &mut cached))
     };
 
     let in_force = &view.in_force;
@@ -63,7 +111,7 @@ pub fn clamp(
     }
     if loses(rules, last_data) {
         // Even the limits in force lose something when the active segment is closed this early.
-        let gentle = gentler_segments(view, &rules, period);
+        let gentle = gentler_segments(view, &rules, of_stopped.map_or(period, |_| longer));
         rules = if loses(gentle, last_data) {
             Rules {
                 segment_ms: asked.segment_ms.max(in_force.segment_ms),
@@ -109,7 +157,7 @@ pub struct EarlierClamp {
 pub fn step(
     view: &PartitionView<'_>,
     earlier: EarlierClamp,
-    slowest: i64,
+    slowest: Slowest,
     period: CheckPeriod,
     last_data: &mut LastData<'_>,
 ) -> Option<Clamped> {
@@ -118,13 +166,9 @@ pub fn step(
     };
     let (now, found) = (&earlier.rules, clamp(view, slowest, period, last_data)?);
     if !lies_above(now, &asked, &found.rules)
-        || loses_within(view, now, slowest, period.beginning(), last_data)
+        || loses_within(view, now, slowest.of_all, period.beginning(), last_data)
     {
-        let longer = CheckPeriod {
-            headroom_ms: period.headroom_ms.max(0).saturating_add(earlier.margin_ms),
-            ..period
-        };
-        return clamp(view, slowest, longer, last_data).or(Some(found));
+        return clamp_with_reserve(view, slowest, period, earlier.margin_ms, last_data).or(Some(found));
     }
     let later = view.at(period.end_ms());
     if later.plan(&found.rules).new_log_start > later.plan(now).new_log_start {

@@ -89,7 +89,10 @@ fn turning_it_on_is_a_lowering_and_turning_it_off_is_none() {
     // A reader in the way keeps it off; one behind the segment does not.
     let clamped = |slowest| {
         let view = view(&profile, 110, off, on_);
-        clamp(&view, slowest, AT_ONCE, &mut |_, range| Some(range.end - 1)).map(|clamped| clamped.rules)
+        clamp(&view, i64::into(slowest), AT_ONCE, &mut |_, range| {
+            Some(range.end - 1)
+        })
+        .map(|clamped| clamped.rules)
     };
     assert_eq!(clamped(50), Some(off));
     assert_eq!(clamped(100), Some(on_));

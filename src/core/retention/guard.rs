@@ -5,7 +5,9 @@
 //! markers are not data. Records below the log start are lost already: they are reported, and never block a
 //! change.
 //!
-//! Two rules look beyond the headroom. A declared reader from the start blocks every lowering and the deletion,
+//! A reader that has stopped is checked against a projection of its own, which looks a day ahead.
+//!
+//! Two rules look beyond any headroom. A declared reader from the start blocks every lowering and the deletion,
 //! and the first limit on records that were kept for ever counts for `whenNone`, however young they are.
 //!
 //! The cost is one comparison for each pair of partition and reader. The log is searched for its last data
@@ -58,6 +60,8 @@ pub struct BlockedPartition {
     pub partition: i32,
     /// The first offset that the slowest reader has not read; the log start where its position is unknown.
     pub slowest: i64,
+    /// The same of the stopped readers, if the change would cost one of them a record within its safety margin.
+    pub slowest_stopped: Option<i64>,
     /// The position that every reader must reach.
     pub safe_at: i64,
     /// What else can release it.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::readers::{CountedPosition, Reading};
 use super::ways_out::WaysOut;
-use crate::contract::{MOST_READERS_LISTED, ReaderKind, ReaderTotal};
+use crate::contract::{ClosestReader, MOST_READERS_LISTED, ReaderKind, ReaderTotal};
 
 /// A reader that would lose records on a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +26,8 @@ pub struct AtRisk {
     pub(super) gone: Option<LastSeen>,
     /// Whether its offset on this partition is gone, while the group has others.
     pub(super) is_expired: bool,
+    /// Whether it is at risk only because it has stopped, and so has the longer safety margin.
+    pub(super) is_later: bool,
     /// The position from which it is no longer in the way: after the last data record that would be taken.
     pub safe_at: i64,
     pub log_start: i64,
@@ -70,6 +72,12 @@ pub struct Losses {
     /// Whether all lasting readers of the topic are gone, also those that lose nothing.
     pub(super) are_all_gone: bool,
     pub(super) ways_out: WaysOut,
+    /// The readers that lose records on some partition only within the safety margin of a stopped reader.
+    pub(super) stopped: BTreeSet<Arc<str>>,
+    /// The one of them with least time left, where that is known.
+    pub(crate) closest_stopped: Option<ClosestReader>,
+    /// Whether any reader loses a record within the safety margin of a running one.
+    has_early_loss: bool,
 }
 
 /// What one reader would lose on one partition.
@@ -113,6 +121,20 @@ impl Losses {
     /// Whether no reader loses a record.
     pub fn is_empty(&self) -> bool {
         self.pairs.is_empty()
+    }
+
+    /// Whether a reader is at risk only because it has stopped.
+    pub fn has_stopped_reader(&self) -> bool {
+        !self.stopped.is_empty()
+    }
+
+    /// Whether no reader would be at risk if all of them ran.
+    pub fn are_all_of_stopped_readers(&self) -> bool {
+        self.has_stopped_reader() && !self.has_early_loss
+    }
+
+    pub(super) fn note_time_left(&mut self, reader: Option<ClosestReader>) {
+        self.closest_stopped = ClosestReader::of(self.closest_stopped.take().into_iter().chain(reader));
     }
 
     pub fn has_gone_reader(&self) -> bool {
@@ -181,6 +203,8 @@ impl Losses {
             .extend(risk.gone.map(|_| (Arc::clone(&risk.name), risk.kind)));
         self.expired
             .extend(risk.is_expired.then(|| Arc::clone(&risk.name)));
+        self.stopped.extend(risk.is_later.then(|| Arc::clone(&risk.name)));
+        self.has_early_loss |= !risk.is_later;
         if total.detail.is_none() {
             total.detail = risk.detail();
         }

@@ -1,6 +1,7 @@
 //! Verdicts in words: what changes, who blocks it, where, and how many records are at stake.
 use std::fmt::{self, Write as _};
 
+use super::activity::STOPPED_MARGIN_MS;
 use super::guard::{Decision, GuardVerdict};
 use super::losses::{AtRisk, LastSeen};
 use super::projected_partition::{Proposed, ShortStop};
@@ -73,6 +74,12 @@ impl AtRisk {
         }
         Some(match self.counted_position {
             CountedPosition::At(_) if self.is_expired => "its offset has expired or was deleted".to_owned(),
+            CountedPosition::At(_) if self.is_later => {
+                format!(
+                    "has stopped, so its safety margin is {}",
+                    show_duration_ms(STOPPED_MARGIN_MS)
+                )
+            }
             CountedPosition::At(_) if self.blocked_by_transaction => {
                 "an open transaction blocks consumers with isolation.level=read_committed here".to_owned()
             }
@@ -169,6 +176,15 @@ impl AtRisk {
         }
         let last = self.lost.end.saturating_sub(1);
         let (start, unread, from) = (self.start, unread_records(self.records()), self.lost.start);
+        if self.is_later {
+            let (bound, verb) = if self.certain {
+                ("", "would")
+            } else {
+                ("at most ", "may")
+            };
+            let margin = show_duration_ms(STOPPED_MARGIN_MS);
+            return format!("{text}, {bound}{unread} ({from}-{last}) {verb} be deleted within {margin}");
+        }
         // The group may well have read them.
         let is_doubted = matches!(
             self.counted_position,

@@ -7,6 +7,7 @@
 //! [`check_readers`], the check of all partitions against all readers; and [`clamp`](clamp()) for the
 //! partitions where only part of the change is safe. A pending change is checked again when its [`Watch`]
 //! reports it.
+mod activity;
 mod blockers;
 mod clamp;
 mod effect;
@@ -24,6 +25,7 @@ mod promise;
 mod readers;
 mod rules;
 mod size_limit;
+mod stopped;
 mod table;
 #[cfg(test)]
 mod test_profile;
@@ -39,7 +41,8 @@ mod declared_tests;
 #[cfg(test)]
 mod future_tests;
 
-pub use clamp::{Clamped, EarlierClamp, clamp, step};
+pub use activity::{Activities, Activity, GroupProgress, GroupSighting, Membership, STOPPED_MARGIN_MS};
+pub use clamp::{Clamped, EarlierClamp, Slowest, clamp, step};
 pub use gaps::Gaps;
 pub use guard::{BlockedPartition, Decision, GuardVerdict, check_readers};
 pub(crate) use headroom::unread_warning;
@@ -61,6 +64,7 @@ pub use readers::{
 pub(crate) use rules::is_for_ever;
 pub use rules::{Rules, is_lower};
 pub use size_limit::check_size_limit;
+pub use stopped::{IdleReader, StoppedReaders};
 pub use table::{ALLOW_LOSS, KeyRetention, TableChange};
 pub use throwaway::is_throwaway;
 pub(crate) use throwaway::is_uuid;

@@ -14,6 +14,7 @@ use std::ops::Range;
 use super::plan::{DeletionBounds, PassView};
 use super::profile::SegmentProfile;
 use super::rules::Rules;
+use super::stopped::StoppedReaders;
 use crate::newtypes::Millis;
 
 /// A proposed change on one partition.
@@ -100,6 +101,8 @@ pub struct ProjectedPartition {
     pub short_stop: Option<ShortStop>,
     /// Where the change tightens the size rule: the offset from which the log is within the new limit, an estimate.
     pub within_size_limit_from: Option<i64>,
+    /// The readers that have stopped, for which the change is projected further ahead.
+    pub stopped: Option<Box<StoppedReaders>>,
 }
 
 /// How long a reader at the log end may stop before a pass takes a record that it has not read.
@@ -189,6 +192,7 @@ impl ProjectedPartition {
             short_stop: rules
                 .and_then(|rules| ShortStop::of(&rules, view.bytes_per_second, Millis(period.headroom_ms))),
             within_size_limit_from: rules.and_then(|rules| later.within_tighter_limit(&in_force, &rules)),
+            stopped: None,
         }
     }
 
@@ -213,6 +217,7 @@ impl ProjectedPartition {
             arrivals_bytes: 0,
             short_stop: None,
             within_size_limit_from: None,
+            stopped: None,
         }
     }
 

@@ -1,5 +1,5 @@
 //! What can release a pending change, so that a commit that cannot costs one lookup.
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use super::clamp::Clamped;
@@ -38,6 +38,8 @@ pub struct Watch {
     release: HashMap<i32, ReleaseConditions>,
     /// By partition, the least position that was unknown because it lay beyond the log end.
     beyond_end: HashMap<i32, i64>,
+    /// The readers that block the change because they have stopped. Any commit may show that they run again.
+    stopped: BTreeSet<Arc<str>>,
 }
 
 /// One partition that is waited for.
@@ -111,6 +113,7 @@ impl Watch {
                 .iter()
                 .filter_map(|blocked| Some((blocked.partition, blocked.beyond_end?)))
                 .collect(),
+            stopped: guard_verdict.losses.stopped.clone(),
             ..Self::default()
         };
         let positions: HashMap<i32, i64> = positions.collect();
@@ -167,6 +170,10 @@ impl Watch {
     /// Notes a commit or fetch: `position` is the offset as it was committed or fetched. True when the change
     /// should be checked again.
     pub fn moved(&mut self, kind: ReaderKind, name: &str, partition: i32, position: i64) -> bool {
+        self.is_released_by(kind, name, partition, position) || self.stopped.contains(name)
+    }
+
+    fn is_released_by(&mut self, kind: ReaderKind, name: &str, partition: i32, position: i64) -> bool {
         let Some((at, column)) = self.place(kind, name, partition) else {
             return self.anyone;
         };

@@ -209,7 +209,7 @@ impl Verdict {
         minutes.map_or(ABANDONED_AFTER_MS, |minutes| minutes.saturating_mul(MINUTE_MS))
     }
 
-    /// The `retention.ms` to choose instead of one that is blocked: the lowest that passes now plus an outage, which
+    /// The `retention.ms` to choose instead of one that is blocked: the age of the oldest unread record plus an outage, which
     /// for a stopped group lasts until its offsets expire. `None` for a topic that looks like state, and unless that value
     /// alone lifts the verdict and still lowers the limit.
     pub fn advised_retention_ms(&self, topic: &str) -> Option<i64> {
@@ -233,7 +233,13 @@ impl Verdict {
         } else {
             DEFAULT_OUTAGE_MS
         };
-        let advised_ms = round_retention_ms(lowest.value.saturating_add(away_ms));
+        // The lowest value has the safety margin in it, which is part of the outage.
+        let ages = self
+            .readers
+            .iter()
+            .map(|reader| reader.behind_ms.unwrap_or(i64::MAX));
+        let oldest_ms = ages.max().unwrap_or(i64::MAX).min(lowest.value);
+        let advised_ms = round_retention_ms(oldest_ms.saturating_add(away_ms).max(lowest.value));
         let for_ever = Some((limit_ms >= 0).then_some(limit_ms)).filter(|ms| is_for_ever(*ms));
         let is_state = looks_like_state(topic, has_gaps(self), for_ever).is_some()
             || self

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{OffsetSpan, RetentionLimits, least, scaled};
 use crate::contract::{ObservedReader, OpenTransaction, ReaderKind, ReaderPosition};
-use crate::retention::{HeadroomLeft, is_lasting_reader, is_throwaway};
+use crate::retention::{Activity, HeadroomLeft, is_lasting_reader, is_throwaway};
 use crate::telemetry::text;
 
 /// Why a figure of a reader on a partition is unknown.
@@ -267,6 +267,9 @@ pub struct ReaderSurvey {
     pub name: String,
     /// Whether the group has members, or commits that keep advancing; `None` for a reader that is no group.
     pub live: Option<bool>,
+    /// Whether the guard takes it for stopped. Only the storage that has made the survey knows that.
+    #[serde(skip)]
+    pub activity: Activity,
     /// State of the group as Kafka prints it, such as `Stable`; known on the engine only.
     pub state: Option<String>,
     /// The number of its members.
@@ -296,6 +299,7 @@ impl ReaderSurvey {
             kind,
             name: name.to_owned(),
             live: None,
+            activity: Activity::Running,
             state: None,
             members: 0,
             clients: Vec::new(),

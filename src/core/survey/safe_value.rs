@@ -32,8 +32,9 @@ pub enum NoSafeValue {
 }
 
 impl TopicSurvey {
-    /// The lowest `retention.ms` that keeps the next record of every counted reader for `headroom_ms`, and
-    /// still does in five minutes: whole hours, or steps of five minutes below an hour.
+    /// The lowest `retention.ms` that keeps the next record of every counted reader for its safety margin, and
+    /// still does in five minutes: whole hours, or steps of five minutes below an hour. `headroom_ms` is the margin
+    /// of a reader that runs.
     ///
     /// That record keeps its segment, and deletion takes a prefix of the log, so this holds for any
     /// segmentation. The readers must be complete.
@@ -53,7 +54,8 @@ impl TopicSurvey {
                 return Err(NoSafeValue::Unknown(format!("partition {partition}: {cause}")));
             }
         }
-        let mut oldest_ms = 0;
+        let headroom_ms = headroom_ms.max(0);
+        let mut needed_ms = headroom_ms;
         for reader in self.counted() {
             for position in &reader.positions {
                 let matters =
@@ -64,7 +66,13 @@ impl TopicSurvey {
                         "the age of the next record is unknown".to_owned()
                     }
                     None => {
-                        oldest_ms = position.expiring_age_ms().unwrap_or(0).max(oldest_ms);
+                        let age_ms = position.expiring_age_ms().unwrap_or(0);
+                        let age_then_ms = || Some(age_ms.saturating_add(VALID_FOR_MS));
+                        let margin_ms = match position.unread {
+                            0 => headroom_ms,
+                            _ => reader.activity.margin_ms(policy, headroom_ms, age_then_ms),
+                        };
+                        needed_ms = needed_ms.max(age_ms.saturating_add(margin_ms));
                         continue;
                     }
                 };
@@ -75,9 +83,7 @@ impl TopicSurvey {
                 )));
             }
         }
-        let needed_ms = oldest_ms
-            .saturating_add(headroom_ms.max(0))
-            .saturating_add(VALID_FOR_MS);
+        let needed_ms = needed_ms.saturating_add(VALID_FOR_MS);
         let step_ms = if needed_ms > HOUR_MS {
             HOUR_MS
         } else {

@@ -1,24 +1,26 @@
 //! Gathers the facts of a change from the logs and the readers of a running engine, and has it decided on.
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::{ClosestReader, ReadersPolicy};
+use tidemark_core::contract::{ClosestReader, ReadersPolicy, SafeLimit};
 use tidemark_core::decision::{Doubt, ReaderFacts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention;
 use tidemark_core::retention::{
-    CheckPeriod, Clamped, Decision, GuardVerdict, ProjectedPartition, Proposed, Rules, Watch, counted_readers,
+    CheckPeriod, Clamped, Decision, GuardVerdict, PartitionView, ProjectedPartition, Proposed, Rules, Watch,
+    counted_readers,
 };
 use tidemark_core::telemetry::clock::millis;
 
 use crate::guard::compaction::DataTimes;
 use crate::guard::evaluation::Evaluation;
-use crate::guard::facts::ProposedChange;
+use crate::guard::facts::{ProposedChange, StoppedFacts};
 use crate::guard::in_the_way::describe_readers;
-use crate::guard::layers;
 use crate::guard::slowest::SlowestReader;
 use crate::guard::transition::DeclaredTopic;
+use crate::guard::{layers, planned};
 use crate::readers::{TopicReaders, declared};
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::TopicState;
@@ -166,6 +168,14 @@ impl Checker {
             unreadable,
         } = project(topic, proposal, period);
         let readers = self.readers.under(topic, policy, now_ms);
+        let with_view = |partition: i32, use_view: &mut dyn FnMut(&PartitionView<'_>)| {
+            if let Some((log, (in_force, change))) = topic
+                .log(partition)
+                .zip(proposal.on(topic.record.baseline(), partition))
+            {
+                log.with_guard_view(in_force, change, |view| use_view(view));
+            }
+        };
         let change = ProposedChange {
             record: &topic.record,
             proposal,
@@ -176,11 +186,26 @@ impl Checker {
             data: topic,
             gaps: &|partition| topic.log(partition).map(|log| log.gaps()).unwrap_or_default(),
         };
-        let (mut facts, was_compacted) = change.facts(projections);
+        let stopped = StoppedFacts {
+            activities: &self.readers.activities(topic),
+            with_view: &with_view,
+        };
+        let (mut facts, was_compacted) = change.facts(projections, stopped);
         facts.doubts.extend(self.doubts(topic, proposal, unreadable));
         describe_readers(&self.readers, topic, &mut facts.readers, now_ms);
         if facts.readers.losses.decision == Decision::Apply {
             self.add_slowest(topic, &change, &proposed, &mut facts.readers);
+        }
+        if let Some(asked) = proposal.layers()
+            && facts.readers.losses.decision == Decision::Refuse
+            && facts.readers.losses.losses.are_all_of_stopped_readers()
+            && !facts.logs.cleans_sooner
+            && topic.record.before.is_none()
+        {
+            let losses = &facts.readers.losses;
+            let clamped = clamp(topic, losses, &proposed, period).into_iter();
+            let clamped = clamped.map(|(partition, clamped)| (partition, clamped.rules));
+            facts.readers.lowest_safe = lowest_safe(topic, asked, losses, clamped.collect());
         }
         let losses = &facts.readers.losses;
         let (clamped, watch) = if losses.decision == Decision::Clamp {
@@ -279,6 +304,22 @@ fn project(topic: &TopicState, proposal: Proposal<'_>, period: CheckPeriod) -> P
     }
 }
 
+/// The lowest limits that pass in the place of those `asked` for, given the `clamped` rules of the blocked partitions.
+fn lowest_safe(
+    topic: &TopicState,
+    asked: &Layers,
+    losses: &GuardVerdict,
+    clamped: BTreeMap<i32, Rules>,
+) -> Vec<SafeLimit> {
+    let unread = losses.blocked.iter().filter_map(|blocked| {
+        let bytes = topic
+            .log(blocked.partition)?
+            .with_pass_view(0, |view| view.bytes_from(blocked.slowest));
+        Some((blocked.partition, bytes))
+    });
+    planned::lowest_safe((topic.record.baseline(), asked), clamped, &unread.collect())
+}
+
 /// A clamp whose reader has stopped is raised once in this time, and not at every pass, ms.
 const CLAMP_MARGIN_MS: i64 = 60 * 60 * 1000;
 
@@ -303,8 +344,8 @@ fn clamp(
             margin_ms: CLAMP_MARGIN_MS,
         });
         let clamped = log.with_guard_view(in_force, change, |view| match earlier {
-            Some(earlier) => retention::step(view, earlier, blocked.slowest, period, &mut last_data),
-            None => retention::clamp(view, blocked.slowest, period, &mut last_data),
+            Some(earlier) => retention::step(view, earlier, blocked.into(), period, &mut last_data),
+            None => retention::clamp(view, blocked.into(), period, &mut last_data),
         })?;
         Some((partition, clamped))
     };

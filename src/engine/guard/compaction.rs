@@ -8,7 +8,7 @@ use std::ops::Range;
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::decision::{LogFacts, TableLoss};
 use tidemark_core::retention::{
-    CheckPeriod, CountedReader, KeyRetention, ProjectedPartition, Reader, Rules, TableChange, counted_readers,
+    CheckPeriod, KeyRetention, ProjectedPartition, Reader, Rules, TableChange, counted_readers,
 };
 use tidemark_core::settings::{CleanupPolicy, TopicSettings};
 
@@ -85,6 +85,13 @@ pub(crate) struct CompactionFacts<'a> {
     pub data: &'a dyn DataTimes,
 }
 
+impl CompactionFacts<'_> {
+    /// [`CompactionChange::age_limit_ms`] of one partition.
+    pub fn age_limit_ms(&self, partition: i32) -> Option<i64> {
+        CompactionChange::between(self.before, self.after, partition)?.age_limit_ms(self.keeps_tombstones)
+    }
+}
+
 impl CompactionCheck {
     /// Adds to each of `projections` the offsets that the cleaner may remove sooner.
     pub fn widen(projections: &mut [ProjectedPartition], facts: &CompactionFacts<'_>) -> Self {
@@ -127,7 +134,17 @@ impl CompactionCheck {
                 logs.cleans_sooner = true;
                 let readers =
                     counted.get_or_insert_with(|| counted_readers(facts.readers.to_vec(), facts.policy));
-                let end = too_old_to(projection, limit_ms, readers, facts);
+                let positions = readers
+                    .iter()
+                    .filter_map(|reader| reader.counted_position(partition, projection.log_end))
+                    .map(|position| position.next_offset(projection.log_start));
+                let end = too_old_to(
+                    projection,
+                    limit_ms,
+                    &positions.collect(),
+                    facts.period,
+                    facts.data,
+                );
                 projection.take_to(end);
             }
         }
@@ -142,29 +159,23 @@ fn keys_of(settings: &TopicSettings) -> KeyRetention {
     }
 }
 
-/// The offset below which a reader has a next batch that is older than `limit_ms` at the end of the headroom.
-fn too_old_to(
+/// The offset below which a reader at one of `positions` has a next batch that is older than `limit_ms` at the end of
+/// `period`.
+pub(super) fn too_old_to(
     projection: &ProjectedPartition,
     limit_ms: i64,
-    readers: &[CountedReader],
-    facts: &CompactionFacts<'_>,
+    positions: &BTreeSet<i64>,
+    period: CheckPeriod,
+    data: &dyn DataTimes,
 ) -> i64 {
-    let (partition, log_end, data) = (projection.partition, projection.log_end, facts.data);
+    let (partition, log_end) = (projection.partition, projection.log_end);
     // Without a lag the cleaner does not look at timestamps.
     if limit_ms == 0 {
         return log_end;
     }
-    let end_ms = facts
-        .period
-        .now_ms
-        .saturating_add(facts.period.headroom_ms.max(0));
+    let end_ms = period.now_ms.saturating_add(period.headroom_ms.max(0));
     let young_ms = end_ms.saturating_sub(limit_ms).saturating_add(1).max(0);
     let first_young = data.first_since(partition, young_ms);
-    let positions: BTreeSet<i64> = readers
-        .iter()
-        .filter_map(|reader| reader.counted_position(partition, log_end))
-        .map(|position| position.next_offset(projection.log_start))
-        .collect();
     let is_too_old = |&&position: &&i64| {
         position < log_end
             && match data.timestamp_from(partition, position) {

@@ -1,5 +1,7 @@
 //! The facts of a change that a running engine and a data directory at rest gather alike. Pure: the logs are read
 //! through [`DataTimes`].
+mod stopped;
+
 use std::ops::Range;
 
 use tidemark_core::contract::ReadersPolicy;
@@ -8,10 +10,12 @@ use tidemark_core::retention::{CheckPeriod, Gaps, ProjectedPartition, Reader, ch
 use tidemark_core::survey::restores_table;
 use tidemark_log::fs::checkpoints::format_id;
 
+pub(crate) use self::stopped::StoppedFacts;
 use super::checker::Proposal;
 use super::compaction::{CompactionCheck, CompactionFacts, DataTimes};
 use super::layers::{compacts_new_partitions, might_lower_any};
 use super::min_age::MinAgeFacts;
+
 use crate::topics::record::TopicRecord;
 
 /// A change, and the topic that it is checked on.
@@ -21,6 +25,7 @@ pub(crate) struct ProposedChange<'a> {
     pub proposal: Proposal<'a>,
     pub policy: &'a ReadersPolicy,
     pub readers: &'a [Reader],
+
     pub period: CheckPeriod,
     /// Whether the tombstones of guarded topics stay until they are read.
     pub keeps_tombstones: bool,
@@ -31,9 +36,17 @@ pub(crate) struct ProposedChange<'a> {
 impl ProposedChange<'_> {
     /// The facts, given what the change does to each partition that can be read. With them comes
     /// [`TopicRecord::was_compacted`] once the change is applied.
-    pub fn facts(&self, mut projections: Vec<ProjectedPartition>) -> (Facts, bool) {
+    pub fn facts(
+        &self,
+        mut projections: Vec<ProjectedPartition>,
+        stopped: StoppedFacts<'_>,
+    ) -> (Facts, bool) {
         let (record, policy) = (self.record, self.policy);
-        let compaction = self.compaction(&mut projections);
+        let mut compaction = CompactionCheck::default();
+        if let Some(settings) = self.compaction() {
+            compaction = CompactionCheck::widen(&mut projections, &settings);
+            self.add_stopped(&mut projections, &settings, stopped);
+        }
         let mut last_data = |partition: i32, range: Range<i64>| self.data.last_data(partition, range);
         let mut losses =
             check_size_limit(&projections, self.readers, policy, &mut last_data).on(&record.name);
@@ -92,8 +105,8 @@ impl ProposedChange<'_> {
         }
     }
 
-    /// Also adds to `projections` what the cleaner may remove sooner.
-    fn compaction(&self, projections: &mut [ProjectedPartition]) -> CompactionCheck {
+    /// `None` for a deletion.
+    fn compaction(&self) -> Option<CompactionFacts<'_>> {
         let record = self.record;
         let (after, gets_owner, trims) = match self.proposal {
             Proposal::Settings(layers) => (layers, false, record.trim.is_some()),
@@ -102,9 +115,9 @@ impl ProposedChange<'_> {
                 declared.owner.is_some(),
                 declared.trim.is_some(),
             ),
-            Proposal::DeleteRecords { .. } | Proposal::DeleteTopic => return CompactionCheck::default(),
+            Proposal::DeleteRecords { .. } | Proposal::DeleteTopic => return None,
         };
-        let facts = CompactionFacts {
+        Some(CompactionFacts {
             before: record.baseline(),
             after,
             readers: self.readers,
@@ -114,7 +127,6 @@ impl ProposedChange<'_> {
             trims,
             was_compacted: record.was_compacted,
             data: self.data,
-        };
-        CompactionCheck::widen(projections, &facts)
+        })
     }
 }

@@ -13,7 +13,7 @@ use tidemark_broker::groups::ports::ReaderListener;
 use tidemark_broker::partition::OpenedLog;
 use tidemark_core::contract::{ReaderKind, ReadersSummary, SlowestReader};
 use tidemark_core::newtypes::TopicRef;
-use tidemark_core::retention::{CommitMoves, CountedReader};
+use tidemark_core::retention::CountedReader;
 use tidemark_core::survey::{Backlog, UnknownCause};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::text;
@@ -25,6 +25,7 @@ use crate::events::Events;
 use crate::guard::pending::PendingChanges;
 use crate::observe::positions::lacks_commit;
 use crate::readers::TopicReaders;
+use crate::readers::activity::SeenCommits;
 use crate::topics::catalog::{Catalog, Snapshot, TopicState};
 
 /// How often the ends of a topic are sampled. Twice this is longer than the five seconds after which
@@ -95,7 +96,7 @@ impl ReaderListener for ReaderSummaries {
 pub(crate) struct Listeners {
     pub pending: Arc<PendingChanges>,
     pub summaries: Arc<ReaderSummaries>,
-    pub commit_moves: Arc<Mutex<CommitMoves>>,
+    pub commit_moves: Arc<SeenCommits>,
 }
 
 impl ReaderListener for Listeners {
@@ -256,8 +257,7 @@ impl ReaderReports {
     pub fn refresh(&self) {
         let now = self.clock.monotonic();
         let topics = self.catalog.snapshot();
-        let moves = &self.readers.commit_moves;
-        moves.lock().retain(|topic| topics.by_name(topic).is_some());
+        self.readers.commit_moves.retain(&topics);
         for name in self.summaries.due(now, &topics) {
             let Some(topic) = self.catalog.by_name(&name) else {
                 continue;

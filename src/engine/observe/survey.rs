@@ -146,8 +146,10 @@ impl Observer {
         }
         let counted = counted_readers(all, policy);
         let expiring = self.readers.expiring(topic, &counted, now_ms);
+        let activities = self.readers.activities(topic);
         for counted in &counted {
             let mut reader = self.survey_reader(topic, counted, query, now_ms);
+            reader.activity = activities.of(counted);
             reader.required = counted.required;
             if expiring.contains(&counted.reader.name) {
                 reader.expires_after_ms = Some(self.readers.offsets_retention_ms);

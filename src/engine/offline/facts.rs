@@ -5,14 +5,14 @@ use std::ops::Range;
 use tidemark_core::contract::{ClosestReader, OnLoss, ReadersPolicy, SafeLimit};
 use tidemark_core::decision::{Action, Facts, ReaderFacts, UnreadBytes};
 use tidemark_core::retention::{
-    self, CountedReader, Decision, PartitionView, PassView, ProjectedPartition, Proposed, Rules,
+    self, Activities, CountedReader, Decision, PartitionView, PassView, ProjectedPartition, Proposed, Rules,
     SegmentProfile,
 };
 use tidemark_log::inspect::partition::PartitionReport;
 use tidemark_log::inspect::plan;
 
 use crate::guard::compaction::DataTimes as _;
-use crate::guard::facts::ProposedChange;
+use crate::guard::facts::{ProposedChange, StoppedFacts};
 use crate::guard::planned;
 use crate::guard::slowest::slowest_of;
 use crate::refusal::Refusal;
@@ -34,7 +34,7 @@ impl CheckAtRest<'_> {
             self.with_view(*number, report, |view| ProjectedPartition::of(view, period))
         });
         let projections: Vec<_> = projections.collect::<Result<_, _>>()?;
-        let (mut facts, _) = self.change.facts(projections.clone());
+        let mut facts = self.facts_of(&self.change, projections.clone());
         if let Action::Alter(alteration) = &mut facts.action {
             alteration.changes_nothing = *self.proposed == self.change.record.layers;
         }
@@ -53,6 +53,21 @@ impl CheckAtRest<'_> {
         Ok(facts)
     }
 
+    /// No group runs while the engine does not, so all have the safety margin of stopped readers.
+    fn facts_of(&self, change: &ProposedChange<'_>, projections: Vec<ProjectedPartition>) -> Facts {
+        let with_view = |partition: i32, use_view: &mut dyn FnMut(&PartitionView<'_>)| {
+            if let Some(report) = self.reports.get(&partition) {
+                // An invalid setting has ended the check before.
+                _ = self.with_view(partition, report, use_view);
+            }
+        };
+        let stopped = StoppedFacts {
+            activities: &Activities::default(),
+            with_view: &with_view,
+        };
+        change.facts(projections, stopped).0
+    }
+
     /// The limits that a clamp would find.
     fn lowest_safe(&self, projections: Vec<ProjectedPartition>) -> Vec<SafeLimit> {
         let (baseline, period) = (self.change.record.baseline(), self.change.period);
@@ -63,7 +78,7 @@ impl CheckAtRest<'_> {
             },
             ..self.change
         };
-        let losses = clamping.facts(projections).0.readers.losses;
+        let losses = self.facts_of(&clamping, projections).readers.losses;
         let mut last_data = |number: i32, range: Range<i64>| self.reports.last_data(number, range);
         let (mut clamped, mut unread) = (BTreeMap::new(), BTreeMap::new());
         for blocked in losses
@@ -73,7 +88,7 @@ impl CheckAtRest<'_> {
         {
             let (number, slowest) = (blocked.partition, blocked.slowest);
             let clamp = |view: &PartitionView<'_>| {
-                let rules = retention::clamp(view, slowest, period, &mut last_data)?.rules;
+                let rules = retention::clamp(view, blocked.into(), period, &mut last_data)?.rules;
                 Some((rules, self.pass(view).bytes_from(slowest)))
             };
             let report = self.reports.get(&number);

@@ -1,4 +1,5 @@
 //! The readers of topics: who counts, how long each may stop, and what is reported of them.
+pub(crate) mod activity;
 pub(crate) mod consumers;
 pub(crate) mod declared;
 mod expiring;
@@ -10,19 +11,19 @@ pub(crate) mod watch;
 use std::ops::Range;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use tidemark_broker::groups::coordinator::readers::GroupReader;
 use tidemark_broker::groups::{Groups, fetchers};
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::{
-    CommitMoves, CountedPosition, CountedReader, Headroom, HeadroomLeft, Position, PositionState, Reader,
-    Role, Rules, counted_readers, is_throwaway,
+    CountedPosition, CountedReader, Headroom, HeadroomLeft, Position, PositionState, Reader, Role, Rules,
+    counted_readers, is_throwaway,
 };
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::headroom_until_expiry;
 use tidemark_log::partition::PartitionLog;
 
+use self::activity::SeenCommits;
 use self::consumers::RememberedConsumers;
 use crate::topics::catalog::TopicState;
 use crate::upkeep::clock_guard::ClockGuard;
@@ -34,7 +35,7 @@ pub(crate) struct TopicReaders {
     pub consumers: Arc<RememberedConsumers>,
     pub clock_guard: Arc<ClockGuard>,
     pub clock: Arc<dyn Clock>,
-    pub commit_moves: Arc<Mutex<CommitMoves>>,
+    pub commit_moves: Arc<SeenCommits>,
     /// The headroom of topics that name none.
     pub check_interval_ms: i64,
     /// How long commits last at least.
@@ -85,23 +86,6 @@ impl TopicReaders {
 
     pub fn counted(&self, topic: &TopicState) -> Vec<CountedReader> {
         counted_readers(self.all(topic), &topic.record.readers)
-    }
-
-    /// Notes the commits of the groups without members on a topic.
-    pub(crate) fn note_commits(&self, topic: &TopicState) {
-        let groups = self.groups.groups_on(&topic.record.name);
-        let commits = groups.iter().filter(|group| !group.is_live()).map(|group| {
-            let offsets = group.committed.values().map(|commit| commit.offset);
-            (Arc::clone(&group.group), offsets)
-        });
-        let now = self.clock.monotonic();
-        self.commit_moves.lock().observe(&topic.record.name, commits, now);
-    }
-
-    /// Whether the commits of a group without members keep advancing.
-    pub fn is_moving(&self, topic: &TopicState, group: &str) -> bool {
-        let now = self.clock.monotonic();
-        self.commit_moves.lock().is_moving(&topic.record.name, group, now)
     }
 
     /// Whether a group has members, or commits that keep advancing; `None` for a reader that is no group.

@@ -1,9 +1,10 @@
 //! How far a lowering can go without a reader losing a record (`onLoss: Clamp`).
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use tidemark_core::contract::ReadersPolicy;
-use tidemark_core::retention::counted_readers;
+use tidemark_core::retention::{Activity, IdleReader, counted_readers};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::bounds::ReaderCheck;
@@ -18,10 +19,10 @@ use crate::observe::state::ClusterState;
 const AT_ONCE: usize = 8;
 
 /// The least `retention.ms` under which the time rule leaves every reader its next record, up to a minute,
-/// ms: the age of the oldest one and the headroom.
+/// ms: the age of that record and the safety margin of its reader.
 ///
-/// One reader settles a partition: what the slowest one has not read, a quicker one has before it or still
-/// ahead.
+/// The slowest reader settles a partition for all with its margin: what it has not read, a quicker one has before it
+/// or still ahead.
 ///
 /// # Errors
 /// When a broker that has to be asked does not answer.
@@ -58,14 +59,12 @@ pub(crate) async fn clamp_floor(
     let metadata = metadata.as_ref().map_err(|error| failed(error.clone()))?;
     let settings = SettingsChange::read(client, topic, &metadata.brokers(), &[]).await?;
     let holds_ms = policy.headroom_ms.unwrap_or(settings.headroom_ms).max(reserve_ms);
-    let check = ReaderCheck {
-        lowering: Lowering::DELETION,
-        now_ms,
-        headroom_ms: holds_ms,
-    };
+
     let readers = counted_readers(state.readers(topic), policy);
     let numbers: Vec<i32> = metadata.partitions.keys().copied().collect();
-    let (readers, check, failed, unknown) = (&readers, &check, &failed, &unknown);
+    let mut not_running = state.groups.activities(topic).not_running(&readers);
+    not_running.retain(|_| policy.stopped_margin_ms(holds_ms).is_some());
+    let (readers, not_running, failed, unknown) = (&readers, &not_running, &failed, &unknown);
     let partitions = futures::stream::iter(numbers).map(|partition| async move {
         let key = TopicPartition::new(topic, partition);
         let log = state.logs.get(&key).ok_or_else(unknown)?;
@@ -79,12 +78,34 @@ pub(crate) async fn clamp_floor(
         else {
             return Ok::<i64, PlanError>(0);
         };
-        let reader = RemoteLogReader::new(client, &key, log.high_watermark);
-        Ok(match reader.next_batch(slowest, drop).await.map_err(failed)? {
-            NextBatch::Data { max_timestamp, .. } => check.least_retention_ms(max_timestamp),
-            NextBatch::Nothing => 0,
-            NextBatch::Unknown => i64::MAX,
-        })
+        let idle = IdleReader::on(not_running, partition, log.log_start..log.high_watermark);
+        // Of two readers at one position, that with the longer margin comes later and replaces the other.
+        let mut slowest = BTreeMap::from([(slowest, Activity::Running)]);
+        for activity in [Activity::Unseen, Activity::Stopped] {
+            slowest.extend(
+                idle.iter()
+                    .find(|one| one.activity == activity)
+                    .map(|one| (one.next, activity)),
+            );
+        }
+        let (reader, mut least_ms) = (RemoteLogReader::new(client, &key, log.high_watermark), 0);
+        for (position, activity) in slowest {
+            let needed_ms = match reader.next_batch(position, drop).await.map_err(failed)? {
+                NextBatch::Data { max_timestamp, .. } => {
+                    let check = ReaderCheck {
+                        lowering: Lowering::DELETION,
+                        now_ms,
+                        headroom_ms: activity
+                            .margin_ms(policy, holds_ms, || Some(now_ms.saturating_sub(max_timestamp))),
+                    };
+                    check.least_retention_ms(max_timestamp)
+                }
+                NextBatch::Nothing => 0,
+                NextBatch::Unknown => i64::MAX,
+            };
+            least_ms = needed_ms.max(least_ms);
+        }
+        Ok(least_ms)
     });
     let least_ms = partitions
         .buffered(AT_ONCE)

@@ -14,8 +14,8 @@ use tidemark_core::newtypes::Millis;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{
     AtRisk, CountedPosition, Decision, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader,
-    ReleaseConditions, Role, Rules, ShortStop, TableChange, Unknown, check_readers, expiry_warning,
-    is_short_headroom, possible_expiry_warning,
+    ReleaseConditions, Role, Rules, ShortStop, StoppedReaders, TableChange, Unknown, check_readers,
+    expiry_warning, is_short_headroom, possible_expiry_warning,
 };
 use tidemark_core::telemetry::text;
 use tidemark_core::units::show_duration_ms;
@@ -30,6 +30,7 @@ use super::partition_logs::ObservedLog;
 use super::plan::CheckedChange;
 use super::prover::{Grounds, Prover, RETENTION_BYTES, RETENTION_MS};
 use super::settings::SettingsChange;
+use super::stopped::StoppedOutcome;
 use super::tightening::Tightening;
 use crate::client::ClusterError;
 use crate::observe::assumptions::{Assumption, hides_sizes};
@@ -38,9 +39,10 @@ use crate::observe::state::ClusterState;
 
 /// A partition after its check.
 #[derive(Debug, Clone)]
-pub struct CheckedPartition {
+pub struct CheckedPartition<'a> {
     pub log: ObservedLog,
     pub outcome: PartitionOutcome,
+    pub stopped: Option<StoppedOutcome<'a>>,
     /// Its slowest reader.
     pub slowest: Option<(ReaderKind, Arc<str>)>,
     /// The records that it has not read.
@@ -51,7 +53,21 @@ pub struct CheckedPartition {
     pub denied: Option<ClusterError>,
 }
 
-impl CheckedPartition {
+impl CheckedPartition<'_> {
+    /// The lowest `retention.ms` and `retention.bytes` under which all its readers are safe, where they are known.
+    fn lowest_safe(&self) -> Option<(Option<i64>, Option<i64>)> {
+        let Some(stopped) = &self.stopped else {
+            return self.outcome.lowest_safe;
+        };
+        let later = stopped.outcome.lowest_safe?;
+        let soon = if self.outcome.slowest.is_ok() {
+            later
+        } else {
+            self.outcome.lowest_safe?
+        };
+        Some((soon.0.max(later.0), soon.1.max(later.1)))
+    }
+
     fn unread_bytes(&self, limit: i64) -> Option<UnreadBytes> {
         let (bounds, (kind, name)) = (self.log.bounds, self.slowest.as_ref()?);
         let records = bounds.high_watermark.saturating_sub(bounds.log_start);
@@ -154,7 +170,7 @@ impl ObservedChange<'_> {
         &self,
         prover: &Prover,
         readers: &[Reader],
-        partitions: &[CheckedPartition],
+        partitions: &[CheckedPartition<'_>],
         size_error: Option<&ClusterError>,
     ) -> Facts {
         let projections: Vec<_> = partitions
@@ -247,7 +263,7 @@ impl ObservedChange<'_> {
                 lowers,
                 is_made: false,
             },
-            CheckedChange::Made(_) => {
+            CheckedChange::Made(_) | CheckedChange::MadeByOthers(_) => {
                 changes
                     .iter_mut()
                     .for_each(|undo| std::mem::swap(&mut undo.from, &mut undo.to));
@@ -385,8 +401,25 @@ impl ObservedChange<'_> {
             .map(|(before, after)| (before.replica.rules, after.replica.rules))
     }
 
-    fn projection(&self, prover: &Prover, checked: &CheckedPartition) -> ProjectedPartition {
-        let (bounds, outcome) = (checked.log.bounds, checked.outcome);
+    fn projection(&self, prover: &Prover, checked: &CheckedPartition<'_>) -> ProjectedPartition {
+        let stopped = checked
+            .stopped
+            .as_ref()
+            .and_then(|StoppedOutcome { readers, outcome }| {
+                StoppedReaders::new(
+                    readers,
+                    self.project(prover, &checked.log, outcome),
+                    outcome.time_left,
+                )
+            });
+        ProjectedPartition {
+            stopped,
+            ..self.project(prover, &checked.log, &checked.outcome)
+        }
+    }
+
+    fn project(&self, prover: &Prover, log: &ObservedLog, outcome: &PartitionOutcome) -> ProjectedPartition {
+        let bounds = log.bounds;
         // The projection uses the rules of the broker on which the change does most.
         let rules = self.rules().max_by_key(|(before, after)| {
             (
@@ -397,13 +430,15 @@ impl ObservedChange<'_> {
         });
         let (in_force, after) = rules.unwrap_or_default();
         let taken = bounds.log_start..outcome.start_at_most.max(outcome.cleaned_at_most);
-        let short_stop = ShortStop::of(&after, checked.log.bytes_per_second, Millis(prover.headroom_ms));
+        let short_stop = ShortStop::of(&after, log.bytes_per_second, Millis(prover.headroom_ms));
         ProjectedPartition {
             partition: bounds.partition,
             in_force,
             proposed: match self.change {
                 CheckedChange::Deletion => Proposed::DeleteTopic,
-                CheckedChange::Proposed(_) | CheckedChange::Made(_) => Proposed::Rules(after),
+                CheckedChange::Proposed(_) | CheckedChange::Made(_) | CheckedChange::MadeByOthers(_) => {
+                    Proposed::Rules(after)
+                }
             },
             log_start: bounds.log_start,
             high_watermark: bounds.high_watermark,
@@ -425,6 +460,7 @@ impl ObservedChange<'_> {
             },
             short_stop: short_stop.filter(|_| prover.change.age || prover.change.size),
             within_size_limit_from: None,
+            stopped: None,
         }
     }
 
@@ -447,7 +483,7 @@ impl ObservedChange<'_> {
             .then(|| self.state.groups.is_live(name).unwrap_or(false))
     }
 
-    fn closest_reader(&self, prover: &Prover, partitions: &[CheckedPartition]) -> Option<ClosestReader> {
+    fn closest_reader(&self, prover: &Prover, partitions: &[CheckedPartition<'_>]) -> Option<ClosestReader> {
         ClosestReader::of(partitions.iter().filter_map(|checked| {
             let ((kind, name), (headroom_ms, limit)) =
                 (checked.slowest.as_ref()?, checked.outcome.time_left?);
@@ -466,10 +502,10 @@ impl ObservedChange<'_> {
     }
 
     /// The lowered limits under which the readers of the `blocked` partitions are safe; `None` if unknown.
-    fn lowest_safe(&self, prover: &Prover, blocked: &[&CheckedPartition]) -> Option<Vec<SafeLimit>> {
+    fn lowest_safe(&self, prover: &Prover, blocked: &[&CheckedPartition<'_>]) -> Option<Vec<SafeLimit>> {
         let (mut age_ms, mut bytes) = (None, None);
         for checked in blocked {
-            let needed = checked.outcome.lowest_safe?;
+            let needed = checked.lowest_safe()?;
             (age_ms, bytes) = (age_ms.max(needed.0), bytes.max(needed.1));
         }
         let limits = prover.change.limits;
@@ -521,7 +557,7 @@ impl ObservedChange<'_> {
 /// Says of each kind of missing proof where it is missing first, and whether waiting can help.
 fn add_missing_proofs(
     facts: &mut ReaderFacts,
-    blocked: &[&CheckedPartition],
+    blocked: &[&CheckedPartition<'_>],
     size_error: Option<&ClusterError>,
 ) {
     let (remarks, mut kinds) = (&mut facts.remarks, HashSet::new());

@@ -18,6 +18,7 @@ pub(crate) mod plan;
 pub(crate) mod probe;
 pub(crate) mod prover;
 pub(crate) mod settings;
+mod stopped;
 pub(crate) mod support;
 pub(crate) mod survey;
 pub(crate) mod tightening;

@@ -6,7 +6,7 @@ use tidemark_core::retention::Headroom;
 use super::error::PlanError;
 use super::missing_proof::MissingProof;
 use super::probe::{FetchBudget, PartitionProbe, ProofTarget};
-use super::prover::{COMPACTION_LAG, Grounds, Prover};
+use super::prover::{COMPACTION_LAG, Evidence, Grounds, Prover};
 use super::unread::NextBatch;
 use crate::client::ClusterClient;
 
@@ -110,6 +110,15 @@ impl<C: ClusterClient> PartitionCheck<'_, C> {
                 .await?;
         }
         Ok(outcome)
+    }
+
+    /// Whether a reader at `position` is safe by the offsets and the size of the log alone.
+    pub(super) fn is_safe_without_fetch(&self, position: i64) -> bool {
+        let evidence = Evidence {
+            next: None,
+            ..self.probe.evidence(position)
+        };
+        !self.prover.change.compacts_sooner() && self.prover.segments_stay(&evidence).is_ok()
     }
 
     /// The least of `candidates` and the readers' positions at which `claim` holds; the high watermark if none.
@@ -271,7 +280,7 @@ impl<C: ClusterClient> PartitionCheck<'_, C> {
     }
 
     /// How long the slowest reader may stop under the new settings, if the log grows as it has.
-    async fn time_left(&mut self) -> Result<Option<(i64, &'static str)>, PlanError> {
+    pub(super) async fn time_left(&mut self) -> Result<Option<(i64, &'static str)>, PlanError> {
         let (prover, log) = (self.prover, self.probe.log);
         let (limits, Some(&position)) = (prover.change.limits, self.positions.first()) else {
             return Ok(None);

@@ -285,7 +285,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     }
 }
 
-async fn offsets(
+pub(super) async fn offsets(
     client: &impl ClusterClient,
     partitions: &[TopicPartition],
     at: Option<OffsetAt>,

@@ -33,6 +33,8 @@ pub enum CheckedChange<'a> {
     Proposed(&'a [ConfigEdit]),
     /// One that was made; these edits would take it back.
     Made(&'a [ConfigEdit]),
+    /// The same of another client. No check came before it, so stopped readers have their longer safety margin.
+    MadeByOthers(&'a [ConfigEdit]),
     /// The deletion of the topic.
     Deletion,
 }
@@ -131,7 +133,9 @@ pub(crate) async fn gather(
     );
     let metadata = metadata.map_err(|error| PlanError::Topic(topic.to_string(), error))?;
     let edits = match change {
-        CheckedChange::Proposed(edits) | CheckedChange::Made(edits) => edits,
+        CheckedChange::Proposed(edits) | CheckedChange::Made(edits) | CheckedChange::MadeByOthers(edits) => {
+            edits
+        }
         CheckedChange::Deletion => &[],
     };
     let is_up = |id: &i32| state.cluster.brokers.iter().any(|broker| broker.id == *id);
@@ -146,7 +150,7 @@ pub(crate) async fn gather(
     }
     let (brokers, tightening) = match change {
         CheckedChange::Proposed(_) => (settings.in_transition(), settings.tightening()?),
-        CheckedChange::Made(_) => {
+        CheckedChange::Made(_) | CheckedChange::MadeByOthers(_) => {
             let made = settings.undone();
             let tightening = Tightening::from_brokers(&made, settings.foreign.is_some());
             (made, tightening)

@@ -74,6 +74,31 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
         }
     }
 
+    /// A probe of the same partition under another safety margin, which gets all that was fetched so far.
+    pub(super) fn lend<'b>(&mut self, log: &'b ObservedLog, budget: FetchBudget) -> PartitionProbe<'b, C>
+    where
+        'a: 'b,
+    {
+        let mut next = std::mem::take(&mut self.next);
+        // A fetch for figures may have given up on a quota, which a proof does not.
+        next.retain(|_, batch| *batch != NextBatch::Unknown);
+        PartitionProbe {
+            next,
+            denied: self.denied.take(),
+            ..PartitionProbe::new(
+                RemoteLogReader { ..self.reader },
+                log,
+                std::mem::take(&mut self.survey),
+                budget,
+            )
+        }
+    }
+
+    pub(super) fn take_back(&mut self, lent: PartitionProbe<'_, C>) {
+        (self.survey, self.next, self.denied) = (lent.survey, lent.next, lent.denied);
+        self.is_transactional |= lent.is_transactional;
+    }
+
     pub(crate) fn evidence(&self, position: i64) -> Evidence<'_> {
         Evidence {
             log: self.log,

@@ -18,6 +18,7 @@ use super::partition_logs::{MAX_CONCURRENT_FETCHES, ObservedLog};
 use super::plan::CheckedChange;
 use super::probe::{FetchBudget, PartitionProbe};
 use super::prover::Prover;
+use super::stopped::StoppedCheck;
 use super::survey::LogSamples;
 use super::tightening::Tightening;
 use super::unread::RemoteLogReader;
@@ -80,7 +81,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             behind_at_most_ms: min_age_ms,
         };
         let young = counted_readers(self.declared(vec![young]).await?, &ReadersPolicy::default());
-        let (partitions, _) = self.partitions(&self.prover(change), &young).await?;
+        let (partitions, _) = self.partitions(&self.prover(change), &young, None).await?;
         let unproved = partitions.iter().find(|checked| checked.outcome.slowest.is_err());
         Ok(unproved.map(|checked| MinAgeBreach::Records {
             partition: checked.log.bounds.partition,
@@ -102,13 +103,14 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     }
 
     /// With them comes the first error of a broker that was asked for sizes.
-    async fn partitions(
+    async fn partitions<'r>(
         &self,
         prover: &Prover,
         counted: &[CountedReader],
-    ) -> Result<(Vec<CheckedPartition>, Option<ClusterError>), PlanError> {
+        stopped: Option<&StoppedCheck<'r>>,
+    ) -> Result<(Vec<CheckedPartition<'r>>, Option<ClusterError>), PlanError> {
         let (logs, size_error) = self.read_logs(prover).await?;
-        let partitions = futures::stream::iter(logs).map(|log| self.partition(prover, counted, log));
+        let partitions = futures::stream::iter(logs).map(|log| self.partition(prover, counted, stopped, log));
         let checked = partitions.buffered(MAX_CONCURRENT_FETCHES).try_collect().await?;
         Ok((checked, size_error))
     }
@@ -123,7 +125,8 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         change.deletion |= policy.readers_from_start().next().is_some() && !self.observed.lowers_a_limit();
         let prover = &self.prover(change);
         let counted = counted_readers(readers.clone(), policy);
-        let (partitions, size_error) = self.partitions(prover, &counted).await?;
+        let stopped = Box::pin(self.stopped_check(prover, &counted)).await;
+        let (partitions, size_error) = self.partitions(prover, &counted, stopped.as_ref()).await?;
         let mut facts = self
             .observed
             .lowering(prover, &readers, &partitions, size_error.as_ref());
@@ -141,7 +144,10 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
 
     /// A change that is in force needs figures only if it is not safe.
     pub(super) fn is_in_force(&self) -> bool {
-        matches!(self.observed.change, CheckedChange::Made(_))
+        matches!(
+            self.observed.change,
+            CheckedChange::Made(_) | CheckedChange::MadeByOthers(_)
+        )
     }
 
     /// Whether it is not enough that the readers lose nothing, because none of them counts as known. Their
@@ -173,12 +179,13 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         Ok(readers)
     }
 
-    async fn partition(
+    async fn partition<'r>(
         &self,
         prover: &Prover,
         counted: &[CountedReader],
+        stopped: Option<&StoppedCheck<'r>>,
         log: ObservedLog,
-    ) -> Result<CheckedPartition, PlanError> {
+    ) -> Result<CheckedPartition<'r>, PlanError> {
         let (observed, bounds) = (self.observed, log.bounds);
         let key = self.key(bounds.partition);
         let readers = counted.iter().filter_map(|counted| {
@@ -224,6 +231,10 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             is_certain: observed.is_certain(&prover.change),
         };
         let outcome = check.run().await;
+        let stopped = match stopped.filter(|_| outcome.is_ok()) {
+            Some(stopped) => Box::pin(stopped.run(&key, &mut check.probe, FetchBudget { left, later })).await,
+            None => Ok(None),
+        };
         let PartitionProbe {
             survey,
             denied,
@@ -234,9 +245,10 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             let kept = if compacted { LogSamples::default() } else { survey };
             memory.store(&key, self.metadata.id, epoch, kept);
         }
-        let outcome = outcome?;
+        let (outcome, stopped) = (outcome?, stopped?);
         let verdicts = &observed.state.verdicts;
         match outcome.slowest {
+            Ok(_) if stopped.is_some() => verdicts.add(ReaderVerdict::MayLose),
             Ok(grounds) => verdicts.add_safe(grounds),
             Err(_) if slowest.map_or(bounds.log_start, |(position, _)| position) < outcome.start_at_least => {
                 verdicts.add(ReaderVerdict::Loses(outcome.start_at_least));
@@ -246,6 +258,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         Ok(CheckedPartition {
             log,
             outcome,
+            stopped,
             slowest: slowest.map(|(_, reader)| (reader.kind, Arc::clone(&reader.name))),
             unread: slowest.map_or(0, |(position, _)| bounds.high_watermark.saturating_sub(position)),
             is_transactional,

@@ -328,7 +328,7 @@ impl Cluster {
     ) -> OutsideVerdict {
         let checks = &self.checks;
         let changing = self.changing(topic);
-        let checked = changing.check(checks, CheckedChange::Made(undo), managed);
+        let checked = changing.check(checks, CheckedChange::MadeByOthers(undo), managed);
         let held_up = async {
             loop {
                 tokio::time::sleep(REPAIR_PATIENCE).await;

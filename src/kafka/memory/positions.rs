@@ -1,5 +1,6 @@
 //! The positions of the groups on one topic from poll to poll, also after the cluster has forgotten them. Pure.
 mod group;
+mod progress;
 mod stored;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,7 +9,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting, is_followed};
-use tidemark_core::retention::{LastPosition, Reader, Reading, VanishCause};
+use tidemark_core::retention::{Activities, LastPosition, Reader, Reading, VanishCause};
 use tidemark_core::survey::TopicSurvey;
 
 use self::group::{GroupMemory, GroupPoll, Source};
@@ -273,6 +274,20 @@ impl LastPositions {
             group.unshown(name, reader, partitions)
         });
         unshown.collect()
+    }
+
+    /// The activity of each group that a poll shows which is not taken in.
+    pub(crate) fn activities_in(&self, poll: PolledPositions<'_>) -> Activities {
+        let (logs, unknown) = (self.bounds_of(poll), GroupMemory::default());
+        let shown = groups_by_name(poll.readers).into_iter().map(|(name, reader)| {
+            let seen = self.group_poll(name, Some(reader), poll, &logs);
+            let progress = self.groups.get(name).unwrap_or(&unknown).progress_after(&seen);
+            (
+                Arc::clone(name),
+                progress.activity(seen.membership(), poll.now_ms),
+            )
+        });
+        Activities(shown.collect())
     }
 
     fn bounds_of(&self, poll: PolledPositions<'_>) -> BTreeMap<i32, LogBounds> {

@@ -2,6 +2,7 @@
 //!
 //! Kafka leaves out silently what a client may not see, so a list is complete only where everything that
 //! could hide a group was checked. A lowering needs a complete list.
+mod activity;
 mod listing;
 mod shares;
 
@@ -10,7 +11,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::positions::KnownPosition;
-use tidemark_core::retention::{Position, PositionState, Reader};
+use tidemark_core::retention::{Activities, Position, PositionState, Reader};
 use tidemark_core::survey::{ReaderSurvey, restores_table};
 use tidemark_core::telemetry::text::shortened;
 use tidemark_protocol::error_code::ErrorCode;
@@ -116,6 +117,8 @@ pub struct ClusterGroups {
     pub(crate) arrivals: BTreeMap<Arc<str>, Arrivals>,
     /// By topic whose readers are remembered, those that count where the cluster does not show them.
     pub(crate) gone: BTreeMap<Arc<str>, Vec<Reader>>,
+    /// By such a topic, the activities of its groups by this poll and the earlier ones.
+    pub(crate) activities: BTreeMap<Arc<str>, Activities>,
     /// The wall time by which gone and declared readers were located, ms.
     pub(crate) located_ms: i64,
     /// Why the list is not complete, if so: the first reason of each kind of request.

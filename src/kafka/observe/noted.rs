@@ -58,6 +58,7 @@ impl ClusterState {
             ..PolledTopic::at(topic, self, &noted.policy, now_ms)
         };
         let (readers, logs) = (self.groups.readers(topic, partitions), self.logs_of(topic));
+        let activities = noted.positions.activities_in(poll.positions(&readers, &logs));
         let mut gone = noted
             .positions
             .unshown_in(poll.positions(&readers, &logs), partitions);
@@ -68,6 +69,7 @@ impl ClusterState {
         // Each check applies its own policy.
         gone.extend(uncommitted.as_gone(partitions, &ReadersPolicy::default(), log));
         self.groups.gone.insert(Arc::clone(topic), gone);
+        self.groups.activities.insert(Arc::clone(topic), activities);
     }
 
     /// Whether it has the readers of a topic that are gone. The poll of a command has not.

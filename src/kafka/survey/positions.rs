@@ -50,6 +50,7 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
         ignored: Vec::new(),
         ..policy.clone()
     };
+    let activities = state.groups.activities(name);
     let readers = counted_readers(state.readers(name), &nobody_ignored)
         .into_iter()
         .map(|counted| {
@@ -82,6 +83,7 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
                 members,
                 clients,
                 live: is_group.then(|| state.groups.is_live(&reader.name).unwrap_or(false)),
+                activity: activities.of(&counted),
                 required: counted.required,
                 ignored: ignored.map(|ignored| ignored.reason.clone()),
                 ..ReaderSurvey::new(reader.kind, &reader.name, positions.collect())

@@ -13,7 +13,7 @@ use tidemark_core::settings::Overrides;
 use super::topic::Topic;
 
 /// What a KafkaTopic has in the place of the fields of a Topic.
-const ANNOTATIONS: [(&str, &str); 9] = [
+const ANNOTATIONS: [(&str, &str); 10] = [
     ("spec.readers.onLoss is Allow", "an annotation accepts the loss"),
     (
         "spec.readers.required or declared",
@@ -32,6 +32,10 @@ const ANNOTATIONS: [(&str, &str); 9] = [
         "whenNone: Allow in the annotation tidemark.dev/readers",
     ),
     ("spec.readers.whenNone", "whenNone"),
+    (
+        "spec.readers.headroom",
+        "headroom in the annotation tidemark.dev/readers",
+    ),
     ("spec.trim.olderThan", "tidemark.dev/trim-older-than"),
     ("spec.trim", "tidemark.dev/trim-older-than"),
     ("spec.minAge", "tidemark.dev/min-age"),

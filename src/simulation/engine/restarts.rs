@@ -29,6 +29,8 @@ pub(super) enum IntendedDifference {
     /// A clean stop ends the reservation of offsets, so a loss of power leaves no gap before the next append. A
     /// position just beyond the log end is then unknown, and not within a gap.
     NoGap,
+    /// When the commits of a job last advanced is not stored, so a start goes by the time of its last commit.
+    JobProgress,
 }
 
 /// What is compared.
@@ -118,6 +120,8 @@ pub(super) struct Volatile {
     pub fetches: BTreeSet<(i64, usize)>,
     /// Whether a log has been growing while a size limit was in force or pending.
     pub has_append_rate: bool,
+    /// Whether the safety margin of a reader has depended on what the engine had seen of its commits.
+    pub has_doubtful_job: bool,
     /// The partitions and offsets at which a pass has closed an idle segment, also in earlier steps.
     pub idle_rolls: BTreeSet<(usize, i64)>,
     /// Whether a pending `segment.ms` would close an idle segment that expires within the safety margin.
@@ -141,6 +145,7 @@ impl Volatile {
                 IntendedDifference::IdleRoll,
             ),
             (self.gaps != other.gaps, IntendedDifference::NoGap),
+            (self.has_doubtful_job, IntendedDifference::JobProgress),
         ];
         causes
             .into_iter()

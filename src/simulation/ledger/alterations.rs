@@ -255,6 +255,13 @@ impl Ledger {
                     self.may_go(sent, terms, (partition, log), last, breach)
                 }))?;
             }
+            if terms.spec.headroom_s.is_none() && !terms.accepts_loss() {
+                let starts = [start, log.on_disk_from.clamp(start, offsets.end)];
+                any_passes(starts.into_iter().map(|start| {
+                    let last = lowering.last_taken(log, start..offsets.end, sent.checked_ms + DAY_MS);
+                    self.spares_stopped(sent, terms, (partition, log), last)
+                }))?;
+            }
         }
         Ok(())
     }

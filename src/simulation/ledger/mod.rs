@@ -8,6 +8,7 @@ mod deletions;
 mod positions;
 mod readers;
 mod reports;
+mod stopped;
 mod tables;
 
 use std::collections::BTreeSet;
@@ -117,6 +118,8 @@ pub(crate) struct Sent {
     pub is_command: bool,
     /// The earliest time at which its evidence may have been read.
     pub checked_ms: i64,
+    /// When its process started. It has not seen any earlier commit being made.
+    pub started_ms: i64,
     /// The valid declarations that its process knew of since then. It has to meet one of them.
     pub terms: Vec<Terms>,
 }
@@ -144,6 +147,8 @@ pub(crate) struct Ledger {
     pub rules_of_deletion: Option<Terms>,
     /// The groups that have only had a look.
     pub looks: BTreeSet<Arc<str>>,
+    /// Whether its groups have members for each commit, which leave at once.
+    pub has_members: bool,
     /// The `retention.ms` of the last manual raise, and what was declared then.
     pub manual_raise: Option<(i64, Option<Spec>)>,
     /// The name of the Topic that has the topic, or had it last.
@@ -194,6 +199,7 @@ impl Sent {
             at_ms,
             process,
             is_command: false,
+            started_ms: 0,
             checked_ms: began_ms.max(at_ms - EVIDENCE_MS),
             terms,
         }

@@ -112,6 +112,21 @@ impl Owed {
 }
 
 impl Reports {
+    /// The times at which a group has committed since `since_ms`; `None` if a coordinator has ever served a former commit
+    /// of it, whose end looks like a commit too.
+    pub(super) fn commit_times(&self, group: &str, since_ms: i64) -> Option<BTreeSet<i64>> {
+        let commits = self
+            .commits
+            .iter()
+            .filter_map(|commits| commits.get(group))
+            .flatten();
+        let times = commits
+            .map(|(at_ms, _)| *at_ms)
+            .filter(|at_ms| *at_ms >= since_ms);
+        let was_stale = self.served_stale.iter().any(|served| served.contains_key(group));
+        (!was_stale).then(|| times.collect())
+    }
+
     fn owe(&mut self, owed: Owed, partition: usize, process: Option<usize>, at_ms: i64) {
         let is_unreported = owed.loser().is_some_and(|group| is_throwaway(group));
         if is_unreported || owed.is_about(self.ignored.as_ref()) {

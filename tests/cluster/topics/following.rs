@@ -246,7 +246,7 @@ fn follow_statuses(site: &Site, shell: &Shell) {
     site.produce_days("refunds", 0);
     let declare = |retention: &str, readers: &str| {
         let manifest = format!(
-            "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: refunds}}\nspec:\n  readers: {{{readers}}}\n  \
+            "apiVersion: tidemark.dev/v1alpha1\nkind: Topic\nmetadata: {{name: refunds}}\nspec:\n  readers: {{headroom: 5m, {readers}}}\n  \
              config:\n    {retention}\n"
         );
         std::fs::write(shell.join("topics/refunds.yaml"), manifest).unwrap();

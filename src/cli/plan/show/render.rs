@@ -192,7 +192,7 @@ fn partitions(layout: Layout, verdict: &Verdict) -> String {
     let limits = verdict
         .lowest_safe
         .iter()
-        .map(safe_limit)
+        .map(SafeLimit::shown)
         .reduce(|one, other| format!("{one}, {other}"));
     let lowest = limits.map(|limits| format!("Lowest that passes now, with no time for an outage: {limits}"));
     let blocks = [moved, at_risk, layout.sentences(lowest.as_slice())]
@@ -236,31 +236,6 @@ fn partition(partition: &PartitionVerdict, has_gaps: bool) -> [String; 5] {
             .shown_bytes_freed()
             .unwrap_or_else(|| "unknown".to_owned()),
     ]
-}
-
-/// `retention.ms 241h`. It is rounded up, so that it stays safe for a while, and can be written in a manifest.
-fn safe_limit(limit: &SafeLimit) -> String {
-    let SafeLimit { key, value, .. } = limit;
-    let rounded = |steps: &[i64]| {
-        // The largest step that adds at most a tenth.
-        let step = steps
-            .iter()
-            .copied()
-            .rfind(|step| *step <= value / 10)
-            .unwrap_or(1);
-        value
-            .checked_add(step - 1)
-            .map_or(*value, |value| value / step * step)
-    };
-    let value = if key.ends_with(".bytes") {
-        units::show_bytes(rounded(&[1 << 10, 1 << 20, 1 << 30]))
-    } else {
-        units::show_duration_ms(rounded(&[1_000, 60_000, 3_600_000]))
-    };
-    match limit.partition {
-        Some(partition) => format!("{key} {value} on partition {partition}"),
-        None => format!("{key} {value}"),
-    }
 }
 
 fn reader(reader: &ReaderAtRisk) -> [String; 6] {

@@ -15,7 +15,10 @@ fn clamped(in_force: Rules, asked: Rules, slowest: i64) -> Clamped {
         in_force,
         proposed: Proposed::Rules(asked),
     };
-    clamp(&view, slowest, AT_ONCE, &mut |_, range| Some(range.end - 1)).unwrap()
+    clamp(&view, slowest.into(), AT_ONCE, &mut |_, range| {
+        Some(range.end - 1)
+    })
+    .unwrap()
 }
 
 #[test]
@@ -92,7 +95,7 @@ fn no_settings_lie_between_keeping_a_topic_and_deleting_it() {
         in_force: Rules::default(),
         proposed: Proposed::DeleteTopic,
     };
-    assert_eq!(clamp(&view, 0, AT_ONCE, &mut |_, _| None), None);
+    assert_eq!(clamp(&view, 0.into(), AT_ONCE, &mut |_, _| None), None);
 }
 
 #[test]
@@ -156,7 +159,9 @@ fn stepped(now: Rules, slowest: i64, now_ms: i64) -> Rules {
         rules: now,
         margin_ms: DAY / 24,
     };
-    step(&view, earlier, slowest, period, last_data).unwrap().rules
+    step(&view, earlier, slowest.into(), period, last_data)
+        .unwrap()
+        .rules
 }
 
 #[test]

@@ -28,6 +28,7 @@ fn projections() -> [ProjectedPartition; 2] {
         arrivals_bytes: 0,
         short_stop: None,
         within_size_limit_from: None,
+        stopped: None,
     })
 }
 

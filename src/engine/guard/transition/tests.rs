@@ -182,7 +182,7 @@ impl Model {
             .iter()
             .filter(|_| guard_verdict.decision == Decision::Clamp)
             .map(|blocked| {
-                let clamped = tidemark_core::retention::clamp(&view, blocked.slowest, period, &mut last_data);
+                let clamped = tidemark_core::retention::clamp(&view, blocked.into(), period, &mut last_data);
                 (0, clamped.unwrap())
             })
             .collect();

@@ -109,7 +109,8 @@ impl ReadersScraped {
         let mut all = Self::default();
         for topic in catalog.snapshot().iter() {
             let name: Arc<str> = topic.record.name.as_str().into();
-            let later_ms = now_ms.saturating_add(checker.headroom_ms(&topic.record.readers).max(0));
+            let (policy, activities) = (&topic.record.readers, checker.readers.activities(topic));
+            let running_ms = checker.headroom_ms(policy).max(0);
             for counted in checker.readers.counted(topic) {
                 let on = |(partition, log): (i32, &Arc<PartitionLog>)| {
                     ReaderSeries::for_partition(
@@ -124,9 +125,14 @@ impl ReadersScraped {
                 let of_reader: Vec<ReaderSeries> = topic.logs().filter_map(on).collect();
                 let lagging = of_reader.iter().filter(|one| one.lag != Some(0));
                 let safe_ms = lagging.filter_map(|one| {
-                    topic
-                        .log(one.partition)?
-                        .with_pass_view(later_ms, |view| view.lowest_safe_retention_ms(one.next))
+                    let log = topic.log(one.partition)?;
+                    let lowest_ms =
+                        |at_ms| log.with_pass_view(at_ms, |view| view.lowest_safe_retention_ms(one.next));
+                    // A scrape reads no record, so the age of its segment stands in for that of the next one.
+                    let margin_ms = activities
+                        .of(&counted)
+                        .margin_ms(policy, running_ms, || lowest_ms(now_ms));
+                    lowest_ms(now_ms.saturating_add(margin_ms))
                 });
                 // No limit is safe for a reader from the start.
                 if !of_reader.is_empty() && topic.record.readers.readers_from_start().next().is_none() {

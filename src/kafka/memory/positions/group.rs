@@ -11,7 +11,7 @@ use tidemark_core::contract::ReaderKind;
 use tidemark_core::positions::{
     KnownPosition, LogBounds, NextExpiries, Sighting, outlasts_its_offsets, step, widen,
 };
-use tidemark_core::retention::{LastPosition, PositionState, Reader, Reading, VanishCause};
+use tidemark_core::retention::{GroupProgress, LastPosition, PositionState, Reader, Reading, VanishCause};
 
 use super::{PolledPositions, PositionNews};
 use crate::memory::{idle_after_ms, stopped_after_ms};
@@ -46,6 +46,8 @@ pub(super) struct GroupMemory {
     pub positions: BTreeMap<i32, KnownPosition>,
     pub source: Source,
     pub activity: Activity,
+    /// It decides on the safety margin of the group, while `activity` decides when the group is stored.
+    pub progress: GroupProgress,
     /// When a poll last showed a commit of it, ms.
     pub last_seen_ms: Option<i64>,
     /// A time before the newest commit that has renewed its offsets, ms.
@@ -95,6 +97,7 @@ impl GroupPoll<'_> {
 
 impl GroupMemory {
     pub fn observe(&mut self, poll: &GroupPoll<'_>, news: &mut PositionNews) {
+        self.progress = self.progress_after(poll);
         let has_commit = poll.has_commit();
         let is_lasting = outlasts_its_offsets(ReaderKind::Group, poll.name, poll.topic.policy);
         let source = std::mem::take(&mut self.source);

@@ -12,7 +12,7 @@ use tidemark_core::remembered::{
     CommitState, GroupPartitions, GroupTimes, MOST_STORED_POSITIONS, PositionBounds, Remembered,
     RememberedPosition,
 };
-use tidemark_core::retention::Reading;
+use tidemark_core::retention::{GroupProgress, Reading};
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::text::ranges;
 
@@ -96,6 +96,7 @@ impl LastPositions {
             positions: BTreeMap::new(),
             source: Source::Store,
             activity: Activity::Stopped,
+            progress: GroupProgress::RECALLED,
             is_job: true,
             last_seen_ms: times
                 .get(name)

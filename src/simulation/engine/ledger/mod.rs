@@ -27,6 +27,7 @@ use super::limits::UNLIMITED;
 use super::operator::Resource;
 use super::restarts::Volatile;
 use crate::ledger::{Breach, Checked, Totals, Violation};
+use crate::log::DAY_MS;
 
 /// Who has acted since the ledger last saw the topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,6 +95,7 @@ impl Ledger {
             readers: self.counted(),
             now_ms: self.now_ms,
             certainty,
+            margin_ms: margin_ms(self.policy()),
         }
         .objections(change)
     }
@@ -204,6 +206,14 @@ impl Ledger {
         let (Some(topic), now_ms) = (&self.topic, self.now_ms) else {
             return;
         };
+        let has_day = topic.observed.readers_policy.headroom_ms.is_none();
+        let stopped = Vec::from_iter(
+            self.counted()
+                .into_iter()
+                .filter_map(|reader| reader.has_stopped)
+                .filter(|_| has_day),
+        );
+        self.volatile.has_doubtful_job |= stopped.contains(&Certainty::Possible);
         self.volatile.fetches.extend(
             self.readers
                 .fetches(now_ms)
@@ -220,7 +230,12 @@ impl Ledger {
                 .min(topic.former[partition].retention_bytes);
             limit != UNLIMITED && log.is_growing(now_ms)
         });
-        let until_ms = now_ms + margin_ms(&topic.observed.readers_policy);
+        let until_ms = now_ms
+            + if stopped.is_empty() {
+                margin_ms(&topic.observed.readers_policy)
+            } else {
+                DAY_MS
+            };
         self.volatile.has_pending_idle_roll |= topic.logs.iter().enumerate().any(|(partition, log)| {
             let limits = wanted[partition];
             limits.segment_ms < topic.former[partition].segment_ms

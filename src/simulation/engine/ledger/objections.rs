@@ -6,9 +6,10 @@ use tidemark_core::reason::Reason;
 
 use super::log::Log;
 use super::readers::Counted;
-use super::topic::{Topic, margin_ms};
+use super::topic::Topic;
 use crate::engine::clients::RECORD_BYTES;
 use crate::engine::limits::{Limits, TopicLimits, UNLIMITED};
+use crate::log::DAY_MS;
 
 #[derive(Debug, Clone, Copy)]
 pub enum Change<'a> {
@@ -68,11 +69,14 @@ impl Objections {
 }
 
 /// The check of one change.
+#[derive(Clone)]
 pub struct Trial<'a> {
     pub topic: &'a Topic,
     pub readers: Vec<Counted>,
     pub now_ms: i64,
     pub certainty: Certainty,
+    /// How far it looks ahead.
+    pub margin_ms: i64,
 }
 
 impl Trial<'_> {
@@ -85,7 +89,7 @@ impl Trial<'_> {
     }
 
     fn until_ms(&self) -> i64 {
-        self.now_ms + margin_ms(self.policy())
+        self.now_ms + self.margin_ms
     }
 
     fn readers_on(&self, partition: usize) -> impl Iterator<Item = &Counted> {
@@ -102,6 +106,35 @@ impl Trial<'_> {
     }
 
     pub fn objections(&self, change: Change<'_>) -> Objections {
+        let mut found = self.within_margin(change);
+        if let Change::Limits(limits) = change
+            && self.policy().headroom_ms.is_none()
+            && self.policy().on_loss != OnLoss::Allow
+        {
+            self.add_stopped(limits, &mut found);
+        }
+        found
+    }
+
+    /// A reader that has stopped keeps its records for a day. One that loses some sooner has the figures of those.
+    fn add_stopped(&self, limits: &TopicLimits, found: &mut Objections) {
+        let mut later = Trial {
+            margin_ms: DAY_MS,
+            ..self.clone()
+        };
+        later.readers.retain(|reader| {
+            reader
+                .has_stopped
+                .is_some_and(|how| how == Certainty::Certain || self.is_generous())
+        });
+        let later = later.within_margin(Change::Limits(limits));
+        for (reader, lost) in later.losses {
+            found.losses.entry(reader).or_insert(lost);
+        }
+        found.loses_later |= later.loses_later;
+    }
+
+    fn within_margin(&self, change: Change<'_>) -> Objections {
         let mut found = Objections::default();
         for (partition, log) in self.topic.logs.iter().enumerate() {
             let taken = match change {

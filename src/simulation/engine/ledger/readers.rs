@@ -5,12 +5,15 @@ use std::ops::Range;
 use tidemark_core::contract::ReadersPolicy;
 
 use super::log::Log;
+use super::objections::Certainty;
 use crate::engine::clients::JOB;
-use crate::engine::{GROUPS, MAX_PARTITIONS, MINUTE_MS};
+use crate::engine::{GROUPS, HOUR_MS, MAX_PARTITIONS, MINUTE_MS};
 use crate::log::DAY_MS;
 
 const OFFSETS_RETENTION_MS: i64 = 7 * DAY_MS;
 const FETCH_RETENTION_MS: i64 = 10 * MINUTE_MS;
+/// A job has stopped if its next record is older than this, and its commits have not advanced for as long.
+const JOB_PAUSE_MS: i64 = 10 * MINUTE_MS;
 
 /// Its offsets are the engine's, as are those of a [`Fetch`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -45,6 +48,8 @@ pub struct Counted {
     pub is_lasting: bool,
     /// Whether it is a group whose offsets have expired, so that its losses are reported as those of a vanished one.
     pub has_expired: bool,
+    /// How sure it is that the reader has stopped; `None` if it runs, or never has the longer safety margin.
+    pub has_stopped: Option<Certainty>,
 }
 
 /// What a group had not read of a partition when its offset expired or was deleted.
@@ -64,6 +69,9 @@ pub struct Fetch {
 #[derive(Debug, Default)]
 pub struct Readers {
     groups: BTreeMap<&'static str, Group>,
+    /// By group, the highest sum that its offsets have had, and when a commit last raised that. The engine only samples
+    /// the offsets, so it may miss any other advance.
+    furthest: BTreeMap<&'static str, (i64, i64)>,
     /// By partition, the last fetch of the consumer without a group, and when its ten minutes began.
     fetches: BTreeMap<usize, (Fetch, i64)>,
     /// Its last fetches, once it has blocked a change.
@@ -113,6 +121,14 @@ impl Group {
             })
     }
 
+    fn sum_of_offsets(&self) -> i64 {
+        let offsets = self.positions.iter().filter_map(|position| match position {
+            Position::Committed(offset) | Position::Expired(Some(offset)) => Some(*offset),
+            _ => None,
+        });
+        offsets.fold(0, i64::saturating_add)
+    }
+
     fn has_not_begun(&self, partition: usize) -> bool {
         self.positions[partition] == Position::Absent
             && self.first_partitions.is_some_and(|count| partition >= count)
@@ -142,6 +158,9 @@ impl Readers {
     ) -> BTreeMap<usize, i64> {
         let group = self.groups.entry(name).or_default();
         group.committed_ms = now_ms;
+        if let Some((sum, _)) = self.furthest.get_mut(name) {
+            *sum = group.sum_of_offsets().max(*sum);
+        }
         group.first_partitions = Some(partitions.min(group.first_partitions.unwrap_or(partitions)));
         for (partition, offset) in offsets {
             group.positions[*partition] = Position::Committed(*offset);
@@ -150,6 +169,13 @@ impl Readers {
                 .iter_mut()
                 .filter(|gone| (gone.group, gone.partition) == (name, *partition));
             ended.for_each(|gone| gone.unread.end = 0);
+        }
+        let (sum, furthest) = (
+            group.sum_of_offsets(),
+            self.furthest.entry(name).or_insert((-1, now_ms)),
+        );
+        if sum > furthest.0 {
+            *furthest = (sum, now_ms);
         }
         group.commits().collect()
     }
@@ -213,7 +239,7 @@ impl Readers {
         };
         for name in GROUPS {
             let is_gone = logs.iter().enumerate().any(|log| {
-                self.count_group(name, log, &policy)
+                self.count_group(name, log, &policy, 0)
                     .is_some_and(|one| one.has_expired)
             });
             let Some(group) = self
@@ -296,6 +322,7 @@ impl Readers {
             !is_ignored(policy, JOB) && !is_overtaken(&logs[*partition], fetch.offset)
         });
         fetches.extend(self.fetches(now_ms));
+        let is_in_view = self.fetches(now_ms).next().is_some();
         let fetches = fetches.into_iter().map(|(partition, fetch)| Counted {
             name: JOB.to_owned(),
             partition,
@@ -303,13 +330,18 @@ impl Readers {
             is_named: false,
             is_lasting: false,
             has_expired: false,
+            has_stopped: match self.remembered.is_empty() {
+                true => None,
+                false if is_in_view => Some(Certainty::Possible),
+                false => Some(Certainty::Certain),
+            },
         });
         let mut counted = Vec::from_iter(fetches);
         for (partition, log) in logs.iter().enumerate() {
             counted.extend(
                 GROUPS
                     .iter()
-                    .filter_map(|name| self.count_group(name, (partition, log), policy)),
+                    .filter_map(|name| self.count_group(name, (partition, log), policy, now_ms)),
             );
             counted.extend(policy.declared.iter().map(|declared| Counted {
                 name: declared.name.clone(),
@@ -321,6 +353,7 @@ impl Readers {
                 is_named: true,
                 is_lasting: true,
                 has_expired: false,
+                has_stopped: None,
             }));
         }
         counted
@@ -331,6 +364,7 @@ impl Readers {
         name: &str,
         (partition, log): (usize, &Log),
         policy: &ReadersPolicy,
+        now_ms: i64,
     ) -> Option<Counted> {
         let (is_required, lag) = (is_listed(&policy.required, name), commit_lag(policy, name));
         let (group, is_throw_away) = (self.groups.get(name), is_throwaway(policy, name));
@@ -358,7 +392,37 @@ impl Readers {
             is_named: is_required,
             is_lasting: !is_throw_away,
             has_expired,
+            has_stopped: self
+                .has_stopped(name, log, next, now_ms)
+                .filter(|_| !is_throw_away),
         })
+    }
+
+    /// The groups have no members, so they are jobs until their offsets expire.
+    fn has_stopped(&self, name: &str, log: &Log, next: i64, now_ms: i64) -> Option<Certainty> {
+        let Some(group) = self
+            .groups
+            .get(name)
+            .filter(|group| group.commits().next().is_some())
+        else {
+            let is_on_earlier_topic = |group: &Group| {
+                group
+                    .positions
+                    .iter()
+                    .any(|one| matches!(one, Position::EarlierTopic(_)))
+            };
+            return Some(match self.groups.get(name).is_some_and(is_on_earlier_topic) {
+                true => Certainty::Possible,
+                false => Certainty::Certain,
+            });
+        };
+        let is_old = next < log.end() && now_ms - log.record(next).timestamp_ms > JOB_PAUSE_MS;
+        let stands_ms = now_ms - self.furthest[name].1;
+        if is_old && now_ms - group.committed_ms > 2 * JOB_PAUSE_MS {
+            Some(Certainty::Certain)
+        } else {
+            ((is_old && stands_ms > JOB_PAUSE_MS) || stands_ms >= HOUR_MS).then_some(Certainty::Possible)
+        }
     }
 }
 

@@ -1,11 +1,12 @@
 //! The decision on the readers as a finding, with its sentences.
-use crate::contract::Outcome;
+use crate::contract::{Explanation, Outcome, SafeLimit};
 use crate::decision::finding::Finding;
 use crate::decision::{Alteration, Facts, ReaderFacts, Unchecked};
 use crate::keys::effects::effect;
 use crate::reason::Reason;
-use crate::retention::AtRisk;
+use crate::retention::{AtRisk, STOPPED_MARGIN_MS};
 use crate::telemetry::text;
+use crate::units::{HOUR_MS, MINUTE_MS, rounded_up, show_duration_ms};
 
 pub(in crate::decision::checks) fn finding(facts: &Facts) -> Finding {
     let readers = &facts.readers;
@@ -29,6 +30,9 @@ pub(in crate::decision::checks) fn finding(facts: &Facts) -> Finding {
             sentence.push_str(", as far as timestamps show");
         }
     }
+    if readers.losses.losses.has_stopped_reader() && worded.reason != Reason::NoReadersKnown {
+        explain_stopped_readers(readers, outcome, &mut words);
+    }
     words.extend(&readers.remarks);
     Finding {
         ruling: Some((outcome, reported_reason(worded.reason, readers))),
@@ -36,6 +40,48 @@ pub(in crate::decision::checks) fn finding(facts: &Facts) -> Finding {
         warnings: [worded.warnings, readers.warnings.clone()].concat(),
         closest: None,
     }
+}
+
+/// Says why a stopped reader blocks a change that the next pass would not harm it by, and what ends that. The times are
+/// rounded up, because a status is written whenever its message changes.
+fn explain_stopped_readers(readers: &ReaderFacts, outcome: Outcome, words: &mut Explanation) {
+    let losses = &readers.losses.losses;
+    let closest = losses
+        .closest_stopped
+        .as_ref()
+        .filter(|one| one.headroom_ms < STOPPED_MARGIN_MS);
+    let left = closest.map(|one| {
+        let step_ms = if one.headroom_ms > HOUR_MS {
+            HOUR_MS
+        } else {
+            MINUTE_MS
+        };
+        format!(
+            ", and {} {} would have at most {} left (partition {}, {})",
+            one.kind.noun(),
+            text::name(&one.name),
+            show_duration_ms(rounded_up(one.headroom_ms, step_ms)),
+            one.partition,
+            one.limit
+        )
+    });
+    words.notes.push(format!(
+        "A stopped reader keeps its unread records for {}{}",
+        show_duration_ms(STOPPED_MARGIN_MS),
+        left.unwrap_or_default()
+    ));
+    if !losses.are_all_of_stopped_readers() {
+        return;
+    }
+    let lowest = Vec::from_iter(readers.lowest_safe.iter().map(SafeLimit::shown)).join(", ");
+    let lowest = match outcome == Outcome::Refused && !lowest.is_empty() {
+        true => format!("choose at least {lowest}, or "),
+        false => String::new(),
+    };
+    words.next_steps.push(format!(
+        "The change goes in when the reader runs and its commit advances; otherwise {lowest}set a shorter safety margin \
+         with spec.readers.headroom"
+    ));
 }
 
 /// A note on the readers that lose records by an action whose loss another rule has accepted.

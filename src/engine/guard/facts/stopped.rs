@@ -1,0 +1,81 @@
+//! Projects a change of settings a day ahead for the readers that have stopped. Pure: the logs are read through
+//! [`DataTimes`](crate::guard::compaction::DataTimes).
+use std::collections::BTreeSet;
+
+use tidemark_core::retention::{
+    Activities, CheckPeriod, IdleReader, PartitionView, ProjectedPartition, StoppedReaders, counted_readers,
+};
+
+use super::ProposedChange;
+use crate::guard::compaction::{CompactionFacts, too_old_to};
+
+/// Calls a function with a partition as the guard sees it, unless the partition cannot be read.
+type WithView<'a> = dyn Fn(i32, &mut dyn FnMut(&PartitionView<'_>)) + 'a;
+
+/// Which readers have stopped, and the logs to project for them.
+#[derive(Clone, Copy)]
+pub(crate) struct StoppedFacts<'a> {
+    pub activities: &'a Activities,
+    pub with_view: &'a WithView<'a>,
+}
+
+impl ProposedChange<'_> {
+    /// Gives each of `projections` its stopped readers. `compaction` has the settings before and after the change.
+    pub(super) fn add_stopped(
+        &self,
+        projections: &mut [ProjectedPartition],
+        compaction: &CompactionFacts<'_>,
+        facts: StoppedFacts<'_>,
+    ) {
+        let period = self.period.for_stopped(self.policy);
+        let Some(period) = period.filter(|_| compaction.before != compaction.after) else {
+            return;
+        };
+        let counted = counted_readers(self.readers.to_vec(), self.policy);
+        let readers = facts.activities.not_running(&counted);
+        for one in projections {
+            let idle = IdleReader::on(&readers, one.partition, one.log_start..one.log_end);
+            if !idle.is_empty() {
+                let lag_ms = compaction.age_limit_ms(one.partition);
+                one.stopped = self.stopped_on(one.partition, idle, period, lag_ms, facts.with_view);
+            }
+        }
+    }
+
+    /// `lag_ms` is the age from which the cleaner may remove records, if the change lowers it.
+    fn stopped_on(
+        &self,
+        partition: i32,
+        mut idle: Vec<IdleReader<'_>>,
+        period: CheckPeriod,
+        lag_ms: Option<i64>,
+        with_view: &WithView<'_>,
+    ) -> Option<Box<StoppedReaders>> {
+        let mut projection = None;
+        with_view(partition, &mut |view| {
+            projection = Some(ProjectedPartition::of(&view.for_stopped(), period));
+        });
+        let mut projection = projection?;
+        let age_ms = |offset: i64| {
+            let timestamp = self.data.timestamp_from(partition, offset)?;
+            Some(period.now_ms.saturating_sub(timestamp))
+        };
+        // The age of a record is read from the log, so readers that lose nothing are left out first.
+        let taken_to = projection.taken.last().map_or(i64::MIN, |taken| taken.end);
+        idle.retain(|one| {
+            (lag_ms.is_some() || one.next < taken_to) && one.activity.has_stopped(|| age_ms(one.next))
+        });
+        let slowest = idle.first()?.next;
+        let mut time_left = None;
+        with_view(partition, &mut |view| {
+            time_left = view.time_left(slowest, period.now_ms)
+        });
+        if let Some(lag_ms) = lag_ms {
+            let positions = BTreeSet::from_iter(idle.iter().map(|one| one.next));
+            projection.take_to(too_old_to(&projection, lag_ms, &positions, period, self.data));
+            let until_cleaned = age_ms(slowest).map(|ms| (lag_ms.saturating_sub(ms).max(0), "compaction"));
+            time_left = time_left.into_iter().chain(until_cleaned).min();
+        }
+        StoppedReaders::new(&idle, projection, time_left)
+    }
+}

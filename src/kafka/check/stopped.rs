@@ -1,0 +1,178 @@
+//! The check of the readers that have stopped: the same proofs, for their longer safety margin.
+//!
+//! It costs one more search by time for each broker. One proof at the slowest stopped reader settles a partition.
+use std::collections::BTreeSet;
+
+use tidemark_core::retention::{Activity, CheckPeriod, CountedReader, IdleReader};
+
+use super::error::PlanError;
+use super::partition::{PartitionCheck, PartitionOutcome};
+use super::partition_logs::{ObservedLog, offsets};
+use super::plan::CheckedChange;
+use super::probe::{FetchBudget, PartitionProbe};
+use super::prover::Prover;
+use super::topic::TopicCheck;
+use super::unread::NextBatch;
+use crate::client::{Answers, ClusterClient, ListedOffset, OffsetAt, TopicPartition};
+
+/// The jobs of one partition whose next record is fetched for its age, the slowest first. The first that has stopped
+/// blocks the change; the others only complete the verdict.
+const MAX_JOBS: usize = 4;
+/// Bytes that are fetched for the figures of the stopped readers of one partition.
+const FIGURES_BYTES: i64 = 1 << 20;
+
+/// What the checks of all partitions share.
+#[derive(Debug)]
+pub(super) struct StoppedCheck<'a> {
+    prover: Prover,
+    readers: Vec<(&'a CountedReader, Activity)>,
+    /// The first record of each partition that the new `retention.ms` keeps for their safety margin.
+    first_kept: Answers<TopicPartition, Option<ListedOffset>>,
+}
+
+/// The stopped readers of a partition, if one of them may lose a record.
+#[derive(Debug, Clone)]
+pub struct StoppedOutcome<'a> {
+    pub readers: Vec<IdleReader<'a>>,
+    pub outcome: PartitionOutcome,
+}
+
+impl<C: ClusterClient> TopicCheck<'_, C> {
+    /// `None` if every reader has the safety margin of `prover`.
+    pub(super) async fn stopped_check<'a>(
+        &self,
+        prover: &Prover,
+        counted: &'a [CountedReader],
+    ) -> Option<StoppedCheck<'a>> {
+        let observed = self.observed;
+        // The verification of a change only looks for a reader that has moved back since the check.
+        if prover.change.deletion || matches!(observed.change, CheckedChange::Made(_)) {
+            return None;
+        }
+        let (now_ms, headroom_ms) = (prover.now_ms, prover.headroom_ms);
+        let headroom_ms = CheckPeriod { now_ms, headroom_ms }
+            .for_stopped(observed.policy)?
+            .headroom_ms;
+        let prover = Prover {
+            headroom_ms,
+            ..*prover
+        };
+        let readers = observed
+            .state
+            .groups
+            .activities(observed.topic)
+            .not_running(counted);
+        let behind = observed
+            .state
+            .logs_of(observed.topic)
+            .into_iter()
+            .filter(|(partition, log)| {
+                !IdleReader::on(&readers, *partition, log.log_start..log.high_watermark).is_empty()
+            });
+        let behind = Vec::from_iter(behind.map(|(partition, _)| self.key(partition)));
+        if behind.is_empty() {
+            return None;
+        }
+        let cutoff = prover.reader_check().oldest_kept_ms().map(OffsetAt::Time);
+        Some(StoppedCheck {
+            first_kept: offsets(self.client, &behind, cutoff).await,
+            prover,
+            readers,
+        })
+    }
+}
+
+impl<'a> StoppedCheck<'a> {
+    /// Checks one partition with what `probe` has fetched for all readers, and adds to that.
+    ///
+    /// # Errors
+    /// When the leader does not answer.
+    pub async fn run<C: ClusterClient>(
+        &self,
+        key: &TopicPartition,
+        probe: &mut PartitionProbe<'_, C>,
+        budget: FetchBudget,
+    ) -> Result<Option<StoppedOutcome<'a>>, PlanError> {
+        let bounds = probe.log.bounds;
+        let idle = IdleReader::on(
+            &self.readers,
+            bounds.partition,
+            bounds.log_start..bounds.high_watermark,
+        );
+        if idle.is_empty() {
+            return Ok(None);
+        }
+        let log = self.log(key, probe.log)?;
+        let mut check = PartitionCheck {
+            probe: probe.lend(&log, budget),
+            prover: &self.prover,
+            positions: BTreeSet::new(),
+            figures_bytes: FIGURES_BYTES,
+            estimates: false,
+            is_certain: false,
+        };
+        let checked = self.check(&mut check, idle).await;
+        probe.take_back(check.probe);
+        checked
+    }
+
+    async fn check<C: ClusterClient>(
+        &self,
+        check: &mut PartitionCheck<'_, C>,
+        idle: Vec<IdleReader<'a>>,
+    ) -> Result<Option<StoppedOutcome<'a>>, PlanError> {
+        let (mut readers, mut jobs) = (Vec::new(), 0);
+        for one in idle {
+            // Such a proof needs no record, and holds for all later positions too.
+            if readers.is_empty() && check.is_safe_without_fetch(one.next) {
+                return Ok(None);
+            }
+            let mut age_ms = None;
+            if one.activity == Activity::Unseen {
+                jobs += 1;
+                if jobs > MAX_JOBS {
+                    continue;
+                }
+                match check.probe.peek(one.next).await? {
+                    NextBatch::Nothing => continue,
+                    NextBatch::Data { max_timestamp, .. } => {
+                        age_ms = Some(self.prover.now_ms.saturating_sub(max_timestamp))
+                    }
+                    NextBatch::Unknown => {}
+                }
+            }
+            readers.extend(one.activity.has_stopped(|| age_ms).then_some(one));
+        }
+        check.positions = readers.iter().map(|one| one.next).collect();
+        if readers.is_empty() {
+            return Ok(None);
+        }
+        let mut outcome = check.run().await?;
+        if outcome.slowest.is_ok() {
+            return Ok(None);
+        }
+        outcome.time_left = check.time_left().await?;
+        Ok(Some(StoppedOutcome { readers, outcome }))
+    }
+
+    /// The log as the longer safety margin finds it.
+    fn log(&self, key: &TopicPartition, log: &ObservedLog) -> Result<ObservedLog, PlanError> {
+        let first_kept = self.first_kept.get(key).cloned().unwrap_or(Ok(None));
+        let first_kept = first_kept.map_err(|error| PlanError::Topic(key.to_string(), error))?;
+        let mut later = ObservedLog {
+            first_kept_ms: first_kept.and_then(|listed| listed.timestamp_ms),
+            first_uncleaned: None,
+            ..*log
+        };
+        later.bounds.first_kept = first_kept.map(|listed| listed.offset);
+        // What a size limit in force takes within the day is no loss to the change. No peak lasts that long, so the
+        // steady rate counts.
+        if self.prover.change.size {
+            let steady = log
+                .bytes_per_second
+                .saturating_mul(self.prover.headroom_ms / 1_000);
+            later.bounds.arrivals_bytes = log.bounds.arrivals_bytes.max(steady);
+        }
+        Ok(later)
+    }
+}

@@ -1,0 +1,54 @@
+//! What a poll shows of whether a group reads on.
+use tidemark_core::contract::ReaderKind;
+use tidemark_core::positions::{KnownPosition, Sighting};
+use tidemark_core::retention::{GroupProgress, GroupSighting, Membership};
+
+use super::group::{GroupMemory, GroupPoll};
+
+impl GroupPoll<'_> {
+    pub fn membership(&self) -> Membership {
+        match self.shown {
+            Some(_) => self
+                .topic
+                .groups
+                .membership(ReaderKind::Group, self.name, self.topic.topic),
+            None => Membership::Left,
+        }
+    }
+
+    /// A group that is gone, or a log that is unknown, may have unread records.
+    fn may_have_unread(&self) -> bool {
+        let Some(group) = self.shown else { return true };
+        (0..).zip(&group.positions).any(|(partition, position)| {
+            let log = self
+                .logs
+                .get(&partition)
+                .map_or(0..i64::MAX, |log| log.start..log.end);
+            position.state.may_have_unread(self.reading, log)
+        })
+    }
+}
+
+impl GroupMemory {
+    /// Its progress with a poll that its positions have not taken in yet.
+    pub fn progress_after(&self, poll: &GroupPoll<'_>) -> GroupProgress {
+        let has_advanced = poll.logs.keys().any(|partition| {
+            let shown = poll.shown.map(|group| group.position(*partition).state);
+            shown.and_then(Sighting::from_commit).is_some_and(|(_, offset)| {
+                match self.positions.get(partition) {
+                    None => true,
+                    Some(cut @ KnownPosition::Truncated { .. }) => !cut.may_be_commit(offset),
+                    Some(known) => poll.reading.next_offset(offset) > *known.next(poll.reading).end(),
+                }
+            })
+        });
+        let seen = GroupSighting {
+            membership: poll.membership(),
+            has_unread: poll.may_have_unread(),
+            has_advanced,
+            // The commit may be as old as the poll before, which may have been long ago.
+            advanced_ms: poll.former_poll_ms.filter(|_| has_advanced),
+        };
+        self.progress.after(seen, poll.topic.now_ms)
+    }
+}

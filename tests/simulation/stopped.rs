@@ -1,0 +1,231 @@
+//! Without `readers.headroom`, a reader that has stopped keeps its unread records for a day.
+use tidemark_core::contract::{OnLoss, Outcome, Verdict};
+use tidemark_core::storage::inspect::InspectStorage as _;
+use tidemark_core::survey::SurveyQuery;
+use tidemark_simulation::cluster::ORDERS;
+use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
+use tidemark_simulation::{Membership, Simulation, Spec};
+
+use crate::common::commit;
+use crate::ten_days::{HOUR_MS, assert_ready, declare, setting, settle, skip};
+
+const MINUTE_MS: i64 = 60_000;
+
+const fn days(days: i64) -> Spec {
+    Spec {
+        headroom_s: None,
+        ..Spec::days(days)
+    }
+}
+
+/// Plays a scene on a topic that keeps a fortnight. Each partition has ten records of this age, and `billing` read four
+/// of them before Tidemark started.
+#[track_caller]
+fn play(membership: Membership, age_ms: i64, scene: impl AsyncFnOnce(&mut Simulation)) {
+    Simulation::scene(async |simulation| {
+        simulation.kill();
+        {
+            let mut world = simulation.world();
+            world.membership = membership;
+            world.create_topic(ORDERS, days(14).config());
+            (0..2).for_each(|partition| world.produce_aged(partition, 10, age_ms));
+        }
+        commit(simulation, "billing", 4);
+        simulation.wait(1).await;
+        simulation.start();
+        simulation.declare(days(14));
+        scene(simulation).await;
+    });
+}
+
+fn join(simulation: &Simulation) {
+    simulation.world().cluster.tailed_by = Some("billing");
+}
+
+/// What `plan --kafka` says of this `retention.ms`.
+async fn plan(simulation: &Simulation, retention_ms: i64) -> Verdict {
+    let command = simulation.command(ORDERS, days(14)).unwrap();
+    let config = [(RETENTION_MS.to_owned(), retention_ms.to_string())];
+    command.verdict(Some(config.into())).await
+}
+
+#[track_caller]
+fn assert_outcome(verdict: &Verdict, outcome: Outcome) {
+    assert_eq!(verdict.verdict, outcome, "{}", verdict.message);
+}
+
+#[test]
+fn a_group_whose_members_have_left_blocks_a_limit_that_leaves_it_less_than_a_day() {
+    play(Membership::Classic, MINUTE_MS, async |simulation| {
+        let verdict = plan(simulation, 20 * HOUR_MS).await;
+        assert_outcome(&verdict, Outcome::Refused);
+        for words in [
+            "group billing would have at most 20h left",
+            "choose at least retention.ms 25h",
+            "readers.headroom",
+        ] {
+            assert!(verdict.message.contains(words), "{}", verdict.message);
+        }
+        assert_eq!(
+            verdict.lowering.unwrap().records,
+            0,
+            "the next pass deletes nothing"
+        );
+        assert_outcome(
+            &plan(simulation, verdict.lowest_safe[0].value + MINUTE_MS).await,
+            Outcome::Applied,
+        );
+
+        simulation.world().catch_up("billing", ORDERS);
+        assert_outcome(&plan(simulation, 7 * MINUTE_MS).await, Outcome::Applied);
+    });
+}
+
+#[test]
+fn readers_that_run_or_have_a_day_left_block_nothing() {
+    for (membership, has_member, age_ms, retention_ms, outcome) in [
+        (
+            Membership::Classic,
+            true,
+            MINUTE_MS,
+            15 * MINUTE_MS,
+            Outcome::Applied,
+        ),
+        (Membership::Classic, true, 20 * HOUR_MS, DAY_MS, Outcome::Applied),
+        (
+            Membership::Classic,
+            false,
+            20 * HOUR_MS,
+            3 * DAY_MS,
+            Outcome::Applied,
+        ),
+        (
+            Membership::Classic,
+            false,
+            4 * DAY_MS,
+            99 * HOUR_MS,
+            Outcome::Refused,
+        ),
+        (
+            Membership::None,
+            false,
+            2 * MINUTE_MS,
+            6 * HOUR_MS,
+            Outcome::Applied,
+        ),
+        (
+            Membership::None,
+            false,
+            11 * MINUTE_MS,
+            6 * HOUR_MS,
+            Outcome::Refused,
+        ),
+    ] {
+        play(membership, age_ms, async |simulation| {
+            if has_member {
+                join(simulation);
+            }
+            assert_outcome(&plan(simulation, retention_ms).await, outcome);
+        });
+    }
+}
+
+#[test]
+fn a_stopped_group_blocks_although_a_running_one_is_further_behind() {
+    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
+        join(simulation);
+        commit(simulation, "audit", 8);
+        let verdict = plan(simulation, 5 * DAY_MS).await;
+        let names = Vec::from_iter(verdict.readers.iter().map(|reader| reader.name.as_str()));
+        assert_eq!((verdict.verdict, names), (Outcome::Refused, vec!["audit"]));
+    });
+}
+
+#[test]
+fn the_block_ends_with_a_commit_and_not_with_a_member_or_a_restart() {
+    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
+        declare(simulation, days(5)).await;
+        assert_ready(simulation, "SlowReader");
+        join(simulation);
+        settle(simulation).await;
+        simulation.restart();
+        settle(simulation).await;
+        assert_eq!(simulation.retention_days(), Some(14));
+        commit(simulation, "billing", 5);
+        simulation.wait(15).await;
+        assert_eq!(simulation.retention_days(), Some(5), "{}", simulation.trace());
+    });
+}
+
+#[test]
+fn a_job_blocks_until_it_is_seen_to_commit() {
+    play(Membership::None, 4 * DAY_MS + HOUR_MS, async |simulation| {
+        declare(simulation, days(5)).await;
+        commit(simulation, "billing", 4);
+        settle(simulation).await;
+        assert_ready(simulation, "SlowReader");
+        commit(simulation, "billing", 5);
+        simulation.wait(15).await;
+        assert_eq!(simulation.retention_days(), Some(5), "{}", simulation.trace());
+    });
+}
+
+#[test]
+fn a_group_with_members_has_stopped_after_an_hour_before_unread_records() {
+    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
+        join(simulation);
+        settle(simulation).await;
+        assert_outcome(&simulation.plan(days(5)).await, Outcome::Applied);
+        skip(simulation, HOUR_MS).await;
+        assert_outcome(&simulation.plan(days(5)).await, Outcome::Refused);
+    });
+}
+
+#[test]
+fn a_gone_group_has_the_day_too_and_an_explicit_margin_holds_for_all() {
+    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
+        settle(simulation).await;
+        simulation.world().remove_groups(&["billing".into()], true);
+        declare(simulation, days(5)).await;
+        assert_ready(simulation, "SlowReader");
+        let headroom_s = Some(600);
+        declare(
+            simulation,
+            Spec {
+                headroom_s,
+                ..days(5)
+            },
+        )
+        .await;
+        assert_ready(simulation, "Applied");
+    });
+}
+
+#[test]
+fn a_clamp_and_the_lowest_safe_value_leave_a_stopped_group_a_day() {
+    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
+        let on_loss = Some(OnLoss::Clamp);
+        declare(simulation, Spec { on_loss, ..days(2) }).await;
+        assert_ready(simulation, "Clamped");
+        let clamp_ms = setting(simulation, RETENTION_MS).unwrap();
+        assert_eq!(clamp_ms / HOUR_MS, 5 * 24 + 1);
+
+        let query = SurveyQuery {
+            advice: true,
+            ..SurveyQuery::default()
+        };
+        let page = simulation.manager().unwrap().storage.survey_page(&query).await;
+        let lowest_ms = page.unwrap().unwrap().survey.topics[0].lowest_safe_ms.clone();
+        assert_eq!(lowest_ms, Ok(5 * DAY_MS + 2 * HOUR_MS));
+    });
+}
+
+#[test]
+fn a_lowering_by_another_client_is_set_back_for_a_stopped_group() {
+    play(Membership::Classic, 4 * DAY_MS + HOUR_MS, async |simulation| {
+        declare(simulation, days(5)).await;
+        simulation.world().alter(ORDERS, 5);
+        settle(simulation).await;
+        assert_eq!(simulation.retention_days(), Some(14));
+    });
+}
