@@ -35,6 +35,7 @@ mod outside;
 mod power_loss;
 mod purges;
 mod races;
+mod returning;
 mod same_verdict;
 mod settling;
 mod stale_answers;

@@ -1,8 +1,8 @@
 //! Readers that have no commit, and so leave no trace when they stop: consumers without a group, groups that have
 //! only been assigned, and mirrors whose syncs become unreadable.
 //!
-//! Most of them only have a look. So one is remembered only once it has blocked a change, and then for as long as the
-//! offsets of a stopped group would last.
+//! A group is remembered once it is assigned. Most of the others only have a look, so they are remembered once they have
+//! blocked a change. Each is kept for as long as the offsets of a stopped group would last.
 use std::ops::Range;
 
 use schemars::JsonSchema;
@@ -50,7 +50,7 @@ impl UncommittedReaders {
         self.0.iter().any(|known| known.is(kind, name))
     }
 
-    /// Remembers a reader that blocks a change, unless it has a commit or is a throw-away reader.
+    /// Remembers a reader, unless it has a commit or is a throw-away reader.
     pub fn remember(&mut self, reader: &Reader, policy: &ReadersPolicy, now_ms: i64) {
         if self.contains(reader.kind, &reader.name)
             || has_commit(reader)

@@ -362,7 +362,11 @@ impl TopicMemory {
             .retain(|_, at_ms| now_ms.abs_diff(*at_ms) < BLOCKS_FOR_MS.unsigned_abs());
         self.uncommitted.follow(readers, now_ms);
         for reader in readers {
-            if self.blockers.contains_key(&*reader.name) {
+            // A service may crash before its first commit, and the cluster then forgets its subscription.
+            let is_new_group = reader.kind == ReaderKind::Group
+                && !self.positions.contains(&reader.name)
+                && !policy.ignores(&reader.name);
+            if is_new_group || self.blockers.contains_key(&*reader.name) {
                 self.uncommitted.remember(reader, policy, now_ms);
             } else if reader.kind == ReaderKind::Mirror && !self.mirrors.is_silent(reader.kind, &reader.name)
             {
