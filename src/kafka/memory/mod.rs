@@ -301,7 +301,9 @@ impl TopicMemory {
         let of_mirrors = mirrors::losses(topic, &self.uncommitted, is_reported, log);
         self.mirrors
             .follow_log_starts(&mut self.uncommitted, log, poll.ended_ms);
-        let found = Arc::make_mut(&mut self.positions).observe(polled);
+        let positions = Arc::make_mut(&mut self.positions);
+        positions.skip_deleted_markers(polled, &self.markers);
+        let found = positions.observe(polled);
         for ((group, cause), positions) in &found.vanished {
             let has_unread = |last: &LastPosition| {
                 let unread = log(last.partition).map(|log| log.end - last.unread..log.end);

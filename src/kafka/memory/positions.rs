@@ -15,6 +15,7 @@ use tidemark_core::survey::TopicSurvey;
 use self::group::{GroupMemory, GroupPoll, Source};
 use super::stopped_after_ms;
 use crate::client::TopicMetadata;
+use crate::survey::markers::TrailingMarkers;
 use crate::{ClusterGroups, LogOffsets};
 
 /// The most commits that are followed on one topic after they are gone.
@@ -157,6 +158,29 @@ impl LastPositions {
         let ignored = shown.into_keys().filter(|name| !counts(name, poll.policy));
         self.unwatched.extend(ignored.cloned());
         news
+    }
+
+    /// A commit below the start of an empty log means that the group has lost all it had to read, and so is forgotten
+    /// with its offsets. If only markers lay between, the group is at the log start, and wants the records that come.
+    pub(crate) fn skip_deleted_markers(&mut self, poll: PolledPositions<'_>, markers: &TrailingMarkers) {
+        for (name, group) in &mut self.groups {
+            let reading = reading(name, poll.policy);
+            for (partition, log) in poll
+                .logs
+                .iter()
+                .filter(|(_, log)| log.log_start == log.high_watermark)
+            {
+                if let Some(position) = group.positions.get_mut(partition)
+                    && let KnownPosition::Committed { offset } = *position
+                    && let deleted = (reading.next_offset(offset)..log.log_start)
+                    && !deleted.is_empty()
+                    && !markers.leave_records_in(*partition, &deleted)
+                {
+                    let offsets = offset..=reading.commit_for(log.log_start);
+                    *position = KnownPosition::Bounded { offsets };
+                }
+            }
+        }
     }
 
     /// Takes in a poll that may hide groups, or show former commits. No group goes with it, and none is held to have
