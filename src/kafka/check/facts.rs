@@ -24,6 +24,7 @@ use uuid::Uuid;
 
 use super::bounds::Proof;
 use super::deciding::DecidingSettings;
+use super::markers::StrandedCommit;
 use super::missing_proof::MissingProof;
 use super::partition::PartitionOutcome;
 use super::partition_logs::ObservedLog;
@@ -43,6 +44,7 @@ pub struct CheckedPartition<'a> {
     pub log: ObservedLog,
     pub outcome: PartitionOutcome,
     pub stopped: Option<StoppedOutcome<'a>>,
+    pub stranded: Vec<StrandedCommit>,
     /// Its slowest reader.
     pub slowest: Option<(ReaderKind, Arc<str>)>,
     /// The records that it has not read.

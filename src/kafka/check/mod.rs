@@ -10,6 +10,7 @@ pub(crate) mod deciding;
 pub(crate) mod error;
 pub(crate) mod facts;
 pub(crate) mod lowering;
+mod markers;
 pub(crate) mod missing_proof;
 pub(crate) mod next_batches;
 pub(crate) mod partition;

@@ -46,6 +46,8 @@ pub struct PartitionProbe<'a, C> {
     pub log: &'a ObservedLog,
     pub survey: LogSamples,
     next: BTreeMap<i64, NextBatch>,
+    /// By position that was fetched, the end of the batches without data that begin there.
+    markers: BTreeMap<i64, i64>,
     pub budget: FetchBudget,
     /// Whether the proof is done. What is fetched from then on is for figures, which do not wait for a quota.
     pub is_for_figures: bool,
@@ -67,6 +69,7 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
             log,
             survey,
             next: BTreeMap::new(),
+            markers: BTreeMap::new(),
             budget,
             is_for_figures: false,
             is_transactional: false,
@@ -84,6 +87,7 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
         next.retain(|_, batch| *batch != NextBatch::Unknown);
         PartitionProbe {
             next,
+            markers: std::mem::take(&mut self.markers),
             denied: self.denied.take(),
             ..PartitionProbe::new(
                 RemoteLogReader { ..self.reader },
@@ -97,6 +101,7 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
     pub(super) fn take_back(&mut self, lent: PartitionProbe<'_, C>) {
         (self.survey, self.next, self.denied) = (lent.survey, lent.next, lent.denied);
         self.is_transactional |= lent.is_transactional;
+        self.markers = lent.markers;
     }
 
     pub(crate) fn evidence(&self, position: i64) -> Evidence<'_> {
@@ -148,8 +153,14 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
         if self.denied.is_none() {
             let (grain_bytes, survey) = (self.grain_bytes(), &mut self.survey);
             let is_transactional = &mut self.is_transactional;
+            let markers_end = self.markers.entry(position).or_insert(position);
             let peeked = self.reader.next_batch(position, |fetched| {
                 *is_transactional |= fetched.is_transactional;
+                for run in fetched.runs.iter().take_while(|run| !run.has_data()) {
+                    if run.offsets.start <= *markers_end {
+                        *markers_end = run.offsets.end;
+                    }
+                }
                 if fetched.is_whole {
                     survey.add(fetched.runs, grain_bytes);
                 }
@@ -160,6 +171,18 @@ impl<'a, C: ClusterClient> PartitionProbe<'a, C> {
         }
         self.next.insert(position, next);
         Ok(next)
+    }
+
+    /// The first offset from `position` on that is not known to be a marker, or aborted like all that follows it.
+    ///
+    /// # Errors
+    /// When the leader does not answer.
+    pub(super) async fn end_of_markers(&mut self, position: i64) -> Result<i64, PlanError> {
+        Ok(match self.peek(position).await? {
+            NextBatch::Nothing => self.log.bounds.high_watermark,
+            NextBatch::Data { .. } => self.markers.get(&position).copied().unwrap_or(position),
+            NextBatch::Unknown => position,
+        })
     }
 
     /// Fetches `offsets` from their start on, until they are covered, `enough_bytes` of them are, or the budget

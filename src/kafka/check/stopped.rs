@@ -24,7 +24,7 @@ const FIGURES_BYTES: i64 = 1 << 20;
 /// What the checks of all partitions share.
 #[derive(Debug)]
 pub(super) struct StoppedCheck<'a> {
-    prover: Prover,
+    pub prover: Prover,
     readers: Vec<(&'a CountedReader, Activity)>,
     /// The first record of each partition that the new `retention.ms` keeps for their safety margin.
     first_kept: Answers<TopicPartition, Option<ListedOffset>>,
@@ -156,7 +156,7 @@ impl<'a> StoppedCheck<'a> {
     }
 
     /// The log as the longer safety margin finds it.
-    fn log(&self, key: &TopicPartition, log: &ObservedLog) -> Result<ObservedLog, PlanError> {
+    pub fn log(&self, key: &TopicPartition, log: &ObservedLog) -> Result<ObservedLog, PlanError> {
         let first_kept = self.first_kept.get(key).cloned().unwrap_or(Ok(None));
         let first_kept = first_kept.map_err(|error| PlanError::Topic(key.to_string(), error))?;
         let mut later = ObservedLog {

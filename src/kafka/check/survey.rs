@@ -19,6 +19,10 @@ pub struct BatchRun {
 }
 
 impl BatchRun {
+    pub(super) fn has_data(&self) -> bool {
+        self.oldest_ms < i64::MAX
+    }
+
     fn empty(at: i64) -> Self {
         Self {
             offsets: at..at,

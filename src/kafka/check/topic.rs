@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
 use tidemark_core::contract::{DeclaredReader, ReadersPolicy, WhenNone};
-use tidemark_core::decision::{Facts, Unchecked};
+use tidemark_core::decision::{Doubt, Facts, Unchecked};
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
+use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CountedReader, Reader, counted_readers, has_known_reader};
 use tidemark_core::telemetry::defences::Defence;
 
@@ -130,6 +131,14 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let mut facts = self
             .observed
             .lowering(prover, &readers, &partitions, size_error.as_ref());
+        if facts.readers.losses.losses.is_empty() {
+            let why = self
+                .observed
+                .describe_stranded(partitions.iter().flat_map(|checked| &checked.stranded));
+            facts
+                .doubts
+                .extend(why.map(|why| Doubt::Because(Reason::SlowReader, why)));
+        }
         if let Some(quota) = self.client.fetch_quota() {
             facts.unchecked.push(Unchecked::Caveat(format!(
                 "Figures may be wider bounds than usual: {quota}"
@@ -231,10 +240,20 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             is_certain: observed.is_certain(&prover.change),
         };
         let outcome = check.run().await;
+        let longer = stopped;
         let stopped = match stopped.filter(|_| outcome.is_ok()) {
             Some(stopped) => Box::pin(stopped.run(&key, &mut check.probe, FetchBudget { left, later })).await,
             None => Ok(None),
         };
+        let mut stranded = Ok(Vec::new());
+        if matches!((&outcome, &stopped), (Ok(outcome), Ok(None)) if outcome.slowest.is_ok()) {
+            let later = longer
+                .map(|longer| longer.log(&key, &log))
+                .transpose()?
+                .unwrap_or(log);
+            let margin = (longer.map_or(prover, |longer| &longer.prover), &later);
+            stranded = Box::pin(observed.stranded_commits(counted, margin, &mut check.probe)).await;
+        }
         let PartitionProbe {
             survey,
             denied,
@@ -259,6 +278,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             log,
             outcome,
             stopped,
+            stranded: stranded?,
             slowest: slowest.map(|(_, reader)| (reader.kind, Arc::clone(&reader.name))),
             unread: slowest.map_or(0, |(position, _)| bounds.high_watermark.saturating_sub(position)),
             is_transactional,

@@ -141,9 +141,35 @@ async fn a_limit_that_is_lowered_while_delete_is_removed_is_checked() {
 async fn markers_are_no_unread_data() {
     let mut timestamps = hourly();
     timestamps.push(-1);
-    let client = FakeClient::new(timestamps, vec![group("transactional", 10)]);
+    let running = FakeGroup {
+        assigned: true,
+        ..group("transactional", 10)
+    };
+    let client = FakeClient::new(timestamps, vec![running]);
     let verdict = planned(&client, &[("retention.ms", 0)]).await;
     assert_eq!(outcome(&verdict), (Outcome::Applied, Reason::Applied));
+}
+
+#[tokio::test]
+async fn the_marker_at_the_commit_of_a_stopped_group_stays_until_the_commit_is_moved() {
+    for young_records in [0, 3] {
+        let mut timestamps = vec![NOW - 100 * HOUR, -1];
+        timestamps.extend(vec![NOW; young_records]);
+        let at = async |position, hours: i64| {
+            let client = FakeClient::new(timestamps.clone(), vec![group("billing", position)]);
+            planned(&client, &[("retention.ms", hours * HOUR)]).await
+        };
+        let verdict = at(1, 48).await;
+        assert_eq!(outcome(&verdict), (Outcome::Refused, Reason::SlowReader));
+        let command = "--group billing --reset-offsets --execute --from-file: orders,0,2";
+        assert!(verdict.message.contains(command), "{}", verdict.message);
+        assert_eq!(at(2, 48).await.verdict, Outcome::Applied);
+        assert_eq!(
+            at(1, 150).await.verdict,
+            Outcome::Applied,
+            "an earlier record keeps the marker"
+        );
+    }
 }
 
 #[tokio::test]
