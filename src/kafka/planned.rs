@@ -313,16 +313,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 .iter()
                 .any(|one| (one.kind, &one.name) == (reader.kind, &reader.name))
         });
-        let has_not_begun = |job: &&Reader| {
-            job.positions
-                .iter()
-                .any(|one| one.state == PositionState::Assigned)
-        };
-        let remembered = self.state.groups.gone.get(topic).into_iter().flatten();
-        let jobs = remembered
-            .filter(|one| one.kind == ReaderKind::Group)
-            .filter(has_not_begun);
-        forgotten_by_ignoring(&readers, &Vec::from_iter(jobs), policy)
+        forgotten_by_ignoring(&readers, &[], policy)
     }
 
     /// The warning where a topic gets more partitions than the applications that read it can take.

@@ -149,30 +149,33 @@ fn a_job_has_stopped_only_if_it_is_behind_on_a_partition_that_it_has_begun() {
 }
 
 #[test]
-fn ignoring_warns_of_a_job_until_it_has_begun_the_added_partition() {
-    for has_begun in [false, true] {
-        Simulation::scene(async |simulation| {
-            grow_beside_job(simulation).await;
-            if has_begun {
-                commit(simulation, "flink", 1);
-                settle(simulation).await;
-            }
-            assert_eq!(simulation.plan(MONTH).await.warnings, [""; 0]);
-            let ignoring = Spec {
-                ignored: Some("fl*"),
-                ..MONTH
-            };
-            let warnings = simulation.plan(ignoring).await.warnings;
-            declare(simulation, ignoring).await;
-            for (texts, words) in [
-                (warnings, "it forgets group flink"),
-                (simulation.events(EventKind::Released), "group flink is ignored"),
-            ] {
-                assert_eq!(texts.len(), usize::from(!has_begun), "{texts:?}");
-                assert!(texts.iter().all(|text| text.contains(words)), "{texts:?}");
-            }
-        });
-    }
+fn a_running_job_counts_on_an_added_partition_again_when_it_is_no_longer_ignored() {
+    Simulation::scene(async |simulation| {
+        grow_beside_job(simulation).await;
+        let ignoring = Spec {
+            ignored: Some("fl*"),
+            ..MONTH
+        };
+        assert_eq!(simulation.plan(ignoring).await.warnings, [""; 0]);
+        declare(simulation, ignoring).await;
+        simulation.restart();
+        settle(simulation).await;
+        assert_eq!(simulation.events(EventKind::Released), [""; 0]);
+        assert_blocked_by_job(simulation).await;
+    });
+}
+
+#[test]
+fn a_job_that_expires_while_it_is_ignored_is_forgotten() {
+    Simulation::scene(async |simulation| {
+        grow_beside_job(simulation).await;
+        let ignored = Some("fl*");
+        declare(simulation, Spec { ignored, ..MONTH }).await;
+        simulation.world().remove_groups(&["flink".into()], true);
+        settle(simulation).await;
+        declare(simulation, LOWERED).await;
+        assert_ready(simulation, "Applied");
+    });
 }
 
 /// Nothing is stored of a throw-away group.

@@ -33,15 +33,6 @@ pub fn forgotten_by_ignoring(readers: &[Reader], jobs: &[&Reader], policy: &Read
     })
 }
 
-/// The message of the event `Released` for such a job.
-pub fn released_job(topic: &str, job: &str) -> String {
-    format!(
-        "{topic}: group {} is ignored, so it is forgotten on the added partitions that it has not begun, and a revert \
-         does not bring it back there; if it will read them, list it under readers.required",
-        text::name(job)
-    )
-}
-
 /// The message of the event `Released` for a gone reader, which was to read these offsets of these partitions next.
 pub fn released_with_positions(
     topic: &str,

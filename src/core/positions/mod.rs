@@ -10,7 +10,7 @@ mod uncommitted;
 use std::ops::{Range, RangeInclusive};
 
 pub use self::gone::{NextExpiries, add_gone, is_followed, outlasts_its_offsets, recall_expired};
-pub use self::ignored::{forgotten_by_ignoring, released_job, released_with_positions};
+pub use self::ignored::{forgotten_by_ignoring, released_with_positions};
 pub use self::uncommitted::{UncommittedPosition, UncommittedReader, UncommittedReaders};
 use crate::retention::{Position, PositionState, Reading};
 

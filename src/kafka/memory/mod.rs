@@ -14,8 +14,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{
-    LostOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets, released_job,
-    released_with_positions,
+    LostOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets, released_with_positions,
 };
 use tidemark_core::remembered::{LogEnds, Remembered};
 use tidemark_core::retention::{LastPosition, Reader, VanishedGroup};
@@ -342,8 +341,7 @@ impl TopicMemory {
         let gone = groups.chain(others);
         let gone = gone
             .map(|(kind, name, next)| (released_with_positions(topic, (kind, &name), next, policy), name));
-        let jobs = found.ignored_jobs.iter();
-        for (message, name) in gone.chain(jobs.map(|job| (released_job(topic, job), job.to_string()))) {
+        for (message, name) in gone {
             news.events.push(TopicEvent {
                 kind: EventKind::Released,
                 message,

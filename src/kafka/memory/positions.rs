@@ -74,8 +74,7 @@ pub struct PositionNews {
     pub bounded: BTreeSet<Arc<str>>,
     /// The groups that were gone and are forgotten because they are ignored, with their next offsets by partition.
     pub ignored: BTreeMap<Arc<str>, Vec<(i32, i64)>>,
-    /// The jobs that are forgotten on added partitions because they are ignored.
-    pub ignored_jobs: Vec<Arc<str>>,
+
     /// The offsets that vanished groups have lost, or may have lost.
     pub lost: Vec<(GroupPartition, LostOffsets)>,
 }
@@ -115,11 +114,8 @@ impl LastPositions {
         for (name, group) in groups.iter().filter(|(name, _)| !counts(name, poll.policy)) {
             if group.is_gone() {
                 news.ignored.insert(Arc::clone(name), group.gone_offsets());
-            } else if shown.get(name).is_some_and(|job| group.is_awaited_beside(job)) {
-                news.ignored_jobs.push(Arc::clone(name));
             }
         }
-        groups.retain(|name, _| counts(name, poll.policy));
         let mut has_skipped = false;
         for (name, group) in &mut groups {
             // The groups that have no name may all be there, and nobody misses a throw-away group.
@@ -135,6 +131,10 @@ impl LastPositions {
                     news,
                 );
             }
+        }
+        // Ignoring forgets only what is gone, so that its revert finds a running job on an added partition again.
+        for (_, group) in groups.iter_mut().filter(|(name, _)| !counts(name, poll.policy)) {
+            group.positions.retain(|_, position| position.is_present());
         }
         groups.retain(|_, group| !group.positions.is_empty());
         (self.groups, self.incomplete_since_ms) = (groups, None);

@@ -323,13 +323,6 @@ impl GroupMemory {
         self.is_job && self.positions.values().any(has_not_begun)
     }
 
-    /// Whether it has yet to begin a partition on which the cluster, which has `shown` it, does not count it.
-    pub(crate) fn is_awaited_beside(&self, shown: &Reader) -> bool {
-        self.positions
-            .keys()
-            .any(|partition| self.is_awaited_on(*partition, shown))
-    }
-
     fn is_awaited_on(&self, partition: i32, shown: &Reader) -> bool {
         self.positions.get(&partition).is_some_and(has_not_begun)
             && shown.position(partition).state == PositionState::Absent

@@ -167,7 +167,11 @@ impl LastPositions {
         let (mut needed, mut released, mut times) = (Vec::new(), Vec::new(), Vec::new());
         // The number of partitions shows the next process which ones were added beside a job.
         let mut has_job = self.partitions_source == Source::Store;
-        for (name, group) in self.groups.iter().filter(|(name, _)| counts(name, policy)) {
+        for (name, group) in self
+            .groups
+            .iter()
+            .filter(|(name, group)| counts(name, policy) || group.awaits_partition())
+        {
             let has_stopped = matches!(group.activity, Activity::Stopped | Activity::Idle);
             let is_lasting = outlasts_its_offsets(ReaderKind::Group, name, policy);
             let is_stored = is_lasting && (has_stopped || is_wanted(name) || group.awaits_partition());
