@@ -279,7 +279,7 @@ async fn keep_watching(storage: &SimulatedStorage, wakers: &Wakers) {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Guarded {
     trims: bool,
-    has_declared_reader: bool,
+
     min_age_ms: Option<i64>,
     /// The number of alterations of the topic so far.
     alterations: usize,
@@ -291,11 +291,7 @@ impl World {
         let stored = self.stored[topic].as_ref().filter(is_owned)?;
         Some(Guarded {
             trims: stored.trim.is_some(),
-            has_declared_reader: stored
-                .readers
-                .declared
-                .iter()
-                .any(|reader| reader.behind_at_most_ms > 0),
+
             min_age_ms: stored.readers.min_age_ms,
             alterations: self.ledgers[topic].alterations(),
         })
@@ -327,9 +323,7 @@ impl World {
                 Err(Breach::NeedlessDoubt.because("nothing was wrong during the poll")),
             );
         }
-        if before.has_declared_reader {
-            self.ledgers[topic].watch_arrivals(process, began_ms, now_ms);
-        }
+        self.ledgers[topic].watch_arrivals(process, began_ms, now_ms);
         if !self.ledgers[topic].counts_same_groups_since(began_ms - 5) {
             return;
         }

@@ -437,14 +437,7 @@ impl World {
             Some(&readers.ignored.first()?.group).filter(|group| !readers.required.contains(group))
         });
         self.ledgers[topic].ignore(ignored.map(|group| group.as_str().into()), now_ms);
-        if managed.as_ref().is_none_or(|managed| {
-            managed.owner.is_none()
-                || managed
-                    .readers
-                    .declared
-                    .iter()
-                    .all(|reader| reader.behind_at_most_ms < 0)
-        }) {
+        if managed.as_ref().is_none_or(|managed| managed.owner.is_none()) {
             self.ledgers[topic].forget_arrivals(now_ms);
         }
         if let Some(owner) = managed.as_ref().and_then(|managed| managed.owner.as_ref()) {

@@ -109,6 +109,18 @@ fn a_backfill_that_arrived_while_the_clock_was_ahead_stays_unread() {
 }
 
 #[test]
+fn a_backfill_is_unread_for_a_reader_that_is_declared_with_the_lowering() {
+    play(UNTRIMMED, async |simulation| {
+        simulation.wait(400).await;
+        simulation.world().produce(0, 6, 20);
+        simulation.wait(11).await;
+        assert_blocked(simulation, 90_000, "SlowReader").await;
+        simulation.wait(150).await;
+        assert_eq!(simulation.retention_days(), Some(10));
+    });
+}
+
+#[test]
 fn a_raised_delay_makes_an_earlier_backfill_unread() {
     play(behind(30_000, UNTRIMMED), async |simulation| {
         simulation.world().produce(0, 5, 20);
@@ -121,6 +133,7 @@ fn a_raised_delay_makes_an_earlier_backfill_unread() {
 fn a_plan_warns_until_the_arrivals_are_known_for_as_long_as_the_reader_may_be_behind() {
     play(UNTRIMMED, async |simulation| {
         commit(simulation, "billing", 10);
+        simulation.restart();
         simulation.wait(11).await;
         for (declared_for_s, warns) in [(0, true), (30, true), (90, false)] {
             if declared_for_s > 0 {

@@ -345,7 +345,7 @@ impl ObservedChange<'_> {
         let reader = declared.find(|reader| reader.unread_since_ms(now_ms).is_some_and(takes_unknown))?;
         Some(format!(
             "earlier arrivals are unknown, so declared reader {} can lose records that came within the last {} with older \
-             timestamps; only a Tidemark that has polled for that long with the reader declared knows them",
+             timestamps; only a Tidemark that has polled the topic for that long knows them",
             text::name(&reader.name),
             show_duration_ms(reader.behind_at_most_ms)
         ))

@@ -1,5 +1,5 @@
 //! The check of a lowering on all partitions of a topic.
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
@@ -24,7 +24,8 @@ use super::survey::LogSamples;
 use super::tightening::Tightening;
 use super::unread::RemoteLogReader;
 use crate::client::{ClusterClient, ClusterError, TopicMetadata};
-use crate::observe::declared::declared_readers;
+use crate::memory::arrivals::Arrivals;
+use crate::observe::declared::locate;
 use crate::survey::in_the_way::describe_readers;
 
 /// Bytes that one check fetches for the proofs of a topic, and that all checks fetch for one partition.
@@ -81,7 +82,9 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             name: "minAge".to_owned(),
             behind_at_most_ms: min_age_ms,
         };
-        let young = counted_readers(self.declared(vec![young]).await?, &ReadersPolicy::default());
+        // The age of a record is that of its timestamp, whenever it has arrived.
+        let young = self.declared(vec![young], &BTreeMap::new()).await?;
+        let young = counted_readers(young, &ReadersPolicy::default());
         let (partitions, _) = self.partitions(&self.prover(change), &young, None).await?;
         let unproved = partitions.iter().find(|checked| checked.outcome.slowest.is_err());
         Ok(unproved.map(|checked| MinAgeBreach::Records {
@@ -173,15 +176,22 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         } = *self.observed;
         let mut readers = state.discovered_readers_under(topic, policy);
         if !policy.declared.is_empty() {
-            readers.extend(self.declared(policy.declared.clone()).await?);
+            readers.extend(
+                self.declared(policy.declared.clone(), &state.groups.arrivals)
+                    .await?,
+            );
         }
         Ok(readers)
     }
 
-    async fn declared(&self, declared: Vec<DeclaredReader>) -> Result<Vec<Reader>, PlanError> {
+    async fn declared(
+        &self,
+        declared: Vec<DeclaredReader>,
+        arrivals: &BTreeMap<Arc<str>, Arrivals>,
+    ) -> Result<Vec<Reader>, PlanError> {
         let asked = [(Arc::clone(self.observed.topic), declared)].into();
         let mut readers = Vec::new();
-        for (topic, declared) in declared_readers(self.client, self.observed.state, &asked, self.now_ms).await
+        for (topic, declared) in locate(self.client, self.observed.state, arrivals, &asked, self.now_ms).await
         {
             readers.extend(declared.map_err(|error| PlanError::Topic(topic.to_string(), error))?);
         }

@@ -15,6 +15,18 @@ pub struct Arrivals(pub Vec<LogEnds>);
 impl Arrivals {
     /// Notes the ends of a poll, and thins out those from more than `longest_ms` ago.
     pub fn observe(&mut self, now: LogEnds, longest_ms: i64) {
+        let spare = steps(&now) / 2;
+        self.note(now, longest_ms, spare);
+    }
+
+    /// The same while no reader is declared. The ages of all moments grow geometrically, which places a reader that is
+    /// declared later with any delay.
+    pub(crate) fn observe_ahead(&mut self, now: LogEnds) {
+        let spare = steps(&now) * 3 / 2;
+        self.note(now, 0, spare);
+    }
+
+    fn note(&mut self, now: LogEnds, longest_ms: i64, spare: usize) {
         // A log that has shrunk has other records at those offsets, and a clock may have been set back.
         for earlier in &mut self.0 {
             earlier.at_ms = earlier.at_ms.min(now.at_ms);
@@ -22,9 +34,8 @@ impl Arrivals {
                 *then = (*then).min(*now);
             }
         }
-        let steps = (MOST_OFFSETS / now.offsets.len().max(1)).clamp(1, STEPS);
-        self.thin_out(now.at_ms, longest_ms, steps / 2);
-        let step_ms = longest_ms / i64::try_from(steps).unwrap_or(1);
+        self.thin_out(now.at_ms, longest_ms, spare);
+        let step_ms = longest_ms / i64::try_from(steps(&now)).unwrap_or(1);
         let is_due = |last: &LogEnds| {
             (&last.offsets, &last.epochs) != (&now.offsets, &now.epochs) && now.at_ms - last.at_ms >= step_ms
         };
@@ -103,6 +114,11 @@ impl Arrivals {
     }
 }
 
+/// The number of moments for a topic with so many partitions.
+fn steps(ends: &LogEnds) -> usize {
+    (MOST_OFFSETS / ends.offsets.len().max(1)).clamp(1, STEPS)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -145,6 +161,26 @@ mod tests {
             let position = arrivals.position(0, (1_000 - hours) * HOUR, i64::MAX);
             let expected = end_before(2 * hours)..=end_before(hours);
             assert!(expected.contains(&position), "{hours}h: {position}");
+        }
+    }
+
+    #[test]
+    fn a_reader_that_is_declared_later_is_placed_at_most_twice_as_far_back() {
+        let mut arrivals = Arrivals::default();
+        for hour in 0..=1_000 {
+            arrivals.observe_ahead(LogEnds {
+                at_ms: hour * HOUR,
+                offsets: vec![hour],
+                epochs: vec![0],
+            });
+        }
+        assert!(arrivals.0.len() <= STEPS + STEPS / 2 + 3);
+        for hours in 2..=500 {
+            let position = arrivals.position(0, (1_000 - hours) * HOUR, i64::MAX);
+            assert!(
+                (1_000 - 2 * hours..=1_000 - hours).contains(&position),
+                "{hours}h: {position}"
+            );
         }
     }
 

@@ -5,7 +5,7 @@ use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::positions::UncommittedReaders;
 use tidemark_core::remembered::Remembered;
 
-use super::{TopicMemory, well_before_expiry};
+use super::{TopicMemory, longest_delay_ms, well_before_expiry};
 
 /// How often positions that have only moved are stored, ms. An old one keeps more.
 const STORE_INTERVAL_MS: i64 = 3_600_000;
@@ -37,7 +37,9 @@ impl TopicMemory {
         let positions = self
             .positions
             .to_store(policy, |group| trims || self.blockers.contains_key(group));
-        let (log_ends, uncommitted) = (self.arrivals.0.clone(), self.uncommitted_to_store());
+        // Without a declared reader, arrivals would cause a write every hour for each topic that grows.
+        let log_ends = longest_delay_ms(policy).map_or_else(Vec::new, |_| self.arrivals.0.clone());
+        let uncommitted = self.uncommitted_to_store();
         let is_empty = positions.is_empty() && log_ends.is_empty() && uncommitted.0.is_empty();
         let topic_id = (!is_empty).then(|| self.topic_id.clone());
         // What an earlier process has stored is no older than the last sighting in it.

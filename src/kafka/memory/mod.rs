@@ -53,6 +53,12 @@ fn idle_after_ms(offsets_retention_ms: Option<i64>) -> i64 {
     well_before_expiry(DAY_MS, offsets_retention_ms)
 }
 
+/// The greatest `behindAtMost`, unless no declared reader goes by the arrival of records.
+fn longest_delay_ms(policy: &ReadersPolicy) -> Option<i64> {
+    let delays = policy.declared.iter().map(|reader| reader.behind_at_most_ms);
+    delays.max().filter(|longest_ms| *longest_ms >= 0)
+}
+
 fn well_before_expiry(ms: i64, offsets_retention_ms: Option<i64>) -> i64 {
     offsets_retention_ms.map_or(ms, |kept_ms| ms.min(kept_ms / STORES_UNTIL_EXPIRY))
 }
@@ -185,7 +191,9 @@ impl TopicMemory {
                     self.uncommitted.0.push(reader.clone());
                 }
             }
-            self.arrivals = Arrivals(stored.log_ends.clone());
+            if !stored.log_ends.is_empty() {
+                self.arrivals = Arrivals(stored.log_ends.clone());
+            }
         }
     }
 
@@ -282,10 +290,9 @@ impl TopicMemory {
                     .flat_map(|found| found.partitions.values().map(|one| one.leader_epoch))
                     .collect(),
             };
-            let delays = policy.declared.iter().map(|reader| reader.behind_at_most_ms);
-            match delays.max().filter(|longest_ms| *longest_ms >= 0) {
+            match longest_delay_ms(policy) {
                 Some(longest_ms) => self.arrivals.observe(ends, longest_ms),
-                None => self.arrivals = Arrivals::default(),
+                None => self.arrivals.observe_ahead(ends),
             }
         }
         let log = |partition| state.offsets(topic, partition);

@@ -10,6 +10,7 @@ use super::state::ClusterState;
 use super::timeline::at_times;
 use super::truncation::is_unsupported;
 use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
+use crate::memory::arrivals::Arrivals;
 
 /// Declared readers by topic.
 pub type DeclaredByTopic = BTreeMap<Arc<str>, Vec<DeclaredReader>>;
@@ -35,6 +36,17 @@ pub async fn declared_readers(
     declared: &DeclaredByTopic,
     now_ms: i64,
 ) -> Answers<Arc<str>, Vec<Reader>> {
+    locate(client, state, &state.groups.arrivals, declared, now_ms).await
+}
+
+/// [`declared_readers`] by these `arrivals`. Without any, only timestamps decide.
+pub(crate) async fn locate(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    arrivals: &BTreeMap<Arc<str>, Arrivals>,
+    declared: &DeclaredByTopic,
+    now_ms: i64,
+) -> Answers<Arc<str>, Vec<Reader>> {
     let mut readers: Answers<Arc<str>, Vec<Reader>> = declared
         .keys()
         .map(|topic| (Arc::clone(topic), Ok(Vec::new())))
@@ -54,9 +66,9 @@ pub async fn declared_readers(
         });
         let asked = asked.collect();
         let mut found = first_since(client, state, &asked).await;
-        let mut cuts = cuts_since(client, state, &asked).await;
+        let mut cuts = cuts_since(client, state, arrivals, &asked).await;
         for (topic, reader) in here() {
-            let arrivals = state.groups.arrivals.get(topic).cloned().unwrap_or_default();
+            let arrivals = arrivals.get(topic).cloned().unwrap_or_default();
             let positions = state.partitions_of(topic).map(|partition| {
                 if reader.is_from_start() {
                     return Ok(Position::from(PositionState::Assigned));
@@ -97,10 +109,11 @@ pub async fn declared_readers(
 async fn cuts_since(
     client: &impl ClusterClient,
     state: &ClusterState,
+    arrivals: &BTreeMap<Arc<str>, Arrivals>,
     times: &BTreeMap<TopicPartition, i64>,
 ) -> Answers<TopicPartition, Option<i64>> {
     let former = BTreeMap::from_iter(times.iter().filter_map(|(key, since_ms)| {
-        let arrivals = state.groups.arrivals.get(&key.topic)?;
+        let arrivals = arrivals.get(&key.topic)?;
         let (epoch, log) = (arrivals.epoch(key.partition, *since_ms)?, state.log(key)?);
         let term = state.metadata(&key.topic)?.term(key.partition)?;
         (log.log_start < log.high_watermark && epoch < term.epoch).then(|| (key.clone(), epoch))

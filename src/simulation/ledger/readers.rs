@@ -21,7 +21,7 @@ impl Terms {
 }
 
 impl Ledger {
-    /// A complete poll of a topic with a declared reader has ended. Its process can tell when later records arrive.
+    /// A complete poll has ended. Its process can tell when later records arrive.
     pub fn watch_arrivals(&mut self, process: usize, began_ms: i64, now_ms: i64) {
         if self.arrivals_forgotten_ms < began_ms - 5
             && self
