@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::positions::UncommittedReader;
+use crate::positions::{SkippedOffsets, UncommittedReader};
 
 /// The most positions that are stored of one topic. A list that is this long may lack some.
 pub const MOST_STORED_POSITIONS: usize = 1_000;
@@ -59,6 +59,9 @@ pub struct Remembered {
     /// The readers that have blocked a change and have no commit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub uncommitted: Vec<UncommittedReader>,
+    /// The offsets that gone groups may have skipped when they came back within the last day.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<SkippedOffsets>,
     /// With declared readers, where the logs ended at some moments, the earliest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub log_ends: Vec<LogEnds>,
@@ -84,6 +87,7 @@ impl Remembered {
             leader_epochs: other.leader_epochs,
             group_times: other.group_times,
             uncommitted: other.uncommitted,
+            skipped: other.skipped,
             ..self
         }
     }
@@ -110,6 +114,9 @@ impl Remembered {
         });
         add_missing(&mut self.uncommitted, other.uncommitted, |one, other| {
             (one.kind, &one.name) == (other.kind, &other.name)
+        });
+        add_missing(&mut self.skipped, other.skipped, |one, other| {
+            (&one.group, one.partition) == (&other.group, other.partition)
         });
         self.partitions = self.partitions.into_iter().chain(other.partitions).min();
         let partitions = self.leader_epochs.len().max(other.leader_epochs.len());

@@ -1,7 +1,9 @@
 //! Groups that the cluster forgets although they will read on.
-use tidemark_simulation::Spec;
+use tidemark_core::contract::EventKind;
+use tidemark_simulation::log::DAY_MS;
+use tidemark_simulation::{Simulation, Spec};
 
-use crate::ten_days::{assert_ready, commit, declare, play, settle};
+use crate::ten_days::{assert_ready, commit, declare, play, settle, skip};
 
 const LOWERED: Spec = Spec::days(3);
 
@@ -37,6 +39,70 @@ fn a_group_that_expires_at_a_deleted_marker_counts_and_one_that_has_lost_all_its
             commit(simulation, "billing", 16);
             declare(simulation, LOWERED).await;
             assert_ready(simulation, reason);
+        });
+    }
+}
+
+/// A lowering waits for `export`, which has expired at offset 1.
+async fn wait_for_gone_group(simulation: &mut Simulation) {
+    commit(simulation, "export", 1);
+    settle(simulation).await;
+    simulation.world().remove_groups(&["export".into()], true);
+    declare(simulation, LOWERED).await;
+    assert_ready(simulation, "SlowReader");
+}
+
+fn skips(simulation: &Simulation) -> Vec<String> {
+    let mut events = simulation.events(EventKind::ReaderVanished);
+    events.retain(|event| event.contains("may have skipped"));
+    events
+}
+
+#[test]
+fn a_lowering_waits_a_day_for_what_a_gone_group_may_have_skipped() {
+    for goes_back in [false, true] {
+        play(10, async |simulation| {
+            wait_for_gone_group(simulation).await;
+            commit(simulation, "export", 10);
+            settle(simulation).await;
+            simulation.restart();
+            settle(simulation).await;
+            let (events, (_, message)) = (
+                skips(simulation),
+                simulation.condition("RetentionApplied").unwrap(),
+            );
+            assert!(
+                matches!(&events[..], [only] if only.ends_with("--from-file: orders,0,1")),
+                "{events:?}"
+            );
+            assert!(message.contains("may have skipped"), "{message}");
+            assert_eq!(simulation.retention_days(), Some(30));
+            if goes_back {
+                commit(simulation, "export", 1);
+                simulation.wait(11).await;
+                commit(simulation, "export", 10);
+            } else {
+                skip(simulation, DAY_MS).await;
+            }
+            settle(simulation).await;
+            assert_eq!(simulation.retention_days(), Some(3), "{}", simulation.trace());
+        });
+    }
+}
+
+#[test]
+fn a_gone_group_that_is_seen_to_read_its_records_has_skipped_nothing() {
+    for first_commit in [1, 5] {
+        play(10, async |simulation| {
+            wait_for_gone_group(simulation).await;
+            commit(simulation, "export", first_commit);
+            simulation.wait(11).await;
+            commit(simulation, "export", 10);
+            settle(simulation).await;
+            assert_eq!(
+                (simulation.retention_days(), skips(simulation)),
+                (Some(3), Vec::new())
+            );
         });
     }
 }

@@ -5,12 +5,14 @@
 //! has the readers that leave no commit behind.
 mod gone;
 mod ignored;
+mod skipped;
 mod uncommitted;
 
 use std::ops::{Range, RangeInclusive};
 
 pub use self::gone::{NextExpiries, add_gone, is_followed, outlasts_its_offsets, recall_expired};
 pub use self::ignored::{forgotten_by_ignoring, released_with_positions};
+pub use self::skipped::SkippedOffsets;
 pub use self::uncommitted::{UncommittedPosition, UncommittedReader, UncommittedReaders};
 use crate::retention::{Position, PositionState, Reading};
 

@@ -60,7 +60,7 @@ pub(crate) async fn clamp_floor(
     let settings = SettingsChange::read(client, topic, &metadata.brokers(), &[]).await?;
     let holds_ms = policy.headroom_ms.unwrap_or(settings.headroom_ms).max(reserve_ms);
 
-    let readers = counted_readers(state.readers(topic), policy);
+    let readers = counted_readers(state.before_skips(state.readers(topic), topic, policy), policy);
     let numbers: Vec<i32> = metadata.partitions.keys().copied().collect();
     let mut not_running = state.groups.activities(topic).not_running(&readers);
     not_running.retain(|_| policy.stopped_margin_ms(holds_ms).is_some());

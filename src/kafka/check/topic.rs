@@ -6,6 +6,7 @@ use futures::{StreamExt, TryStreamExt};
 use tidemark_core::contract::{DeclaredReader, ReadersPolicy, WhenNone};
 use tidemark_core::decision::{Doubt, Facts, Unchecked};
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
+use tidemark_core::positions::SkippedOffsets;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CountedReader, Reader, counted_readers, has_known_reader};
 use tidemark_core::telemetry::defences::Defence;
@@ -142,6 +143,12 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
                 .doubts
                 .extend(why.map(|why| Doubt::Because(Reason::SlowReader, why)));
         }
+        let (topic, found) = (self.observed.topic, &mut facts.readers);
+        let skipped = found
+            .listed
+            .iter()
+            .find_map(|reader| SkippedOffsets::describe(state.skipped(topic), topic, &reader.name, policy));
+        found.remarks.next_steps.extend(skipped);
         if let Some(quota) = self.client.fetch_quota() {
             facts.unchecked.push(Unchecked::Caveat(format!(
                 "Figures may be wider bounds than usual: {quota}"
@@ -174,7 +181,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let ObservedChange {
             topic, state, policy, ..
         } = *self.observed;
-        let mut readers = state.discovered_readers_under(topic, policy);
+        let mut readers = state.before_skips(state.discovered_readers_under(topic, policy), topic, policy);
         if !policy.declared.is_empty() {
             readers.extend(
                 self.declared(policy.declared.clone(), &state.groups.arrivals)

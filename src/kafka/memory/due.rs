@@ -12,6 +12,8 @@ const STORE_INTERVAL_MS: i64 = 3_600_000;
 /// The most bytes of JSON for the readers without commits, and the bytes of one beside its name, or of one position.
 const MAX_UNCOMMITTED_BYTES: usize = 32 << 10;
 const UNCOMMITTED_BYTES: usize = 72;
+/// The most partitions with skipped offsets that are stored. One is enough to block a change for all.
+const MAX_SKIPPED: usize = 100;
 
 impl TopicMemory {
     /// The readers without commits, with as many of their positions as fit.
@@ -40,7 +42,11 @@ impl TopicMemory {
         // Without a declared reader, arrivals would cause a write every hour for each topic that grows.
         let log_ends = longest_delay_ms(policy).map_or_else(Vec::new, |_| self.arrivals.0.clone());
         let uncommitted = self.uncommitted_to_store();
-        let is_empty = positions.is_empty() && log_ends.is_empty() && uncommitted.0.is_empty();
+        let is_empty = positions.is_empty()
+            && log_ends.is_empty()
+            && uncommitted.0.is_empty()
+            && self.skipped.is_empty();
+        let skipped = Vec::from_iter(self.skipped.iter().take(MAX_SKIPPED).cloned());
         let topic_id = (!is_empty).then(|| self.topic_id.clone());
         // What an earlier process has stored is no older than the last sighting in it.
         let sightings = stored.group_times.iter().filter_map(|times| times.last_seen_ms);
@@ -54,6 +60,7 @@ impl TopicMemory {
         // A group that was reset to an earlier offset has more to lose than is stored.
         let keeps_enough = topic_id == stored.topic_id
             && log_ends.is_empty() == stored.log_ends.is_empty()
+            && skipped == stored.skipped
             && positions.have_only_advanced(stored)
             && uncommitted.have_only_advanced(&stored.uncommitted);
         let interval_ms = well_before_expiry(STORE_INTERVAL_MS, self.offsets_retention_ms);
@@ -68,6 +75,7 @@ impl TopicMemory {
             leader_epochs: positions.leader_epochs,
             group_times: positions.times,
             uncommitted: uncommitted.0,
+            skipped,
             log_ends,
             ..stored.clone()
         }

@@ -8,13 +8,14 @@ pub(crate) mod positions;
 pub(crate) mod purges;
 pub(crate) mod sent;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{
-    LostOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets, released_with_positions,
+    LostOffsets, SkippedOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets,
+    released_with_positions,
 };
 use tidemark_core::remembered::{LogEnds, Remembered};
 use tidemark_core::retention::{LastPosition, Reader, VanishedGroup};
@@ -69,6 +70,7 @@ pub struct TopicMemory {
     topic_id: String,
     positions: Arc<LastPositions>,
     uncommitted: UncommittedReaders,
+    skipped: Vec<SkippedOffsets>,
     mirrors: GoneMirrors,
     /// By name, when a reader last blocked a change, ms.
     blockers: BTreeMap<String, i64>,
@@ -176,6 +178,7 @@ impl TopicMemory {
         if let Some(known) = known.filter(|known| known.is_retained() && known.topic_id() == id) {
             memory.positions = Arc::clone(&known.positions);
             memory.uncommitted = known.uncommitted.clone();
+            memory.skipped = known.skipped.clone();
         }
         memory.recall(stored, policy);
         memory
@@ -189,6 +192,11 @@ impl TopicMemory {
             for reader in &stored.uncommitted {
                 if !self.uncommitted.contains(reader.kind, &reader.name) {
                     self.uncommitted.0.push(reader.clone());
+                }
+            }
+            for one in &stored.skipped {
+                if !self.skipped.contains(one) {
+                    self.skipped.push(one.clone());
                 }
             }
             if !stored.log_ends.is_empty() {
@@ -307,6 +315,7 @@ impl TopicMemory {
         let of_mirrors = mirrors::losses(topic, &self.uncommitted, is_reported, log);
         self.mirrors
             .follow_log_starts(&mut self.uncommitted, log, poll.ended_ms);
+        self.follow_skipped(polled, news);
         let positions = Arc::make_mut(&mut self.positions);
         positions.skip_deleted_markers(polled, &self.markers);
         let found = positions.observe(polled);
@@ -362,6 +371,24 @@ impl TopicMemory {
             .map(|(key, lost)| loss(topic, key, lost))
             .chain(of_mirrors)
             .collect();
+    }
+
+    /// Notes and reports the gone groups that have come back at the end of a log.
+    fn follow_skipped(&mut self, poll: PolledPositions<'_>, news: &mut TopicNews) {
+        let [kept, mut new] = self.positions.skipped_in(&self.skipped, poll);
+        new.retain(|one| {
+            self.markers
+                .leave_records_in(one.partition, &(one.next..self.positions.last_end(one.partition)))
+        });
+        for group in BTreeSet::from_iter(new.iter().map(|one| &one.group)) {
+            let message = SkippedOffsets::describe(&new, poll.topic, group, poll.policy);
+            news.events.extend(message.map(|message| TopicEvent {
+                kind: EventKind::ReaderVanished,
+                message,
+                facts: EventFacts::Readers(vec![group.clone()]),
+            }));
+        }
+        self.skipped = [kept, new].concat();
     }
 
     fn follow_uncommitted(&mut self, readers: &[Reader], policy: &ReadersPolicy, now_ms: i64) {
@@ -519,6 +546,7 @@ impl TopicMemory {
             arrivals: self.arrivals.clone(),
             positions: Arc::clone(&self.positions),
             uncommitted: self.uncommitted.clone(),
+            skipped: self.skipped.clone(),
             mirrors: self.mirrors.clone(),
             policy: policy.clone(),
             offsets_retention_ms: self.offsets_retention_ms,

@@ -1,6 +1,7 @@
 //! The positions of the groups on one topic from poll to poll, also after the cluster has forgotten them. Pure.
 mod group;
 mod progress;
+mod skipped;
 mod stored;
 
 use std::collections::{BTreeMap, BTreeSet};

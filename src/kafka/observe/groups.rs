@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
-use tidemark_core::positions::KnownPosition;
+use tidemark_core::positions::{KnownPosition, SkippedOffsets};
 use tidemark_core::retention::{Activities, Position, PositionState, Reader};
 use tidemark_core::survey::{ReaderSurvey, restores_table};
 use tidemark_core::telemetry::text::shortened;
@@ -119,6 +119,8 @@ pub struct ClusterGroups {
     pub(crate) gone: BTreeMap<Arc<str>, Vec<Reader>>,
     /// By such a topic, the activities of its groups by this poll and the earlier ones.
     pub(crate) activities: BTreeMap<Arc<str>, Activities>,
+    /// By such a topic, what groups that were gone may have skipped.
+    pub(crate) skipped: BTreeMap<Arc<str>, Vec<SkippedOffsets>>,
     /// The wall time by which gone and declared readers were located, ms.
     pub(crate) located_ms: i64,
     /// Why the list is not complete, if so: the first reason of each kind of request.

@@ -2,7 +2,8 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
-use tidemark_core::positions::UncommittedReaders;
+use tidemark_core::positions::{SkippedOffsets, UncommittedReaders};
+use tidemark_core::retention::Reader;
 use tidemark_log::fs::checkpoints::format_id;
 
 use super::state::ClusterState;
@@ -19,6 +20,7 @@ pub(crate) struct NotedTopic {
     pub arrivals: Arrivals,
     pub positions: Arc<LastPositions>,
     pub uncommitted: UncommittedReaders,
+    pub skipped: Vec<SkippedOffsets>,
     pub mirrors: GoneMirrors,
     /// The policy by which the positions are read.
     pub policy: ReadersPolicy,
@@ -59,6 +61,10 @@ impl ClusterState {
         };
         let (readers, logs) = (self.groups.readers(topic, partitions), self.logs_of(topic));
         let activities = noted.positions.activities_in(poll.positions(&readers, &logs));
+        let skipped = noted
+            .positions
+            .skipped_in(&noted.skipped, poll.positions(&readers, &logs))
+            .concat();
         let mut gone = noted
             .positions
             .unshown_in(poll.positions(&readers, &logs), partitions);
@@ -70,6 +76,27 @@ impl ClusterState {
         gone.extend(uncommitted.as_gone(partitions, &ReadersPolicy::default(), log));
         self.groups.gone.insert(Arc::clone(topic), gone);
         self.groups.activities.insert(Arc::clone(topic), activities);
+        self.groups
+            .skipped
+            .extend((!skipped.is_empty()).then(|| (Arc::clone(topic), skipped)));
+    }
+
+    /// The offsets of a topic that groups may have skipped.
+    pub(crate) fn skipped(&self, topic: &str) -> &[SkippedOffsets] {
+        self.groups.skipped.get(topic).map_or(&[], Vec::as_slice)
+    }
+
+    /// The `readers` of a topic as a change has to spare them: each group before what it may have skipped.
+    pub(crate) fn before_skips(
+        &self,
+        mut readers: Vec<Reader>,
+        topic: &str,
+        policy: &ReadersPolicy,
+    ) -> Vec<Reader> {
+        self.skipped(topic)
+            .iter()
+            .for_each(|one| one.rewind(&mut readers, policy));
+        readers
     }
 
     /// Whether it has the readers of a topic that are gone. The poll of a command has not.

@@ -87,6 +87,10 @@ impl Team<'_> {
             (self.way_out.is_some(), 2 * POLLS_PER_WAY_OUT),
             (count(&[SpoilRead, SpoilWrite]) > 0, 7),
             (count(&[StartEmpty]) > 0, 2),
+            (
+                count(&[ExpireGroup, QuietWeeks, Outage, DeleteGroup, StartOver, Abandon]) > 0,
+                4,
+            ),
             (count(&[Throttle]) > 0, 6),
             (count(&[DeleteResource, DeleteWithDelay, Rename]) > 0, 9),
             (
@@ -146,12 +150,36 @@ impl Team<'_> {
         has(Step::OutdateEpochs) || (has(Step::Crowd) && has(Step::ElectUnclean))
     }
 
+    /// The groups that Tidemark suspects of having skipped records go back to the log start. Returns whether there are any.
+    fn go_back(&self, topic: usize) -> bool {
+        let mut world = self.simulation.world();
+        let skipped = world.stored[topic]
+            .as_ref()
+            .map(|stored| stored.remembered.skipped.clone())
+            .unwrap_or_default();
+        let comes_back = |group: &str| self.way_out.is_none() || group != GROUPS[1];
+        let skipped = Vec::from_iter(skipped.iter().filter(|one| comes_back(&one.group)));
+        for one in &skipped {
+            let partition = partitions(topic)[one.partition as usize];
+            let start = world
+                .cluster
+                .log(partition)
+                .start
+                .max(i64::from(world.last_read_group == Some(one.group.as_str())));
+            world.commit(&[one.group.as_str().into()], partition, start, false);
+        }
+        !skipped.is_empty()
+    }
+
     /// Has the readers catch up and the Topic declared. Returns what has not come about yet.
     fn missing(&mut self, topic: usize, old_before_ms: i64) -> Option<&'static str> {
         if self.needs_further_commits() {
             for partition in partitions(topic) {
                 self.simulation.world().produce(partition, 1, 0);
             }
+        }
+        if self.go_back(topic) {
+            return Some("a group may have skipped records");
         }
         self.catch_up(topic);
         if self.taken.contains(&Step::Crowd) {

@@ -989,6 +989,33 @@ spec:
                         type: object
                       maxItems: 1000
                       type: array
+                    skipped:
+                      description: The offsets that gone groups may have skipped when they came back within the last day.
+                      items:
+                        description: A partition on which a gone group has come back at the end of the log.
+                        properties:
+                          atMs:
+                            description: When the group came back, in ms since 1970.
+                            format: int64
+                            type: integer
+                          group:
+                            description: The id of the group.
+                            type: string
+                          next:
+                            description: The first offset that it had not read.
+                            format: int64
+                            type: integer
+                          partition:
+                            description: The number of the partition.
+                            format: int32
+                            type: integer
+                        required:
+                        - atMs
+                        - group
+                        - next
+                        - partition
+                        type: object
+                      type: array
                     topicId:
                       description: The id of the topic that the positions are on.
                       nullable: true

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
-use tidemark_core::retention::{Activities, GroupProgress, Membership};
+use tidemark_core::retention::{Activities, Activity, GroupProgress, Membership};
 
 use super::ClusterGroups;
 
@@ -22,6 +22,12 @@ impl ClusterGroups {
         let remembered = self.activities.get(topic);
         let groups = self.by_topic.get(topic).into_iter().flatten().map(|group| {
             let known = remembered.and_then(|all| all.0.get(&group.name)).copied();
+            // Nobody reads the records that a group has skipped.
+            let mut skipped = self.skipped.get(topic).into_iter().flatten();
+            let known = skipped
+                .any(|one| *one.group == *group.name)
+                .then_some(Activity::Stopped)
+                .or(known);
             let membership = || self.membership(group.kind, &group.name, topic);
             let activity = known.unwrap_or_else(|| GroupProgress::default().activity(membership(), 0));
             (Arc::clone(&group.name), activity)
