@@ -171,6 +171,9 @@ pub struct GroupTimes {
     /// The same of a commit that has renewed its offsets. Offsets that go soon after it were deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renewed_after_ms: Option<i64>,
+    /// Whether it has a UUID for a name and has run more than once, so that it is no throw-away group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_come_back: bool,
 }
 
 /// Between which offsets some groups were. A partition that the lists lack has no bounds.

@@ -132,8 +132,9 @@ pub fn coordinator_of(group: &str) -> usize {
     usize::from(group.as_bytes()[0]) % COORDINATORS
 }
 
+/// No history has a UUID. A scene in which one comes back asserts by itself that it counts.
 pub(crate) fn is_throwaway(group: &str) -> bool {
-    group.starts_with("console-consumer-")
+    group.starts_with("console-consumer-") || uuid::Uuid::try_parse(group).is_ok()
 }
 
 pub fn topic_named(name: &str) -> Option<usize> {

@@ -1,7 +1,7 @@
 //! Groups that the cluster forgets although they will read on.
 use tidemark_core::contract::EventKind;
 use tidemark_simulation::log::DAY_MS;
-use tidemark_simulation::{Simulation, Spec};
+use tidemark_simulation::{Membership, Simulation, Spec};
 
 use crate::ten_days::{assert_ready, commit, declare, play, settle, skip};
 
@@ -103,6 +103,28 @@ fn a_gone_group_that_is_seen_to_read_its_records_has_skipped_nothing() {
                 (simulation.retention_days(), skips(simulation)),
                 (Some(3), Vec::new())
             );
+        });
+    }
+}
+
+#[test]
+fn a_group_that_is_named_by_a_uuid_outlasts_its_offsets_if_it_has_come_back() {
+    const UUID: &str = "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b";
+    for (runs, reason) in [(2, "SlowReader"), (1, "Applied")] {
+        play(10, async |simulation| {
+            simulation.world().membership = Membership::Classic;
+            for position in 1..=runs {
+                simulation.world().cluster.tailed_by = Some(UUID);
+                commit(simulation, UUID, position);
+                settle(simulation).await;
+                simulation.world().end_tail();
+                settle(simulation).await;
+            }
+            simulation.restart();
+            settle(simulation).await;
+            simulation.world().remove_groups(&[UUID.into()], true);
+            declare(simulation, LOWERED).await;
+            assert_ready(simulation, reason);
         });
     }
 }

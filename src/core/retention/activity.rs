@@ -1,6 +1,6 @@
 //! Whether a reader runs or has stopped. One that has stopped does not catch up within minutes, so a change has to leave
 //! it its unread records for a day.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -134,19 +134,30 @@ impl PositionState {
 
 /// The activity of each group that the storage shows on one topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Activities(pub BTreeMap<Arc<str>, Activity>);
+pub struct Activities {
+    pub by_group: BTreeMap<Arc<str>, Activity>,
+    /// The groups that have come back, and so are no throw-away groups, whatever their name suggests.
+    pub returned: BTreeSet<Arc<str>>,
+}
 
 impl Activities {
     /// A declared or throw-away reader counts as running, because nobody waits for it to come back.
     pub fn of(&self, CountedReader { reader, required }: &CountedReader) -> Activity {
         match reader.kind {
             ReaderKind::Declared => Activity::Running,
-            kind if !required && is_throwaway(kind, &reader.name) => Activity::Running,
             _ if reader.is_gone() => Activity::Stopped,
-            ReaderKind::Fetcher | ReaderKind::Mirror => Activity::Running,
-            ReaderKind::Group | ReaderKind::Share | ReaderKind::Required => {
-                self.0.get(&reader.name).copied().unwrap_or(Activity::Stopped)
+            kind if !required
+                && is_throwaway(kind, &reader.name)
+                && !self.returned.contains(&reader.name) =>
+            {
+                Activity::Running
             }
+            ReaderKind::Fetcher | ReaderKind::Mirror => Activity::Running,
+            ReaderKind::Group | ReaderKind::Share | ReaderKind::Required => self
+                .by_group
+                .get(&reader.name)
+                .copied()
+                .unwrap_or(Activity::Stopped),
         }
     }
 }

@@ -66,8 +66,8 @@ pub use rules::{Rules, is_lower};
 pub use size_limit::check_size_limit;
 pub use stopped::{IdleReader, StoppedReaders};
 pub use table::{ALLOW_LOSS, KeyRetention, TableChange};
-pub use throwaway::is_throwaway;
 pub(crate) use throwaway::is_uuid;
+pub use throwaway::{Runs, is_throwaway};
 pub(crate) use vanished::OFFSETS_EXPIRE;
 pub(crate) use vanished::released_by_ignoring;
 pub use vanished::{

@@ -1,5 +1,6 @@
 //! Readers whose name shows that somebody only inspects a topic. They count while the storage shows them, and are
 //! neither remembered nor reported once they have ended.
+use super::activity::{GroupSighting, Membership};
 use super::readers::matches;
 use crate::contract::ReaderKind;
 
@@ -44,9 +45,65 @@ pub(crate) fn is_uuid(name: &str) -> bool {
         && name.chars().all(|one| one == '-' || one.is_ascii_hexdigit())
 }
 
+/// How often a group with a UUID for a name was seen to run. One that comes back keeps its name from start to start, and
+/// so is no throw-away group.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Runs {
+    #[default]
+    First,
+    /// Its members have just left, and its last commit may not have been seen yet.
+    Ending,
+    Ended,
+    Again,
+}
+
+impl Runs {
+    #[must_use]
+    pub fn after(self, group: &str, seen: GroupSighting) -> Self {
+        match (self, seen.membership) {
+            _ if !is_uuid(group) => Self::First,
+            (Self::Again, _) | (Self::Ending | Self::Ended, Membership::Live) => Self::Again,
+            (Self::Ended, _) if seen.has_advanced => Self::Again,
+            (Self::First, Membership::Left) => Self::Ending,
+            (Self::First, _) => Self::First,
+            (Self::Ending | Self::Ended, _) => Self::Ended,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use super::Membership::{Job, Left, Live};
     use super::*;
+
+    #[test]
+    fn only_a_uuid_that_runs_after_its_members_have_left_has_come_back() {
+        const UUID: &str = "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b";
+        for (group, sightings, has_come_back) in [
+            (UUID, [(Live, true), (Left, false), (Live, false)], true),
+            (UUID, [(Left, true), (Left, false), (Left, true)], true),
+            (UUID, [(Live, true), (Left, true), (Left, true)], false),
+            (UUID, [(Job, true), (Job, false), (Job, true)], false),
+            (
+                "console-consumer-1",
+                [(Live, true), (Left, false), (Live, true)],
+                false,
+            ),
+        ] {
+            let runs = sightings
+                .iter()
+                .fold(Runs::First, |runs, &(membership, has_advanced)| {
+                    let seen = GroupSighting {
+                        membership,
+                        has_unread: true,
+                        has_advanced,
+                        advanced_ms: None,
+                    };
+                    runs.after(group, seen)
+                });
+            assert_eq!(runs == Runs::Again, has_come_back, "{group}: {sightings:?}");
+        }
+    }
 
     #[test]
     fn only_the_client_id_of_a_tool_marks_a_consumer_without_a_group() {

@@ -47,7 +47,8 @@ impl WaysOut {
         let gone = Vec::from_iter(gone.map(|(name, _)| &**name));
         let matched = Vec::from_iter(counted.ignored.iter().map(|(reader, _)| &*reader.name));
         let ignored = hints_on_ignored(policy, &matched, &gone);
-        let mut totals = losses.totals().into_iter();
+        let totals = losses.totals().into_iter();
+        let mut totals = totals.filter(|total| !losses.gone.contains_key(total.name.as_str()));
         let throwaway = totals.find_map(|total| hint_on_uuid(total.kind, &total.name, policy));
         let in_view = counted.all().map(|(reader, _)| reader).find(|reader| {
             reader.kind == ReaderKind::Fetcher

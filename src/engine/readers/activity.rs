@@ -90,7 +90,7 @@ impl TopicReaders {
             };
             let progress = earlier.after(sighting, now_ms);
             seen.insert(Arc::clone(&group.group), (sum, progress));
-            activities.0.insert(
+            activities.by_group.insert(
                 Arc::clone(&group.group),
                 progress.activity(sighting.membership, now_ms),
             );

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting, is_followed};
+use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting};
 use tidemark_core::retention::{Activities, LastPosition, Reader, Reading, VanishCause};
 use tidemark_core::survey::TopicSurvey;
 
@@ -120,7 +120,7 @@ impl LastPositions {
         let mut has_skipped = false;
         for (name, group) in &mut groups {
             // The groups that have no name may all be there, and nobody misses a throw-away group.
-            let news = match **name == *OTHER_GROUPS || !is_followed(name, poll.policy) {
+            let news = match **name == *OTHER_GROUPS || !group.is_followed(name, poll.policy) {
                 true => &mut PositionNews::default(),
                 false => &mut news,
             };
@@ -312,7 +312,11 @@ impl LastPositions {
                 progress.activity(seen.membership(), poll.now_ms),
             )
         });
-        Activities(shown.collect())
+        let returned = self.groups.iter().filter(|(_, group)| group.has_come_back());
+        Activities {
+            by_group: shown.collect(),
+            returned: returned.map(|(name, _)| Arc::clone(name)).collect(),
+        }
     }
 
     fn bounds_of(&self, poll: PolledPositions<'_>) -> BTreeMap<i32, LogBounds> {
@@ -419,9 +423,13 @@ impl LastPositions {
 
     /// The offsets that groups had not read at the last poll.
     pub fn unread(&self, policy: &ReadersPolicy) -> Vec<(GroupPartition, Range<i64>)> {
-        let named = self
-            .positions()
-            .filter(|(name, ..)| ***name != *OTHER_GROUPS && is_followed(name, policy));
+        let named = self.positions().filter(|(name, ..)| {
+            ***name != *OTHER_GROUPS
+                && self
+                    .groups
+                    .get(*name)
+                    .is_some_and(|group| group.is_followed(name, policy))
+        });
         let unread = named.filter_map(|(name, partition, position)| {
             let next = *position.next(reading(name, policy)).start();
             let offsets = next.max(self.start(partition))..self.end(partition, position)?;

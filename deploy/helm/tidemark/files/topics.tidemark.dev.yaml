@@ -1974,6 +1974,9 @@ spec:
                           format: int64
                           nullable: true
                           type: integer
+                        hasComeBack:
+                          description: Whether it has a UUID for a name and has run more than once, so that it is no throw-away group.
+                          type: boolean
                         lastSeenMs:
                           description: When a poll last showed the offsets of a group that has stopped or is gone, in ms since 1970.
                           format: int64

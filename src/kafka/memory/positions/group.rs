@@ -8,10 +8,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
-use tidemark_core::positions::{
-    KnownPosition, LogBounds, NextExpiries, Sighting, outlasts_its_offsets, step, widen,
+use tidemark_core::positions::{KnownPosition, LogBounds, NextExpiries, Sighting, step, widen};
+use tidemark_core::retention::{
+    GroupProgress, LastPosition, PositionState, Reader, Reading, Runs, VanishCause,
 };
-use tidemark_core::retention::{GroupProgress, LastPosition, PositionState, Reader, Reading, VanishCause};
 
 use super::{PolledPositions, PositionNews};
 use crate::memory::{idle_after_ms, stopped_after_ms};
@@ -48,6 +48,7 @@ pub(super) struct GroupMemory {
     pub activity: Activity,
     /// It decides on the safety margin of the group, while `activity` decides when the group is stored.
     pub progress: GroupProgress,
+    pub runs: Runs,
     /// When a poll last showed a commit of it, ms.
     pub last_seen_ms: Option<i64>,
     /// A time before the newest commit that has renewed its offsets, ms.
@@ -98,8 +99,9 @@ impl GroupPoll<'_> {
 impl GroupMemory {
     pub fn observe(&mut self, poll: &GroupPoll<'_>, news: &mut PositionNews) {
         self.progress = self.progress_after(poll);
+        self.runs = self.runs.after(poll.name, self.sighting(poll));
         let has_commit = poll.has_commit();
-        let is_lasting = outlasts_its_offsets(ReaderKind::Group, poll.name, poll.topic.policy);
+        let is_lasting = self.is_lasting(poll.name, poll.topic.policy);
         let source = std::mem::take(&mut self.source);
         let is_recalled = matches!(source, Source::Store | Source::PartialStore);
         let is_bounded = is_recalled && self.has_bounds();
@@ -153,7 +155,7 @@ impl GroupMemory {
 
     /// Takes in an incomplete poll. A commit that its log was cut below always counts, because it may be about to expire.
     pub fn widen(&mut self, poll: &GroupPoll<'_>, takes_new_commits: bool) {
-        let is_lasting = outlasts_its_offsets(ReaderKind::Group, poll.name, poll.topic.policy);
+        let is_lasting = self.is_lasting(poll.name, poll.topic.policy);
         let (has_commit, has_moved) = (poll.has_commit(), self.has_moved(poll));
         let takes_all = takes_new_commits && is_lasting && has_commit;
         for (partition, _) in (0..).zip(poll.shown.iter().flat_map(|group| &group.positions)) {

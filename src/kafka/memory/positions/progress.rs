@@ -1,7 +1,7 @@
 //! What a poll shows of whether a group reads on.
-use tidemark_core::contract::ReaderKind;
-use tidemark_core::positions::{KnownPosition, Sighting};
-use tidemark_core::retention::{GroupProgress, GroupSighting, Membership};
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::positions::{KnownPosition, Sighting, outlasts_its_offsets};
+use tidemark_core::retention::{GroupProgress, GroupSighting, Membership, Runs};
 
 use super::group::{GroupMemory, GroupPoll};
 
@@ -30,8 +30,26 @@ impl GroupPoll<'_> {
 }
 
 impl GroupMemory {
+    pub fn has_come_back(&self) -> bool {
+        self.runs == Runs::Again
+    }
+
+    /// Whether it goes on counting when its offsets expire.
+    pub fn is_lasting(&self, name: &str, policy: &ReadersPolicy) -> bool {
+        self.has_come_back() || outlasts_its_offsets(ReaderKind::Group, name, policy)
+    }
+
+    /// Whether the end of its offsets is reported, and what it loses afterwards.
+    pub fn is_followed(&self, name: &str, policy: &ReadersPolicy) -> bool {
+        !policy.ignores(name) && self.is_lasting(name, policy)
+    }
+
     /// Its progress with a poll that its positions have not taken in yet.
     pub fn progress_after(&self, poll: &GroupPoll<'_>) -> GroupProgress {
+        self.progress.after(self.sighting(poll), poll.topic.now_ms)
+    }
+
+    pub fn sighting(&self, poll: &GroupPoll<'_>) -> GroupSighting {
         let has_advanced = poll.logs.keys().any(|partition| {
             let shown = poll.shown.map(|group| group.position(*partition).state);
             shown.and_then(Sighting::from_commit).is_some_and(|(_, offset)| {
@@ -42,13 +60,12 @@ impl GroupMemory {
                 }
             })
         });
-        let seen = GroupSighting {
+        GroupSighting {
             membership: poll.membership(),
             has_unread: poll.may_have_unread(),
             has_advanced,
             // The commit may be as old as the poll before, which may have been long ago.
             advanced_ms: poll.former_poll_ms.filter(|_| has_advanced),
-        };
-        self.progress.after(seen, poll.topic.now_ms)
+        }
     }
 }

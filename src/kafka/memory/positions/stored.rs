@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::positions::{KnownPosition, outlasts_its_offsets};
+use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::positions::KnownPosition;
 use tidemark_core::remembered::{
     CommitState, GroupPartitions, GroupTimes, MOST_STORED_POSITIONS, PositionBounds, Remembered,
     RememberedPosition,
 };
-use tidemark_core::retention::{GroupProgress, Reading};
+use tidemark_core::retention::{GroupProgress, Reading, Runs};
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::text::ranges;
 
@@ -34,6 +34,7 @@ const MOST_RECALLED: usize = 2_000_000;
 /// The most bytes of JSON for the times of groups, and the bytes of one beside its name.
 const MAX_TIMES_BYTES: usize = 12 << 10;
 const TIMES_BYTES: usize = 72;
+const COME_BACK_BYTES: usize = 20;
 
 /// A position in the terms of what is stored, where every offset is a commit.
 #[derive(Debug, Clone, Copy)]
@@ -97,6 +98,10 @@ impl LastPositions {
             source: Source::Store,
             activity: Activity::Stopped,
             progress: GroupProgress::RECALLED,
+            runs: match times.get(name).is_some_and(|times| times.has_come_back) {
+                true => Runs::Again,
+                false => Runs::First,
+            },
             is_job: true,
             last_seen_ms: times
                 .get(name)
@@ -173,8 +178,9 @@ impl LastPositions {
             .filter(|(name, group)| counts(name, policy) || group.awaits_partition())
         {
             let has_stopped = matches!(group.activity, Activity::Stopped | Activity::Idle);
-            let is_lasting = outlasts_its_offsets(ReaderKind::Group, name, policy);
-            let is_stored = is_lasting && (has_stopped || is_wanted(name) || group.awaits_partition());
+            let is_lasting = group.is_lasting(name, policy);
+            let is_stored = is_lasting
+                && (has_stopped || is_wanted(name) || group.awaits_partition() || group.has_come_back());
             has_job |= is_lasting && group.is_job && group.positions.values().any(KnownPosition::is_present);
             let (reading, count) = (reading(name, policy), needed.len());
             for (partition, position) in &group.positions {
@@ -194,10 +200,10 @@ impl LastPositions {
         let epochs = partitions.map(|partition| self.epochs.get(&partition).copied().unwrap_or(-1));
         let (exact, bounds) = fit(needed, released);
         // A status can only say when a group was last seen if that is stored.
-        times.sort_by_key(|times| times.last_seen_ms.is_none());
+        times.sort_by_key(|times| (!times.has_come_back, times.last_seen_ms.is_none()));
         let mut bytes = 0;
         times.retain(|times| {
-            bytes += TIMES_BYTES + times.name.len();
+            bytes += TIMES_BYTES + times.name.len() + usize::from(times.has_come_back) * COME_BACK_BYTES;
             bytes <= MAX_TIMES_BYTES
         });
         StoredPositions {
@@ -246,11 +252,13 @@ impl GroupMemory {
             Some(ms) => (ms >= 0).then_some(ms),
             None => self.last_seen_ms.filter(|_| self.activity == Activity::Stopped),
         };
-        last_seen_ms.or(self.renewed_after_ms).map(|_| GroupTimes {
+        let is_needed = last_seen_ms.or(self.renewed_after_ms).is_some() || self.has_come_back();
+        is_needed.then(|| GroupTimes {
             name: name.to_owned(),
             last_seen_ms,
             committed_after_ms: None,
             renewed_after_ms: self.renewed_after_ms,
+            has_come_back: self.has_come_back(),
         })
     }
 }

@@ -21,7 +21,7 @@ impl ClusterGroups {
     pub(crate) fn activities(&self, topic: &str) -> Activities {
         let remembered = self.activities.get(topic);
         let groups = self.by_topic.get(topic).into_iter().flatten().map(|group| {
-            let known = remembered.and_then(|all| all.0.get(&group.name)).copied();
+            let known = remembered.and_then(|all| all.by_group.get(&group.name)).copied();
             // Nobody reads the records that a group has skipped.
             let mut skipped = self.skipped.get(topic).into_iter().flatten();
             let known = skipped
@@ -32,6 +32,9 @@ impl ClusterGroups {
             let activity = known.unwrap_or_else(|| GroupProgress::default().activity(membership(), 0));
             (Arc::clone(&group.name), activity)
         });
-        Activities(groups.collect())
+        Activities {
+            by_group: groups.collect(),
+            returned: remembered.map(|all| all.returned.clone()).unwrap_or_default(),
+        }
     }
 }
