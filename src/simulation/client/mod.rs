@@ -385,7 +385,8 @@ impl ClusterClient for SimulatedClient {
     async fn create_topic(&self, new: &NewTopic, _: Option<i16>) -> Result<Uuid, ClusterError> {
         let (topic, config) = (topic_named(&new.name).unwrap(), new.config.iter().cloned());
         let overrides = config.filter_map(|(key, value)| Some((key, value?))).collect();
-        let partitions = new.partitions.unwrap() as usize;
+        // A broker takes its default, `num.partitions`, for a request without a number.
+        let partitions = new.partitions.unwrap_or(1) as usize;
         self.write(self.connected(true), topic, Write::Create(overrides, partitions))
             .await?;
         let world = self.world.lock();
