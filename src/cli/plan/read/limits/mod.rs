@@ -35,6 +35,8 @@ struct WrittenLimit {
     subject: LimitSubject,
     /// With the variables of its file replaced.
     value: String,
+    /// A hash of its key, if that is none of Kafka's. Two such keys may count in different units.
+    own_key: Option<u64>,
     statement: Statement,
     /// A hash of the blocks around it, which stands for what it is a setting of.
     scope: u64,
@@ -137,7 +139,7 @@ pub(super) fn lowered(base: &Read, now: &Read) -> Vec<ManifestError> {
     };
     let edited = pairs
         .into_iter()
-        .filter(|(was, is)| !keeps_as_much(&was.limit.value, &is.limit.value))
+        .filter(|(was, is)| !keeps_as_much(was.limit, is.limit))
         .map(|(_, is)| is);
     let added = after.into_iter().filter(|one| match one.limit.statement {
         _ if amount(&one.limit.value) == Some(UNLIMITED) => false,
@@ -218,13 +220,10 @@ fn take_pairs<T: Copy, K: Hash + Eq>(
 
 const UNLIMITED: i64 = i64::MAX;
 
-fn keeps_as_much(before: &str, after: &str) -> bool {
-    let after_amount = amount(after);
-    before == after
-        || after_amount == Some(UNLIMITED)
-        || amount(before)
-            .zip(after_amount)
-            .is_some_and(|(before, after)| before <= after)
+fn keeps_as_much(before: &WrittenLimit, after: &WrittenLimit) -> bool {
+    let (from, to) = (amount(&before.value), amount(&after.value));
+    let is_no_lower = before.value == after.value || from.zip(to).is_some_and(|(from, to)| from <= to);
+    to == Some(UNLIMITED) || (before.own_key == after.own_key && is_no_lower)
 }
 
 /// The number that a value stands for: `-1`, `7d`, `$((7 * 86400000))`, `${MS:-1000}` or `tostring(1000)`.

@@ -84,7 +84,7 @@ impl WrittenLimits {
                 let (statement, topic) = (statement(&line.text), topic(&line.text));
                 found
                     .limits
-                    .extend(values.into_iter().map(|(subject, value)| WrittenLimit {
+                    .extend(values.into_iter().map(|(subject, own_key, value)| WrittenLimit {
                         line: number,
                         statement: match subject {
                             LimitSubject::Setting(_) => statement,
@@ -92,6 +92,7 @@ impl WrittenLimits {
                         },
                         subject,
                         value: resolved(value, &variables),
+                        own_key,
                         scope: own.scope,
                         topic,
                     }));
@@ -222,23 +223,25 @@ fn terraform_variable(header: &str) -> Option<&str> {
     header.strip_prefix("variable ")?.split('"').nth(1)
 }
 
-/// The limits that a line sets, and the deletion that it runs.
-fn values(line: &Line, (around, own): (&Block<'_>, &Block<'_>)) -> Vec<(LimitSubject, String)> {
+/// The limits that a line sets, and the deletion that it runs, each with its [`WrittenLimit::own_key`] and its value.
+fn values(line: &Line, (around, own): (&Block<'_>, &Block<'_>)) -> Vec<(LimitSubject, Option<u64>, String)> {
     if let Some(tool) = deleting_tool(&line.text) {
-        return vec![(LimitSubject::Deletion(tool), String::new())];
+        return vec![(LimitSubject::Deletion(tool), None, String::new())];
     }
     let variable = terraform_variable(own.header).or(terraform_variable(around.header));
     let resets = line.text.contains("--delete");
     let limit = |(key, after): (&str, &str)| {
         let key = variable.filter(|_| key == "default").unwrap_or(key);
-        let name = own.context.setting("", key).or_else(|| own.context.likeness(key));
+        let of_kafka = own.context.setting("", key);
+        let name = of_kafka.or_else(|| own.context.likeness(key));
         let name = name.filter(|name| name.contains("retention") || name.contains("cleanup.policy"))?;
         let value = match assigned(after) {
             None if key.starts_with("--") => Some(value(after.trim_start(), false)),
             None => resets.then(String::new),
             value => value,
         };
-        Some((LimitSubject::Setting(name), value?))
+        let own_key = of_kafka.is_none().then(|| fingerprint(words(key)));
+        Some((LimitSubject::Setting(name), own_key, value?))
     };
     keys(&line.text).filter_map(limit).collect()
 }

@@ -91,6 +91,18 @@ fn a_lower_value_counts_in_every_spelling_and_a_higher_one_in_none() {
 }
 
 #[test]
+fn a_higher_number_in_another_unit_counts() {
+    let topics = |setting: &str| format!("topics = {{\n  a = {{ {setting} }}\n}}");
+    let [days, hours] = ["retention_days = 7", "retention_hours = 24"].map(topics);
+    assert!(is_lowered("prod.tfvars", &days, &hours));
+    assert!(is_lowered(
+        "server.properties",
+        "log.retention.hours=168",
+        "log.retention.ms=60000"
+    ));
+}
+
+#[test]
 fn a_command_counts_when_it_is_new_for_a_topic_that_may_exist() {
     let script = alter("orders", "777");
     let delete = "kafka-topics.sh --delete --topic old\n";
