@@ -156,13 +156,10 @@ fn a_directory_at_rest_answers_like_its_engine() {
     }
     assert!(contents(&data) == before, "the directory was changed");
 
-    // What loses nothing applies safely: a reader at rest is as good as one that runs.
-    std::fs::write(home.path().join("orders.yaml"), manifest("20h")).unwrap();
-    let safe = plan(home.path(), &["--data", "data"]);
-    assert_eq!(
-        safe.status.code(),
-        Some(0),
-        "{}",
-        String::from_utf8_lossy(&safe.stdout)
-    );
+    // A group at rest has stopped, so a lowering has to leave it its unread records for a day.
+    for (retention, code) in [("20h", 2), ("36h", 0)] {
+        std::fs::write(home.path().join("orders.yaml"), manifest(retention)).unwrap();
+        let planned = plan(home.path(), &["--data", "data"]);
+        assert_eq!(planned.status.code(), Some(code), "{planned:?}");
+    }
 }

@@ -17,8 +17,8 @@ use crate::plan::{job_log, shown, topics_of_engine};
 /// The file of rules.
 #[derive(Debug, Clone, Default, Args)]
 pub struct RulesFile {
-    /// A file that sets spec.readers and spec.minAge by topic name pattern; for a plan, it also lists
-    /// accepted losses
+    /// A file that sets spec.readers and spec.minAge by topic name pattern, or a KafkaCluster; for a plan,
+    /// it also lists accepted losses
     #[arg(long = "readers", value_name = "FILE")]
     readers_file: Option<PathBuf>,
 }

@@ -21,7 +21,7 @@ use crate::plan::question::{Question, Subject};
 pub(crate) const ACCEPT_LOSS: &str = "To accept the loss, add this to the file of --readers:";
 
 /// What a command has in the place of the fields of a Topic.
-const FLAGS: [(&str, &str); 10] = [
+const FLAGS: [(&str, &str); 11] = [
     (
         "spec.readers.onLoss: Allow",
         "acceptLoss in the file of --readers",
@@ -35,6 +35,7 @@ const FLAGS: [(&str, &str); 10] = [
     ("under spec.readers.ignored", "with --ignore-group"),
     ("spec.readers.whenNone: Allow", "--when-none allow"),
     ("spec.readers.whenNone is Refuse", "--when-none is refuse"),
+    ("spec.readers.headroom", "--headroom"),
     ("spec.trim.olderThan", "trim.olderThan"),
     ("spec.trim", "trim.olderThan"),
     ("spec.minAge", "minAge"),
