@@ -247,7 +247,8 @@ impl AtRest {
                 .get(&partition)
                 .map(|report| report.log_start..report.log_end)
         };
-        recall_expired(&mut readers, &desired.readers, log);
+        let has_come_back = |group: &str| self.groups.has_come_back(group, &record.name);
+        recall_expired(&mut readers, &desired.readers, has_come_back, log);
         let with_gaps = |partition| Some(gaps.get(&partition)?.around(log(partition)?));
         let gone = self.consumers.as_gone(record, &desired.readers, with_gaps);
         add_gone(&mut readers, &cross_gaps(gone));
@@ -290,7 +291,7 @@ impl AtRest {
         facts.doubts.extend(adoption);
         let mut verdict = decide(facts).verdict();
         record.describe(&mut verdict);
-        if let Some(warning) = forgotten_by_ignoring(&with_ignored, &[], &desired.readers) {
+        if let Some(warning) = forgotten_by_ignoring(&with_ignored, &desired.readers) {
             verdict.add_warning(warning);
         }
         verdict.changes = record.layers.changes_to(proposed);

@@ -71,6 +71,9 @@ pub struct FormerPosition {
     pub removed_ms: i64,
     #[serde(rename = "why")]
     pub reason: RemovalReason,
+    /// As [`Interest::has_come_back`], which has ended.
+    #[serde(rename = "hasComeBack", default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_come_back: bool,
 }
 
 impl FormerPosition {
@@ -92,6 +95,9 @@ pub struct Interest {
     /// When the last member that subscribed to the topic left, wall clock; others may have subscribed since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_ms: Option<i64>,
+    /// Whether the group has a UUID for a name and has run more than once, so that it is no throw-away group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_come_back: bool,
 }
 
 /// Group, topic and partition.
@@ -172,6 +178,7 @@ impl CoordinatorRecord {
             last: last.clone(),
             removed_ms,
             reason,
+            has_come_back: false,
         };
         Self::RemoveCommit {
             key,

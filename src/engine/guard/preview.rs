@@ -48,7 +48,7 @@ impl Guard {
                 let readers = self.checker.readers.all_under(topic, &ReadersPolicy::default());
                 review
                     .warnings
-                    .extend(forgotten_by_ignoring(&readers, &[], &desired.readers));
+                    .extend(forgotten_by_ignoring(&readers, &desired.readers));
             }
             if !verdict.readers_at_risk.is_empty() {
                 let policy = ReadersPolicy {

@@ -57,7 +57,10 @@ impl TopicReaders {
     /// are at `now_ms`.
     pub fn under(&self, topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -> Vec<Reader> {
         let mut readers = self.observed_under(topic, policy);
-        recall_expired(&mut readers, policy, |partition| offsets(topic, partition));
+        let has_come_back = |group: &str| self.groups.has_come_back(group, &topic.record.name);
+        recall_expired(&mut readers, policy, has_come_back, |partition| {
+            offsets(topic, partition)
+        });
         add_gone(&mut readers, &self.consumers_as_gone(topic, policy));
         readers.extend(declared::readers(topic, policy, now_ms));
         readers
@@ -97,7 +100,10 @@ impl TopicReaders {
     /// Whether events and alerts are about a reader. They leave out a throw-away reader, unless it is a group that runs.
     pub fn is_reported(&self, topic: &TopicState, counted: &CountedReader) -> bool {
         let Reader { kind, name, .. } = &counted.reader;
-        counted.required || !is_throwaway(*kind, name) || self.is_live(topic, *kind, name) == Some(true)
+        counted.required
+            || !is_throwaway(*kind, name)
+            || self.groups.has_come_back(name, &topic.record.name)
+            || self.is_live(topic, *kind, name) == Some(true)
     }
 
     /// `readers.headroom` of a topic, ms.
@@ -153,7 +159,14 @@ fn as_counted(groups: &[GroupReader], topic: &TopicState, policy: &ReadersPolicy
             .map(|group| group.reader(record.id, record.partitions)),
     );
     cross_gaps(&mut readers, topic, policy);
-    recall_expired(&mut readers, policy, |partition| offsets(topic, partition));
+    let has_come_back = |name: &str| {
+        groups
+            .iter()
+            .any(|group| group.has_come_back && *group.group == *name)
+    };
+    recall_expired(&mut readers, policy, has_come_back, |partition| {
+        offsets(topic, partition)
+    });
     readers
 }
 

@@ -34,6 +34,15 @@ pub struct VanishedReader {
     topic: String,
     group: String,
     partitions: BTreeMap<i32, UnreadOffsets>,
+    /// Whether it is no throw-away group in spite of its name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_come_back: bool,
+}
+
+/// Whether the end of a group's offsets on a topic is reported, and what it loses afterwards.
+fn is_followed_on(topic: &TopicState, group: &str, has_come_back: bool) -> bool {
+    let policy = &topic.record.readers;
+    is_followed(group, policy) || (has_come_back && !policy.ignores(group))
 }
 
 /// A [`KnownPosition`] that is gone or released, as it is stored.
@@ -98,7 +107,7 @@ impl VanishedReader {
     /// Whether it has a new loss, or is to be forgotten.
     fn is_outdated(&self, topic: &TopicState) -> bool {
         let mut partitions = self.partitions.iter();
-        !is_followed(&self.group, &topic.record.readers)
+        !is_followed_on(topic, &self.group, self.has_come_back)
             || partitions.any(|(number, unread)| {
                 topic
                     .log(*number)
@@ -108,7 +117,7 @@ impl VanishedReader {
 
     /// Follows the logs of its topic, which has these `readers`; answers how many records are lost.
     fn follow(&mut self, topic: &TopicState, readers: &[Reader]) -> i64 {
-        if !is_followed(&self.group, &topic.record.readers) {
+        if !is_followed_on(topic, &self.group, self.has_come_back) {
             self.partitions.clear();
         }
         let mut groups = readers.iter().filter(|reader| reader.kind.is_group());
@@ -273,7 +282,8 @@ impl VanishedReaders {
         commits: &[RemovedCommit],
     ) -> Option<VanishedReader> {
         let record = &topic.record;
-        if !is_followed(group, &record.readers) {
+        let has_come_back = self.watch.readers.groups.has_come_back(group, &record.name);
+        if !is_followed_on(topic, group, has_come_back) {
             return None;
         }
         let reading = Reading::named(ReaderKind::Group, group, &record.readers);
@@ -331,6 +341,7 @@ impl VanishedReaders {
             topic: record.name.clone(),
             group: group.to_owned(),
             partitions,
+            has_come_back,
         })
     }
 

@@ -217,6 +217,7 @@ impl StoredTable<'_> {
             last: draw.any(),
             removed_ms: draw.any(),
             reason: draw.any(),
+            has_come_back: draw.any(),
         };
         let (_, value) = self.record(&CoordinatorRecord::RemoveCommit {
             key: position_key(draw),

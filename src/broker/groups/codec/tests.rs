@@ -69,6 +69,7 @@ fn cut_entries_are_refused() {
 #[test]
 fn a_former_position_is_stored_as_ever() {
     let former = FormerPosition {
+        has_come_back: false,
         last: CommittedOffset {
             offset: 7,
             leader_epoch: 1,

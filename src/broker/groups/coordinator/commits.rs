@@ -143,10 +143,9 @@ impl Coordinator {
         }
         commit.added = total;
         if std::mem::take(&mut commit.is_first) {
-            let interest = self.offsets.interest(&key.group, TopicRef(&key.topic));
             let interest = Interest {
                 partitions: Some(topic.partitions),
-                ..interest.cloned().unwrap_or_default()
+                ..self.current_interest(&key.group, &key.topic)
             };
             let record = CoordinatorRecord::interest(&key.group, TopicRef(&key.topic), Some(interest));
             commit.records.push(record);

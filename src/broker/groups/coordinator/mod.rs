@@ -8,6 +8,7 @@ mod commits;
 mod expired;
 pub(crate) mod patterns;
 pub mod readers;
+mod returned;
 mod transactional;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -503,7 +504,8 @@ impl Coordinator {
                 self.offsets
                     .expire(&id, condition, is_subscribed, now_ms, retention_ms);
             let is_unused = group.is_none_or(Group::is_unused);
-            let records = self.with_unknown_positions(records, &log_start, now_ms);
+            let mut records = self.with_unknown_positions(records, &log_start, now_ms);
+            self.mark_returned(&mut records);
             self.emit(records, step);
             if none_left && is_unused {
                 self.remove_group(id, false, step);

@@ -14,9 +14,7 @@ use crate::group_coordinator::ClientIdentity;
 use crate::groups::classic::ClassicGroupState;
 use crate::groups::group::Group;
 use crate::groups::offsets::{CommittedOffsets, position_key};
-use crate::groups::record::{
-    CommittedOffset, CoordinatorRecord, FormerPosition, Interest, PositionKey, RemovalReason,
-};
+use crate::groups::record::{CommittedOffset, CoordinatorRecord, FormerPosition, PositionKey, RemovalReason};
 use crate::groups::step::CoordinatorStep;
 
 /// The most patterns and names of absent topics that a group keeps after it has unsubscribed from them. A
@@ -34,6 +32,8 @@ pub struct GroupReader {
     pub subscribed: bool,
     /// A member did, and its interest has not expired. A throw-away group without commits ends with its members.
     pub subscribed_last: bool,
+    /// It has a UUID for a name and has run more than once, so it is no throw-away group.
+    pub has_come_back: bool,
     /// Number of partitions the topic had when the group first committed on it.
     pub partitions_at_first: Option<i32>,
     /// Partitions that are assigned to a member, or not revoked yet.
@@ -183,13 +183,15 @@ impl Coordinator {
         let interest = self.offsets.interest(id, TopicRef(topic));
         let image = self.topics.by_name(topic);
         let committed = self.lowest_offsets(id, topic);
-        let may_return = !committed.is_empty() || !is_throwaway(ReaderKind::Group, id);
+        let has_come_back = self.has_come_back(id, topic);
+        let may_return = !committed.is_empty() || has_come_back || !is_throwaway(ReaderKind::Group, id);
         GroupReader {
             group: Arc::clone(id),
             state: group.map_or(ClassicGroupState::Empty.name(), Group::state),
             members: group.map_or(0, |group| group.members().len()),
             subscribed: group.is_some_and(|group| group.reads(topic)),
             subscribed_last: may_return && interest.is_some_and(|interest| interest.left_ms.is_some()),
+            has_come_back,
             partitions_at_first: interest.and_then(|interest| interest.partitions),
             owned: group.map(|group| group.owned(topic, image)).unwrap_or_default(),
             committed,
@@ -326,11 +328,7 @@ impl Coordinator {
             return Vec::new();
         }
         let record = |topic: &String| {
-            let known = self.offsets.interest(id, TopicRef(topic)).cloned();
-            let interest = Interest {
-                left_ms: Some(wall_ms),
-                ..known.unwrap_or_default()
-            };
+            let interest = self.interest_on_leaving(id, topic, wall_ms);
             CoordinatorRecord::interest(id, TopicRef(&Arc::from(topic.as_str())), Some(interest))
         };
         let subscribed = self.subscribed(id);

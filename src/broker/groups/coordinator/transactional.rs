@@ -167,7 +167,7 @@ impl Coordinator {
         {
             let interest = Interest {
                 partitions: Some(partitions),
-                ..interest.cloned().unwrap_or_default()
+                ..self.current_interest(&key.group, &key.topic)
             };
             records.push(CoordinatorRecord::interest(
                 &key.group,
