@@ -17,6 +17,7 @@ mod applications;
 mod authentication;
 mod broker;
 mod cells;
+mod deleted_markers;
 mod guard;
 mod kcat;
 mod leases;

@@ -149,8 +149,26 @@ async fn a_group_at_a_deleted_marker_counts_once_it_is_gone() {
     scene
         .apply_expecting("t", &one_day(), Outcome::Refused, "SlowReader")
         .await;
+    assert_eq!(committed(&mut scene.kafka, "billing", "t", 0).await.0, 6);
+}
+
+/// Sarama compares the commit with the log start, and never fetches from below it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_commit_at_a_deleted_marker_is_answered_with_the_log_start() {
+    let mut scene = stopped_at_marker(false).await;
+    let last_read = Desired::new().readers(|readers| readers.commit_last_read = vec!["last".to_owned()]);
+    scene.apply("t", &last_read).await;
+    scene.kafka.commit("last", "t", 0, 5).await.unwrap();
     assert_eq!(committed(&mut scene.kafka, "billing", "t", 0).await.0, 5);
-    assert_eq!(offsets_from(&mut scene, 5).await, [6, 7, 8]);
+    assert_eq!(delete_records(&mut scene, "t", 6).await, (0, 6));
+    scene.kafka.commit("behind", "t", 0, 4).await.unwrap();
+    for (group, offset) in [("billing", 6), ("last", 5), ("behind", 4)] {
+        assert_eq!(
+            committed(&mut scene.kafka, group, "t", 0).await.0,
+            offset,
+            "{group}"
+        );
+    }
 }
 
 /// A lowering waits for `billing`, which is gone at offset 25.
@@ -187,4 +205,26 @@ async fn a_gone_group_that_is_deleted_starts_afresh_and_blocks_no_more() {
     scene.resumed("t").await;
     scene.restart(|_| {}).await;
     assert_eq!(committed(&mut scene.kafka, "billing", "t", 0).await.0, -1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_that_is_named_by_a_uuid_outlasts_its_offsets_if_it_has_come_back() {
+    const UUID: &str = "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b";
+    for (runs, outcome, reason) in [
+        (2, Outcome::Refused, "SlowReader"),
+        (1, Outcome::Applied, "Applied"),
+    ] {
+        let mut scene = Scene::read_to("billing", 25, &Desired::new()).await;
+        for run in 1..=runs {
+            let member = Member::join_consumer(&mut scene.kafka, UUID, "t").await;
+            member.commit(&mut scene.kafka, run).await;
+            member.leave(&mut scene.kafka).await;
+        }
+        // Its offsets expire together with those of `billing`.
+        scene.restart(|_| {}).await;
+        expire(&scene).await;
+        scene.kafka.commit("billing", "t", 0, 100).await.unwrap();
+        scene.restart(|_| {}).await;
+        scene.apply_expecting("t", &one_day(), outcome, reason).await;
+    }
 }

@@ -417,8 +417,13 @@ fn find_one(request: &FetchRequest, target: &FetchTarget, left: i32, first: bool
     };
     let mut offset = position.fetch_offset;
     let mut read = log.read(offset, limit, isolation(request));
-    if matches!(read, Err(ReadError::OffsetOutOfRange { .. })) {
-        offset = log.skip_deleted_markers(offset);
+    // A pass may delete further markers between two reads.
+    while matches!(read, Err(ReadError::OffsetOutOfRange { .. })) {
+        let log_start = log.skip_deleted_markers(offset);
+        if log_start == offset {
+            break;
+        }
+        offset = log_start;
         read = log.read(offset, limit, isolation(request));
     }
     let slice = match read {

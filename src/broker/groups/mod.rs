@@ -14,6 +14,7 @@ pub mod config;
 pub mod consumer;
 pub mod coordinator;
 mod deadlines;
+mod deleted_markers;
 #[cfg(test)]
 mod every_api_tests;
 mod fetcher_memory;
@@ -482,7 +483,7 @@ impl GroupCoordinator for Groups {
     }
 
     fn fetch_offsets(&self, version: i16, request: OffsetFetchRequestGroup) -> OffsetFetchResponseGroup {
-        self.runtime.coordinator().fetch_offsets(version, request)
+        self.past_deleted_markers(version, |coordinator| coordinator.fetch_offsets(version, request))
     }
 
     fn fetch_stable_offsets(
@@ -490,7 +491,7 @@ impl GroupCoordinator for Groups {
         version: i16,
         request: OffsetFetchRequestGroup,
     ) -> OffsetFetchResponseGroup {
-        self.runtime.coordinator().fetch_stable_offsets(version, request)
+        self.past_deleted_markers(version, |groups| groups.fetch_stable_offsets(version, request))
     }
 
     async fn delete_offsets(

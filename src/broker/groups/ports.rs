@@ -13,6 +13,11 @@ pub trait LogEnds: Send + Sync + 'static {
     fn log_start(&self, _topic: &str, _partition: i32) -> Option<i64> {
         None
     }
+
+    /// The log start, if `group` goes on there because its commit at `offset` is among the deleted markers before it.
+    fn past_deleted_markers(&self, _group: &str, _topic: &str, _partition: i32, _offset: i64) -> Option<i64> {
+        None
+    }
 }
 
 /// Notified of everything that could change a verdict, after the inventory shows it. Calls are cheap, never

@@ -8,8 +8,9 @@ use tidemark_broker::broker::ServedTopic;
 use tidemark_broker::groups::ports::LogEnds;
 use tidemark_broker::partition::OpenedLog;
 use tidemark_core::capacity::VolumeDemand;
-use tidemark_core::contract::Owner;
+use tidemark_core::contract::{Owner, ReaderKind};
 use tidemark_core::names;
+use tidemark_core::retention::Reading;
 use tidemark_log::partition::PartitionLog;
 use tidemark_protocol::creator::Creator;
 use uuid::Uuid;
@@ -259,6 +260,14 @@ impl LogEnds for Catalog {
 
     fn log_start(&self, topic: &str, partition: i32) -> Option<i64> {
         Some(self.by_name(topic)?.log(partition)?.bounds().log_start)
+    }
+
+    fn past_deleted_markers(&self, group: &str, topic: &str, partition: i32, offset: i64) -> Option<i64> {
+        let topic = self.by_name(topic)?;
+        let start = topic.log(partition)?.skip_deleted_markers(offset);
+        // A group that commits the last offset that it has read would skip the first record.
+        let reading = || Reading::named(ReaderKind::Group, group, &topic.record.readers);
+        (start > offset && reading() == Reading::NextOffset).then_some(start)
     }
 }
 
