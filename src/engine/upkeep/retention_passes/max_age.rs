@@ -114,7 +114,7 @@ impl RetentionPasses {
         let blocked = pending.and_then(|pending| {
             let reader = pending.verdict.readers_at_risk.first()?;
             let reader = format!("{} {}", reader.kind.noun(), text::name(&reader.name));
-            let declared = pending.record.target.layers(&self.config.defaults);
+            let declared = record.effective(pending.record.target.layers(&self.config.defaults));
             Some((age_settings(&declared, record.partitions, interval), reader))
         });
         let check = MaxAgeCheck {
