@@ -164,6 +164,8 @@ mod needs_root {
         });
         until_status_has("\"Healthy\"");
         assert_eq!(engine.stop().code(), Some(0));
+        // Only a new mount forgets the error of the first failure.
+        disk.lose_power(|| {});
         engine.start_again();
         disk.failing(|| {
             fail_a_flush(&engine);
