@@ -77,12 +77,12 @@ pub fn possible_expiry_warning(group: &str, offsets_retention_ms: i64) -> String
     expiry_after(group, "has no members; if it has stopped,", offsets_retention_ms)
 }
 
-pub(crate) const OFFSETS_EXPIRE: &str =
-    "after that (offsets.retention.minutes); its consumers then fall back to auto.offset.reset";
+pub(crate) const OFFSETS_EXPIRE: &str = "after that (offsets.retention.minutes)";
 
 fn expiry_after(group: &str, stop: &str, offsets_retention_ms: i64) -> String {
     format!(
-        "group {} {stop} its offsets expire {} {OFFSETS_EXPIRE}",
+        "group {} {stop} its offsets expire {} {OFFSETS_EXPIRE}; on a Kafka cluster its consumers then fall back to \
+         auto.offset.reset",
         text::name(group),
         show_duration_ms(offsets_retention_ms)
     )

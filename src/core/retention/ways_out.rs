@@ -84,8 +84,8 @@ fn hint_on_uuid(kind: ReaderKind, name: &str, policy: &ReadersPolicy) -> Option<
     let is_unlisted = kind == ReaderKind::Group && Role::named(kind, name, policy) == Role::Counted;
     (is_unlisted && is_uuid(name)).then(|| {
         format!(
-            "The group {name} has a throw-away name, so it counts only until its offsets expire; if it is a real reader, \
-             list it under spec.readers.required"
+            "The group {name} has a throw-away name, so unless it is seen to stop and run again, it counts only until its \
+             offsets expire; if it is a real reader, list it under spec.readers.required"
         )
     })
 }
@@ -152,8 +152,7 @@ impl GuardVerdict {
         steps.extend(self.step_for_gone());
         steps.extend(self.losses.expired.first().map(|group| {
             format!(
-                "Some offsets of group {} are {STILL_COUNT} until it commits there again; restore them before its next \
-                 start, or it may skip to the end",
+                "Some offsets of group {} are {STILL_COUNT} until it commits there again",
                 text::name(group)
             )
         }));
@@ -174,13 +173,19 @@ impl GuardVerdict {
                     .to_owned(),
             );
         }
-        if gone.values().any(|kind| *kind == ReaderKind::Group) {
-            let whose = if gone.len() == 1 { "its" } else { "a group's" };
-            steps.push(format!(
-                "Restore {whose} offsets before you start it, or it may skip to the end"
-            ));
-        }
         steps
+    }
+
+    /// The further step for a Kafka cluster, which does not give a group its expired offsets back as the engine does.
+    pub fn step_to_restore_offsets(&self) -> Option<String> {
+        let Losses { gone, expired, .. } = &self.losses;
+        let has_group = !expired.is_empty() || gone.values().any(|kind| *kind == ReaderKind::Group);
+        let whose = match gone.len() + expired.len() {
+            1 => "its",
+            _ => "a group's",
+        };
+        (has_group && self.decision != Decision::Apply)
+            .then(|| format!("Restore {whose} offsets before you start it, or it may skip to the end"))
     }
 
     fn step_for_gone(&self) -> Option<String> {

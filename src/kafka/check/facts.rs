@@ -148,7 +148,7 @@ impl ObservedChange<'_> {
             .filter(|cause| !(is_foreign && cause.denies_offsets_topic()))
             .map(ToString::to_string)
             .collect();
-        // A missing right lasts, and must not block a cluster whose mirrors have nothing to do with this topic.
+        // A mirror whose syncs cannot be read may copy this topic. A topic that holds no syncs hides no mirror.
         let mirrors = self.state.mirrors.unread(self.policy);
         causes.extend(
             mirrors

@@ -148,7 +148,11 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             .listed
             .iter()
             .find_map(|reader| SkippedOffsets::describe(state.skipped(topic), topic, &reader.name, policy));
-        found.remarks.next_steps.extend(skipped);
+        let restore = found.losses.step_to_restore_offsets();
+        found
+            .remarks
+            .next_steps
+            .extend(restore.into_iter().chain(skipped));
         if let Some(quota) = self.client.fetch_quota() {
             facts.unchecked.push(Unchecked::Caveat(format!(
                 "Figures may be wider bounds than usual: {quota}"
