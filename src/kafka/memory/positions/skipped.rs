@@ -1,5 +1,5 @@
 //! Finds the gone groups that have come back at the end of a log.
-use tidemark_core::positions::{KnownPosition, Sighting, SkippedOffsets, is_followed};
+use tidemark_core::positions::{KnownPosition, Sighting, SkippedOffsets};
 
 use super::{LastPositions, PolledPositions, groups_by_name, reading};
 
@@ -26,6 +26,7 @@ impl LastPositions {
             let gone = self
                 .groups
                 .get(name)
+                .filter(|group| group.is_followed(name, poll.policy))
                 .filter(|group| !group.positions.values().any(KnownPosition::is_present));
             for (&partition, position) in gone.iter().flat_map(|group| &group.positions) {
                 let (KnownPosition::Gone { next, .. }, Some((_, offset)), Some(&end)) = (
@@ -39,11 +40,7 @@ impl LastPositions {
                 let is_known = kept
                     .iter()
                     .any(|one| one.partition == partition && *one.group == **name);
-                if next < end
-                    && end <= reading(name, poll.policy).next_offset(offset)
-                    && !is_known
-                    && is_followed(name, poll.policy)
-                {
+                if next < end && end <= reading(name, poll.policy).next_offset(offset) && !is_known {
                     new.push(SkippedOffsets {
                         at_ms: poll.now_ms,
                         group: name.to_string(),
