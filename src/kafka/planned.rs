@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{
-    DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReaderKind, ReadersPolicy,
-    SettingChange, Verdict,
+    DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy, SettingChange, Verdict,
 };
 use tidemark_core::decision::{Action, Alteration, Facts, Fate, TableLoss, decide};
 use tidemark_core::names;
 use tidemark_core::positions::forgotten_by_ignoring;
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{PositionState, Reader, TableChange};
+use tidemark_core::retention::TableChange;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, CurrentTopic, DeclaredPolicies, Review, SpecFacts, StorageKind};
 use tidemark_log::fs::checkpoints::format_id;
@@ -313,7 +312,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 .iter()
                 .any(|one| (one.kind, &one.name) == (reader.kind, &reader.name))
         });
-        forgotten_by_ignoring(&readers, &[], policy)
+        forgotten_by_ignoring(&readers, policy)
     }
 
     /// The warning where a topic gets more partitions than the applications that read it can take.

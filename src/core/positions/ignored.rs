@@ -3,21 +3,11 @@ use crate::contract::{MOST_READERS_LISTED, ReaderKind, ReadersPolicy};
 use crate::retention::{Reader, Reading, released_by_ignoring};
 use crate::telemetry::text;
 
-/// The warning of a plan whose `policy` ignores some of these `readers` where they are gone, or some of these `jobs`,
-/// which count on an added partition only by memory.
-pub fn forgotten_by_ignoring(readers: &[Reader], jobs: &[&Reader], policy: &ReadersPolicy) -> Option<String> {
+/// The warning of a plan whose `policy` ignores some of these `readers` where they are gone.
+pub fn forgotten_by_ignoring(readers: &[Reader], policy: &ReadersPolicy) -> Option<String> {
     let is_gone = |reader: &&Reader| reader.positions.iter().any(|one| one.is_gone());
     let is_ignored = |reader: &&Reader| policy.ignores(&reader.name);
-    let jobs = Vec::from_iter(
-        jobs.iter()
-            .copied()
-            .filter(|job| is_ignored(job) && !is_gone(job)),
-    );
-    let whose = match jobs.is_empty() {
-        true => "gone readers",
-        false => "gone readers and of jobs that have not begun an added partition",
-    };
-    let mut forgotten = readers.iter().filter(is_gone).filter(is_ignored).chain(jobs);
+    let mut forgotten = readers.iter().filter(is_gone).filter(is_ignored);
     let named = forgotten.by_ref().take(MOST_READERS_LISTED);
     let mut named = Vec::from_iter(named.map(|one| format!("{} {}", one.kind.noun(), text::name(&one.name))));
     named.extend(
@@ -27,7 +17,7 @@ pub fn forgotten_by_ignoring(readers: &[Reader], jobs: &[&Reader], policy: &Read
     );
     (!named.is_empty()).then(|| {
         format!(
-            "ignoring forgets the last positions of {whose}, and a revert does not bring them back; it forgets {}",
+            "ignoring forgets the last positions of gone readers, and a revert does not bring them back; it forgets {}",
             named.join(", ")
         )
     })
