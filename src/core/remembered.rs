@@ -56,7 +56,7 @@ pub struct Remembered {
     /// When the groups of those positions were last seen, and when they last committed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub group_times: Vec<GroupTimes>,
-    /// The readers that have blocked a change and have no commit.
+    /// The readers without a commit: groups that were assigned the topic, and others that have blocked a change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub uncommitted: Vec<UncommittedReader>,
     /// The offsets that gone groups may have skipped when they came back within the last day.

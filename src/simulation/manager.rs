@@ -279,7 +279,6 @@ async fn keep_watching(storage: &SimulatedStorage, wakers: &Wakers) {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Guarded {
     trims: bool,
-
     min_age_ms: Option<i64>,
     /// The number of alterations of the topic so far.
     alterations: usize,
@@ -291,7 +290,6 @@ impl World {
         let stored = self.stored[topic].as_ref().filter(is_owned)?;
         Some(Guarded {
             trims: stored.trim.is_some(),
-
             min_age_ms: stored.readers.min_age_ms,
             alterations: self.ledgers[topic].alterations(),
         })

@@ -15,7 +15,6 @@ use super::checker::Proposal;
 use super::compaction::{CompactionCheck, CompactionFacts, DataTimes};
 use super::layers::{compacts_new_partitions, might_lower_any};
 use super::min_age::MinAgeFacts;
-
 use crate::topics::record::TopicRecord;
 
 /// A change, and the topic that it is checked on.
@@ -25,7 +24,6 @@ pub(crate) struct ProposedChange<'a> {
     pub proposal: Proposal<'a>,
     pub policy: &'a ReadersPolicy,
     pub readers: &'a [Reader],
-
     pub period: CheckPeriod,
     /// Whether the tombstones of guarded topics stay until they are read.
     pub keeps_tombstones: bool,

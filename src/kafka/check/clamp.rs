@@ -59,7 +59,6 @@ pub(crate) async fn clamp_floor(
     let metadata = metadata.as_ref().map_err(|error| failed(error.clone()))?;
     let settings = SettingsChange::read(client, topic, &metadata.brokers(), &[]).await?;
     let holds_ms = policy.headroom_ms.unwrap_or(settings.headroom_ms).max(reserve_ms);
-
     let readers = counted_readers(state.before_skips(state.readers(topic), topic, policy), policy);
     let numbers: Vec<i32> = metadata.partitions.keys().copied().collect();
     let mut not_running = state.groups.activities(topic).not_running(&readers);

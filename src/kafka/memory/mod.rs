@@ -9,7 +9,6 @@ pub(crate) mod purges;
 pub(crate) mod sent;
 
 use std::collections::{BTreeMap, BTreeSet};
-
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};

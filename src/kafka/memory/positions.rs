@@ -75,7 +75,6 @@ pub struct PositionNews {
     pub bounded: BTreeSet<Arc<str>>,
     /// The groups that were gone and are forgotten because they are ignored, with their next offsets by partition.
     pub ignored: BTreeMap<Arc<str>, Vec<(i32, i64)>>,
-
     /// The offsets that vanished groups have lost, or may have lost.
     pub lost: Vec<(GroupPartition, LostOffsets)>,
 }
