@@ -52,7 +52,11 @@ async fn assert_needs_reader(scene: &mut Scene, desired: &Desired) {
 async fn a_first_topic_without_a_limit_keeps_every_record_under_any_defaults() {
     let mut scene = on_copied_directory().await;
     let plan = scene.control.plan("t", &only_partitions().0).await.unwrap();
-    assert_eq!((plan.verdict, plan.changes), (Outcome::Applied, Vec::new()));
+    let changed = Vec::from_iter(plan.changes.iter().map(|change| change.key.as_str()));
+    assert_eq!(
+        (plan.verdict, changed),
+        (Outcome::Applied, vec!["readers.headroom"])
+    );
     scene
         .apply_expecting("t", &only_partitions(), Outcome::Applied, "Applied")
         .await;

@@ -285,18 +285,17 @@ async fn commits_expire_seven_days_after_the_group_became_empty_and_are_remember
     member.leave().await;
     scene.clock.advance_ms(7 * DAY - 60_000);
     scene.restart(|_| {}).await;
-    assert_eq!(committed(&mut scene.kafka, "g", "t", 0).await.0, 30);
+    let listed = scene.kafka.call(5, &ListGroupsRequest::default()).await.unwrap();
+    assert_eq!(listed.groups.len(), 1);
     scene.clock.advance_ms(660_000);
     eventually("the commit to expire", async || {
         scene.clock.advance_ms(60_000);
-        match committed(&mut scene.kafka, "g", "t", 0).await.0 {
-            -1 => Ok(()),
-            offset => Err(offset),
-        }
+        let listed = scene.kafka.call(5, &ListGroupsRequest::default()).await.unwrap();
+        listed.groups.is_empty().then_some(()).ok_or("it is listed")
     })
     .await;
-    let listed = scene.kafka.call(5, &ListGroupsRequest::default()).await.unwrap();
-    assert!(listed.groups.is_empty(), "{:?}", listed.groups);
+    // A consumer that returns goes on where it was.
+    assert_eq!(committed(&mut scene.kafka, "g", "t", 0).await.0, 30);
 
     // A group that has expired goes on counting at its last position.
     let lower = Desired::new().partitions(4).set("retention.ms", DAY);

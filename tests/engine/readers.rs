@@ -1,13 +1,13 @@
 //! Who counts as a reader, and what is known of each.
 use std::path::Path;
 
-use kafka_protocol::messages::OffsetCommitRequest;
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
+use kafka_protocol::messages::{ListGroupsRequest, OffsetCommitRequest};
 use tidemark_core::contract::{IgnoredReader, Outcome, ReaderKind, ReaderList};
 
-use crate::members::{committed, group_id, topic_name};
+use crate::members::{group_id, topic_name};
 use crate::scene::{DAY, Desired, HOUR, Scene, T, eventually};
 
 async fn readers(scene: &Scene, topic: &str) -> ReaderList {
@@ -305,9 +305,10 @@ async fn a_commit_that_asks_to_be_forgotten_at_once_counts_all_the_same() {
     assert_eq!(reply.topics[0].partitions[0].error_code, 0);
     eventually("commits to be scanned", async || {
         scene.clock.advance_ms(60_000);
-        match committed(&mut scene.kafka, "witness", "t", 0).await.0 {
-            -1 => Ok(()),
-            offset => Err(offset),
+        let listed = scene.kafka.call(5, &ListGroupsRequest::default()).await.unwrap();
+        match Vec::from_iter(listed.groups.iter().map(|group| group.group_id.as_str()))[..] {
+            ["g"] => Ok(()),
+            ref groups => Err(format!("{groups:?} are listed")),
         }
     })
     .await;

@@ -89,11 +89,12 @@ async fn a_position_at_a_deleted_marker_is_served_and_one_at_a_deleted_record_is
             for offset in [-1, 4, 10] {
                 assert_out_of_range(&mut scene, offset).await;
             }
+            // This client counts as a reader at its last fetch.
+            scene.kafka.fetch("t", 0, 9, 0).await.unwrap();
             scene.restart(|_| {}).await;
         }
 
         scene.kafka.commit("billing", "t", 0, 9).await.unwrap();
-        scene.kafka.fetch("t", 0, 9, 0).await.unwrap();
         assert_eq!(delete_records(&mut scene, "t", 7).await, (0, 7));
         for _ in 0..2 {
             assert_out_of_range(&mut scene, 5).await;

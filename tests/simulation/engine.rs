@@ -326,6 +326,7 @@ fn a_commit_within_a_segment_ends_the_clamp_of_a_size_limit() {
 #[test]
 fn a_restart_puts_off_the_idle_roll_that_a_verdict_expects() {
     let mut topic = Manifest::new(1);
+    topic.readers.headroom_ms = Some(300_000);
     let outcome = scene(&[
         set(&mut topic, &[(0, RETENTION_MS, DAY_MS / 2)]),
         produce(0, &[0]),
