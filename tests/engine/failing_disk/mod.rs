@@ -138,39 +138,39 @@ mod needs_root {
     #[test]
     #[ignore = "needs root and xfsprogs"]
     fn neither_status_nor_a_stop_calls_a_failing_disk_sound() {
-        let home = TempDir::new("failed-status");
-        let disk = FailingDisk::on(&home.join("data"), "ext4");
-        let mut engine = Tidemark::run(home.path(), &[]);
-        let manifest =
-            "{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {name: t}, spec: {partitions: 1}}";
-        std::fs::write(home.join("topics/t.yaml"), manifest).unwrap();
-        let until_status_has = |text: &str| {
-            until(text, TIMEOUT, || {
-                let status = tidemark(["status", "t", "-o", "json", "--data"]).arg(home.join("data"));
-                String::from_utf8_lossy(&status.output().stdout).contains(text)
+        // A disk does not forget a failure, so each one has its own.
+        for stops_while_failing in [false, true] {
+            let home = TempDir::new("failed-status");
+            let disk = FailingDisk::on(&home.join("data"), "ext4");
+            let mut engine = Tidemark::run(home.path(), &[]);
+            let manifest = "{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {name: t}, spec: {partitions: 1}}";
+            std::fs::write(home.join("topics/t.yaml"), manifest).unwrap();
+            let until_status_has = |text: &str| {
+                until(text, TIMEOUT, || {
+                    let status = tidemark(["status", "t", "-o", "json", "--data"]).arg(home.join("data"));
+                    String::from_utf8_lossy(&status.output().stdout).contains(text)
+                });
+            };
+            let fail_a_flush = |engine: &Tidemark| {
+                run(async {
+                    let mut client = Client::connect(engine.bootstrap(), "tests").await.unwrap();
+                    let records = vec![ClientRecord::new(T, vec![b'v'; 1_000]); 50];
+                    client.produce("t", 0, &records).await.unwrap_err();
+                });
+            };
+            until_status_has("\"Healthy\"");
+            disk.failing(|| {
+                fail_a_flush(&engine);
+                match stops_while_failing {
+                    true => assert_eq!(engine.stop().code(), Some(1)),
+                    false => until_status_has("cannot write this status"),
+                }
             });
-        };
-        let fail_a_flush = |engine: &Tidemark| {
-            run(async {
-                let mut client = Client::connect(engine.bootstrap(), "tests").await.unwrap();
-                let records = vec![ClientRecord::new(T, vec![b'v'; 1_000]); 50];
-                client.produce("t", 0, &records).await.unwrap_err();
-            });
-        };
-        until_status_has("\"Healthy\"");
-        disk.failing(|| {
-            fail_a_flush(&engine);
-            until_status_has("cannot write this status");
-        });
-        until_status_has("\"Healthy\"");
-        assert_eq!(engine.stop().code(), Some(0));
-        // Only a new mount forgets the error of the first failure.
-        disk.lose_power(|| {});
-        engine.start_again();
-        disk.failing(|| {
-            fail_a_flush(&engine);
-            assert_eq!(engine.stop().code(), Some(1));
-        });
+            if !stops_while_failing {
+                until_status_has("\"Healthy\"");
+                assert_eq!(engine.stop().code(), Some(0));
+            }
+        }
     }
 
     /// Both the engine and `run --kafka` keep their state in such a store.
