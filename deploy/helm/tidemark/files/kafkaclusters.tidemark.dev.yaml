@@ -126,7 +126,7 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                   headroom:
-                    description: 'How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the engine''s check interval.'
+                    description: 'How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the check interval, and a day for a reader that has stopped.'
                     maxLength: 24
                     minimum: 0.0
                     x-kubernetes-int-or-string: true
@@ -237,7 +237,7 @@ spec:
                           - name
                           x-kubernetes-list-type: map
                         headroom:
-                          description: 'How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the engine''s check interval.'
+                          description: 'How long records that are unread when a change is checked must survive after it; in milliseconds or with a unit: 10m. The default is the check interval, and a day for a reader that has stopped.'
                           maxLength: 24
                           minimum: 0.0
                           x-kubernetes-int-or-string: true
@@ -1024,7 +1024,7 @@ spec:
                       nullable: true
                       type: string
                     uncommitted:
-                      description: The readers that have blocked a change and have no commit.
+                      description: 'The readers without a commit: groups that were assigned the topic, and others that have blocked a change.'
                       items:
                         description: A reader without a commit that has blocked a change.
                         properties:
