@@ -118,7 +118,7 @@ fn the_leader_is_killed_during_a_change_and_the_other_pod_ends_it() {
     if images::has_failpoints() {
         // The process aborts between altering the topic and verifying the change.
         node.shell(&arm);
-        node.apply(&invoices("1d").to_string());
+        node.apply(&invoices("2d").to_string());
         until("the leader to die", NODE_TIMEOUT, || {
             get(
                 node,
@@ -129,18 +129,18 @@ fn the_leader_is_killed_during_a_change_and_the_other_pod_ends_it() {
     } else {
         // Nobody can make a released binary abort, so its pod is deleted at whichever step of the change it is.
         prints(node, &arm, 1, "could not find the requested resource");
-        node.apply(&invoices("1d").to_string());
+        node.apply(&invoices("2d").to_string());
     }
     node.kubectl(["-n", "tidemark", "delete", "pod", leader, "--wait=false"])
         .run();
-    shows(node, "1d unlimited True Applied");
+    shows(node, "2d unlimited True Applied");
     until("the change to be verified", NODE_TIMEOUT, || {
         get(node, "topic/invoices", "{.status.note}") == "null"
     });
     until("another leader", NODE_TIMEOUT, || holder(node) != before);
 
     node.apply(&invoices("1s").to_string());
-    shows(node, "1d unlimited False SlowReader ledger");
+    shows(node, "2d unlimited False SlowReader ledger");
     prints(node, "kubectl tidemark events invoices", 0, "Refused");
     assert_eq!(read.run().trim(), "unread");
     shows(node, "1s unlimited True Applied");
