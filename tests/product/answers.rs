@@ -417,7 +417,7 @@ mod needs_peers {
             let name = format!("t{number}");
             match number {
                 40..43 => shop.topic(&name, 12, &[19, 5], &[("analytics", 1), ("export", 0)]),
-                _ => shop.topic(&name, 1, &[19], &[("analytics", 1)]),
+                _ => shop.topic(&name, 1, &[19, 2, 1], &[("analytics", 3)]),
             }
             shop.declare("new", &name, "3d");
         }
