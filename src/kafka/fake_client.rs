@@ -42,6 +42,8 @@ pub struct FakeGroup {
     pub position: Result<Option<i64>, ErrorCode>,
     /// Whether a member is assigned the partition.
     pub assigned: bool,
+    /// Whether it has had members. Without any, it is a job that only commits.
+    pub has_left: bool,
 }
 
 pub const BATCH_BYTES: usize = 100;
@@ -59,6 +61,7 @@ pub fn group(name: &'static str, position: i64) -> FakeGroup {
         kind: GroupType::Classic,
         position: Ok(Some(position)),
         assigned: false,
+        has_left: false,
     }
 }
 
@@ -258,7 +261,7 @@ impl ClusterClient for FakeClient {
         let listing = |group: &FakeGroup| GroupListing {
             id: group.name.into(),
             kind: Some(group.kind),
-            subscribes: group.assigned,
+            subscribes: group.assigned || group.has_left,
             state: if group.assigned { "Stable" } else { "Empty" }.to_owned(),
         };
         Ok(self.groups.iter().map(listing).collect())

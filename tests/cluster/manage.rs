@@ -165,11 +165,11 @@ async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
         "{message}"
     );
 
-    // Clamped: a day above the oldest unread record, which is two days old.
-    managed.declare("{partitions: 2, config: {retention.ms: 1d}, readers: {onLoss: Clamp}}");
+    // Clamped: twelve hours above the oldest unread record, which is two days old.
+    managed.declare("{partitions: 2, config: {retention.ms: 1d}, readers: {onLoss: Clamp, headroom: 6m}}");
     managed.until_ready("Clamped").await;
     let clamped: i64 = managed.setting("retention.ms").await.unwrap().parse().unwrap();
-    assert!((72 * HOUR..73 * HOUR).contains(&clamped), "{clamped}");
+    assert!((60 * HOUR..61 * HOUR).contains(&clamped), "{clamped}");
 
     // It goes in by itself once the reader has caught up, over a restart too; a key that left the manifest
     // goes.

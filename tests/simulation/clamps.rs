@@ -9,8 +9,9 @@ use tidemark_simulation::{Simulation, Spec};
 
 use crate::ten_days::{HOUR_MS, assert_ready, commit, declare, fill, play, setting, settle, skip};
 
+/// Its margin is that of a running reader, although `billing` stands still.
 const DAY: Spec = Spec {
-    headroom_s: None,
+    headroom_s: Some(70),
     needs_reader: true,
     ..Spec::days(1)
 };

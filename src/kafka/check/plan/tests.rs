@@ -14,7 +14,16 @@ fn hourly() -> Vec<i64> {
     (0..10).map(|offset| NOW - (10 - offset) * HOUR).collect()
 }
 
+/// The verdict with the safety margin of a running reader for all.
 async fn planned(client: &FakeClient, config: &[(&str, impl ToString)]) -> Verdict {
+    planned_with(Some(6 * 60_000), client, config).await
+}
+
+async fn planned_with(
+    headroom_ms: Option<i64>,
+    client: &FakeClient,
+    config: &[(&str, impl ToString)],
+) -> Verdict {
     let config = config
         .iter()
         .map(|(key, value)| ((*key).to_owned(), value.to_string()));
@@ -23,6 +32,7 @@ async fn planned(client: &FakeClient, config: &[(&str, impl ToString)]) -> Verdi
         ..DesiredTopic::default()
     };
     desired.readers.when_none = WhenNone::Refuse;
+    desired.readers.headroom_ms = headroom_ms;
     let state = ClusterState::observe(client, None).await.unwrap();
     plan(client, &state, &"orders".into(), &desired, NOW)
         .await
@@ -47,6 +57,21 @@ async fn a_reader_behind_is_named_with_what_it_may_lose() {
     assert_eq!(verdict.lowest_safe[0].value, 8 * HOUR + 6 * 60_000);
     assert_eq!(verdict.partitions[0].bytes_freed, 800);
     assert!(!verdict.partitions[0].exact && !verdict.readers_at_risk[0].certain);
+}
+
+#[tokio::test]
+async fn stopped_readers_cost_no_fetch_each() {
+    let fetches = async |names: &[&'static str]| {
+        let stopped = (7..).zip(names).map(|(position, name)| FakeGroup {
+            has_left: true,
+            ..group(name, position)
+        });
+        let client = FakeClient::new(hourly(), stopped.collect());
+        let verdict = planned_with(None, &client, &[("retention.ms", 30 * HOUR)]).await;
+        assert_eq!(verdict.verdict, Outcome::Applied, "{}", verdict.message);
+        client.fetches.load(Ordering::SeqCst)
+    };
+    assert_eq!(fetches(&["a"]).await, fetches(&["a", "b", "c"]).await);
 }
 
 #[tokio::test]
@@ -141,23 +166,29 @@ async fn a_limit_that_is_lowered_while_delete_is_removed_is_checked() {
 async fn markers_are_no_unread_data() {
     let mut timestamps = hourly();
     timestamps.push(-1);
-    let running = FakeGroup {
-        assigned: true,
-        ..group("transactional", 10)
-    };
-    let client = FakeClient::new(timestamps, vec![running]);
-    let verdict = planned(&client, &[("retention.ms", 0)]).await;
-    assert_eq!(outcome(&verdict), (Outcome::Applied, Reason::Applied));
+    for assigned in [false, true] {
+        let running = FakeGroup {
+            assigned,
+            ..group("transactional", 10)
+        };
+        let client = FakeClient::new(timestamps.clone(), vec![running]);
+        let verdict = planned_with(None, &client, &[("retention.ms", 0)]).await;
+        assert_eq!(outcome(&verdict), (Outcome::Applied, Reason::Applied));
+    }
 }
 
 #[tokio::test]
 async fn the_marker_at_the_commit_of_a_stopped_group_stays_until_the_commit_is_moved() {
-    for young_records in [0, 3] {
+    for (young_records, headroom_ms) in [(0, None), (3, None), (3, Some(0))] {
         let mut timestamps = vec![NOW - 100 * HOUR, -1];
         timestamps.extend(vec![NOW; young_records]);
         let at = async |position, hours: i64| {
-            let client = FakeClient::new(timestamps.clone(), vec![group("billing", position)]);
-            planned(&client, &[("retention.ms", hours * HOUR)]).await
+            let stopped = FakeGroup {
+                has_left: true,
+                ..group("billing", position)
+            };
+            let client = FakeClient::new(timestamps.clone(), vec![stopped]);
+            planned_with(headroom_ms, &client, &[("retention.ms", hours * HOUR)]).await
         };
         let verdict = at(1, 48).await;
         assert_eq!(outcome(&verdict), (Outcome::Refused, Reason::SlowReader));
