@@ -209,6 +209,7 @@ impl World {
                 );
                 ledger.allow_rollback(&sent, edits);
                 (sent.is_command, sent.started_ms) = (facts.is_command, facts.started_ms);
+                sent.has_member = self.cluster.tailed_by;
                 let lower = |sent: &Sent| ledger.lower(sent, &self.cluster.logs[topic], defaults, edits);
                 let checked = lower(&sent);
                 sent.terms = sent.terms.into_iter().map(Terms::refusing_loss).collect();

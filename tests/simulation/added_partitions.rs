@@ -169,7 +169,7 @@ fn a_running_job_counts_on_an_added_partition_again_when_it_is_no_longer_ignored
 fn a_job_that_expires_while_it_is_ignored_is_forgotten() {
     Simulation::scene(async |simulation| {
         grow_beside_job(simulation).await;
-        let ignored = Some("fl*");
+        let ignored = Some("flink");
         declare(simulation, Spec { ignored, ..MONTH }).await;
         simulation.world().remove_groups(&["flink".into()], true);
         settle(simulation).await;

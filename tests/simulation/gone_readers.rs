@@ -57,7 +57,11 @@ fn an_expired_group_blocks_over_weeks_and_restarts_until_there_is_a_reason() {
             settle(simulation).await;
             assert_blocked_by_gone(simulation, "group slow");
             match way_out {
-                "read" => commit(simulation, "slow", 10),
+                "read" => {
+                    commit(simulation, "slow", 3);
+                    simulation.wait(11).await;
+                    commit(simulation, "slow", 10);
+                }
                 "ignored" => simulation.declare(ignoring("slow")),
                 "accepted" => simulation.declare(Spec {
                     on_loss: Some(OnLoss::Allow),
@@ -389,15 +393,15 @@ fn a_group_without_commits_that_has_blocked_counts_for_as_long_as_offsets_last()
 }
 
 #[test]
-fn a_group_without_commits_is_not_remembered_if_it_has_blocked_nothing_or_is_thrown_away() {
-    for (group, spec) in [("cache", MONTH), (TAIL, LOWERED)] {
+fn a_throw_away_group_without_commits_is_not_remembered_even_if_it_has_blocked_a_change() {
+    for spec in [MONTH, LOWERED] {
         play(10, async |simulation| {
-            simulation.world().cluster.tailed_by = Some(group);
+            simulation.world().cluster.tailed_by = Some(TAIL);
             declare(simulation, spec).await;
             simulation.world().cluster.tailed_by = None;
             simulation.declare(LOWERED);
             simulation.wait(11).await;
-            assert_eq!(simulation.retention_days(), Some(3), "{group}");
+            assert_eq!(simulation.retention_days(), Some(3), "{spec:?}");
         });
     }
 }

@@ -120,6 +120,8 @@ pub(crate) struct Sent {
     pub checked_ms: i64,
     /// When its process started. It has not seen any earlier commit being made.
     pub started_ms: i64,
+    /// The group that has a lasting member at that time.
+    pub has_member: Option<&'static str>,
     /// The valid declarations that its process knew of since then. It has to meet one of them.
     pub terms: Vec<Terms>,
 }
@@ -200,6 +202,7 @@ impl Sent {
             process,
             is_command: false,
             started_ms: 0,
+            has_member: None,
             checked_ms: began_ms.max(at_ms - EVIDENCE_MS),
             terms,
         }

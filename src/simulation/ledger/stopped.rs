@@ -40,6 +40,9 @@ impl Ledger {
         let (Progress::Reads(next) | Progress::Expired(next)) = progress else {
             return false;
         };
+        if sent.has_member == Some(group) {
+            return false;
+        }
         let since_ms = sent.started_ms.max(sent.checked_ms - COMMIT_COUNTS_MS);
         let Some(commits) = self.reports.commit_times(group, since_ms) else {
             return false;

@@ -83,7 +83,10 @@ impl<B: BackEnd> Play<'_, B> {
             log_end: 0,
         };
         play.back_end.declare(play.spec).await;
-        if history.kind == Kind::DeclaredBeforeReplay {
+        if matches!(
+            history.kind,
+            Kind::DeclaredBeforeReplay | Kind::DeclaredWithChange
+        ) {
             play.back_end.glance().await;
         }
         play.read().await;

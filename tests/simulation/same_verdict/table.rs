@@ -189,12 +189,13 @@ impl History {
     pub fn difference_on_kafka(self) -> Option<&'static str> {
         match (self.kind, self.end, self.unread) {
             (Kind::Group(_), End::IsDeletedLate, _) => Some("Kafka does not say why offsets are gone"),
-            (Kind::WithoutCommits, End::Stops, Unread::Left)
-            | (Kind::WithoutCommits, End::IsDeleted, Unread::Blocking) => {
+            (Kind::WithoutCommits, End::IsDeleted, _) => {
                 Some("Kafka keeps no subscription once the members have left")
             }
             (Kind::WithoutGroup, End::Stops, Unread::Blocking) => Some("Kafka shows no fetches"),
-            (Kind::DeclaredWithChange, ..) if self.change == Change::Lowering => {
+            (Kind::DeclaredWithChange, _, Unread::Left)
+                if self.restarts && self.change == Change::Lowering =>
+            {
                 Some("Kafka does not record when a record arrived")
             }
             _ => None,
