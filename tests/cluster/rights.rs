@@ -21,7 +21,8 @@ use crate::support::temp::TempDir;
 use crate::support::tidemark::tidemark;
 
 const ACLS: &str = "org.apache.kafka.tools.AclCommand";
-const PLAN: &str = "plan --topic orders --set retention.ms=1d";
+/// It deletes the old records, and leaves the stopped group its own for over a day.
+const PLAN: &str = "plan --topic orders --set retention.ms=36h";
 
 /// A listener, and the client properties of a user on it.
 pub type Login<'a> = (&'a str, &'a str);
