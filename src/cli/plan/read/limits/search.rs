@@ -35,6 +35,17 @@ struct Block<'a> {
     context: KeyContext,
 }
 
+impl Block<'_> {
+    /// The scope of a block in this one, by the [`words`] of its header.
+    fn scope_of(&self, name: &str) -> u64 {
+        if OF_SETTINGS.contains(&name.trim_matches('.')) {
+            self.scope
+        } else {
+            fingerprint((self.scope, name))
+        }
+    }
+}
+
 impl WrittenLimits {
     /// `names` has the name of the file, which is the same on both sides of a change.
     pub(crate) fn in_text(file: &str, names: &str, text: &str) -> Option<Self> {
@@ -78,6 +89,9 @@ impl WrittenLimits {
         let mut variables: HashMap<String, String> = assigned.collect();
         for (line, around, own) in &placed {
             found.scopes.insert(own.scope);
+            // `orders = local.month` may become a block with a limit of its own.
+            let attribute = attribute(&line.text).map(|(name, _)| around.scope_of(&words(name)));
+            found.scopes.extend(attribute);
             let number = if has_lines { line.number } else { 0 };
             let values = values(line, (around, own));
             if !values.is_empty() {
@@ -181,19 +195,14 @@ fn placed<'a>(lines: &'a [Line], top: Block<'a>) -> Vec<(&'a Line, Block<'a>, Bl
             .split_once('{')
             .filter(|(header, _)| !header.ends_with('$'));
         let header = brace
-            .map(|(header, _)| header)
+            .map(|(header, _)| attribute(header).map_or(header, |(name, _)| name))
             .or(has_body.then_some(line.text.as_str()));
         let own = header.map_or(around, |header| {
             let name = words(header);
-            let is_of_settings = OF_SETTINGS.contains(&name.trim_matches('.'));
             Block {
                 indent: line.indent,
                 header,
-                scope: if is_of_settings {
-                    around.scope
-                } else {
-                    fingerprint((around.scope, &name))
-                },
+                scope: around.scope_of(&name),
                 context: around.context.below(&name),
             }
         });
@@ -201,6 +210,20 @@ fn placed<'a>(lines: &'a [Line], top: Block<'a>) -> Vec<(&'a Line, Block<'a>, Bl
         placed.push((line, around, own));
     }
     placed
+}
+
+/// The name and the expression in `NAME = EXPRESSION`.
+fn attribute(line: &str) -> Option<(&str, &str)> {
+    let (name, expression) = line.split_once(" = ")?;
+    Some((name.trim_end(), expression))
+}
+
+/// The [`words`] of what `config = local.month` or `config = merge(local.month, {` takes the settings of a topic from.
+fn shared_settings(line: &str, around: &Block<'_>) -> Option<String> {
+    let (name, expression) = attribute(line)?;
+    let source = words(expression.split('{').next()?.trim_start_matches("merge("));
+    let is_of_topic = OF_SETTINGS.contains(&name) && words(around.header).contains(".topic.");
+    (is_of_topic && source != ".").then_some(source)
 }
 
 fn is_in_key(character: char) -> bool {
@@ -243,7 +266,11 @@ fn values(line: &Line, (around, own): (&Block<'_>, &Block<'_>)) -> Vec<(LimitSub
         let own_key = of_kafka.is_none().then(|| fingerprint(words(key)));
         Some((LimitSubject::Setting(name), own_key, value?))
     };
-    keys(&line.text).filter_map(limit).collect()
+    let shared = shared_settings(&line.text, around).and_then(|source| {
+        let name = around.context.likeness("retention")?;
+        Some((LimitSubject::Setting(name), None, source))
+    });
+    keys(&line.text).filter_map(limit).chain(shared).collect()
 }
 
 /// The value that `after` gives to the key before it.

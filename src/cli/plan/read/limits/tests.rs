@@ -161,3 +161,28 @@ fn a_setting_of_terraform_is_compared_with_that_of_its_own_resource() {
         assert_eq!(is_lowered("main.tf", &before, &after), expected, "{after}");
     }
 }
+
+#[test]
+fn a_topic_that_leaves_the_settings_that_it_shares_counts() {
+    let in_resource = |config: &str| format!("resource \"kafka_topic\" \"a\" {{\n  config = {config}\n}}\n");
+    let in_map = |config: &str| format!("locals {{\n  topics = {{\n    a   = {config}\n  }}\n}}\n");
+    let (lower, other) = (
+        r#"merge(local.month, { "retention.ms" = "1" })"#,
+        r#"merge(local.month, { "max.message.bytes" = "1" })"#,
+    );
+    for (config, expected) in [(lower, true), (other, false)] {
+        assert_eq!(
+            is_lowered("main.tf", &in_resource("local.month"), &in_resource(config)),
+            expected,
+            "{config}"
+        );
+        assert_eq!(
+            is_lowered("main.tf", &in_map("local.month"), &in_map(config)),
+            expected,
+            "{config}"
+        );
+    }
+    let [month, day] = ["local.month", "local.day"].map(in_resource);
+    assert!(is_lowered("main.tf", &month, &day));
+    assert!(!is_lowered("main.tf", "", &day));
+}
