@@ -92,6 +92,19 @@ fn await_lag(pollers: &[Poller], lags: RangeInclusive<i32>) {
 /// Appends five records, and once the pollers have seen them, the marker that makes the log `end` there.
 fn transact(site: &Site, pollers: &[Poller], commits: bool, end: i32) {
     let topic = pollers[0].topic;
+    let partition = TopicPartition {
+        topic: topic.into(),
+        partition: 0,
+    };
+    let last_stable = || {
+        let partitions = [partition.clone()].into();
+        let stable = site
+            .runtime
+            .block_on(site.client.last_stable_offsets(&partitions));
+        stable[&partition].as_ref().ok().copied()
+    };
+    // A second attempt would abort the first one, whose marker takes an offset.
+    until("a leader", TIMEOUT, || last_stable().is_some());
     let records = vec![ClientRecord::new(SystemClock::new().wall_ms(), "invoice"); 5];
     let request =
         site.until_taken(async |wire| open_transaction(wire, topic, &records).await.ok_or("refused"));
@@ -102,19 +115,7 @@ fn transact(site: &Site, pollers: &[Poller], commits: bool, end: i32) {
             .error_code,
         0
     );
-    let partition = TopicPartition {
-        topic: topic.into(),
-        partition: 0,
-    };
-    until("the marker", TIMEOUT, || {
-        let partitions = [partition.clone()].into();
-        let stable = site
-            .runtime
-            .block_on(site.client.last_stable_offsets(&partitions));
-        stable[&partition]
-            .as_ref()
-            .is_ok_and(|offset| *offset == i64::from(end))
-    });
+    until("the marker", TIMEOUT, || last_stable() == Some(end.into()));
 }
 
 pub fn are_no_loss_in_three_quiet_spells_and_after_a_restart(site: &Site) {
@@ -243,4 +244,37 @@ pub fn make_no_lowering_by_another_client_unsafe(site: &Site) {
             exporter.process.log()
         );
     }
+}
+
+pub fn stay_for_a_stopped_group_like_its_unread_records(site: &Site) {
+    const TOPIC: &str = "transfers";
+    site.topic(TOPIC, 1, &[MONTH]);
+    site.commit("billing", TOPIC, 0, 0);
+    let exporter = Poller::start(site, "exporter --poll 1s --listen", (TOPIC, Value::Null));
+    transact(site, &[exporter], true, 6);
+    site.commit("billing", TOPIC, 0, 6);
+    let plan = |limit: &str, code, text: &str| {
+        let plan = site.command(&format!("plan --topic {TOPIC} --set retention.ms={limit}"));
+        eventually(text, TIMEOUT, || ends_with(&plan, code, text));
+    };
+    let mut wire = site
+        .runtime
+        .block_on(Client::connect(&site.bootstrap, "test"))
+        .unwrap();
+    let member = site
+        .runtime
+        .block_on(Member::join_consumer(&mut wire, "clearing", TOPIC));
+    site.runtime.block_on(member.commit(&mut wire, 4));
+    plan("20h", 0, "applies");
+    site.runtime.block_on(member.commit(&mut wire, 5));
+    plan("1m", 0, "applies");
+
+    site.runtime.block_on(member.leave(&mut wire));
+    plan("1m", 2, "transfers,0,6");
+    site.commit("clearing", TOPIC, 0, 4);
+    plan("20h", 2, "20h left");
+    plan("25h", 0, "applies");
+    plan("20h --headroom 10m", 0, "applies");
+    site.commit("clearing", TOPIC, 0, 6);
+    plan("1m", 0, "applies");
 }

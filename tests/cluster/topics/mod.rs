@@ -45,7 +45,7 @@ fn a_cluster_is_seen_as_it_is() {
         ("auto.create.topics.enable", "true"),
     ]);
     let site = Site::new(kafka.bootstrap());
-    let parts: [(&str, Part); 17] = [
+    let parts: [(&str, Part); 18] = [
         ("tutorial", tutorial::runs_as_written),
         ("table", advice::has_the_value_that_frees_what_it_says),
         ("random", advice::every_value_is_one_that_the_guard_accepts),
@@ -75,6 +75,10 @@ fn a_cluster_is_seen_as_it_is() {
         (
             "markers and lowerings",
             markers::make_no_lowering_by_another_client_unsafe,
+        ),
+        (
+            "stopped groups",
+            markers::stay_for_a_stopped_group_like_its_unread_records,
         ),
         ("exporter", exporter::counts_lowered_defaults_and_every_loss),
         // Last: it takes permissions away.
