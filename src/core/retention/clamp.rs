@@ -20,7 +20,7 @@ pub struct Clamped {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Slowest {
     pub of_all: i64,
-    /// That of the readers with the longer safety margin, which have stopped.
+    /// The first unread offset of the stopped readers, which have the longer safety margin.
     pub of_stopped: Option<i64>,
 }
 

@@ -27,7 +27,7 @@ impl Activities {
 }
 
 impl<'a> IdleReader<'a> {
-    /// Those of `readers` that have not reached the end of a partition with these offsets, the slowest first.
+    /// The `readers` that have not reached the end of a partition with these offsets, the slowest first.
     pub fn on(
         readers: &[(&'a CountedReader, Activity)],
         partition: i32,

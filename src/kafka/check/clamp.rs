@@ -78,7 +78,7 @@ pub(crate) async fn clamp_floor(
             return Ok::<i64, PlanError>(0);
         };
         let idle = IdleReader::on(not_running, partition, log.log_start..log.high_watermark);
-        // Of two readers at one position, that with the longer margin comes later and replaces the other.
+        // The reader with the longer margin comes later, and so replaces another at the same position.
         let mut slowest = BTreeMap::from([(slowest, Activity::Running)]);
         for activity in [Activity::Unseen, Activity::Stopped] {
             slowest.extend(

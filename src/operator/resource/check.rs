@@ -20,7 +20,7 @@ use super::kafka_cluster::KafkaCluster;
 
 /// The schema of `spec`.
 static SPEC: LazyLock<JSONSchemaProps> = LazyLock::new(|| schema_of_spec(crd::definition()));
-/// That of a KafkaCluster.
+/// The schema of a KafkaCluster's spec.
 static CLUSTER_SPEC: LazyLock<JSONSchemaProps> = LazyLock::new(|| schema_of_spec(KafkaCluster::crd()));
 
 fn schema_of_spec(definition: CustomResourceDefinition) -> JSONSchemaProps {

@@ -38,9 +38,9 @@ impl WrittenCluster {
 #[derive(Debug)]
 pub(super) struct KafkaClusters {
     written: Vec<(DeploymentId, ClusterManifest)>,
-    /// That of `--readers`, which counts where the files have none.
+    /// The KafkaCluster of `--readers`, which counts where the files have none.
     given: Option<ClusterManifest>,
-    /// That of manifests that name none.
+    /// The namespace of manifests that name none.
     namespace: String,
 }
 

@@ -131,7 +131,7 @@ pub struct Read {
     pub clusters: Vec<(DeploymentId, WrittenCluster)>,
     /// The limits in what is not checked, with what deploys them.
     pub limits: Vec<(DeploymentId, WrittenLimits)>,
-    /// That of manifests that name none.
+    /// The namespace of manifests that name none.
     pub namespace: String,
     pub foreign: Vec<ForeignFile>,
     pub terraform: Vec<TerraformFile>,
