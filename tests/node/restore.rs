@@ -56,7 +56,7 @@ fn a_backup_is_restored_beside_its_original_and_teams_leave() {
             .replace("values.yaml", "$HOME/values.yaml")
     });
     // No test can cut the power of the node.
-    assert!(back_up.contains("backup.tar.gz\nsync\n"));
+    assert!(back_up.contains("backup.tar.gz)\nsync\n"));
     assert!(restore.contains("backup.tar.gz\nkubectl -n restored exec backup -- sync\n"));
     node.shell(&back_up);
     node.shell("kubectl -n tidemark rollout status statefulset/tidemark");

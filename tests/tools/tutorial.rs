@@ -25,6 +25,8 @@ fn the_first_blocked_change_and_its_backup() {
         shell.run(&copy);
         disk.lose_power(|| {});
     }
+    let archive = shell.join("backup.tar.gz").metadata().unwrap();
+    assert_eq!(archive.permissions().mode() & 0o077, 0);
     let _engine = shell.serve_engine(&start_restored);
 
     assert_eq!(shell.run(&catch_up), "5\n6\n7\n8\n9\n10\n");
