@@ -1,5 +1,6 @@
-# The claim with the data is in here, and deleting a namespace deletes its claims: an uninstall leaves it alone
-# (`kubectl delete -k deploy/ -l tidemark.dev/uninstall!=keep`), and so do Flux and Argo CD when they prune.
+# The claim with the data is in here, and deleting a namespace deletes its claims. So a policy of deploy/cluster denies the deletion of a
+# namespace with the label tidemark.dev/uninstall=keep, and the annotations keep Flux and Argo CD from trying it.
+# The namespace has to stay part of the base: `kubectl apply --prune` deletes what leaves it.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -12,6 +12,8 @@ patches:
   - target: {kind: Service, name: tidemark|tidemark-pods}
     patch: |-
       - {op: replace, path: /spec/ports/0/port, value: 9093}
+  # Clients log in, so they may come from every namespace.
   - target: {kind: NetworkPolicy, name: tidemark}
     patch: |-
+      - {op: replace, path: /spec/ingress/0/from, value: [{namespaceSelector: {}}]}
       - {op: replace, path: /spec/ingress/0/ports/0/port, value: 9093}

@@ -41,7 +41,7 @@ patches:
     patch: |-
       - {op: replace, path: /spec/podSelector/matchLabels/app.kubernetes.io~1component, value: operator}
       - {op: test, path: /spec/ingress/0/ports/0/port, value: 9092}
-      - {op: remove, path: /spec/ingress/0/ports/0}
+      - {op: remove, path: /spec/ingress/0}
   - target: {kind: PodDisruptionBudget, name: tidemark}
     patch: |-
       - {op: replace, path: /spec/selector/matchLabels/app.kubernetes.io~1component, value: operator}

@@ -3,11 +3,11 @@ use regex::Regex;
 
 use crate::images::{THIS, next, next_release};
 use crate::support::documentation::{blocks, script, steps};
-use crate::support::node::{NODE_TIMEOUT, Node};
+use crate::support::node::{NODE_TIMEOUT, Node, Place};
 use crate::support::readme;
 use crate::support::shell::{KCAT_WITH_TIMEOUTS, ends_with};
 use crate::support::temp::TempDir;
-use crate::support::wait::eventually;
+use crate::support::wait::{eventually, until};
 use crate::uninstall::data_of;
 use crate::upgrade::runs;
 use crate::{claim_uid, node_with, topic_ids, topics_are_ready};
@@ -54,7 +54,7 @@ fn a_release_is_installed_upgraded_rolled_back_and_uninstalled() {
     node.shell(&format!(
         "cd {}\n{}",
         tree.path().display(),
-        script("--reset-then-reuse-values")
+        script("--reset-then-reuse-values --wait")
     ));
     runs(node, &next());
     node.shell(&script("helm rollback"));
@@ -79,7 +79,23 @@ fn a_release_is_installed_upgraded_rolled_back_and_uninstalled() {
     let [applied, read] = [applied, read].map(|table| table.replace("billing", "       "));
     assert_shows(&applied, &read);
     assert_eq!((claim_uid(node), topic_ids(node)), before);
+    only_the_listed_range_connects(node, &expose);
     an_uninstall_releases_topics_and_keeps_their_data(node);
+}
+
+/// The machine outside is not in the range of the page. Its own range admits it only if the Service keeps its address.
+fn only_the_listed_range_connects(node: &Node, expose: &str) {
+    let connects = |wanted: bool| {
+        until("connections as the ranges say", NODE_TIMEOUT, || {
+            node.connects(Place::Outside, NODE, 30092) == wanted
+        });
+    };
+    connects(true);
+    let mut enforcing = node.enforce_policies();
+    connects(false);
+    node.shell(&expose.replace("192.0.2.0/24", "10.98.0.9/32"));
+    connects(true);
+    assert!(enforcing.stop().success());
 }
 
 fn outputs_of_the_tutorial() -> [String; 2] {

@@ -26,22 +26,28 @@ fn no_way_to_uninstall_takes_data_along() {
     free_the_volume(node);
 }
 
-/// The Topics first, then all but the namespace: the claim stays, and what is installed again goes on with
-/// it.
+/// The reverse of the install command: the claim and the Topics stay, and what is installed again goes on with
+/// them.
 fn all_but_the_namespace(node: &Node) {
     let before = (claim_uid(node), topic_id(node, "orders"));
-    topics_and_the_rest(node);
+    let denied = node.shell("! kubectl delete -k deploy/ 2>&1");
+    assert!(denied.contains("the namespace stays"), "{denied}");
+    the_pod_goes_and_the_data_stays(node);
     install_again(node);
     assert_eq!((claim_uid(node), topic_id(node, "orders")), before);
 }
 
-/// The same, and then the namespace. Nothing holds it; what is on the volume is kept, and taken up by a new
+/// The uninstall of the manual, and then the namespace. Nothing holds it; what is on the volume is kept, and taken up by a new
 /// installation.
 fn the_namespace_last(node: &Node) {
     let before = topic_id(node, "orders");
     let kept = data_of(node, "Orders.v1");
     assert!(kept > 0);
-    topics_and_the_rest(node);
+    node.shell(&command("tidemark.dev/uninstall!=keep"));
+    the_pod_goes_and_the_data_stays(node);
+    node.shell(&script(
+        "get kafkaclusters.tidemark.dev -o name | xargs -I{} kubectl -n tidemark",
+    ));
     node.shell(&script("delete namespace tidemark"));
     let left = node
         .kubectl(["get", "namespace", "tidemark", "--ignore-not-found", "-o", "name"])
@@ -74,9 +80,7 @@ fn the_definition_at_the_very_end(node: &Node) {
     assert!(data_of(node, "Orders.v1") > 0);
 }
 
-fn topics_and_the_rest(node: &Node) {
-    node.shell(&command("-n tidemark delete topics.tidemark.dev --all"));
-    node.shell(&command("tidemark.dev/uninstall"));
+fn the_pod_goes_and_the_data_stays(node: &Node) {
     eventually("the pod to be gone", NODE_TIMEOUT, || {
         let pods = node
             .kubectl(["-n", "tidemark", "get", "pods", "-o", "name"])
@@ -121,6 +125,7 @@ fn the_namespace_with_everything_in_it(node: &Node, client: &mut Client) {
     );
     topics_are_ready(node);
     client.produce("payments", now_ms(), &records("unread", 7));
+    node.shell(&command("tidemark.dev/uninstall-"));
     node.shell("kubectl delete namespace tidemark --wait=false");
     node.eventually(
         "everything but Topics to be gone",

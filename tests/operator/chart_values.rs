@@ -99,7 +99,7 @@ fn the_values_for_a_hosted_kubernetes_reach_their_objects() {
     assert_eq!(variable(operator, "TIDEMARK_ADMISSION")["value"], "0.0.0.0:10250");
     assert_eq!(operator["ports"][1]["containerPort"], 10250.0);
     assert_eq!(
-        one("NetworkPolicy")["spec"]["ingress"][1]["ports"][0]["port"],
+        one("NetworkPolicy")["spec"]["ingress"][2]["ports"][0]["port"],
         10250.0
     );
     assert_eq!(
@@ -137,8 +137,7 @@ fn only_names_that_get_no_pod_are_shortened() {
 
 #[test]
 fn a_second_pod_is_not_selected_and_its_engine_does_not_start() {
-    let values =
-        "--set=admission.enabled=true,console.enabled=true,external.advertise=kafka.example.org:9094";
+    let values = "--set=admission.enabled=true,console.enabled=true,secure.enabled=true,external.advertise=kafka.example.org:9094";
     let objects = objects(&template("tidemark", &[values]).run());
     let selected: Vec<&Value> = of_kind(&objects, "Service")
         .map(|service| &service["spec"]["selector"]["apps.kubernetes.io/pod-index"])
@@ -286,6 +285,7 @@ fn a_restored_copy_reaches_no_further_than_its_namespace() {
             "--all-namespaces",
             "kafka.example.org:",
             "NodePort",
+            "ipBlock",
             "kind: MutatingWebhookConfiguration",
             "kind: Topic\n",
         ] {

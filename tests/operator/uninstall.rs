@@ -56,7 +56,7 @@ fn the_definition_takes_no_data_along_and_an_installation_nothing_of_another() {
     // One installation goes; the definition, and with it the Topics of others, stay.
     apply(&kube, "clicks", DELETE);
     ready(&kube, "clicks", "True/Applied");
-    kube.shell(&command("tidemark.dev/uninstall"));
+    kube.shell(&command("tidemark.dev/uninstall!=keep"));
     kube.kubectl(["get", "topic", "-n", "shop", "other"]).run();
     install(&kube);
     // The account of the first operator went with its installation.

@@ -12,6 +12,10 @@ annotations:
   artifacthub.io/operator: "true"
   artifacthub.io/operatorCapabilities: Seamless Upgrades
   artifacthub.io/changes: |
+    - kind: security
+      description: The network policy admits Kafka clients only from listed or labelled namespaces; label yours before you upgrade
+    - kind: security
+      description: A Kafka port outside the cluster needs secure.enabled or a list of address ranges
     - kind: fixed
       description: A reader that has read everything up to a transaction's marker raises no alert
     - kind: fixed

@@ -50,10 +50,11 @@ operator:
   # Pods of an operator without an engine. One reconciles; all answer admission.
   replicas: 2
   # Namespaces whose Topics are kept, besides the release's own. They must exist: each gets a Role and its binding. It does not cover Secrets.
+  # The network policy admits their pods to the Kafka port.
   namespaces: []
   # False keeps the Topics of `namespaces` only, where another release has those of this namespace.
   ownNamespace: true
-  # Keep the Topics of all namespaces.
+  # Keep the Topics of all namespaces. This admits no further namespace to the Kafka port.
   allNamespaces: false
   # Namespaces besides the release's own whose KafkaClusters may use the operator's token files and AWS identity, and Strimzi's Secrets in
   # other namespaces. Whoever may create a KafkaCluster there can do to Kafka what the operator can.
@@ -76,15 +77,21 @@ serviceAccount:
 
 # Where Kafka clients connect. With type NodePort or LoadBalancer and engine.advertise, all clients use the outside address.
 service:
+  # NodePort and LoadBalancer need secure.enabled or sourceRanges.
   type: ClusterIP
+  # The address ranges outside the cluster that may connect, with type NodePort or LoadBalancer; see external.sourceRanges.
+  sourceRanges: []
   annotations: {}
   # A fixed port on the nodes, with type NodePort or LoadBalancer; Kubernetes chooses one when it is null.
   nodePort: null
 
 # A listener and a Service of their own for clients outside the cluster, on port 9094; instead of engine.advertise.
 external:
-  # HOST:PORT at which they reach it; there is no such listener when empty.
+  # HOST:PORT at which they reach it; there is no such listener when empty. It needs secure.enabled or sourceRanges.
   advertise: ""
+  # The address ranges outside the cluster that may connect: [192.0.2.0/24]. The network policy enforces them, and so does a LoadBalancer.
+  # The Service then keeps the clients' addresses (externalTrafficPolicy: Local), so a NodePort answers only on the node of the pod.
+  sourceRanges: []
   type: LoadBalancer
   annotations: {}
   nodePort: null
@@ -102,7 +109,8 @@ secure:
   superUsers: []
 
 networkPolicy:
-  # Let nothing in but Kafka clients and scrapes of the cluster. Clients outside the cluster need it off, or a policy of their own.
+  # Admit Kafka clients only from the release's namespace, from operator.namespaces, and from namespaces with the label
+  # tidemark.dev/client=true; with secure.enabled, from every namespace. Scrapes may come from every namespace.
   enabled: true
 
 # At `kubectl apply`, a warning that lists the readers that would lose records by a change of a Topic.

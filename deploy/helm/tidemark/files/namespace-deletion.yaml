@@ -68,3 +68,34 @@ spec:
   policyName: tidemark-roles-outlast-kafkaclusters
   paramRef: {selector: {}, parameterNotFoundAction: Allow}
   validationActions: [Deny]
+---
+# `kubectl delete -k deploy/` and a prune would take the namespace of an installation along, and with it the claim and every record.
+# A namespace that is terminating already passes, because Kubernetes ends it with another deletion.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: tidemark-namespace-outlasts-uninstall
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    objectSelector:
+      matchLabels: {tidemark.dev/uninstall: keep}
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        resources: [namespaces]
+        operations: [DELETE]
+  validations:
+    - expression: has(oldObject.metadata.deletionTimestamp)
+      messageExpression: >-
+        'the namespace stays, so that its volume claims keep their records. To delete it with them, first run: kubectl label namespace '
+        + oldObject.metadata.name + ' tidemark.dev/uninstall-'
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: tidemark-namespace-outlasts-uninstall
+spec:
+  policyName: tidemark-namespace-outlasts-uninstall
+  validationActions: [Deny]

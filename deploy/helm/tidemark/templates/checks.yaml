@@ -12,6 +12,24 @@ here leaves nothing half installed. This file makes no object.
 {{- mulf (trimSuffix $unit (toString .)) (get $factors $unit | default 1) }}
 {{- end }}
 
+{{- /* Empty unless this is an address range in CIDR notation. One of IPv4 must begin at its first address, as the API server wants it. */}}
+{{- define "tidemark.isRange" -}}
+{{- $parts := splitList "/" . }}
+{{- $length := last $parts | atoi }}
+{{- $octet := "(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])" }}
+{{- $group := "[0-9a-fA-F]{1,4}" }}
+{{- if regexMatch (printf "^%s(\\.%[1]s){3}/(3[0-2]|[12]?[0-9])$" $octet) . }}
+{{- $address := 0 }}
+{{- range splitList "." (first $parts) }}{{ $address = add (mul $address 256) (atoi .) }}{{ end }}
+{{- $size := 1 }}
+{{- range until (sub 32 $length | int) }}{{ $size = mul $size 2 }}{{ end }}
+{{- if eq (mod $address $size) 0 }}true{{ end }}
+{{- else if regexMatch (printf "^(%s(:%[1]s){7}|(%[1]s(:%[1]s)*)?::(%[1]s(:%[1]s)*)?)/[0-9]{1,3}$" $group) . }}
+{{- $groups := len (regexFindAll $group (first $parts) -1) }}
+{{- if and (le $length 128) (or (lt $groups 8) (not (contains "::" .))) }}true{{ end }}
+{{- end }}
+{{- end }}
+
 {{- $name := include "tidemark.name" . }}
 {{- /* The name of a Service may begin with a digit from 1.36 on. */}}
 {{- $first := semverCompare ">=1.36.0-0" .Capabilities.KubeVersion.Version | ternary "[a-z0-9]" "[a-z]" }}
@@ -34,6 +52,27 @@ here leaves nothing half installed. This file makes no object.
 {{- range $path, $value := dict "/secure/enabled" .Values.secure.enabled "/external/advertise" .Values.external.advertise }}
 {{- if $value }}
 {{- fail (printf "at '%s': %v is for the Kafka port of an engine, and engine.enabled is false; remove one of them" $path $value) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The values whose Services lead out of the cluster, each with the key that says so. */}}
+{{- $outside := dict }}
+{{- if .Values.external.advertise }}{{ $_ := set $outside "external" "advertise" }}{{ end }}
+{{- if and (include "tidemark.hasEngine" .) (ne .Values.service.type "ClusterIP") }}{{ $_ := set $outside "service" "type" }}{{ end }}
+{{- range $section, $key := $outside }}
+{{- $service := get $.Values $section }}
+{{- if not (or $service.sourceRanges $.Values.secure.enabled) }}
+{{- $cure := printf "set secure.enabled=true, or list the address ranges that may connect in %s.sourceRanges" $section }}
+{{- fail (printf "at '/%s/%s': %s would open a Kafka port without a login to every address; %s" $section $key (get $service $key) $cure) }}
+{{- end }}
+{{- if and $service.sourceRanges (eq $service.type "NodePort") (not $.Values.networkPolicy.enabled) }}
+{{- fail (printf "at '/networkPolicy/enabled': false leaves nothing to enforce %s.sourceRanges on a NodePort; set it to true" $section) }}
+{{- end }}
+{{- range $index, $range := $service.sourceRanges }}
+{{- if not (include "tidemark.isRange" $range) }}
+{{- $cure := "write its first address and its prefix length, as in 192.0.2.0/24 or 192.0.2.7/32" }}
+{{- fail (printf "at '/%s/sourceRanges/%d': %q is not an address range; %s" $section $index $range $cure) }}
 {{- end }}
 {{- end }}
 {{- end }}

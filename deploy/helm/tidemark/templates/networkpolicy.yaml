@@ -1,5 +1,5 @@
 {{- if .Values.networkPolicy.enabled }}
-# Clients of the cluster may reach the Kafka port, any scraper the metrics port; nothing else comes in.
+# Nothing comes in but what these rules name; deploy/networkpolicy.yaml explains them.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -11,16 +11,15 @@ spec:
     matchLabels: {{- include "tidemark.selector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
+    {{- if include "tidemark.hasEngine" . }}
+    {{- include "tidemark.kafkaRule" (list . (include "tidemark.port" .) .Values.service) | trim | nindent 4 }}
+    {{- end }}
     - from:
         - namespaceSelector: {}
       ports:
-        {{- if include "tidemark.hasEngine" . }}
-        - {protocol: TCP, port: {{ include "tidemark.port" . }}}
-        {{- end }}
         - {protocol: TCP, port: 9098}
     {{- if .Values.external.advertise }}
-    - ports:
-        - {protocol: TCP, port: 9094}
+    {{- include "tidemark.kafkaRule" (list . 9094 .Values.external) | trim | nindent 4 }}
     {{- end }}
     {{- if include "tidemark.hasAdmission" . }}
     # From anywhere: API servers have no namespace, and no address that is known here.

@@ -12,7 +12,7 @@ metadata:
   {{- end }}
 spec:
   {{- if ne .Values.service.type "ClusterIP" }}
-  type: {{ .Values.service.type }}
+  {{- include "tidemark.outside" .Values.service | nindent 2 }}
   {{- end }}
   publishNotReadyAddresses: true
   selector: {{- include "tidemark.servedPods" . | nindent 4 }}
@@ -62,7 +62,7 @@ metadata:
   labels: {{- include "tidemark.labels" $ | nindent 4 }}
   annotations: {{ toJson .annotations }}
 spec:
-  type: {{ .type }}
+  {{- include "tidemark.outside" . | nindent 2 }}
   publishNotReadyAddresses: true
   selector: {{- include "tidemark.servedPods" $ | nindent 4 }}
   ports:
