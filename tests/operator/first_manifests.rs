@@ -2,7 +2,7 @@
 use serde_json::Value;
 
 use crate::running::{apply, kubectl, topic};
-use crate::support::documentation::script;
+use crate::support::documentation::steps;
 use crate::support::kube::KubeApi;
 use crate::support::peers;
 
@@ -21,8 +21,8 @@ fn clients_reach_the_pod(kube: &KubeApi) -> bool {
 
 #[test]
 fn the_page_replaces_the_statefulset_and_keeps_claim_and_topics() {
-    let detect = script("jsonpath={.spec.selector.matchLabels");
-    let upgrade = script("delete statefulset tidemark");
+    // `strimzi/rollback.rs` and `previous_manifests.rs` run the first five.
+    let [_, _, _, _, _, detect, upgrade, _needs_a_node] = steps("how-to/upgrade.md");
     let kube = KubeApi::start();
     kube.shell(
         "kubectl apply -k crds -o name && kubectl wait --for=condition=Established --timeout=300s crd --all",

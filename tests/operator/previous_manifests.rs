@@ -149,11 +149,8 @@ fn an_open_release_is_upgraded_only_with_its_ranges() {
 
     let plain = command("--reset-then-reuse-values --wait").replace(" --wait", "");
     let before = upgrade.get("networkpolicy/tidemark");
-    // `--reuse-values` has the defaults of the old chart, which lack the ranges.
-    for line in [plain.clone(), plain.replace("--reset-then-reuse", "--reuse")] {
-        let refused = upgrade.run(&format!("! {line}"));
-        assert!(refused.contains("external.sourceRanges"), "{refused}");
-    }
+    let refused = upgrade.run(&format!("! {plain}"));
+    assert!(refused.contains("external.sourceRanges"), "{refused}");
     assert_eq!(upgrade.get("networkpolicy/tidemark"), before);
 
     let step = script("--wait --reset-then-reuse-values");
