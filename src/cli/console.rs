@@ -15,6 +15,7 @@ use tidemark_console::access::ConsoleAccess;
 use tidemark_console::manifests::ManifestFolder;
 use tidemark_console::network::Cidr;
 use tidemark_console::serve::{ConsoleContent, ConsoleExtras, serve};
+use tidemark_operator::backend::control_token::ControlToken;
 use tidemark_operator::read_api::ApiRoutes;
 use tidemark_operator::source::directory::scan;
 use tokio::net::TcpListener;
@@ -74,8 +75,8 @@ pub struct ConsoleFlags {
         value_delimiter = ','
     )]
     console_host: Vec<String>,
-    /// A file with the token that the console asks for; an address that is not loopback needs this or
-    /// --console-trusted-header
+    /// A file with the token that the console asks for, in place of the control token; an address that is not
+    /// loopback needs this or --console-trusted-header
     #[arg(long, env = "TIDEMARK_CONSOLE_TOKEN_FILE", value_name = "FILE")]
     console_token_file: Option<PathBuf>,
     /// A header in which a proxy names the user whom it has signed in, such as X-Forwarded-User
@@ -177,6 +178,7 @@ impl ConsoleFlags {
                 token_file: self.console_token_file.clone(),
                 trusted_header: self.console_trusted_header.clone(),
                 trusted_from: self.console_trusted_from.clone(),
+                control_token: None,
             },
         }))
     }
@@ -202,6 +204,13 @@ impl BoundConsole {
     #[must_use]
     pub(crate) fn with_api(mut self, routes: ApiRoutes) -> Self {
         self.extras.api = routes;
+        self
+    }
+
+    /// The same with the token that it asks for if it has none of its own. That of an engine is taken anyway.
+    #[must_use]
+    pub(crate) fn with_control_token(mut self, token: Option<ControlToken>) -> Self {
+        self.access.control_token = token;
         self
     }
 

@@ -12,8 +12,9 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::{Extension, Form};
 use parking_lot::Mutex;
 use serde::Deserialize;
-use tidemark_net::secret::read_token;
+use tidemark_net::secret::{Secret, read_token};
 use tidemark_net::web;
+use tidemark_operator::backend::control_token::ControlToken;
 
 use super::network::Cidr;
 use super::pages::{self, PageFrame, error_pages};
@@ -22,7 +23,7 @@ const COOKIE_NAME: &str = "tidemark-console";
 /// The most sessions; the oldest one ends first.
 const MOST_SESSIONS: usize = 1_000;
 
-/// Who may read. Without a token file and a trusted header, every client that reaches the console may.
+/// Who may read. Without a token and a trusted header, every client that reaches the console may.
 #[derive(Debug, Clone, Default)]
 pub struct ConsoleAccess {
     /// Host names of the console besides loopback.
@@ -33,6 +34,19 @@ pub struct ConsoleAccess {
     pub trusted_header: Option<HeaderName>,
     /// The addresses of that proxy.
     pub trusted_from: Vec<Cidr>,
+    /// The token that guards the same data elsewhere. A console without a token file or a proxy asks for this one.
+    pub control_token: Option<ControlToken>,
+}
+
+impl ConsoleAccess {
+    /// The token to sign in with, if there is one; an error while it cannot be read.
+    fn token(&self) -> Result<Option<Secret>, String> {
+        match (&self.token_file, &self.trusted_header, &self.control_token) {
+            (Some(file), _, _) => read_token(file).map(Some),
+            (None, None, Some(control_token)) => control_token.last_known(),
+            (None, _, _) => Ok(None),
+        }
+    }
 }
 
 /// The sessions of browsers that have signed in.
@@ -52,7 +66,7 @@ impl BrowserSessions {
     }
 
     fn token(&self) -> Option<String> {
-        let token = read_token(self.access.token_file.as_ref()?).ok()?;
+        let token = self.access.token().ok()??;
         Some(token.expose().to_owned())
     }
 
@@ -60,7 +74,7 @@ impl BrowserSessions {
         let access = &self.access;
         let user = access.trusted_header.as_ref().and_then(|name| headers.get(name));
         let is_from_proxy = access.trusted_from.iter().any(|range| range.contains(peer));
-        (access.token_file.is_none() && access.trusted_header.is_none())
+        (access.trusted_header.is_none() && access.token() == Ok(None))
             || (is_from_proxy && user.is_some_and(|user| !user.is_empty()))
             || self.is_signed_in(headers)
     }
@@ -93,9 +107,10 @@ impl BrowserSessions {
     }
 
     fn unauthorized(&self, is_wrong: bool) -> Response {
-        let page = match self.access.token_file {
-            Some(_) => error_pages::sign_in(is_wrong),
-            None => error_pages::not_through_proxy(),
+        let page = match (&self.access.token_file, &self.access.trusted_header) {
+            (Some(_), _) => error_pages::sign_in(is_wrong),
+            (None, None) => error_pages::sign_in_with_control_token(is_wrong),
+            (None, Some(_)) => error_pages::not_through_proxy(),
         };
         let html = pages::document(&page, &PageFrame::default());
         (StatusCode::UNAUTHORIZED, Html(html.into_string())).into_response()
@@ -113,11 +128,19 @@ pub(super) async fn check(
         return (StatusCode::FORBIDDEN, why).into_response();
     }
     let path = request.uri().path();
-    let is_open = path == "/sign-in" || path.starts_with("/assets/");
-    if !is_open && !sessions.admits(peer.ip(), request.headers()) {
+    if path == "/sign-in" || path.starts_with("/assets/") {
+        return next.run(request).await;
+    }
+    let headers = request.headers().clone();
+    if !sessions.admits(peer.ip(), &headers) {
         return sessions.unauthorized(false);
     }
-    next.run(request).await
+    let response = next.run(request).await;
+    // This request may be the one by which the console has learnt that its engine has a token.
+    match sessions.admits(peer.ip(), &headers) {
+        true => response,
+        false => sessions.unauthorized(false),
+    }
 }
 
 /// The form of the sign-in page.

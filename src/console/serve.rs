@@ -103,11 +103,12 @@ pub async fn serve(
     listener: TcpListener,
     content: ConsoleContent,
     extras: ConsoleExtras,
-    access: ConsoleAccess,
+    mut access: ConsoleAccess,
     stop: CancellationToken,
 ) {
     if let Some(engine) = &content.engine {
         content.storages.insert("", engine, &stop);
+        access.control_token = Some(engine.token().clone());
     }
     let live = Live::follow(content.storages.clone(), stop.clone());
     let routes = routes(content, extras, live, Arc::new(BrowserSessions::new(access)));

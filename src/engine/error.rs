@@ -39,6 +39,12 @@ pub enum EngineError {
     /// A control address that other machines can reach, without a token.
     #[error("the control address {address} is not loopback; it needs a bearer token (--control-token-file)")]
     TokenRequired { address: std::net::SocketAddr },
+    /// A control address that other machines can reach, without a certificate.
+    #[error(
+        "--control {address} can be reached from other machines, and without TLS its token can be read on the network: \
+         set --tls-cert and --tls-key, or --control-plaintext where the network is encrypted by other means"
+    )]
+    TlsRequired { address: std::net::SocketAddr },
     /// The settings or files for TLS and SASL are invalid.
     #[error("{0}")]
     Authentication(String),
@@ -64,6 +70,7 @@ impl EngineError {
             Self::Defaults(_)
             | Self::Listen { .. }
             | Self::TokenRequired { .. }
+            | Self::TlsRequired { .. }
             | Self::Authentication(_)
             | Self::Thread { .. } => None,
         }

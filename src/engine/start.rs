@@ -9,6 +9,7 @@ use tidemark_broker::groups::ports::LogEnds;
 use tidemark_broker::listener;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::metrics::Metrics;
+use tidemark_net::secret::Secret;
 use tokio_util::sync::CancellationToken;
 
 use crate::clients::bound_listeners::BoundListeners;
@@ -17,6 +18,8 @@ use crate::clients::kafka_broker::KafkaBroker;
 use crate::clients::transactions;
 use crate::config::EngineConfig;
 use crate::control::Control;
+use crate::control::own_token::OwnToken;
+use crate::control::server::ControlAccess;
 use crate::state::data_directory::{Claim, DataDirectory};
 use crate::wiring::{Platform, load};
 use crate::{Engine, EngineError};
@@ -44,11 +47,18 @@ impl Starting {
         // Whose the directory is comes first: nothing is listened on for a directory that is not ours.
         let directory = DataDirectory::open(&config.data, &claim(&config))?;
         let stop = CancellationToken::new();
-        let control = Control::new(&config, credentials.clone(), stop.clone());
+        let own_token = config
+            .needs_own_token()
+            .then(|| OwnToken::load(&config.data, &directory));
+        let access = ControlAccess::from_config(&config).with_own(own_token.as_ref());
+        let control = Control::new(access, credentials.clone(), stop.clone());
         let serving = match config.control {
             Some(address) => Some(control.clone().serve(address).await?),
             None => None,
         };
+        if let (Some(own_token), Some((address, _))) = (own_token, &serving) {
+            own_token.publish(*address, &stop);
+        }
         credentials.watch(&stop);
         Ok(Self {
             config,
@@ -72,6 +82,11 @@ impl Starting {
 
     pub fn control_address(&self) -> Option<std::net::SocketAddr> {
         self.serving.as_ref().map(|(address, _)| *address)
+    }
+
+    /// The token of the control API: the given one, or the engine's own.
+    pub fn control_token(&self) -> Option<Secret> {
+        self.control.token()
     }
 
     /// The metrics of this process.
@@ -142,7 +157,9 @@ pub async fn serve_error(config: &EngineConfig, error: &EngineError) -> Result<(
     let stop = CancellationToken::new();
     let credentials = CredentialStore::load(config)?;
     credentials.watch(&stop);
-    let control = Control::new(config, credentials, stop.clone());
+    // The engine makes no token here: it may not write to the directory, and the routes only report the reason
+    // that the open probes report too.
+    let control = Control::new(ControlAccess::from_config(config), credentials, stop.clone());
     let reason = error.reason().unwrap_or(Reason::Corrupt);
     control.blocked(reason, error.advice(&config.data));
     let serving = match config.control {

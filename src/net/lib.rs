@@ -3,6 +3,7 @@ pub mod accept;
 pub mod connection_limit;
 pub mod http;
 pub mod http_client;
+pub mod local_token;
 pub mod principal;
 pub mod reload_status;
 pub mod secret;

@@ -12,6 +12,12 @@ pub fn root() -> PathBuf {
     root
 }
 
+/// The paths in `directory`, itself included, on which other users have a permission; one on each line.
+pub fn open_to_others(directory: &Path) -> String {
+    let find = super::process::Start::new("find", "find").arg(directory);
+    find.args(["-ignore_readdir_race", "-perm", "/007"]).run()
+}
+
 /// A folder that is removed when dropped; kept when the test fails and `TIDEMARK_KEEP` is set.
 #[derive(Debug)]
 pub struct TempDir(Option<tempfile::TempDir>);

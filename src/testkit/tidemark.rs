@@ -186,10 +186,15 @@ impl Tidemark {
         self.data().join("logs").join(format!("{topic}-{partition}"))
     }
 
-    /// A request to the control API; panics when it cannot be made, answers any status.
+    /// The control token that the engine has made for itself, if it has.
+    pub fn token(&self) -> Option<String> {
+        std::fs::read_to_string(self.data().join("control-token")).ok()
+    }
+
+    /// A request to the control API, with the engine's own token; panics when it cannot be made, answers any status.
     #[track_caller]
     pub fn http(&self, method: &str, path: &str, body: Option<&str>) -> Reply {
-        request(&self.control, method, path, None, body)
+        request(&self.control, method, path, self.token().as_deref(), body)
             .unwrap_or_else(|e| panic!("{method} {path} on {}: {e}", self.control))
     }
 

@@ -5,7 +5,7 @@ use crate::managing::{AGE, Broker, DAY, counter};
 use crate::support::kafka::{CLUSTER_ID, Kafka};
 use crate::support::ports::free_port;
 use crate::support::stand_in::{Quirks, StandIn};
-use crate::support::temp::TempDir;
+use crate::support::temp::{TempDir, open_to_others};
 use crate::support::tidemark::{request, tidemark};
 use crate::support::wait::{TIMEOUT, eventually, until};
 
@@ -38,6 +38,8 @@ pub async fn an_observer_reports_and_changes_nothing(kafka: &Kafka) {
         "ack",
     ])
     .args(api);
+    let console = format!("127.0.0.1:{}", free_port());
+    let run = run.args(["--console", &console]);
     let mut running = run.spawn(home.path());
     let get = |path: &str| request(&control, "GET", path, Some("a-token-of-this-test"), None).unwrap();
 
@@ -62,6 +64,15 @@ pub async fn an_observer_reports_and_changes_nothing(kafka: &Kafka) {
     for guarded in ["/metrics", "/v1/topics"] {
         assert_eq!(request(&control, "GET", guarded, None, None).unwrap().status, 401);
     }
+    for (token, status) in [(None, 401), (Some("a-token-of-this-test"), 200)] {
+        for path in ["/", "/api/v1/topics"] {
+            assert_eq!(
+                request(&console, "GET", path, token, None).unwrap().status,
+                status
+            );
+        }
+    }
+    assert_eq!(open_to_others(&home.join("data")), "");
     let path = format!("/v1/topics/{TOPIC}");
     assert_eq!(
         get(&path).json(200)["pending"]["verdict"]["reason"],

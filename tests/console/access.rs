@@ -2,7 +2,8 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use crate::scene::{Scene, assert_shows};
+use crate::scene::{Scene, assert_shows, console_of};
+use crate::support::temp::TempDir;
 use crate::support::tidemark::{request, tidemark};
 use crate::support::wait::{TIMEOUT, until};
 
@@ -22,7 +23,7 @@ fn ask(address: &str, head: &str, body: &str) -> String {
 
 #[test]
 fn a_token_is_asked_for_and_other_sites_are_refused() {
-    let home = crate::support::temp::TempDir::new("console-token");
+    let home = TempDir::new("console-token");
     let token = home.path().join("token");
     std::fs::write(&token, "secret\n").unwrap();
     let scene = Scene::open(&["--console-token-file", token.to_str().unwrap()]);
@@ -86,6 +87,45 @@ fn a_token_is_asked_for_and_other_sites_are_refused() {
             .status,
         200
     );
+}
+
+/// The statuses of a page and of the API, for a request with this token.
+fn statuses(address: &str, token: Option<&str>) -> [u16; 2] {
+    ["/", "/api/v1/topics"].map(|path| request(address, "GET", path, token, None).unwrap().status)
+}
+
+#[test]
+fn without_a_token_of_its_own_it_asks_for_the_control_token() {
+    let home = TempDir::new("control-token");
+    let [control, own] = ["control", "own"].map(|token| {
+        std::fs::write(home.join(token), token).unwrap();
+        home.join(token).display().to_string()
+    });
+    let scene = Scene::open(&["--control-token-file", &control]);
+    assert_eq!(statuses(&scene.console, None), [401; 2]);
+    assert_eq!(statuses(&scene.console, Some("wrong")), [401; 2]);
+    assert_eq!(statuses(&scene.console, Some("control")), [200; 2]);
+    assert_shows(&scene.console, "/", 401, &["Sign in", "--control-token-file"]);
+    let form = "POST /sign-in HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/x-www-form-urlencoded";
+    assert!(ask(&scene.console, form, "token=control").contains("set-cookie: "));
+
+    let scene = Scene::open(&["--control-token-file", &control, "--console-token-file", &own]);
+    assert_eq!(statuses(&scene.console, Some("control")), [401; 2]);
+    assert_eq!(statuses(&scene.console, Some("own")), [200; 2]);
+}
+
+#[test]
+fn every_console_of_an_engine_with_access_rules_asks_for_the_token_of_that_engine() {
+    let mut scene = Scene::open(&["--authorization=declared"]);
+    let token = scene.tidemark.token();
+    let (_console, apart) = console_of(scene.tidemark.control(), scene.home.path());
+    for address in [&apart, &scene.console] {
+        assert_eq!(statuses(address, None), [401; 2]);
+        assert_eq!(statuses(address, token.as_deref()), [200; 2]);
+    }
+    // The console still has the pages that it has shown.
+    scene.tidemark.stop();
+    assert_eq!(statuses(&apart, None), [401; 2]);
 }
 
 #[test]

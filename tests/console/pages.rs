@@ -208,11 +208,9 @@ fn a_topic_shows_who_may_do_what_and_whether_that_is_enforced() {
             "access: [{principal: 'User:<b>', allow: [Read, Write], groups: [billing-*]}]",
         );
         scene.eventually("/topics/orders", "Who may do what");
-        assert_shows(
-            &scene.console,
-            "/topics/orders",
-            200,
-            &["User:&lt;b&gt;", "Read, Write", "billing-*", note],
-        );
+        let page = scene.get("/topics/orders").body;
+        for text in ["User:&lt;b&gt;", "Read, Write", "billing-*", note] {
+            assert!(page.contains(text), "no {text:?} in {page}");
+        }
     }
 }

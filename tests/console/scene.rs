@@ -91,7 +91,7 @@ impl Scene {
 
     #[track_caller]
     pub fn get(&self, path: &str) -> Reply {
-        request(&self.console, "GET", path, None, None).unwrap()
+        request(&self.console, "GET", path, self.tidemark.token().as_deref(), None).unwrap()
     }
 
     /// Waits until a page has this text.

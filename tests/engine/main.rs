@@ -48,6 +48,7 @@ mod lost_directory;
 mod members;
 mod named_changes;
 mod open_transaction;
+mod other_users;
 mod paused;
 mod pending_changes;
 mod power_loss;

@@ -52,11 +52,11 @@ pub struct EngineFlags {
         value_parser = address
     )]
     pub control: SocketAddr,
-    /// A file with the bearer token of the control API; required for an address that is not loopback
+    /// A file with the bearer token of the control API; required for an address that is not loopback. Without
+    /// it, an engine with access rules or with logins on all listeners keeps a token in its data directory
     #[arg(long, env = "TIDEMARK_CONTROL_TOKEN_FILE", value_name = "FILE")]
     control_token_file: Option<PathBuf>,
-    /// Serve the control API to other machines without TLS, and without a warning; its token can then be read
-    /// on the network
+    /// Serve the control API to other machines without TLS; its token can then be read on the network
     #[arg(long, env = "TIDEMARK_CONTROL_PLAINTEXT")]
     control_plaintext: bool,
     /// Write a random token to --control-token-file if that file does not exist
@@ -76,8 +76,8 @@ pub struct EngineFlags {
     /// max.message.bytes; 1Mi to 256Mi
     #[arg(long, env = "TIDEMARK_MAX_EXPANDED_BATCH", default_value = "64Mi", value_name = "SIZE", value_parser = expanded_bytes)]
     max_expanded_batch: u64,
-    /// Behave exactly as Kafka: do not roll idle segments, pause retention after a clock jump, or keep
-    /// tombstones until they are read
+    /// Delete as Kafka does: do not roll idle segments, pause retention after a clock jump, or keep
+    /// tombstones until they are read. Consumers still go on at expired offsets and deleted markers
     #[arg(long, env = "TIDEMARK_KAFKA_EXACT")]
     kafka_exact: bool,
     /// When records are flushed to disk: ack (before they are acknowledged or read), interval=DURATION, or
@@ -208,11 +208,6 @@ impl EngineFlags {
             _ => return error.into(),
         };
         anyhow::Error::new(error).context(Tip(tip))
-    }
-
-    /// The file with the token of the control API, if one is configured.
-    pub(crate) fn control_token_file(&self) -> Option<&Path> {
-        self.control_token_file.as_deref()
     }
 
     /// The token of the control API, if one is configured.

@@ -47,7 +47,8 @@ pub struct EngineAddress {
 /// How client and engine authenticate each other.
 #[derive(Debug, Clone, Args)]
 pub struct ControlCredentials {
-    /// A file with the bearer token for --control
+    /// A file with the bearer token for --control; not needed where this user can read the token in the engine's
+    /// data directory
     #[arg(long, env = "TIDEMARK_CONTROL_TOKEN_FILE", value_name = "FILE")]
     pub control_token_file: Option<PathBuf>,
     /// PEM certificates to trust where --control uses HTTPS; those of the system when left out

@@ -26,6 +26,8 @@ impl LocalConsole {
     /// Serves until SIGTERM or SIGINT.
     pub async fn serve(self, storages: SelectedStorages) -> anyhow::Result<ExitStatus> {
         let console = BoundConsole::local(self.port.unwrap_or(0)).await?;
+        let console =
+            console.with_control_token(storages.clusters.first().map(|(_, api)| api.token().clone()));
         let url = format!("http://{}", console.address);
         let line = format!("console: {url}");
         if !self.no_open {

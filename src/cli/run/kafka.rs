@@ -1,6 +1,6 @@
 //! `tidemark run --kafka`: the reconcile loop over topics of an Apache Kafka cluster, without an engine.
 use std::fs::{self, File};
-use std::io::IsTerminal as _;
+use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +19,8 @@ use tidemark_kafka::client::{ClusterClient, KafkaClient};
 use tidemark_kafka::exporter::metrics::{ClusterMetrics, ClustersCollector};
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
 use tidemark_kafka::{ChangeError, confirm_cluster};
+use tidemark_log::fs::private;
+use tidemark_operator::backend::control_token::ControlToken;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::kafka::KafkaStorage;
 use tidemark_operator::read_api;
@@ -99,7 +101,7 @@ impl KafkaRun<'_> {
         let mut signals = StopSignals::watch()?;
         let described = with_progress(self.bootstrap, client.describe_cluster());
         let cluster = signals.exit_during(described).await?;
-        fs::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
+        private::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
         let _in_use = lock(data).with_context(|| format!("--data {}", data.display()))?;
         let store = data.join("cluster.store");
         if !store.exists() {
@@ -119,6 +121,7 @@ impl KafkaRun<'_> {
             }
             confirmed => confirmed?,
         }
+        private::close_data_directory(data);
 
         let mut settings = DirectorySettings::new(self.topics.to_owned(), data.join("status"));
         // Readers of a cluster can be invisible, so there may be some although none is known.
@@ -159,7 +162,9 @@ impl KafkaRun<'_> {
             let content = ConsoleContent::default();
             content.storages.insert("", &storage, &stop);
             let console = console.with_api(read_api::routes_of(Arc::clone(&storage)));
-            console.with_manifests(self.topics).spawn(content, &stop);
+            let token = self.config.control_token.clone().map(ControlToken::Fixed);
+            let console = console.with_manifests(self.topics).with_control_token(token);
+            console.spawn(content, &stop);
         }
         self.api
             .spawn(Arc::clone(&storage), settings.metrics.clone(), &stop);
@@ -216,8 +221,8 @@ pub(super) fn cluster_file(data: &Path) -> PathBuf {
 /// Takes the lock by which other commands see that a data directory is in use, and an engine is kept out of it.
 /// None on a file system without locks, where the store has its own.
 fn lock(data: &Path) -> anyhow::Result<Option<File>> {
-    fs::create_dir_all(data.join("logs"))?;
-    let file = File::options()
+    private::create_dir_all(&data.join("logs"))?;
+    let file = private::file_options()
         .create(true)
         .append(true)
         .open(data.join("logs/.lock"))?;
@@ -236,7 +241,7 @@ fn note_process(opening: &KafkaOpening<'_>) -> anyhow::Result<()> {
     StatusFiles::new(opening.data.join("status")).write_control(&control)?;
     // Not through a link that was left in its place.
     let _absent = fs::remove_file(cluster_file(opening.data));
-    Ok(fs::write(cluster_file(opening.data), &opening.cluster)?)
+    Ok(private::create_file(&cluster_file(opening.data))?.write_all(opening.cluster.as_bytes())?)
 }
 
 fn announce(opening: &KafkaOpening<'_>) {

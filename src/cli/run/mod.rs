@@ -13,6 +13,7 @@ use tidemark_console::serve::ConsoleContent;
 use tidemark_core::contract::FollowedRules;
 use tidemark_core::telemetry::text::shell_word;
 use tidemark_engine::{Engine, EngineError, Platform, Starting};
+use tidemark_operator::backend::control_token::ControlToken;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::metrics::OperatorMetrics;
 use tidemark_operator::source::directory::status_files::StatusFiles;
@@ -166,8 +167,10 @@ impl Run {
         let control = starting
             .control_address()
             .context("the engine serves no control API")?;
-        let token_file = self.engine.control_token_file().map(Path::to_owned);
-        let client = ControlClient::new(&reachable(control).to_string(), token_file)?;
+        let mut client = ControlClient::new(&reachable(control).to_string(), None)?;
+        if let Some(token) = starting.control_token() {
+            client = client.with_token(ControlToken::Fixed(token));
+        }
         let mut settings = DirectorySettings::new(self.topics.clone(), data.join("status"));
         (settings.rules, settings.rules_file) = (rules, self.rules.to_follow());
         settings.safety_margin = safety_margin;

@@ -55,6 +55,15 @@ impl<'a> StatusDirectory<'a> {
     /// When there is no status directory, a status cannot be read, or the named Topic is not there.
     pub fn show(&self) -> anyhow::Result<()> {
         let Self { directory, view, .. } = self;
+        if let Err(error) = std::fs::read_dir(directory)
+            && error.kind() == std::io::ErrorKind::PermissionDenied
+        {
+            let tip = "run this as the owner of the data directory or as a member of its group, or ask the running \
+                       Tidemark with --control URL";
+            return Err(error)
+                .with_context(|| format!("read {}", directory.display()))
+                .context(output::Tip(tip.to_owned()));
+        }
         if !directory.is_dir() {
             bail!(
                 "there are no statuses in {}: `tidemark run` writes them; name its data directory with --data",

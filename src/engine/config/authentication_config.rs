@@ -79,9 +79,14 @@ impl AuthenticationConfig {
 
     /// Whether other machines can use `listener` without authentication.
     pub(crate) fn is_exposed(&self, listener: &ListenerConfig) -> bool {
+        !(listener.is_loopback() || self.authenticates(listener))
+    }
+
+    /// Whether every client of `listener` has to authenticate.
+    pub(crate) fn authenticates(&self, listener: &ListenerConfig) -> bool {
         let needs_certificate =
             listener.protocol.has_tls() && self.mutual_tls().is_some_and(|mutual| mutual.is_required);
-        !(listener.is_loopback() || listener.protocol.has_sasl() || needs_certificate)
+        listener.protocol.has_sasl() || needs_certificate
     }
 
     fn mutual_tls(&self) -> Option<&MutualTls> {

@@ -31,10 +31,10 @@ pub struct EngineConfig {
     pub authentication: AuthenticationConfig,
     /// Where the control API is served; `None` serves none.
     pub control: Option<SocketAddr>,
-    /// The bearer token of the control API; required where `control` is not a loopback address.
+    /// The bearer token of the control API; required where `control` is not a loopback address. Without
+    /// it, an engine that restricts its Kafka clients makes its own.
     pub control_token: Option<Secret>,
-    /// Whether other machines may use the control API without TLS although there is a certificate. Without
-    /// one they may anyway, and this only silences the warning.
+    /// Whether other machines may use the control API without TLS.
     pub control_plaintext: bool,
     /// Time between two retention passes (`log.retention.check.interval.ms`).
     pub check_interval: Duration,
@@ -44,7 +44,7 @@ pub struct EngineConfig {
     pub cleaner_backoff: Duration,
     /// The most bytes that a produced batch may decompress to, unless its topic's `max.message.bytes` is more.
     pub max_expanded_batch_bytes: u64,
-    /// Exactly Kafka's behaviour: do not roll idle segments, pause retention after a clock jump, or keep
+    /// Delete as Kafka does: do not roll idle segments, pause retention after a clock jump, or keep
     /// tombstones for readers.
     pub kafka_exact: bool,
     /// When an acknowledged record is on stable storage.
@@ -127,7 +127,19 @@ impl EngineConfig {
         }
     }
 
-    /// The names of those that other machines can use without authentication.
+    /// Whether the engine has to make a control token. Without one, a user of this machine could do through the
+    /// control API what the listeners deny.
+    pub(crate) fn needs_own_token(&self) -> bool {
+        let listeners = self.effective_listeners();
+        let needs_login = listeners
+            .iter()
+            .all(|listener| self.authentication.authenticates(listener));
+        self.control_token.is_none()
+            && self.control.is_some_and(|address| address.ip().is_loopback())
+            && (self.authorization.is_some() || needs_login)
+    }
+
+    /// The names of the listeners that other machines can use without authentication.
     pub(crate) fn exposed_listeners(&self) -> Vec<String> {
         let listeners = self.effective_listeners().into_iter();
         let exposed = listeners.filter(|listener| self.authentication.is_exposed(listener));

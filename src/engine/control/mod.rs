@@ -3,12 +3,13 @@
 //! It is up before the engine is, so that `/readyz` can report what the engine waits for, and stays up where
 //! the data directory may not be touched, so that the reason can be read from a running process instead of
 //! from one that starts over and over. Probes are open; everything else needs the bearer token where one is
-//! configured, and an address that is not loopback must have one, and TLS.
+//! configured, or where Kafka clients are restricted. An address that is not loopback must be given one.
 mod backend;
 mod events;
 #[cfg(any(debug_assertions, feature = "failpoints"))]
 mod failpoints;
 mod metrics;
+pub(crate) mod own_token;
 mod probes;
 mod problem;
 mod serve;
@@ -26,12 +27,12 @@ use tidemark_core::contract::Health;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_log::recovery::recovery_progress::RecoveryProgress;
+use tidemark_net::secret::Secret;
 use tokio_util::sync::CancellationToken;
 
 use self::server::{ControlAccess, ControlRoutes, ControlServer};
 use crate::EngineError;
 use crate::clients::credential_store::CredentialStore;
-use crate::config::EngineConfig;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Control {
@@ -62,7 +63,7 @@ impl ControlState {
 
 impl Control {
     /// Nothing to show yet.
-    pub(crate) fn new(config: &EngineConfig, credentials: CredentialStore, stop: CancellationToken) -> Self {
+    pub(crate) fn new(access: ControlAccess, credentials: CredentialStore, stop: CancellationToken) -> Self {
         let shared = Arc::new(ControlState {
             backend: OnceLock::new(),
             waiting: Mutex::new(Health {
@@ -71,7 +72,7 @@ impl Control {
             }),
             recovery: Arc::default(),
             metrics: Metrics::new(),
-            access: ControlAccess::from_config(config),
+            access,
             credentials: credentials.clone(),
             stop,
         });
@@ -98,6 +99,10 @@ impl Control {
     /// Counts what is read again, to be shown until there is an engine.
     pub(crate) fn recovery(&self) -> Arc<RecoveryProgress> {
         Arc::clone(&self.shared.recovery)
+    }
+
+    pub(crate) fn token(&self) -> Option<Secret> {
+        self.shared.access.token().cloned()
     }
 
     pub(crate) fn credentials(&self) -> &CredentialStore {
@@ -156,6 +161,7 @@ impl Control {
         address: SocketAddr,
     ) -> Result<(SocketAddr, tokio::task::JoinHandle<()>), EngineError> {
         let tls = self.shared.credentials.tls.clone();
+        self.shared.access.check_encryption(address, tls.is_some())?;
         let server = ControlServer::bind(address, self.shared.access.clone(), tls).await?;
         let stop = self.shared.stop.clone();
         Ok((server.address, tokio::spawn(server.serve(self.routes(), stop))))

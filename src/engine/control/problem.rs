@@ -27,13 +27,6 @@ impl Failure {
         })
     }
 
-    pub fn unauthorized() -> Self {
-        Self::new(
-            ProblemCode::Unauthorized,
-            "this needs the bearer token of --control-token-file",
-        )
-    }
-
     pub(crate) fn forbidden(why: &str) -> Self {
         Self::new(ProblemCode::Policy, why)
     }

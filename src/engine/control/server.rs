@@ -1,6 +1,7 @@
 //! The control address, the same for an engine and for `tidemark run --kafka`: who may ask, what is encrypted, and
 //! the form of probes and errors.
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, Request, State};
@@ -14,10 +15,11 @@ use tidemark_core::contract::{Health, ProblemCode};
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_net::secret::Secret;
 use tidemark_net::tls::server_tls::ServerTls;
-use tidemark_net::web;
+use tidemark_net::{local_token, web};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
+use super::own_token::OwnToken;
 use super::problem::Failure;
 use super::serve::{Encryption, serve};
 use crate::EngineError;
@@ -30,6 +32,8 @@ const MAX_BODY_BYTES: usize = 4 << 20;
 #[derive(Debug, Clone)]
 pub struct ControlAccess {
     token: Option<Secret>,
+    /// The data directory, if the token is the engine's own.
+    token_directory: Option<PathBuf>,
     allows_plaintext: bool,
 }
 
@@ -37,8 +41,46 @@ impl ControlAccess {
     pub fn from_config(config: &EngineConfig) -> Self {
         Self {
             token: config.control_token.clone(),
+            token_directory: None,
             allows_plaintext: config.control_plaintext,
         }
+    }
+
+    /// The same with the engine's own token, if it has one.
+    pub(crate) fn with_own(mut self, own: Option<&OwnToken>) -> Self {
+        if let Some(own) = own {
+            (self.token, self.token_directory) = (Some(own.token.clone()), Some(own.data.clone()));
+        }
+        self
+    }
+
+    pub(crate) fn token(&self) -> Option<&Secret> {
+        self.token.as_ref()
+    }
+
+    /// An engine's token deletes topics, so it crosses a network unencrypted only on request.
+    pub(crate) fn check_encryption(&self, address: SocketAddr, has_tls: bool) -> Result<(), EngineError> {
+        match self.token.is_none() || address.ip().is_loopback() || has_tls || self.allows_plaintext {
+            true => Ok(()),
+            false => Err(EngineError::TlsRequired { address }),
+        }
+    }
+
+    /// The response to a request without the token. It says where the token is.
+    fn unauthorized(&self) -> Response {
+        let Some(data) = &self.token_directory else {
+            let detail =
+                "this needs the control token; name the file that holds it with --control-token-file";
+            return Failure::new(ProblemCode::Unauthorized, detail).into_response();
+        };
+        let detail = format!(
+            "this needs the control token in {}; run the command on the engine's machine as a user who can read \
+             that file, or name a copy of it with --control-token-file",
+            data.join(local_token::TOKEN_FILE).display()
+        );
+        let mut response = Failure::new(ProblemCode::Unauthorized, detail).into_response();
+        local_token::name_directory(response.headers_mut(), data);
+        response
     }
 }
 
@@ -57,7 +99,7 @@ pub struct ControlRoutes {
 pub struct ControlServer {
     pub address: SocketAddr,
     listener: TcpListener,
-    token: Option<Secret>,
+    access: ControlAccess,
     encryption: Encryption,
 }
 
@@ -86,7 +128,7 @@ impl ControlServer {
         Ok(Self {
             address: listener.local_addr().map_err(failed)?,
             listener,
-            token: access.token,
+            access,
             encryption: Encryption {
                 is_required: should_encrypt && tls.is_some(),
                 tls,
@@ -97,7 +139,7 @@ impl ControlServer {
     /// Serves until `stop`, then lets the requests under way finish.
     pub async fn serve(self, routes: ControlRoutes, stop: CancellationToken) {
         let admission = Admission {
-            token: self.token,
+            access: Arc::new(self.access),
             is_loopback: self.address.ip().is_loopback(),
         };
         let note = routes.note_on_methods;
@@ -122,7 +164,7 @@ impl ControlServer {
 
 #[derive(Debug, Clone)]
 struct Admission {
-    token: Option<Secret>,
+    access: Arc<ControlAccess>,
     is_loopback: bool,
 }
 
@@ -131,10 +173,11 @@ struct Admission {
 async fn admit(State(admission): State<Admission>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     if admission
-        .token
+        .access
+        .token()
         .is_some_and(|token| !web::has_token(headers, token.expose()))
     {
-        return Failure::unauthorized().into_response();
+        return admission.access.unauthorized();
     }
     match web::foreign(headers) {
         Some(why) if admission.is_loopback => Failure::forbidden(why).into_response(),

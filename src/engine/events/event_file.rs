@@ -10,6 +10,7 @@ use rustix::fs::{Mode, OFlags};
 use serde::Serialize;
 use tidemark_core::contract::EngineEvent;
 use tidemark_core::event_history::EventHistory;
+use tidemark_log::fs::private;
 use tidemark_log::store::format::{self, NewerFormat};
 
 /// The name of the file in a data directory.
@@ -102,7 +103,7 @@ impl EventFile {
         } else {
             let new = self.replacement();
             let _absent = fs::remove_file(&new);
-            write_durably(File::create_new(&new)?, &lines)?;
+            write_durably(private::create_file(&new)?, &lines)?;
             fs::rename(&new, &self.path)?;
             File::open(self.path.with_file_name("."))?.sync_all()?;
             self.appended = Some(0);

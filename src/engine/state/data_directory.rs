@@ -6,6 +6,7 @@
 //! DATA/logs/           exactly a Kafka log directory
 //! DATA/state.redb      what is not Kafka's
 //! DATA/events.jsonl    the newest events, best effort
+//! DATA/control-token   the engine's own token, and in control-address where it is valid
 //! ```
 //!
 //! A freshly formatted volume carries `lost+found`, and people put things of their own beside ours: what is
@@ -21,7 +22,7 @@ use rustix::fs::{FlockOperation, Mode, OFlags};
 use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 use tidemark_core::reason::Reason;
-use tidemark_log::fs::names;
+use tidemark_log::fs::{names, private};
 use tidemark_log::store::format;
 
 use crate::events::event_file;
@@ -156,7 +157,7 @@ impl DataDirectory {
         claim: &Claim,
         try_lock: impl Fn(&File) -> Result<(), Errno>,
     ) -> Result<Self, DataDirectoryError> {
-        fs::create_dir_all(root).map_err(|source| match source.kind() {
+        private::create_dir_all(root).map_err(|source| match source.kind() {
             // What is there is something else.
             io::ErrorKind::AlreadyExists => failed(root, io::ErrorKind::NotADirectory.into()),
             _ => failed(root, source),
@@ -171,6 +172,7 @@ impl DataDirectory {
         let events = root.join(event_file::NAME);
         event_file::check_format(&events)
             .map_err(|newer| DataDirectoryError::Newer { path: events, newer })?;
+        private::close_data_directory(root);
         make_directory(&logs)?;
         let kafka_lock = lock_out_kafka(&logs)?;
         if found.as_ref() != Some(&identity) || !root.join("identity.json").exists() {
@@ -334,7 +336,7 @@ pub fn is_in_use(root: &Path) -> io::Result<bool> {
     Ok(rustix::process::fcntl_getlk(&file, &question)?.is_some())
 }
 
-fn is_full(cause: &io::Error) -> bool {
+pub(crate) fn is_full(cause: &io::Error) -> bool {
     matches!(
         cause.kind(),
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
@@ -455,7 +457,7 @@ fn write_meta_properties(logs: &Path, identity: &Identity) -> Result<(), DataDir
 
 /// Writes a temporary file, makes it durable and renames it into place, so that a crash leaves the old or the
 /// new one.
-fn replace(path: &Path, text: &str) -> Result<(), DataDirectoryError> {
+pub(crate) fn replace(path: &Path, text: &str) -> Result<(), DataDirectoryError> {
     let mut temporary = path.as_os_str().to_owned();
     temporary.push(".tmp");
     let temporary = PathBuf::from(temporary);
@@ -482,7 +484,7 @@ fn make_directory(path: &Path) -> Result<(), DataDirectoryError> {
             reason: "it is not a directory".to_owned(),
         }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            fs::create_dir(path).map_err(|source| failed(path, source))
+            private::create_dir(path).map_err(|source| failed(path, source))
         }
         Err(source) => Err(failed(path, source)),
     }

@@ -16,11 +16,9 @@ use tidemark_core::telemetry::flushes;
 use tidemark_platform::TO_TRAVERSE;
 
 use crate::fs::files::{
-    DirectoryEntry, DiskFile, FileHandle, FileInfo, Files, NEW_FILE, OpenMode, TO_LIST, entries_of, file_info,
+    DirectoryEntry, DiskFile, FileHandle, FileInfo, Files, OpenMode, TO_LIST, entries_of, file_info,
 };
-
-/// The permissions of a new directory, before the umask.
-const NEW_DIRECTORY: Mode = Mode::from_raw_mode(0o777);
+use crate::fs::private::{NEW_DIRECTORY, NEW_FILE};
 
 /// The operating system's file system below one directory.
 #[derive(Debug, Clone)]

@@ -23,6 +23,7 @@ use rustix::fs::{AtFlags, CWD, FileType, Mode, OFlags, Stat};
 use tidemark_core::telemetry::flushes;
 
 use crate::error::{LogError, PathContext};
+use crate::fs::private::{self, NEW_FILE};
 
 /// How a file is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -253,7 +254,7 @@ impl Files for DiskFiles {
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
-        std::fs::create_dir(path)
+        private::create_dir(path)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -298,9 +299,6 @@ pub(crate) fn entries_of(directory: &OwnedFd) -> io::Result<Vec<DirectoryEntry>>
     entries.sort_unstable_by(|a, b| a.name.cmp(&b.name));
     Ok(entries)
 }
-
-/// The permissions of a new file, before the umask.
-pub(crate) const NEW_FILE: Mode = Mode::from_raw_mode(0o666);
 
 #[derive(Debug)]
 pub(crate) struct DiskFile(File);

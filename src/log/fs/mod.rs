@@ -7,3 +7,4 @@ pub mod files;
 pub mod handles;
 pub mod names;
 pub(crate) mod partition_directory;
+pub mod private;

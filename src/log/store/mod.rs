@@ -26,6 +26,7 @@ pub use tables::Table;
 use tidemark_core::reason::Reason;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
+pub use writer::shrink_reserve;
 use writer::{Job, Reply};
 
 /// One change of one entry.

@@ -1,5 +1,5 @@
 //! The one thread that writes the store.
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -11,7 +11,8 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 
 use super::{Batch, Mutation, StoreError, StoreState, format, rewrite, sound};
-use crate::fs::files::with_suffix;
+use crate::fs::files::{DiskFiles, Files as _, OpenMode, with_suffix};
+use crate::fs::private;
 
 /// Operations after which a shared transaction is closed, so that its writers do not wait forever.
 const MOST_OPERATIONS: usize = 16_384;
@@ -19,6 +20,7 @@ const MOST_OPERATIONS: usize = 16_384;
 const CACHE_BYTES: usize = 4 << 20;
 /// What is given back to a full disk so that one more change can be recorded.
 const RESERVE_BYTES: usize = 1 << 20;
+const SHRUNK_RESERVE_BYTES: u64 = RESERVE_BYTES as u64 - (64 << 10);
 
 /// The format version of the tables and their entries, and where it is stored.
 const FORMAT_VERSION: u32 = 1;
@@ -225,6 +227,8 @@ pub(super) fn open(path: &Path) -> Result<Database, StoreError> {
     }
     let temporary = with_suffix(path, ".creating");
     let _ = fs::remove_file(&temporary);
+    // redb would create the file with permissions for other users, but it accepts an empty one.
+    private::create_file(&temporary).map_err(|error| classify_io(path, &error))?;
     let created = builder
         .create(&temporary)
         .map_err(|error| classify_open(path, error));
@@ -268,17 +272,20 @@ pub(super) fn make_reserve(path: &Path) {
     if !ample {
         return;
     }
-    let made = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .open(&reserve)
-        .and_then(|mut file| {
-            file.write_all(&vec![0; RESERVE_BYTES])
-                .and_then(|()| file.sync_all())
-        });
+    let made = private::create_file(&reserve).and_then(|mut file| {
+        file.write_all(&vec![0; RESERVE_BYTES])
+            .and_then(|()| file.sync_all())
+    });
     if made.is_err() {
         let _ = fs::remove_file(&reserve);
     }
+}
+
+/// Gives a full disk a few blocks of the reserve of the store at `path`, for a small file without which nobody
+/// could free the disk.
+pub fn shrink_reserve(path: &Path) -> io::Result<()> {
+    let reserve = DiskFiles.open(&with_suffix(path, ".reserve"), OpenMode::ReadWrite)?;
+    reserve.set_len(reserve.info()?.len.min(SHRUNK_RESERVE_BYTES))
 }
 
 pub(super) fn give_up_reserve(path: &Path) -> bool {

@@ -1,8 +1,7 @@
 //! [`Storage`] over the control API of an engine: HTTP/1.1 and JSON.
 //!
-//! Every call has a deadline and a bound on the size of the answer. The token is read from its file for each
-//! call, so a rotated one is picked up without a restart. Nothing is retried here: the reconcile loop does
-//! that, with back-off.
+//! Every call has a deadline and a bound on the size of the answer. Only a request that lacked the engine's
+//! own token is repeated here; the reconcile loop retries the others, with back-off.
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,10 +23,10 @@ use tidemark_core::contract::{
 };
 use tidemark_core::storage::UNREPORTED_EVENTS;
 use tidemark_net::http_client::{HttpClient, http_client};
-use tidemark_net::secret::{Secret, read_token};
 use tokio_util::codec::{FramedRead, LinesCodec};
 use tokio_util::io::StreamReader;
 
+use super::control_token::{Bearer, ControlToken};
 use super::storage::{Storage, StorageError};
 
 /// The longest that a call may take.
@@ -55,7 +54,7 @@ const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 #[derive(Debug, Clone)]
 pub struct ControlClient {
     base: String,
-    token_file: Option<PathBuf>,
+    token: ControlToken,
     deadline: Duration,
     observed_within: Duration,
     listened_within: Duration,
@@ -103,6 +102,9 @@ enum Responsiveness {
 impl ControlClient {
     /// A client for the control API at `address`: `127.0.0.1:9097`, or an HTTP or HTTPS URL.
     ///
+    /// The token is read from its file for each call. Without a file, an engine on this machine gets the token that it
+    /// keeps in its data directory, if this user can read that.
+    ///
     /// # Errors
     /// An address that is no HTTP URL.
     pub fn new(address: &str, token_file: Option<PathBuf>) -> Result<Self, StorageError> {
@@ -126,7 +128,7 @@ impl ControlClient {
         let http = http_client(&url, roots)?;
         Ok(Self {
             base,
-            token_file,
+            token: ControlToken::new(token_file),
             deadline: DEADLINE,
             observed_within: OBSERVED_WITHIN,
             listened_within: LISTENED_WITHIN,
@@ -138,6 +140,17 @@ impl ControlClient {
 
     pub fn url(&self) -> &str {
         &self.base
+    }
+
+    #[doc(hidden)]
+    pub fn token(&self) -> &ControlToken {
+        &self.token
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_token(self, token: ControlToken) -> Self {
+        Self { token, ..self }
     }
 
     /// The same with another deadline for each call.
@@ -279,11 +292,32 @@ impl ControlClient {
         body: Bytes,
         accept: &'static str,
     ) -> Result<http::Response<Incoming>, StorageError> {
+        let bearer = self.token.bearer(&self.base);
+        let bearer =
+            bearer.map_err(|problem| StorageError::Unreachable(format!("control token: {problem}")))?;
+        let response = self.request(&method, path, body.clone(), accept, bearer).await?;
+        if response.status() == StatusCode::UNAUTHORIZED
+            && let Some(bearer) = self.token.after_refusal(response.headers(), &self.base)
+        {
+            return self.request(&method, path, body, accept, Some(bearer)).await;
+        }
+        Ok(response)
+    }
+
+    async fn request(
+        &self,
+        method: &Method,
+        path: &str,
+        body: Bytes,
+        accept: &'static str,
+        bearer: Option<Bearer>,
+    ) -> Result<http::Response<Incoming>, StorageError> {
+        let base = bearer.as_ref().map_or(&self.base, |bearer| &bearer.base);
         let mut request = Request::builder()
             .method(method)
-            .uri(format!("{}{path}", self.base))
+            .uri(format!("{base}{path}"))
             .header(header::ACCEPT, accept);
-        if let Some(token) = self.token()? {
+        if let Some(Bearer { token, .. }) = &bearer {
             request = request.header(header::AUTHORIZATION, format!("Bearer {}", token.expose()));
         }
         if !body.is_empty() {
@@ -314,11 +348,6 @@ impl ControlClient {
             return Err(StorageError::Unreachable(format!("event stream: {status}")));
         }
         Ok(events(response.into_body()).boxed())
-    }
-
-    fn token(&self) -> Result<Option<Secret>, StorageError> {
-        let token = self.token_file.as_deref().map(read_token).transpose();
-        token.map_err(|problem| StorageError::Unreachable(format!("control token: {problem}")))
     }
 }
 

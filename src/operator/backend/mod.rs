@@ -1,4 +1,5 @@
 //! Where topics are stored: an [`engine`] or a [`kafka`] cluster, behind [`storage::Storage`].
+pub mod control_token;
 pub mod engine;
 mod engine_raises;
 pub mod engine_survey;

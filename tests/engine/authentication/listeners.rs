@@ -125,6 +125,10 @@ fn settings_that_would_not_protect_are_errors() {
             "--oauth-issuer",
         ),
         ("--users users", "need a --listener"),
+        (
+            "--control 0.0.0.0:0 --control-token-file users/alice",
+            "--tls-cert and --tls-key, or --control-plaintext",
+        ),
         ("--oauth-jwks http://issuer.example/keys", "https://"),
         ("--tls-client-auth required", "--tls-client-ca"),
         (&format!("{PAIR} --tls-client-ca tls/crt"), "--listener with SSL"),
@@ -155,11 +159,10 @@ async fn status(mut stream: impl Stream, host: &str, token: &str) -> String {
 }
 
 #[tokio::test]
-async fn the_control_api_takes_plaintext_from_other_addresses_only_without_a_certificate() {
+async fn the_control_api_takes_plaintext_from_other_addresses_only_on_request() {
     for (ip, flags, expected) in [
         ("0.0.0.0", PAIR, ["403", "403"]),
         ("0.0.0.0", "--control-plaintext", ["200", "200"]),
-        ("0.0.0.0", "--log=warn", ["200", "200"]),
         ("127.0.0.1", PAIR, ["200", "403"]),
     ] {
         let ((home, authority), port) = (prepare(), free_port());
@@ -173,8 +176,10 @@ async fn the_control_api_takes_plaintext_from_other_addresses_only_without_a_cer
         until("plaintext from its own address", TIMEOUT, || {
             request(&address, "GET", "/readyz", None, None).is_ok_and(|reply| reply.status == 200)
         });
-        let warns = engine.log().contains("the control API has no TLS");
-        assert_eq!(warns, flags == "--log=warn", "{ip} {flags}");
+        assert!(
+            !engine.log().contains("the control API has no TLS"),
+            "{ip} {flags}"
+        );
         for (host, expected) in ["localhost", "tidemark.example"].into_iter().zip(expected) {
             let other = TcpSocket::new_v4().unwrap();
             other.bind(([127, 0, 0, 2], 0).into()).unwrap();

@@ -14,7 +14,7 @@ use crate::support::tidemark::Tidemark;
 use crate::support::{peers, schemas};
 
 const INTRODUCTION: &str = "\
-The engine serves HTTP and JSON at `--control`. With `--control-token-file`, everything but the probes needs that bearer token.
+The engine serves HTTP and JSON at `--control`. If it has a control token, everything but the probes needs that as a bearer token. The token is in the file of `--control-token-file`, or else in `control-token` in the data directory.
 Times are in milliseconds and sizes in bytes. Errors are problem documents (RFC 9457) with a stable `code`; a blocked change is a verdict with status 200.";
 
 const JSON: &str = "application/json";

@@ -82,7 +82,7 @@ fn on_a_cluster(question: &Question) -> Option<String> {
 /// Opens a data directory on which no engine runs. Must be called within a runtime.
 pub(crate) fn at_rest(data: &Path, check_interval: Duration) -> anyhow::Result<AtRest> {
     let scratch = std::env::temp_dir().join(format!("tidemark-plan-{}", uuid::Uuid::new_v4()));
-    std::fs::create_dir(&scratch).with_context(|| format!("make {}", scratch.display()))?;
+    tidemark_log::fs::private::create_dir(&scratch).with_context(|| format!("make {}", scratch.display()))?;
     let at_rest = AtRest::open(data, &scratch, check_interval, Arc::new(SystemClock::new()));
     // It is open, or of no use: without a name it goes with the process, however that ends.
     let _ = std::fs::remove_dir_all(&scratch);

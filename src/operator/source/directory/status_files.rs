@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use parking_lot::Mutex;
+use tidemark_log::fs::private;
 use tidemark_log::store::format;
 
 use super::scan::Key;
@@ -217,17 +218,17 @@ impl StatusFiles {
     /// Readers find the old content or the new, whole, also after a power loss.
     fn replace(&self, path: &Path, content: &[u8]) -> io::Result<()> {
         if let Some(data) = self.root.parent() {
-            fs::create_dir_all(data)?;
+            private::create_dir_all(data)?;
         }
         for folder in [Some(self.root.as_path()), path.parent()].into_iter().flatten() {
             if !is_folder(folder)? {
                 // Unlike `create_dir`, it accepts that another thread was first.
-                fs::create_dir_all(folder)?;
+                private::create_dir_all(folder)?;
             }
         }
         let temporary = path.with_extension(TEMPORARY);
         remove_if_there(&temporary)?;
-        let mut file = fs::File::create_new(&temporary)?;
+        let mut file = private::create_file(&temporary)?;
         file.write_all(content)?;
         file.sync_data()?;
         drop(file);
