@@ -22,6 +22,7 @@ mod group_side;
 mod groups;
 mod pair;
 mod poison;
+mod principals;
 mod sasl_states;
 mod script;
 mod script_side;

@@ -5,6 +5,7 @@ pub mod pem;
 pub mod principal_field;
 pub mod server_tls;
 pub mod store;
+mod subject;
 mod verifier;
 
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};

@@ -4,6 +4,7 @@ use x509_cert::der::Decode;
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 
+use super::subject;
 use crate::principal::Principal;
 
 /// The field of a client certificate that names its principal.
@@ -24,8 +25,8 @@ impl PrincipalField {
         let certificate = Certificate::from_der(certificate).ok()?;
         let signed = certificate.tbs_certificate();
         let name = match self {
-            Self::Cn => signed.subject().common_name().ok()??.value().into_owned(),
-            Self::Dn => signed.subject().to_string(),
+            Self::Cn => subject::common_name(signed.subject())?,
+            Self::Dn => subject::as_in_java(signed.subject())?,
             Self::SanUri => only_uri(&signed.get_extension::<SubjectAltName>().ok()??.1)?,
         };
         Some(Principal::user(&name)).filter(|principal| !name.is_empty() && !principal.is_anonymous())
