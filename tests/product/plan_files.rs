@@ -289,6 +289,10 @@ fn nothing_changes_only_if_nothing_that_may_declare_a_topic_did() {
     let heading = "1 safe, 1 not checked (Kustomization shop)";
     for format in ["table", "json", "markdown", "github", "sarif", "junit"] {
         let plan = plan.clone().args(["-o", format]);
+        let heading = match format {
+            "markdown" => "1 safe, 1 not checked (`Kustomization shop`)",
+            _ => heading,
+        };
         ends_with(&plan, 0, heading).unwrap();
         let stdout = String::from_utf8(plan.output().stdout).unwrap();
         assert!(format == "json" || stdout.contains(heading), "{stdout}");

@@ -51,6 +51,11 @@ impl PlanOutput {
 
     /// All in one line: `1 blocked, 2 safe, 1 not checked (main.tf)`.
     pub(crate) fn heading(&self) -> String {
+        self.heading_with(str::to_owned)
+    }
+
+    /// The same, with each name as `quote` writes it.
+    pub(crate) fn heading_with(&self, quote: fn(&str) -> String) -> String {
         let mut parts = planned::counts(&self.planned);
         if !self.errors.is_empty() {
             parts.push("some manifests cannot be planned".to_owned());
@@ -58,7 +63,7 @@ impl PlanOutput {
         if !self.warnings.is_empty() {
             parts.push("a KafkaCluster protects less".to_owned());
         }
-        parts.extend(self.not_checked(self.notes.iter()));
+        parts.extend(self.not_checked(self.notes.iter(), quote));
         if parts.is_empty() {
             return "nothing changes".to_owned();
         }
@@ -67,24 +72,32 @@ impl PlanOutput {
 
     /// The heading, if it names more than the verdicts.
     pub(crate) fn partial_heading(&self) -> Option<String> {
-        let is_partial = !self.warnings.is_empty() || self.not_checked(self.notes.iter()).is_some();
+        let is_partial =
+            !self.warnings.is_empty() || self.not_checked(self.notes.iter(), str::to_owned).is_some();
         is_partial.then(|| self.heading())
     }
 
     /// What `--strict` fails for.
     pub fn gaps(&self) -> Option<String> {
-        self.not_checked(self.notes.iter().filter(|note| !note.passes_strict))
+        self.not_checked(
+            self.notes.iter().filter(|note| !note.passes_strict),
+            str::to_owned,
+        )
     }
 
     /// `2 not checked (main.tf, HelmRelease shop)`, of these notes and of settings whose effect is unknown.
-    fn not_checked<'a>(&self, notes: impl Iterator<Item = &'a PlanNote>) -> Option<String> {
+    fn not_checked<'a>(
+        &self,
+        notes: impl Iterator<Item = &'a PlanNote>,
+        quote: fn(&str) -> String,
+    ) -> Option<String> {
         let settings = self
             .planned
             .iter()
             .filter(|one| one.verdict.has_unchecked_setting())
-            .map(|one| format!("a setting of {}", one.resource));
+            .map(|one| format!("a setting of {}", quote(&one.resource)));
         let mut names: Vec<String> = notes
-            .map(|note| text::shortened(&note.name))
+            .map(|note| quote(&text::shortened(&note.name)))
             .chain(settings)
             .collect();
         let count = names.len();

@@ -1,8 +1,12 @@
 //! A plan as a comment on a pull request.
+//!
+//! Any text that may hold a user's name is written as code. Escaping is not enough: GitHub and GitLab find mentions,
+//! references and addresses in the rendered text, and skip only code.
 use std::fmt::Write;
 
 use tidemark_core::contract::Attention;
 use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::text;
 
 use super::findings::{PINNING, PlanOutput};
 use super::layout::Layout;
@@ -19,107 +23,139 @@ const MAX_SAFE_ROWS: usize = 10;
 /// Notes that are listed; more would push the verdicts out of the comment.
 const MAX_NOTES: usize = 20;
 
+/// The bytes that are kept for closing tags, and for the sentence on what does not fit.
+const RESERVED: usize = 200;
+
+/// A comment that takes a part whole or not at all, because a cut would leave the end of its code open.
+#[derive(Default)]
+struct Comment {
+    text: String,
+    left_out: usize,
+}
+
+impl Comment {
+    /// Returns whether the part fits.
+    fn push(&mut self, part: &str) -> bool {
+        let fits = self.text.len() + part.len() <= LONGEST - RESERVED;
+        match fits {
+            true => self.text.push_str(part),
+            false => self.left_out += 1,
+        }
+        fits
+    }
+
+    fn push_table(&mut self, listed: &[&Planned]) {
+        if !listed.is_empty() && self.push("| | Topic | Changes | Reason |\n|---|---|---|---|\n") {
+            listed.iter().for_each(|one| _ = self.push(&row(one)));
+        }
+    }
+
+    fn finish(mut self) -> String {
+        if self.left_out > 0 {
+            self.text
+                .push_str("\nThe rest does not fit in a comment; `tidemark plan` prints it.\n");
+        }
+        self.text
+    }
+}
+
 /// Validation errors and notes, a verdict table, then a section a Topic, folded where it applies.
 pub fn document(report: &PlanOutput) -> String {
-    let (planned, errors) = (&report.planned, report.error_lines());
-    let mut text = format!("{MARKER}\n### Retention plan: {}\n\n", cell(&report.heading()));
-    if let Some(asked) = &report.asked {
-        let _ = writeln!(text, "Asked {}.\n", cell(asked));
+    let mut comment = Comment::default();
+    comment.push(&format!("{MARKER}\n"));
+    comment.push(&format!("### Retention plan: {}\n\n", report.heading_with(code)));
+    for paragraph in introduction(report) {
+        comment.push(&format!("{paragraph}\n\n"));
     }
-    for error in &errors {
-        let _ = writeln!(text, "❌ {}\n", cell(error));
-    }
-    let notes = report.note_lines();
-    for note in notes.iter().take(MAX_NOTES) {
-        let _ = writeln!(text, "⚠️ {}\n", cell(note));
-    }
-    if let more @ 1.. = notes.len().saturating_sub(MAX_NOTES) {
-        let _ = writeln!(text, "⚠️ {more} more notes; `tidemark plan` prints them.\n");
-    }
-    for remark in &report.remarks {
-        let _ = writeln!(text, "{}.\n", cell(remark));
-    }
-    match report.pinning.join("\n") {
-        none if none.is_empty() => {}
-        long if long.len() > LONGEST / 2 => {
-            _ = writeln!(text, "{PINNING} `tidemark plan` prints the commands.\n")
-        }
-        commands => _ = writeln!(text, "{PINNING}\n\n{}", fenced(&(commands + "\n"))),
-    }
-    let listed = planned::listed(planned);
+    let listed = planned::listed(&report.planned);
     let notable = listed
         .iter()
         .take_while(|one| one.attention() < Attention::Safe || one.large_share().is_some())
         .count();
     if listed.len() - notable <= MAX_SAFE_ROWS {
-        text.push_str(&table(&listed));
+        comment.push_table(&listed);
     } else {
         let (notable, safe) = listed.split_at(notable);
-        let (count, rows) = (safe.len(), table(safe));
-        text.push_str(&table(notable));
-        let _ = writeln!(
-            text,
-            "\n<details><summary>✅ {count} topics apply safely</summary>\n\n{rows}</details>"
-        );
+        comment.push_table(notable);
+        let count = safe.len();
+        if comment.push(&format!(
+            "\n<details><summary>✅ {count} topics apply safely</summary>\n\n"
+        )) {
+            comment.push_table(safe);
+            comment.text.push_str("</details>\n");
+        }
     }
-    if let Some(unchanged) = unchanged(planned) {
-        let _ = writeln!(text, "\n{}", cell(&unchanged));
+    if let Some(unchanged) = unchanged(&report.planned) {
+        comment.push(&format!("\n{}\n", code(&unchanged)));
     }
     let shared = SharedSentences::find(&listed, false);
+    let layout = Layout::new(None, false);
     for (topics, sentences) in shared.by_topics() {
-        let _ = writeln!(text, "\n{} {}.", cell(&topics), cell(&sentences.join(". ")));
+        let lines = layout.line("", &topics) + &layout.sentences(&sentences);
+        comment.push(&format!("\n{}", fenced(&lines)));
     }
     if !shared.caveats.is_empty() {
-        let _ = writeln!(text, "\n{}.", cell(&shared.caveats.join(". ")));
+        let lines: String = shared
+            .caveats
+            .iter()
+            .map(|caveat| layout.line("", caveat))
+            .collect();
+        comment.push(&format!("\n{}", fenced(&lines)));
     }
-    let mut left_out = 0;
     for one in listed.iter().filter(|one| !one.verdict.message.is_empty()) {
-        let section = section(one, &shared);
-        if text.len() + section.len() > LONGEST - 100 {
-            left_out += 1;
-        } else {
-            text.push_str(&section);
-        }
+        comment.push(&section(one, &shared));
     }
-    if left_out > 0 {
-        let _ = writeln!(
-            text,
-            "\n{left_out} more sections do not fit in a comment; `tidemark plan` prints them."
-        );
-    }
-    // The table alone may be too long.
-    if text.len() > LONGEST {
-        let end = (0..=LONGEST - 100).rev().find(|end| text.is_char_boundary(*end));
-        text.truncate(end.unwrap_or(0));
-        text.push_str("…\n\nThe table does not fit in a comment; `tidemark plan` prints it.\n");
-    }
-    text
+    comment.finish()
 }
 
-fn table(listed: &[&Planned]) -> String {
-    let mut text = String::new();
-    if !listed.is_empty() {
-        text.push_str("| | Topic | Changes | Reason |\n|---|---|---|---|\n");
+/// The paragraphs between the heading and the table.
+fn introduction(report: &PlanOutput) -> Vec<String> {
+    let mut paragraphs = Vec::from_iter(report.asked.iter().map(|asked| format!("Asked {}.", code(asked))));
+    paragraphs.extend(
+        report
+            .error_lines()
+            .iter()
+            .map(|error| format!("❌ {}", code(error))),
+    );
+    let notes = report.note_lines();
+    paragraphs.extend(
+        notes
+            .iter()
+            .take(MAX_NOTES)
+            .map(|note| format!("⚠️ {}", code(note))),
+    );
+    if let more @ 1.. = notes.len().saturating_sub(MAX_NOTES) {
+        paragraphs.push(format!("⚠️ {more} more notes; `tidemark plan` prints them."));
     }
-    for one in listed {
-        let mark = match one.attention() {
-            Attention::Blocked => "❌",
-            Attention::Deletion | Attention::Warning => "⚠️",
-            Attention::Safe | Attention::Unchanged => "✅",
-        };
-        let reason = match (one.attention(), one.reason()) {
-            (Attention::Warning, Reason::Applied) => one.verdict.summary().1,
-            (Attention::Deletion, Reason::Applied) => "no known reader has unread records",
-            (_, reason) => reason.as_str(),
-        };
-        let mut changes = one.untold().unwrap_or_else(|| one.changes());
-        if let Some(deleted) = one.large_share().and_then(|_| one.verdict.deleted_by_lowering()) {
-            let _ = write!(changes, "; {deleted}");
+    paragraphs.extend(report.remarks.iter().map(|remark| code(remark)));
+    match report.pinning.join("\n") {
+        none if none.is_empty() => {}
+        long if long.len() > LONGEST / 2 => {
+            paragraphs.push(format!("{PINNING} `tidemark plan` prints the commands."));
         }
-        let [resource, changes, reason] = [one.resource.as_str(), &changes, reason].map(cell);
-        let _ = writeln!(text, "| {mark} | {resource} | {changes} | {reason} |");
+        commands => paragraphs.push(format!("{PINNING}\n\n{}", fenced(&(commands + "\n")).trim_end())),
     }
-    text
+    paragraphs
+}
+
+fn row(one: &Planned) -> String {
+    let mark = match one.attention() {
+        Attention::Blocked => "❌",
+        Attention::Deletion | Attention::Warning => "⚠️",
+        Attention::Safe | Attention::Unchanged => "✅",
+    };
+    let reason = match (one.attention(), one.reason()) {
+        (Attention::Warning, Reason::Applied) => one.verdict.summary().1,
+        (Attention::Deletion, Reason::Applied) => "no known reader has unread records",
+        (_, reason) => reason.as_str(),
+    };
+    let mut changes = one.untold().unwrap_or_else(|| one.changes());
+    if let Some(deleted) = one.large_share().and_then(|_| one.verdict.deleted_by_lowering()) {
+        let _ = write!(changes, "; {deleted}");
+    }
+    // A table is split into cells before code is recognised.
+    let [resource, changes] = [&one.resource, &changes].map(|text| code(text).replace('|', "\\|"));
+    format!("| {mark} | {resource} | {changes} | {reason} |\n")
 }
 
 /// What needs attention is open, with its partitions and proofs folded.
@@ -148,80 +184,40 @@ fn section(one: &Planned, shared: &SharedSentences) -> String {
     };
     format!(
         "\n<details{open}><summary>{}</summary>\n\n{body}{details}</details>\n",
-        escaped(&one.title())
+        html_code(&one.title())
     )
 }
 
 fn fenced(text: &str) -> String {
     let text = anstream::adapter::strip_str(text).to_string();
-    // A fence that is longer than any run of backticks in the text cannot be closed by it.
-    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
-    let fence = "`".repeat(longest.max(2) + 1);
+    let fence = delimiter(&text, 3);
     format!("{fence}text\n{text}{fence}\n")
 }
 
-/// Text that stays text in a table cell.
-fn cell(text: &str) -> String {
-    escaped(text).replace('|', "\\|").replace(['\n', '\r'], " ")
+/// Code within a line.
+fn code(text: &str) -> String {
+    let text = text::escaped(text);
+    if text.trim().is_empty() {
+        return String::new();
+    }
+    let delimiter = delimiter(&text, 1);
+    // A parser takes one blank off each end.
+    let needs_blanks = text.starts_with(['`', ' ']) || text.ends_with(['`', ' ']);
+    let blank = if needs_blanks { " " } else { "" };
+    format!("{delimiter}{blank}{text}{blank}{delimiter}")
 }
 
-/// Text without markup of HTML or Markdown.
-fn escaped(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '*' | '_' | '`' | '[' | ']' | '\\' | '~' | '@' | '#' => {
-                let _ = write!(escaped, "&#{};", u32::from(character));
-            }
-            _ => escaped.push(character),
-        }
-    }
-    escaped
+/// More backticks than the text has in a row, so that it cannot end its code.
+fn delimiter(text: &str, least: usize) -> String {
+    let longest = text.split(|c| c != '`').map(str::len).max().unwrap_or(0);
+    "`".repeat(least.max(longest + 1))
+}
+
+/// Code within a line of HTML, where backticks mean nothing and an empty line would end the HTML.
+fn html_code(text: &str) -> String {
+    let text = text::escaped(text).replace('&', "&amp;");
+    format!("<code>{}</code>", text.replace('<', "&lt;").replace('>', "&gt;"))
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::plan::planned::examples;
-
-    fn report(planned: Vec<Planned>) -> PlanOutput {
-        PlanOutput {
-            planned,
-            ..PlanOutput::default()
-        }
-    }
-
-    #[test]
-    fn a_comment_can_be_found_again_and_no_name_becomes_markup() {
-        let text = document(&report(examples::three()));
-        assert!(
-            text.starts_with("<!-- tidemark-plan -->\n### Retention plan: 1 blocked, 1 safe, 1 unchanged\n")
-        );
-        assert!(
-            text.contains("| ❌ | orders | retention.ms 30d → 5d | SlowReader |\n"),
-            "{text}"
-        );
-        assert!(
-            text.contains(
-                "<details open><summary>orders (topics/orders.yaml): retention.ms 30d → 5d</summary>"
-            )
-        );
-        assert!(text.contains("<details><summary>clicks"), "{text}");
-        let outside: Vec<&str> = text.split("```").step_by(2).collect();
-        assert!(!outside.concat().contains("<b>"), "{text}");
-    }
-
-    #[test]
-    fn a_comment_fits() {
-        let many: Vec<Planned> = (0..2_000).flat_map(|_| examples::three()).collect();
-        let text = document(&report(many));
-        assert!(
-            text.len() <= LONGEST && text.contains("does not fit"),
-            "{}",
-            text.len()
-        );
-    }
-}
+mod tests;
