@@ -148,7 +148,7 @@ spec:
             description: A Kafka topic, and how long and how much each of its partitions keeps.
             properties:
               access:
-                description: 'Who may do what with the topic and its consumer groups. It is enforced by an engine that runs with --authorization declared: there, without a rule only super users may use the topic.'
+                description: 'Who may do what with the topic and its consumer groups. It is enforced by an engine that runs with --authorization declared: there, without a rule only super users may use the topic. On another engine the Topic is not ready, unless it has the annotation tidemark.dev/accept-unenforced-access: "true".'
                 items:
                   description: What a principal may do with the topic.
                   properties:

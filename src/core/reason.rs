@@ -79,6 +79,8 @@ macro_rules! reasons {
 }
 
 reasons! {
+    /// `spec.access` is declared for an engine that lets every client do everything.
+    AccessNotEnforced => Stalled, Error;
     /// The settings are in force.
     Applied => Settled, Info;
     /// Records would go, or do, before they are as old as `minAge`.

@@ -112,6 +112,11 @@ impl AtRest {
         clock: Arc<dyn Clock>,
     ) -> Result<Self, OfflineError> {
         let state = data.join("state.redb");
+        if let Err(cause) = state.try_exists()
+            && cause.kind() == std::io::ErrorKind::PermissionDenied
+        {
+            return Err(OfflineError::Io { path: state, cause });
+        }
         if !state.is_file() || !data.join("logs").is_dir() {
             return Err(OfflineError::NoDataDirectory(data.to_owned()));
         }
@@ -205,6 +210,12 @@ impl AtRest {
                 verdict
             }
         };
+        // The data directory does not say with which flags the next engine starts.
+        if review.has_owner && !desired.access.is_empty() && !desired.accepts_unenforced_access {
+            verdict.add_not_checked(
+                "whether the engine enforces spec.access, which takes --authorization declared",
+            );
+        }
         let in_force = record.map(TopicRecord::baseline);
         verdict.max_age =
             trim_spec::planned_max_age(topic, desired, in_force, proposed, &verdict, self.check_interval);
@@ -326,6 +337,7 @@ impl AtRest {
             trim: record.trim,
             max_age_ms: record.max_age_ms,
             access: record.access.clone(),
+            accepts_unenforced_access: record.accepts_unenforced_access,
             deletion_policy: record.deletion_policy,
             deletion_delay_ms: record.deletion_delay_ms,
             ..DesiredTopic::default()

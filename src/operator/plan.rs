@@ -488,6 +488,7 @@ pub fn is_in_force(desired: &DesiredTopic, found: &ObservedTopic) -> bool {
     differences(desired, found).is_empty()
         && found.pending.is_none()
         && spec_rules::replica_change(desired.replicas, found.replicas).is_none()
+        && desired.accepts_unenforced_access == found.accepts_unenforced_access
         && desired
             .partitions
             .is_none_or(|count| count == found.partition_count())
@@ -554,6 +555,7 @@ fn needs_apply(
         || desired.trim != found.trim.as_ref().map(ObservedTrim::policy)
         || desired.max_age_ms != found.max_age.as_ref().map(|age| age.max_age_ms)
         || desired.access != found.access
+        || desired.accepts_unenforced_access != found.accepts_unenforced_access
         || desired.deletion_policy != found.deletion_policy
         || desired.deletion_delay_ms != found.deletion_delay_ms
         || (!settings.is_empty() && !pending)

@@ -136,6 +136,7 @@ pub fn in_force(found: &ObservedTopic) -> DesiredTopic {
 pub fn paused(verdict: Verdict, is_in_force: bool) -> Verdict {
     let (outcome, reason) = match verdict.reason {
         Reason::Conflict | Reason::Immutable => return verdict,
+        Reason::AccessNotEnforced if is_in_force => return verdict,
         _ if is_in_force => (Outcome::Unchanged, Reason::Applied),
         _ => (Outcome::Refused, Reason::Paused),
     };

@@ -396,7 +396,8 @@ fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
         failed,
         partitions_not_applied(facts)
             .or_else(|| replicas_not_applied(facts))
-            .or_else(|| status_of_trim::below_min_age(facts.after.topic()?)),
+            .or_else(|| status_of_trim::below_min_age(facts.after.topic()?))
+            .or_else(|| facts.after.topic()?.unenforced_access()),
     ) {
         return Finding::new(
             READY,

@@ -60,6 +60,7 @@ pub fn cases() -> Vec<PlanCase> {
         ("own-limit", own_limit(1), [READY, "Unsupported"], "retention.ms"),
         ("no-such-partition", beyond.clone(), ["Invalid", "Unsupported"], ""),
         ("access", json!({"access": [{"principal": "User:a", "allow": ["Read"]}]}), [READY, "Unsupported"], "access"),
+        ("unenforced", json!({"access": [{"principal": "User:a", "allow": ["Read"]}]}), ["AccessNotEnforced", "Unsupported"], ""),
         ("one-replica", json!({"replicas": 1}), [READY; 2], ""),
         ("three-replicas", json!({"replicas": 3}), [READY, "Unsupported"], ""),
         ("renamed", json!({"topicName": "another"}), ["Immutable"; 2], ""),
@@ -80,6 +81,9 @@ pub fn cases() -> Vec<PlanCase> {
         after["metadata"]["labels"] = json!({"version": "after"});
         if name == "paused" {
             after["metadata"]["annotations"] = json!({"tidemark.dev/paused": "true"});
+        }
+        if name == "access" {
+            after["metadata"]["annotations"] = json!({"tidemark.dev/accept-unenforced-access": "true"});
         }
         PlanCase { name, before: exists.then(|| manifest(name, &json!({}))), after, reasons, changes }
     })

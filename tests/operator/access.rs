@@ -1,5 +1,5 @@
 //! `spec.access` from `kubectl apply` to the engine, and its end with the Topic.
-use crate::running::{Operator, TIMEOUT, apply, delete, event, kubectl, manifest, ready};
+use crate::running::{Operator, TIMEOUT, apply, condition, delete, event, kubectl, manifest, ready};
 use crate::support::kcat::kcat;
 use crate::support::kube::KubeApi;
 use crate::support::temp::TempDir;
@@ -15,10 +15,20 @@ pub fn access_comes_and_goes_with_its_topic(kube: &KubeApi) {
     let mut operator = Operator::start(kube, engine.control());
     let shown = |name| ready(kube, name, "True/Applied")["status"]["access"].take();
     apply(kube, "orders", &spec("-1", ACCESS));
+    let open = ready(kube, "orders", "False/AccessNotEnforced");
+    assert_eq!(condition(&open, "Stalled"), "True/AccessNotEnforced");
+    assert!(event(kube, "orders", "AccessNotEnforced").contains("--authorization declared"));
+    let annotate = |edit: &str| {
+        let annotation = format!("tidemark.dev/accept-unenforced-access{edit}");
+        kubectl(kube, ["annotate", "topic", "orders", &annotation]).run();
+    };
+    annotate("=true");
     assert_eq!(
         shown("orders"),
         "not enforced: the engine runs without --authorization declared"
     );
+    annotate("-");
+    ready(kube, "orders", "False/AccessNotEnforced");
     for (invalid, expected) in [
         (
             "{access: [{principal: shop, allow: [Read]}]}",

@@ -332,6 +332,13 @@ fn denied(scene: &Scene, engine: &Tidemark) {
     eventually("a refusal", TIMEOUT, || {
         refused(&scene.apply("orders", &spec("3000", ""), true))
     });
+    let rules = spec("-1", ", access: [{principal: 'User:shop', allow: [Read]}]");
+    let unenforced = scene.warned("ruled", &rules).concat();
+    assert!(
+        unenforced.starts_with("not ready: ") && unenforced.contains("--authorization declared"),
+        "{unenforced}"
+    );
+    assert!(scene.apply("ruled", &rules, true).status.success());
     let authority = || {
         let path = "jsonpath={.webhooks[0].clientConfig.caBundle}";
         let get = [

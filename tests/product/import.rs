@@ -28,6 +28,7 @@ fn engine(home: &TempDir) -> Tidemark {
         "partitionConfig": [{"partition": 1, "config": {"retention.ms": "-1"}}],
         "readers": {"onLoss": "Clamp", "headroomMs": 600_000, "ignored": [{"group": "*-test", "reason": "a: #1\nb"}]},
         "access": [{"principal": "User:a", "allow": ["Read"]}],
+        "acceptsUnenforcedAccess": true,
     });
     for (name, desired) in [
         ("orders", owned),
@@ -61,6 +62,8 @@ kind: Topic
 metadata:
   name: sales
   namespace: shop
+  annotations:
+    tidemark.dev/accept-unenforced-access: "true"
 spec:
   topicName: orders
   partitions: 2

@@ -164,6 +164,11 @@ fn manifest(name: &str, spec: &Value) -> Value {
     json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic", "metadata": {"name": name}, "spec": spec})
 }
 
+fn accepting(mut manifest: Value) -> Value {
+    manifest["metadata"]["annotations"] = json!({"tidemark.dev/accept-unenforced-access": "true"});
+    manifest
+}
+
 fn draw(random: &mut Rng, name: &str, topic: &str) -> Value {
     let mut spec = json!({
         "topicName": if random.u8(..7) == 0 { topic.replace('.', "_") } else { topic.to_owned() },
@@ -297,16 +302,65 @@ fn unhealthy_storage_is_part_of_a_plan() {
 }
 
 #[test]
+fn rules_that_nothing_enforces_are_applied_and_not_ready() {
+    const UNENFORCED: &str = "AccessNotEnforced";
+    let mut installation = Installation::start();
+    let access = json!([{"principal": "User:a", "allow": ["Read"]}]);
+    let ruled = manifest(
+        "ruled",
+        &json!({"config": {"retention.ms": "30d"}, "access": access}),
+    );
+    let (code, text, _) = installation.plan_files(&[ruled.to_string().as_bytes()], &[]);
+    assert!(code == 2 && text.contains("--authorization"), "{text}");
+    assert_eq!(installation.apply(&ruled), UNENFORCED);
+    let found = installation.engine.get("/v1/topics/ruled");
+    assert_eq!(found["access"], access);
+    assert_eq!(found["inForce"]["config"]["retention.ms"]["value"], "2592000000");
+    // A question about a setting predicts no status.
+    let setting = ["plan", "--topic=ruled", "--set=retention.ms=40d", "--control"];
+    tidemark(setting).arg(installation.engine.control()).run();
+
+    let becomes = |installation: &Installation, manifest: &Value, reason: &str| {
+        eventually(reason, TIMEOUT, || match installation.status("ruled") {
+            Some((_, found)) if found == reason => Ok(()),
+            other => Err(format!("{other:?}")),
+        });
+        assert_eq!(installation.plan(&["-f", "-"], &[manifest]), [reason]);
+        let shown = tidemark(["status", "--control", installation.engine.control()]).output();
+        let shown = String::from_utf8_lossy(&shown.stdout);
+        assert_eq!(shown.contains(UNENFORCED), reason == UNENFORCED, "{shown}");
+    };
+    // An annotation makes no new generation.
+    for (manifest, reason) in [(&accepting(ruled.clone()), READY), (&ruled, UNENFORCED)] {
+        std::fs::write(installation.home.join("next"), manifest.to_string()).unwrap();
+        let [next, file] = ["next", "topics/ruled.json"].map(|file| installation.home.join(file));
+        std::fs::rename(next, file).unwrap();
+        becomes(&installation, manifest, reason);
+    }
+    let (code, text, _) = {
+        let meant = accepting(ruled.clone()).to_string();
+        installation.plan_files(&[meant.as_bytes()], &[])
+    };
+    assert_eq!(code, 0, "{text}");
+
+    installation.engine.stop();
+    let enforcing = ["--check-interval=1h", "--authorization=declared"];
+    installation.engine.change(tidemark(["engine"]), &enforcing);
+    installation.engine.start_again();
+    becomes(&installation, &ruled, READY);
+}
+
+#[test]
 fn a_plan_shows_changes_beside_the_settings() {
     let readers = json!({"onLoss": "Allow", "ignored": [{"group": "billing", "reason": "none"}]});
     let edited = manifest(
         "stays",
         &json!({"partitions": 12, "deletionPolicy": "Delete", "readers": readers}),
     );
-    let new = manifest(
+    let new = accepting(manifest(
         "new",
         &json!({"access": [{"principal": "User:*", "allow": ["Delete"]}]}),
-    );
+    ));
     let (code, text, _) =
         Installation::start().plan_files(&[format!("{edited}\n---\n{new}").as_bytes()], &[]);
     for change in [

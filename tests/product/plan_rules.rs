@@ -24,7 +24,13 @@ fn every_planner_of_the_engine_and_its_apply_agree() {
     plan_table::assert_planned("--control", &running, Engine, &[]);
     assert!(run.stop().success());
     let at_rest = plan_table::planned(tidemark(["plan", "--data", "data"]), home);
-    plan_table::assert_planned("--data", &at_rest, Engine, &[]);
+    plan_table::assert_planned("--data", &at_rest, Engine, &["unenforced"]);
+    let says_so = |case: &str| {
+        at_rest[case]["notChecked"]
+            .to_string()
+            .contains("--authorization declared")
+    };
+    assert!(says_so("unenforced") && !says_so("access"), "{at_rest:?}");
     for verdicts in [running, at_rest] {
         assert_eq!(verdicts["blocked"]["lowestSafe"][0]["key"], "retention.ms");
         let warning = verdicts["three-replicas"]["warnings"][0].as_str().unwrap();

@@ -6,6 +6,7 @@ use tidemark_core::contract::{DeletionPolicy, OnLoss, ReadersPolicy, WhenNone};
 use tidemark_core::keys::{self, ConfigType};
 use tidemark_core::max_age::show_max_age;
 use tidemark_core::settings::Overrides;
+use tidemark_core::spec_rules::UNENFORCED_ACCESS_ANNOTATION;
 use tidemark_core::units;
 use tidemark_kafka::apply::clamp_mark::is_clamp;
 use tidemark_operator::resource::target::Target;
@@ -64,6 +65,9 @@ pub fn topic(
     let namespace = state.owner.as_ref().map(|owner| owner.namespace.clone());
     topic.metadata.namespace =
         namespace.filter(|namespace| namespace != "default" && is_subdomain(namespace));
+    topic.metadata.annotations = state
+        .accepts_unenforced_access
+        .then(|| [(UNENFORCED_ACCESS_ANNOTATION.to_owned(), "true".to_owned())].into());
     (topic, left_out)
 }
 

@@ -25,6 +25,7 @@ impl ObservedTopic {
             trim: self.trim.as_ref().map(ObservedTrim::policy),
             max_age_ms: self.max_age.as_ref().map(|age| age.max_age_ms),
             access: self.access.clone(),
+            accepts_unenforced_access: self.accepts_unenforced_access,
             deletion_policy: self.deletion_policy,
             deletion_delay_ms: self.deletion_delay_ms,
             ..DesiredTopic::default()

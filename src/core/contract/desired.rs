@@ -276,6 +276,10 @@ pub struct DesiredTopic {
     /// Who may do what.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub access: Vec<AccessRule>,
+    /// Whether `access` is meant although the engine does not enforce it. Otherwise such an engine refuses a plan
+    /// that has an owner, with the reason `AccessNotEnforced`. An apply stores the rules in either case.
+    #[serde(skip_serializing_if = "is_false")]
+    pub accepts_unenforced_access: bool,
     /// What becomes of the data when the resource is deleted.
     pub deletion_policy: DeletionPolicy,
     /// With the policy `Delete`, how long the topic stays after the resource, ms.

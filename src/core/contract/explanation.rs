@@ -203,6 +203,13 @@ impl Verdict {
         let mut trimmed = self.trim.iter().flat_map(|trim| &trim.partitions);
         match self.verdict {
             Outcome::Refused if self.reason == Reason::ObserveOnly => (Attention::Blocked, "is not applied"),
+            Outcome::Refused if self.reason == Reason::AccessNotEnforced => match self.readers.is_empty() {
+                true => (Attention::Blocked, "leaves the topic open to every client"),
+                false => (
+                    Attention::Blocked,
+                    "leaves the topic open to every client, and deletes unread records",
+                ),
+            },
             Outcome::Refused if self.applies_the_rest() => match self.readers.is_empty() {
                 true => (Attention::Blocked, "applies in part"),
                 false => (Attention::Blocked, "applies in part, and deletes unread records"),

@@ -143,6 +143,9 @@ pub struct ObservedTopic {
     /// Whether the engine denies what `access` does not allow.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub access_enforced: bool,
+    /// Whether `access` is meant although the engine does not enforce it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accepts_unenforced_access: bool,
     /// What becomes of the data when the resource is deleted.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
@@ -193,6 +196,12 @@ impl ObservedTopic {
         }
         let open = "not enforced: the engine runs without --authorization declared";
         (!self.access.is_empty()).then(|| open.to_owned())
+    }
+
+    /// Why its Topic is not ready although its rules are stored.
+    pub fn unenforced_access(&self) -> Option<super::NotApplied> {
+        let is_open = self.owner.is_some() && !self.access_enforced;
+        crate::spec_rules::unenforced_access(&self.access, self.accepts_unenforced_access).filter(|_| is_open)
     }
 
     pub fn partition_count(&self) -> i32 {

@@ -106,8 +106,8 @@ impl TopicQuery {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct TopicOverview {
-    /// The topic without access rules and with one partition: that on which a reader has least headroom. Of
-    /// the readers of `trim` it has the slowest.
+    /// The topic with one partition: that on which a reader has least headroom. Of the readers of `trim` it has
+    /// the slowest. It has no access rules, but for the first one if they keep its Topic from being ready.
     pub topic: ObservedTopic,
     pub partition_count: i32,
     /// Bytes of all partitions.
@@ -127,7 +127,9 @@ impl TopicOverview {
         let (size_bytes, partition_count) = (sizes.fold(0, i64::saturating_add), topic.partition_count());
         let first = readers.iter().min_by_key(|reader| reader.rank());
         let shown = first.map_or(0, |reader| reader.partition);
-        topic.access.clear();
+        // The condition `Ready` follows from the overview too, and one rule is enough for that.
+        let shown_rules = usize::from(topic.unenforced_access().is_some());
+        topic.access.truncate(shown_rules);
         topic.partitions.retain(|one| one.partition == shown);
         topic
             .in_force

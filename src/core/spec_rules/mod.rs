@@ -14,9 +14,13 @@ pub use trim::{MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS, TRIM_NEEDS_DELETE, trim_co
 pub(crate) use warnings::{DeclaredCeiling, UNBOUNDED_TRIM};
 pub use warnings::{broken_max_age, has_gaps, trim_summary};
 
+use crate::access::AccessRule;
 use crate::contract::{DesiredTopic, NotApplied, Outcome, Owner, SettingChange, Verdict};
 use crate::reason::Reason;
 use crate::state_topics::StateOwner;
+
+/// The annotation by which a Topic has `spec.access` on purpose before the engine enforces it.
+pub const UNENFORCED_ACCESS_ANNOTATION: &str = "tidemark.dev/accept-unenforced-access";
 
 /// What stores a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,6 +135,8 @@ pub struct Review {
     pub min_age_ms: Option<i64>,
     /// Whether a Topic declares it, whose status would report what is not applied.
     pub has_owner: bool,
+    /// Present where the Topic would not be ready although all of it is applied.
+    pub unenforced_access: Option<NotApplied>,
 }
 
 impl SpecFacts<'_> {
@@ -193,6 +199,7 @@ impl SpecFacts<'_> {
             adds_partitions: now.is_some_and(|now| partitions > now),
             ceiling,
             min_age_ms: desired.readers.min_age_ms,
+            unenforced_access: None,
             has_owner: desired.owner.is_some(),
             changes: changes::setting_changes(self.current.as_ref(), desired),
             not_applied: not_applied.collect(),
@@ -267,7 +274,8 @@ impl Review {
         let is_raised = !self.has_owner && warnings::raises_retention(&verdict);
         self.warnings
             .extend(below.take_if(|_| is_raised).map(|part| part.message));
-        for part in self.not_applied.into_iter().chain(below) {
+        let parts = self.not_applied.into_iter().chain(below);
+        for part in parts.chain(self.unenforced_access.filter(|_| self.has_owner)) {
             if !verdict.not_applied.contains(&part) {
                 verdict.not_applied.push(part);
             }
@@ -363,6 +371,17 @@ pub fn replica_change(declared: Option<i16>, count: Option<i16>) -> Option<NotAp
          kafka-reassign-partitions.sh, or set spec.replicas to {count}"
     );
     Some(NotApplied::new(Reason::Unsupported, message))
+}
+
+/// Why a Topic with these `rules` is not ready on an engine that enforces none, unless the Topic accepts that.
+pub fn unenforced_access(rules: &[AccessRule], is_accepted: bool) -> Option<NotApplied> {
+    (!rules.is_empty() && !is_accepted).then(|| {
+        let message = format!(
+            "spec.access is not enforced, so any client may read and write; start the engine with --authorization \
+             declared (chart: secure.enabled), or annotate {UNENFORCED_ACCESS_ANNOTATION}: \"true\""
+        );
+        NotApplied::new(Reason::AccessNotEnforced, message)
+    })
 }
 
 /// The warning about replicas that are declared for the engine.

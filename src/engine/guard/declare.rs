@@ -112,6 +112,7 @@ pub fn declaration(
         trim: desired.trim,
         max_age_ms: desired.max_age_ms,
         access: desired.access.clone(),
+        accepts_unenforced_access: desired.accepts_unenforced_access,
         deletion_policy: desired.deletion_policy,
         deletion_delay_ms: desired.deletion_delay_ms,
         paused: desired.paused,

@@ -144,6 +144,7 @@ fn already_released(record: &TopicRecord, uid: &str) -> Result<Option<Verdict>, 
 fn release(record: &TopicRecord) -> Transition {
     let mut released = without_owner(record);
     released.access.clear();
+    released.accepts_unenforced_access = false;
     let message = format!(
         "{}: topic released by its owner, its data and settings are kept",
         record.name

@@ -323,6 +323,7 @@ impl Guard {
         let now_ms = record.created_ms;
         trim_spec::declare(&mut record, declaration.trim, declaration.max_age_ms, now_ms);
         record.access = declaration.access;
+        record.accepts_unenforced_access = declaration.accepts_unenforced_access;
         record.deletion_policy = declaration.deletion_policy;
         record.deletion_delay_ms = declaration.deletion_delay_ms;
         record.paused = declaration.paused;

@@ -30,6 +30,10 @@ impl Guard {
             Ok(previewed) => previewed,
             Err(rejection) => return planned::rejected(rejection),
         };
+        if self.config.authorization.is_none() {
+            review.unenforced_access =
+                spec_rules::unenforced_access(&desired.access, desired.accepts_unenforced_access);
+        }
         let mut verdict = self.declare(name, &desired, Some(query))?;
         self.plan_trim_and_max_age(name, &desired, query, &mut verdict)?;
         if let Some(topic) = topics.by_name(name) {

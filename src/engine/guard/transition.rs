@@ -46,6 +46,7 @@ pub(crate) struct DeclaredTopic {
     pub trim: Option<TrimPolicy>,
     pub max_age_ms: Option<i64>,
     pub access: Vec<AccessRule>,
+    pub accepts_unenforced_access: bool,
     /// What becomes of the data when the resource is deleted.
     pub deletion_policy: DeletionPolicy,
     pub deletion_delay_ms: Option<i64>,
@@ -295,6 +296,7 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     record.owner = declaration.owner;
     record.readers = declaration.readers;
     record.access = declaration.access;
+    record.accepts_unenforced_access = declaration.accepts_unenforced_access;
     record.deletion_policy = declaration.deletion_policy;
     (record.deletion_delay_ms, record.deletion_due_ms) = (declaration.deletion_delay_ms, None);
     record.paused = declaration.paused;

@@ -187,6 +187,7 @@ impl Observer {
             unmanaged: std::collections::BTreeMap::new(),
             readers_policy: record.readers.clone(),
             access: record.access.clone(),
+            accepts_unenforced_access: record.accepts_unenforced_access,
             access_enforced: self.config.authorization.is_some(),
             deletion_policy: record.deletion_policy,
             deletion_delay_ms: record.deletion_delay_ms,

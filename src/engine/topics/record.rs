@@ -58,12 +58,16 @@ pub struct TopicRecord {
     /// Whether it was compacted, and has kept every record since: its first limit is still `CompactedData`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_compacted: bool,
-    /// Whether it was adopted from the directories of a Kafka broker, and no Topic has given it a limit since.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// Whether it was adopted from the directories of a Kafka broker, and no Topic has given it a limit since. It is always
+    /// stored, so that a record without it is known to be of an earlier release.
+    #[serde(default)]
     pub adopted: bool,
     /// Who may do what.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub access: Vec<AccessRule>,
+    /// Whether `access` is meant while the engine does not enforce it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accepts_unenforced_access: bool,
     /// What becomes of the data when the resource is deleted.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
@@ -118,6 +122,7 @@ impl TopicRecord {
             was_compacted: false,
             adopted: false,
             access: Vec::new(),
+            accepts_unenforced_access: false,
             deletion_policy: DeletionPolicy::default(),
             deletion_delay_ms: None,
             deletion_due_ms: None,
@@ -212,7 +217,15 @@ impl TopicRecord {
     /// # Errors
     /// Bytes that are no record.
     pub fn decode(bytes: &[u8]) -> Result<Self, serde_json::Error> {
-        serde_json::from_slice(bytes)
+        #[derive(Deserialize)]
+        struct Adoption {
+            adopted: Option<bool>,
+        }
+        let mut record: Self = serde_json::from_slice(bytes)?;
+        if record.looks_adopted() {
+            record.adopted = serde_json::from_slice::<Adoption>(bytes)?.adopted.unwrap_or(true);
+        }
+        Ok(record)
     }
 }
 

@@ -81,6 +81,7 @@ pub async fn observed(
         readers_policy: managed.readers.clone(),
         access: Vec::new(),
         access_enforced: false,
+        accepts_unenforced_access: false,
         deletion_policy: managed.deletion_policy,
         deletion_delay_ms: managed.deletion_delay_ms,
         deletion_due_ms: managed.deletion_due_ms,

@@ -2,7 +2,7 @@
 //!
 //! Kubernetes asks for at most 120 characters a warning; the API server cuts one at 256, and drops what is
 //! above 4,096 in all.
-use tidemark_core::contract::{ClosestReader, Outcome, ProblemCode, ReaderAtRisk, Verdict};
+use tidemark_core::contract::{ClosestReader, NotApplied, Outcome, ProblemCode, ReaderAtRisk, Verdict};
 use tidemark_core::decision::deciding_in_words;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
@@ -88,6 +88,18 @@ impl Answer {
         self
     }
 
+    /// Adds the warning about rules that the engine does not enforce. It never denies, because the settings and the
+    /// rules are applied all the same.
+    pub(crate) fn with_unenforced_access(mut self, part: Option<NotApplied>) -> Self {
+        let Some(part) = part else { return self };
+        if self.check == Check::Safe {
+            self.check = Check::Notable;
+        }
+        self.warnings
+            .extend(first("not ready", &part.message, part.reason));
+        self
+    }
+
     fn of_verdict(verdict: &Verdict) -> Self {
         if verdict.applies_the_rest() {
             let mut warnings = first("applies in part", &verdict.explanation.finding, verdict.reason);
@@ -143,6 +155,20 @@ impl From<Result<Verdict, StorageError>> for Answer {
             Err(error) => Self::unchecked(&error.to_string()),
         }
     }
+}
+
+/// Takes out of a verdict that its rules are not enforced, which leaves the verdict on all else.
+pub(super) fn take_unenforced_access(verdict: &mut Verdict) -> Option<NotApplied> {
+    let mut parts = verdict.not_applied.iter();
+    let index = parts.position(|part| part.reason == Reason::AccessNotEnforced)?;
+    if verdict.reason == Reason::AccessNotEnforced {
+        verdict.verdict = Outcome::Applied;
+        verdict.reason = match verdict.readers_at_risk.is_empty() {
+            true => Reason::Applied,
+            false => Reason::LossAccepted,
+        };
+    }
+    Some(verdict.not_applied.remove(index))
 }
 
 /// `blocked: billing would lose 350 records (partition 0); tidemark explain SlowReader`. Only the name is
@@ -339,6 +365,34 @@ mod tests {
             verdict(Outcome::Applied, Reason::Applied, Vec::new()),
             Answer::default()
         );
+    }
+
+    #[test]
+    fn unenforced_access_neither_denies_a_change_nor_hides_what_does() {
+        let answer = |reason, readers| {
+            let mut verdict = Verdict::of(Outcome::Refused, reason, "open".to_owned());
+            verdict.not_applied = vec![NotApplied::new(Reason::AccessNotEnforced, "open")];
+            verdict.readers_at_risk = readers;
+            let part = take_unenforced_access(&mut verdict);
+            Answer::from(Ok(verdict)).with_unenforced_access(part)
+        };
+        let warning = "not ready: open; tidemark explain AccessNotEnforced";
+        let alone = answer(Reason::AccessNotEnforced, Vec::new());
+        assert!(
+            alone.check == Check::Notable && alone.warnings == [warning],
+            "{alone:?}"
+        );
+        for (reason, check, lead) in [
+            (Reason::SlowReader, Check::Blocked, "blocked: b "),
+            (Reason::AccessNotEnforced, Check::Notable, "loss accepted: b "),
+        ] {
+            let both = answer(reason, vec![reader("b", 0, 1)]);
+            assert!(
+                both.check == check && both.warnings[0].starts_with(lead),
+                "{both:?}"
+            );
+            assert_eq!(both.warnings.last().unwrap(), warning);
+        }
     }
 
     #[test]

@@ -198,6 +198,7 @@ impl Storage for FakeStorage {
         topic.retained_for = None;
         topic.readers_policy = desired.readers.clone();
         topic.access.clone_from(&desired.access);
+        topic.accepts_unenforced_access = desired.accepts_unenforced_access;
         topic.deletion_policy = desired.deletion_policy;
         (topic.deletion_delay_ms, topic.deletion_due_ms) = (desired.deletion_delay_ms, None);
         topic.paused = desired.paused;
@@ -306,6 +307,7 @@ fn observed(name: &str, id: &str, desired: &DesiredTopic) -> ObservedTopic {
         readers_policy: desired.readers.clone(),
         access: desired.access.clone(),
         access_enforced: false,
+        accepts_unenforced_access: desired.accepts_unenforced_access,
         deletion_policy: desired.deletion_policy,
         deletion_delay_ms: desired.deletion_delay_ms,
         deletion_due_ms: None,

@@ -210,6 +210,7 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
         readers,
         trim,
         max_age_ms,
+        accepts_unenforced_access: !access.is_empty() && topic.accepts_unenforced_access(),
         access,
         deletion_policy: topic.deletion_policy(),
         deletion_delay_ms,

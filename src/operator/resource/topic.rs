@@ -11,6 +11,7 @@ use tidemark_core::access;
 use tidemark_core::access::AccessRule;
 use tidemark_core::contract::merged;
 pub use tidemark_core::contract::{DeletionPolicy, OnLoss, WhenNone};
+use tidemark_core::spec_rules::UNENFORCED_ACCESS_ANNOTATION;
 
 use super::conditions::READY;
 use super::key_rules;
@@ -148,7 +149,8 @@ pub struct TopicSpec {
     pub readers: Option<Readers>,
 
     /// Who may do what with the topic and its consumer groups. It is enforced by an engine that runs with
-    /// --authorization declared: there, without a rule only super users may use the topic.
+    /// --authorization declared: there, without a rule only super users may use the topic. On another engine
+    /// the Topic is not ready, unless it has the annotation tidemark.dev/accept-unenforced-access: "true".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = access::MOST_RULES))]
     pub access: Option<Vec<AccessRule>>,
@@ -374,11 +376,16 @@ impl Topic {
 
     /// Whether the pause annotation is set.
     pub fn is_paused(&self) -> bool {
-        let annotation = self
-            .metadata
-            .annotations
-            .as_ref()
-            .and_then(|all| all.get(PAUSED_ANNOTATION));
+        self.is_annotated(PAUSED_ANNOTATION)
+    }
+
+    /// Whether an annotation says that `spec.access` is meant although the engine does not enforce it.
+    pub fn accepts_unenforced_access(&self) -> bool {
+        self.is_annotated(UNENFORCED_ACCESS_ANNOTATION)
+    }
+
+    fn is_annotated(&self, name: &str) -> bool {
+        let annotation = self.metadata.annotations.as_ref().and_then(|all| all.get(name));
         annotation.is_some_and(|value| value == "true")
     }
 

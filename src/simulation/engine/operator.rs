@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::{from_value, json};
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Owner, ReadersPolicy};
+use tidemark_core::spec_rules::UNENFORCED_ACCESS_ANNOTATION;
 use tidemark_core::storage::Storage;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_operator::reconcile::due_deletions::{DeletionObjection, request_due};
@@ -42,9 +43,10 @@ impl Resource {
     pub fn edit(&mut self, manifest: &Manifest) {
         let (spec, metadata) = (from_value(manifest.spec()).unwrap(), &mut self.topic.metadata);
         *metadata.generation.get_or_insert(0) += i64::from(spec != self.topic.spec);
-        metadata.annotations = manifest
-            .is_paused
-            .then(|| [(PAUSED_ANNOTATION.to_owned(), "true".to_owned())].into());
+        let paused = manifest.is_paused.then_some(PAUSED_ANNOTATION);
+        // The simulated engine enforces no access rules.
+        let names = paused.into_iter().chain([UNENFORCED_ACCESS_ANNOTATION]);
+        metadata.annotations = Some(names.map(|name| (name.to_owned(), "true".to_owned())).collect());
         (self.topic.spec, self.manifest) = (spec, manifest.clone());
     }
 

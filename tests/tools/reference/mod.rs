@@ -281,7 +281,8 @@ fn values(key: &TopicKey) -> String {
 }
 
 /// The reasons that no Topic on a Kafka cluster gets.
-const ENGINE_REASONS: [Reason; 13] = [
+const ENGINE_REASONS: [Reason; 14] = [
+    Reason::AccessNotEnforced,
     Reason::Corrupt,
     Reason::DiskFull,
     Reason::EngineUnreachable,

@@ -384,6 +384,7 @@ fn is_same(before: &ValidManifest, after: &ValidManifest) -> bool {
     was.spec == is.spec
         && was.metadata.labels == is.metadata.labels
         && was.is_paused() == is.is_paused()
+        && was.accepts_unenforced_access() == is.accepts_unenforced_access()
         && was.annotations().get(WAIVER_ANNOTATION) == is.annotations().get(WAIVER_ANNOTATION)
         && hooks::annotations(was) == hooks::annotations(is)
         && before.declared.replicas == after.declared.replicas

@@ -301,6 +301,7 @@ impl Model {
             trim: None,
             max_age_ms: None,
             access: Vec::new(),
+            accepts_unenforced_access: false,
             deletion_policy: DeletionPolicy::Delete,
             deletion_delay_ms: None,
             paused,
