@@ -195,6 +195,47 @@ fn one_leads_all_answer_and_a_change_outlives_its_leader() {
     many_topics_are_recorded_a_few_at_a_time_and_without_conflicts(kube);
 }
 
+#[test]
+fn a_standby_that_is_behind_answers_by_the_request_and_keeps_nothing_of_it() {
+    let (scene, broker) = (Scene::start(), Broker::start());
+    let kube = &scene.kube;
+    apply_overlay(kube, &overlay("alone/kustomization.yaml"));
+    // The standby learns of Topics with its polls, and the second one never comes.
+    let spec = json!({"bootstrapServers": [broker.kafka.bootstrap()], "mode": "Manage", "poll": "1h"});
+    let cluster = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "KafkaCluster",
+        "metadata": {"name": "prod", "namespace": NAMESPACE}, "spec": spec});
+    kube.apply(&cluster.to_string());
+    let (_leader, _) = replica(kube, "first", free_port());
+    let (_standby, api) = replica(kube, "second", scene.port);
+    let remembered = || {
+        let topics = request(&api, "GET", "/api/clusters/tidemark/prod/v1/topics", None, None).unwrap();
+        (topics.status == 200)
+            .then(|| topics.json(200)["topics"].take())
+            .ok_or(topics.body)
+    };
+    assert_eq!(eventually("the first poll", TIMEOUT, remembered), json!([]));
+
+    let keeping = |min_age: &str| {
+        format!(
+            "{{clusterRef: {{name: prod}}, config: {{retention.ms: 7d}}, minAge: {min_age}, deletionPolicy: Delete}}"
+        )
+    };
+    apply(kube, "orders", &keeping("5d"));
+    ready(kube, "orders", "True/Applied");
+    broker.fill();
+    // Only the request has the former `minAge`, and the owner.
+    eventually("a warning about minAge", TIMEOUT, || {
+        let warnings = scene.warned("orders", &keeping("4d")).concat();
+        warnings.contains("minAge 5d").then_some(()).ok_or(warnings)
+    });
+    eventually("a blocked deletion", TIMEOUT, || {
+        let deletion = kubectl(kube, ["delete", "topic", "orders", "--dry-run=server"]).output();
+        let warnings = String::from_utf8_lossy(&deletion.stderr).into_owned();
+        warnings.contains("BelowMinAge").then_some(()).ok_or(warnings)
+    });
+    assert_eq!(eventually("the topics", TIMEOUT, remembered), json!([]));
+}
+
 fn many_topics_are_recorded_a_few_at_a_time_and_without_conflicts(kube: &KubeApi) {
     let mut proxy = Proxy::start(kube, &kube.kubeconfig_of_service_account(NAMESPACE, "tidemark"));
     let operator = Operator::start_with(kube, "off", proxy.kubeconfig(kube), "third", &[]);

@@ -20,6 +20,7 @@
 //! | the steps of a poll | `poller` |
 //! | the console and the read-only API | `inspect` |
 //! | one change or one trim, for `tidemark apply` | `once` |
+//! | questions that must leave no trace, for the webhook | `topic_copy` |
 mod changes;
 mod clamp;
 mod cluster;
@@ -41,6 +42,7 @@ mod reader_events;
 mod reconcile;
 mod remember;
 mod storage;
+mod topic_copy;
 mod topics;
 mod trimming;
 
@@ -63,6 +65,7 @@ use self::lifetimes::{LifetimeMemory, TrimController};
 use self::queue::LoweringQueue;
 use self::reader_events::ReaderEvents;
 pub use self::storage::ClusterStorage;
+pub use self::topic_copy::TopicCopy;
 use crate::ClusterState;
 use crate::apply::batching_client::BatchingClient;
 use crate::client::TopicMetadata;

@@ -14,6 +14,7 @@ use tokio::sync::broadcast;
 use super::changes::LoweringRun;
 use super::decide::DeclaredSettings;
 use super::{Manager, known_topic};
+use crate::ClusterState;
 use crate::observe::observed::observed;
 use crate::planned::{KnownSpec, TopicPlanner, review};
 use crate::topic::change::Wanted;
@@ -54,13 +55,10 @@ impl Manager {
     pub async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
         let topic = &Arc::from(topic);
         let state = self.cluster.observer.state_with(topic).await?;
-        let Some(metadata) = known_topic(&state, topic)? else {
+        let managed = self.cluster.topics().record(topic);
+        let Some(mut observed) = self.observed_with(&state, topic, &managed).await? else {
             return Ok(None);
         };
-        let managed = self.cluster.topics().record(topic);
-        let client = self.cluster.client();
-        let mut observed = Box::pin(observed(client, &state, (topic, metadata), &managed.stored())).await?;
-        observed.readers_policy.min_age_ms = managed.last_min_age_ms();
         // Readers may change back before the next poll, which must report a difference all the same.
         self.cluster.states().update(topic, |state| {
             state
@@ -84,7 +82,33 @@ impl Manager {
         Ok(Some(observed))
     }
 
+    /// The topic as `state` and this record show it.
+    pub(super) async fn observed_with(
+        &self,
+        state: &ClusterState,
+        topic: &Arc<str>,
+        managed: &TopicRecord,
+    ) -> Result<Option<ObservedTopic>, StorageError> {
+        let Some(metadata) = known_topic(state, topic)? else {
+            return Ok(None);
+        };
+        let client = self.cluster.client();
+        let mut observed = Box::pin(observed(client, state, (topic, metadata), &managed.stored())).await?;
+        observed.readers_policy.min_age_ms = managed.last_min_age_ms();
+        Ok(Some(observed))
+    }
+
     pub async fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
+        self.plan_with(topic, desired, None).await
+    }
+
+    /// A `copy` stands for the record of the topic.
+    pub(super) async fn plan_with(
+        &self,
+        topic: &str,
+        desired: &DesiredTopic,
+        copy: Option<&TopicRecord>,
+    ) -> Result<Verdict, StorageError> {
         let topic = &Arc::from(topic);
         if let Some(competitor @ CompetingWriter::KafkaTopic(_)) = self.cluster.competitor(topic) {
             return Ok(competitor.verdict(topic));
@@ -96,7 +120,8 @@ impl Manager {
             state: &state,
             now_ms: self.cluster.now_ms(),
         };
-        let (managed, mut desired) = (self.cluster.topics().record(topic), desired.clone());
+        let managed = copy.cloned().unwrap_or_else(|| self.topics().record(topic));
+        let mut desired = desired.clone();
         let is_undeclared = managed.owner().is_none() && desired.owner.is_none();
         let rules = is_undeclared.then(|| self.cluster.declared().rules.lock().clone());
         if let Some(rules) = &rules {

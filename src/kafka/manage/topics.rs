@@ -90,12 +90,22 @@ impl Manager {
 
     /// Deletes a topic once a delay is over and every reader has read all of it, or takes its owner off it.
     pub(super) async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
+        self.delete_with(topic, request, None).await
+    }
+
+    /// In a dry run, a `copy` may stand for the record of the topic.
+    pub(super) async fn delete_with(
+        &self,
+        topic: &str,
+        request: &DeleteTopic,
+        copy: Option<&TopicRecord>,
+    ) -> Result<Verdict, StorageError> {
         let _lock = match request.dry_run {
             true => self.cluster.lock(topic).await,
             false => self.lock_for_change(topic).await,
         };
         let topic = &Arc::from(topic);
-        let mut managed = self.topics().record(topic);
+        let mut managed = copy.cloned().unwrap_or_else(|| self.topics().record(topic));
         let lifetimes = self.trim_controller();
         let is_owner = managed
             .lifecycle
@@ -113,9 +123,16 @@ impl Manager {
         if let Some(why) = self.why_kept(topic) {
             return self.release(topic, managed, request, &why).await;
         }
-        self.cluster.publish_readers(topic, &managed);
+        if copy.is_none() {
+            self.cluster.publish_readers(topic, &managed);
+        }
         let checked_at = Instant::now();
-        let state = self.cluster.observer.fresh_state_with(topic).await?;
+        let mut state = self.cluster.observer.fresh_state_with(topic).await?;
+        if let Some(copy) = copy {
+            // What the copy remembers of readers counts for this check, and for no later poll.
+            let noted = self.cluster.states().read(topic, |known| known.noted_with(copy));
+            Arc::make_mut(&mut state).recall_topic(topic, &noted, self.cluster.now_ms());
+        }
         self.cluster.mode.identify(self.cluster.client(), &state).await?;
         if let Some(why) = self.why_kept(topic) {
             return self.release(topic, managed, request, &why).await;

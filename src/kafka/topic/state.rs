@@ -95,8 +95,14 @@ impl TopicState {
 
     /// Has the next polls and checks completed with what is remembered of its readers.
     pub(crate) fn publish_readers(&mut self, record: &TopicRecord) {
-        let noted = |known: &TopicMemory| Box::new(known.noted(&record.readers));
-        self.noted = Some(self.with_readers(&record.remembered, &record.readers, noted));
+        self.noted = Some(Box::new(self.noted_with(record)));
+    }
+
+    /// What completes a poll if the topic has this record.
+    pub(crate) fn noted_with(&self, record: &TopicRecord) -> NotedTopic {
+        self.with_readers(&record.remembered, &record.readers, |known| {
+            known.noted(&record.readers)
+        })
     }
 
     pub(crate) fn competitor(&self, now_ms: i64) -> Option<CompetingWriter> {

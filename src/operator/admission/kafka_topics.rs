@@ -1,7 +1,8 @@
 //! The mutating admission webhook for KafkaTopics, and for the deletion of their namespace.
 //!
 //! Nothing checks a change again after this, so one that cannot be checked in time is held or denied. A dry run
-//! gets the same answer. The only side effect is the record of a denied deletion, which a dry run does not leave.
+//! gets the same answer. The only side effect is the record of a denied deletion, which a dry run does not leave:
+//! an annotation on the KafkaTopic, and the memory of the readers that block it.
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -297,7 +298,10 @@ impl KafkaTopicWebhook {
             }
             // The checks that are left may hold connections.
             drop(verdicts);
-            if let Some((verdict, Some(read))) = last.as_ref().filter(|_| !is_dry_run) {
+            if let Some((verdict, Some(read))) = last.as_ref().filter(|_| !is_dry_run)
+                && review::decide_deletion(verdict, cluster.strimzi_effect()) == ReviewOutcome::Deny
+                && is_stored(&read.topic.name_any(), objects, &others)
+            {
                 live.remember_blockers(read, verdict).await;
             }
             Ok(last)
@@ -433,6 +437,16 @@ impl KafkaTopicWebhook {
     }
 }
 
+/// Whether the KafkaTopic of this name among the `requested` is one that the operator's own watch has. Any pod can send
+/// a review, and one about a made-up KafkaTopic must leave no record.
+fn is_stored(name: &str, requested: &[DynamicObject], watched: &[Arc<DynamicObject>]) -> bool {
+    let requested = requested.iter().find(|object| object.name_any() == name);
+    let watched = watched.iter().find(|object| object.name_any() == name);
+    requested
+        .zip(watched)
+        .is_some_and(|(requested, watched)| requested.uid() == watched.uid())
+}
+
 fn key(cluster: &KafkaCluster) -> Key {
     (cluster.namespace().unwrap_or_default(), cluster.name_any())
 }
@@ -463,4 +477,20 @@ async fn handle(State(webhook): State<Arc<KafkaTopicWebhook>>, body: Body) -> Re
     };
     let reviewed = webhook.review(&request).await;
     axum::Json(webhook.response(&request, reviewed).into_review()).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_kafka_topic_that_exists_gets_a_record() {
+        let object = |name: &str, uid: &str| -> DynamicObject {
+            serde_json::from_value(json!({"metadata": {"name": name, "uid": uid}})).unwrap()
+        };
+        let watched = [Arc::new(object("orders", "1"))];
+        assert!(is_stored("orders", &[object("orders", "1")], &watched));
+        assert!(!is_stored("orders", &[object("orders", "2")], &watched));
+        assert!(!is_stored("clicks", &[object("clicks", "1")], &watched));
+    }
 }

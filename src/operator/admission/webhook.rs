@@ -25,7 +25,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_util::sync::CancellationToken;
 
-use super::answer::{Answer, Check};
+use super::answer::{Answer, Check, take_unenforced_access};
 use crate::backend::storage::{Storage, StorageError};
 use crate::metrics::OperatorMetrics;
 use crate::plan::has_finalizer;
@@ -131,12 +131,7 @@ impl<S: Storage> Webhook<S> {
         }
         let place = self.clusters.place(topic);
         let topic = &*match &place {
-            Place::Cluster(cluster) => {
-                if let Some(stored) = &request.old_object {
-                    cluster.catch_up(stored);
-                }
-                cluster.with_defaults(topic)
-            }
+            Place::Cluster(cluster) => cluster.with_defaults(topic),
             _ => Cow::Borrowed(topic),
         };
         let desired;
@@ -155,8 +150,11 @@ impl<S: Storage> Webhook<S> {
         };
         let answer = match conflict.map_or(place, Place::Nowhere) {
             Place::Engine => ask(&*self.storage, change, &self.namespaces).await,
-            // On a Kafka cluster, an owner that the operator does not watch keeps its topic.
-            Place::Cluster(cluster) => ask(&**cluster.reconciler.storage(), change, &[]).await,
+            Place::Cluster(cluster) => {
+                let copy = cluster.copy_for_review(topic, request.old_object.as_deref());
+                // On a Kafka cluster, an owner that the operator does not watch keeps its topic.
+                ask(&copy, change, &[]).await
+            }
             Place::Nowhere(blocked) => Answer::unchecked(&blocked.message),
             Place::Unknown => Answer::unchecked("this process is not connected to the Kafka cluster"),
         };
@@ -220,7 +218,13 @@ async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>, namespaces: &[
         ManifestChange::Declared(topic, _) => topic.is_paused(),
         ManifestChange::Deleted(topic) => topic.is_paused() && preview::kept(topic).is_none(),
     };
-    match tokio::time::timeout(PLANNED_WITHIN, Box::pin(verdict(storage, change, namespaces))).await {
+    let mut asked =
+        tokio::time::timeout(PLANNED_WITHIN, Box::pin(verdict(storage, change, namespaces))).await;
+    let unenforced_access = match &mut asked {
+        Ok(Ok(verdict)) => take_unenforced_access(verdict),
+        _ => None,
+    };
+    let answer = match asked {
         // GitOps tools apply the new Topic before they delete the old one.
         Ok(Ok(verdict)) if adopts && verdict.reason == Reason::Conflict => {
             Answer::unchecked("the topic is adopted only if its owner is gone or hidden")
@@ -236,7 +240,8 @@ async fn ask<S: Storage>(storage: &S, change: ManifestChange<'_>, namespaces: &[
             S::NAME,
             PLANNED_WITHIN.as_secs()
         )),
-    }
+    };
+    answer.with_unenforced_access(unenforced_access)
 }
 
 async fn handle<S: Storage>(State(webhook): State<Arc<Webhook<S>>>, body: Body) -> Response {

@@ -28,7 +28,7 @@ use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
 use crate::resource::overdue_deletion::OverdueDeletion;
 use crate::resource::reader_rules::TopicDefaults;
 use crate::resource::topic::Topic;
-use tidemark_kafka::manage::ClusterStorage;
+use tidemark_kafka::manage::{ClusterStorage, TopicCopy};
 
 /// Topics of one cluster that are reconciled at a time.
 const AT_ONCE: usize = 32;
@@ -162,23 +162,22 @@ impl ServedCluster {
         }
     }
 
-    /// Brings a standby, which is up to a poll behind, up to date on a Topic as the API server has stored it.
-    pub fn catch_up(&self, stored: &Topic) {
-        if self.role == WorkerRole::Leader {
-            return;
+    /// What a review of `topic` asks. A standby is up to a poll behind, so its copy follows the Topic as the request
+    /// says that it is `stored`. Any pod can send a request, so nothing of it enters the memory.
+    pub fn copy_for_review(&self, topic: &Topic, stored: Option<&Topic>) -> TopicCopy<KafkaClient> {
+        let storage = self.reconciler.storage();
+        let mut known = storage.topics().get(topic.topic_name());
+        if let Some(stored) = stored.filter(|_| self.role == WorkerRole::Standby) {
+            let us = owner(stored);
+            let is_ours = match &known.owner {
+                Some(owner) => owner.is_namesake_of(&us),
+                None => !needs_adoption(&known, stored, &us),
+            };
+            if is_ours && stored.topic_name() == topic.topic_name() {
+                known = succeeding(&known, &self.with_defaults(stored), &us);
+            }
         }
-        let (us, managed) = (owner(stored), self.reconciler.storage().topics());
-        let known = managed.get(stored.topic_name());
-        let is_ours = match &known.owner {
-            Some(owner) => owner.is_namesake_of(&us),
-            None => !needs_adoption(&known, stored, &us),
-        };
-        if is_ours {
-            managed.recall(
-                stored.topic_name(),
-                succeeding(&known, &self.with_defaults(stored), &us),
-            );
-        }
+        TopicCopy::new(Arc::clone(storage), known)
     }
 
     /// What [`Self::restore`] needs.

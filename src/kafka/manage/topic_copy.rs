@@ -1,0 +1,101 @@
+//! Answers questions about a topic from a copy of its record. Whoever asks can thus supply the record, and still
+//! cannot change what the manager knows.
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+use tidemark_core::contract::{DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, Verdict};
+use tidemark_core::reason::Reason;
+use tidemark_core::storage::{Storage, StorageError};
+
+use super::ClusterStorage;
+use crate::ManagedTopic;
+use crate::client::ClusterClient;
+use crate::topic::record::TopicRecord;
+
+/// A cluster on which the topic that is asked about has this record. It answers plans and dry runs only.
+#[derive(Debug)]
+pub struct TopicCopy<C> {
+    storage: Arc<ClusterStorage<C>>,
+    record: TopicRecord,
+}
+
+impl<C> TopicCopy<C> {
+    pub fn new(storage: Arc<ClusterStorage<C>>, managed: ManagedTopic) -> Self {
+        let record = managed.into();
+        Self { storage, record }
+    }
+}
+
+type Answer<'a, T> = BoxFuture<'a, Result<T, StorageError>>;
+
+/// Boxed without type parameters, so that the futures are compiled in this crate.
+impl super::Manager {
+    #[inline(never)]
+    fn observe_copy<'a>(
+        &'a self,
+        topic: &'a str,
+        record: &'a TopicRecord,
+    ) -> Answer<'a, Option<ObservedTopic>> {
+        Box::pin(async move {
+            let topic = &Arc::from(topic);
+            let state = self.cluster.observer.state_with(topic).await?;
+            self.observed_with(&state, topic, record).await
+        })
+    }
+
+    #[inline(never)]
+    fn plan_copy<'a>(
+        &'a self,
+        topic: &'a str,
+        desired: &'a DesiredTopic,
+        record: &'a TopicRecord,
+    ) -> Answer<'a, Verdict> {
+        Box::pin(self.plan_with(topic, desired, Some(record)))
+    }
+
+    #[inline(never)]
+    fn delete_copy<'a>(
+        &'a self,
+        topic: &'a str,
+        request: &'a DeleteTopic,
+        record: &'a TopicRecord,
+    ) -> Answer<'a, Verdict> {
+        Box::pin(self.delete_with(topic, request, Some(record)))
+    }
+}
+
+fn read_only() -> StorageError {
+    StorageError::refused_for(Reason::ObserveOnly, "a copy of a topic only answers questions")
+}
+
+impl<C: ClusterClient> Storage for TopicCopy<C> {
+    const NAME: &'static str = <ClusterStorage<C> as Storage>::NAME;
+
+    /// The topic without the figures of trim and `maxAge`, whose reading is remembered.
+    async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
+        self.storage.manager.observe_copy(topic, &self.record).await
+    }
+
+    async fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
+        self.storage.manager.plan_copy(topic, desired, &self.record).await
+    }
+
+    async fn apply(&self, _: &str, _: &DesiredTopic) -> Result<Verdict, StorageError> {
+        Err(read_only())
+    }
+
+    async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
+        if !request.dry_run {
+            return Err(read_only());
+        }
+        self.storage
+            .manager
+            .delete_copy(topic, request, &self.record)
+            .await
+    }
+
+    async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {
+        Err(read_only())
+    }
+}
