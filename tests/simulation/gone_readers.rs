@@ -382,7 +382,11 @@ fn a_group_without_commits_that_has_blocked_counts_for_as_long_as_offsets_last()
             simulation.world().cluster.tailed_by = None;
             simulation.restart();
             simulation.wait(15).await;
-            assert_blocked_by_gone(simulation, "group cache");
+            let (reason, message) = simulation.condition("RetentionApplied").unwrap();
+            assert!(
+                reason == "SlowReader" && message.contains("The group cache is gone and still counts"),
+                "{message}"
+            );
             if is_ignored {
                 simulation.declare(ignoring("cache"));
             }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::gone::{counted_at, outlasts_its_offsets};
 use crate::contract::{ReaderKind, ReadersPolicy};
-use crate::retention::{Position, PositionState, Reader, is_throwaway};
+use crate::retention::{Position, PositionState, Reader, has_throwaway_name};
 
 /// The most readers that are remembered of one topic.
 const MAX_READERS: usize = 100;
@@ -50,11 +50,17 @@ impl UncommittedReaders {
         self.0.iter().any(|known| known.is(kind, name))
     }
 
+    /// The names of the consumer groups among them.
+    pub fn groups(&self) -> impl Iterator<Item = &str> {
+        let groups = self.0.iter().filter(|known| known.kind == ReaderKind::Group);
+        groups.map(|known| known.name.as_str())
+    }
+
     /// Remembers a reader, unless it has a commit or is a throw-away reader.
     pub fn remember(&mut self, reader: &Reader, policy: &ReadersPolicy, now_ms: i64) {
         if self.contains(reader.kind, &reader.name)
             || has_commit(reader)
-            || !outlasts_its_offsets(reader.kind, &reader.name, policy)
+            || !outlasts_its_offsets(reader.kind, &reader.name, reader.has_come_back, policy)
         {
             return;
         }
@@ -75,7 +81,7 @@ impl UncommittedReaders {
             let reader = shown.iter().find(|reader| known.is(reader.kind, &reader.name));
             reader.inspect(|reader| known.follow(reader, now_ms));
             // Release 0.6.0 has stored web UIs too.
-            let is_ui = known.kind == ReaderKind::Fetcher && is_throwaway(known.kind, &known.name);
+            let is_ui = known.kind == ReaderKind::Fetcher && has_throwaway_name(known.kind, &known.name);
             !is_ui && !reader.is_some_and(has_commit)
         });
     }
@@ -115,6 +121,7 @@ impl UncommittedReaders {
                 .take(partitions)
                 .map(|partition| known.as_gone(partition, log(partition)).unwrap_or_default())
                 .collect(),
+            has_come_back: false,
         });
         readers
             .filter(|reader| reader.positions.iter().any(|one| one.is_gone()))

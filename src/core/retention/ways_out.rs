@@ -5,7 +5,7 @@ use super::guard::{Decision, GuardVerdict};
 use super::losses::Losses;
 use super::projected_partition::Proposed;
 use super::readers::{Counted, Reader, Role, has_known_reader, matches};
-use super::throwaway::{is_throwaway, is_uuid};
+use super::throwaway::is_uuid;
 use crate::contract::{ObservedTrim, ReaderKind, ReadersPolicy, Verdict, WhenNone};
 use crate::reason::Reason;
 use crate::suggestions::meant;
@@ -49,12 +49,13 @@ impl WaysOut {
         let ignored = hints_on_ignored(policy, &matched, &gone);
         let totals = losses.totals().into_iter();
         let mut totals = totals.filter(|total| !losses.gone.contains_key(total.name.as_str()));
-        let throwaway = totals.find_map(|total| hint_on_uuid(total.kind, &total.name, policy));
+        let throwaway = totals
+            .find_map(|total| hint_on_uuid(&total.name, counted.all().map(|(reader, _)| reader), policy));
         let in_view = counted.all().map(|(reader, _)| reader).find(|reader| {
             reader.kind == ReaderKind::Fetcher
                 && blockers.contains(&*reader.name)
                 && !losses.gone.contains_key(&reader.name)
-                && (is_throwaway(reader.kind, &reader.name) || policy.ignores(&reader.name))
+                && (reader.is_throwaway() || policy.ignores(&reader.name))
         });
         let in_view = in_view.map(|consumer| {
             format!(
@@ -80,9 +81,17 @@ fn hints_on_ignored(policy: &ReadersPolicy, readers: &[&str], gone: &[&str]) -> 
 }
 
 /// A UUID is the one throw-away name that a real service may keep from start to start.
-fn hint_on_uuid(kind: ReaderKind, name: &str, policy: &ReadersPolicy) -> Option<String> {
-    let is_unlisted = kind == ReaderKind::Group && Role::named(kind, name, policy) == Role::Counted;
-    (is_unlisted && is_uuid(name)).then(|| {
+fn hint_on_uuid<'a>(
+    name: &str,
+    mut readers: impl Iterator<Item = &'a Reader>,
+    policy: &ReadersPolicy,
+) -> Option<String> {
+    let needs_hint = |reader: &Reader| {
+        (reader.kind, &*reader.name) == (ReaderKind::Group, name)
+            && reader.is_throwaway()
+            && Role::of(reader, policy) == Role::Counted
+    };
+    (is_uuid(name) && readers.any(needs_hint)).then(|| {
         format!(
             "The group {name} has a throw-away name, so unless it is seen to stop and run again, it counts only until its \
              offsets expire; if it is a real reader, list it under spec.readers.required"
@@ -98,16 +107,17 @@ impl ObservedTrim {
         let Some(slowest) = slowest.filter(|_| self.reason == Reason::KeptForReader) else {
             return;
         };
-        let mut hints = Vec::from_iter(hint_on_uuid(slowest.kind, &slowest.name, policy));
-        if !policy.ignored.is_empty() {
-            let readers = readers();
+        if policy.ignored.is_empty() && !is_uuid(&slowest.name) {
+            return;
+        }
+        let readers = readers();
+        let mut hints = Vec::from_iter(hint_on_uuid(&slowest.name, readers.iter(), policy));
+        if readers
+            .iter()
+            .any(|reader| *reader.name == *slowest.name && reader.is_gone())
+        {
             let names = Vec::from_iter(readers.iter().map(|reader| &*reader.name));
-            if readers
-                .iter()
-                .any(|reader| *reader.name == *slowest.name && reader.is_gone())
-            {
-                hints.extend(hints_on_ignored(policy, &names, &[&slowest.name]));
-            }
+            hints.extend(hints_on_ignored(policy, &names, &[&slowest.name]));
         }
         for hint in hints {
             self.message = format!("{}. {hint}", self.message);
@@ -176,16 +186,32 @@ impl GuardVerdict {
         steps
     }
 
-    /// The further step for a Kafka cluster, which does not give a group its expired offsets back as the engine does.
-    pub fn step_to_restore_offsets(&self) -> Option<String> {
+    /// The further steps for a Kafka cluster, which does not give a group its expired offsets back as the engine does,
+    /// and does not show who has removed a group that `has_never_committed`.
+    pub fn steps_for_forgotten_groups(&self, has_never_committed: impl Fn(&str) -> bool) -> Vec<String> {
+        if self.decision == Decision::Apply {
+            return Vec::new();
+        }
         let Losses { gone, expired, .. } = &self.losses;
-        let has_group = !expired.is_empty() || gone.values().any(|kind| *kind == ReaderKind::Group);
+        let groups = gone.iter().filter(|(_, kind)| **kind == ReaderKind::Group);
+        let (uncommitted, committed): (Vec<_>, Vec<_>) = groups
+            .map(|(name, _)| name)
+            .chain(expired)
+            .partition(|name| has_never_committed(name));
         let whose = match gone.len() + expired.len() {
             1 => "its",
             _ => "a group's",
         };
-        (has_group && self.decision != Decision::Apply)
-            .then(|| format!("Restore {whose} offsets before you start it, or it may skip to the end"))
+        let restore = (!committed.is_empty())
+            .then(|| format!("Restore {whose} offsets before you start it, or it may skip to the end"));
+        let start = uncommitted.first().map(|group| {
+            format!(
+                "The group {} has never committed, so it counts until it commits, or for offsets.retention.minutes after it \
+                 was last seen; deleting it does not help, because Kafka also drops such a group by itself",
+                text::name(group)
+            )
+        });
+        restore.into_iter().chain(start).collect()
     }
 
     fn step_for_gone(&self) -> Option<String> {

@@ -1,33 +1,56 @@
 //! A group that has read a transaction often commits the offset of its marker. If retention deletes that marker while the
-//! group has no members, its commit is out of range at its next start, and `auto.offset.reset=latest` skips every record
+//! group has stopped, its commit is out of range at its next start, and `auto.offset.reset=latest` skips every record
 //! that has come since.
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemark_core::contract::{OnLoss, ReaderKind};
-use tidemark_core::retention::{CountedReader, Membership, PositionState, Reading};
+use tidemark_core::retention::{Activity, CountedReader, Membership, PositionState, Reading};
 use tidemark_core::telemetry::text;
 
 use super::aborted::MARKER_BYTES;
 use super::error::PlanError;
-use super::facts::ObservedChange;
+use super::facts::{CheckedPartition, ObservedChange};
+use super::next_batches::next_batches;
 use super::partition_logs::ObservedLog;
 use super::plan::CheckedChange;
 use super::probe::PartitionProbe;
 use super::prover::Prover;
+use super::topic::TopicCheck;
+use super::unread::NextBatch;
 use crate::client::ClusterClient;
+use crate::observe::fetch_limit::FetchLimit;
 
-/// The groups of one partition whose position is fetched, the slowest first.
-const MAX_GROUPS: usize = 16;
+/// The positions of one partition that are fetched, the slowest first.
+const MAX_POSITIONS: usize = 16;
+/// The groups whose next records on the other partitions are fetched, with one request to each broker.
+const MAX_UNDECIDED: usize = 4;
 /// The most partitions in one message. The next verdict names the rest.
 const MAX_NAMED: usize = 100;
 
-/// A group without members whose commit the change may put below the log start, although it deletes no unread record.
+/// A commit that the change may put below the log start, although it deletes no unread record. Its group is not known
+/// to run.
 #[derive(Debug, Clone)]
 pub struct StrandedCommit {
     group: Arc<str>,
+    activity: Activity,
+    /// Whether this partition shows that the group has stopped.
+    has_stopped: bool,
     partition: i32,
     /// The commit that lies after the markers.
     commit: i64,
+}
+
+/// Whether a group that may have members, or never has any, has stopped before this batch. Without a record to read, it
+/// looks the same as a group that runs.
+fn has_stopped_before(activity: Activity, next: NextBatch, now_ms: i64) -> bool {
+    match next {
+        NextBatch::Nothing => false,
+        NextBatch::Data { max_timestamp, .. } => {
+            activity.has_stopped(|| Some(now_ms.saturating_sub(max_timestamp)))
+        }
+        NextBatch::Unknown => activity.has_stopped(|| None),
+    }
 }
 
 impl ObservedChange<'_> {
@@ -37,7 +60,7 @@ impl ObservedChange<'_> {
     /// When the leader does not answer.
     pub(super) async fn stranded_commits<C: ClusterClient>(
         &self,
-        counted: &[CountedReader],
+        not_running: &[(&CountedReader, Activity)],
         (prover, log): (&Prover, &ObservedLog),
         probe: &mut PartitionProbe<'_, C>,
     ) -> Result<Vec<StrandedCommit>, PlanError> {
@@ -48,58 +71,114 @@ impl ObservedChange<'_> {
             log.bounds.partition,
             log.bounds.log_start..markers_go_below(prover, log),
         );
-        let groups =
-            counted
-                .iter()
-                .filter(|one| one.is_lasting())
-                .filter_map(|CountedReader { reader, .. }| {
-                    let has_left = || {
-                        self.state
-                            .groups
-                            .membership(reader.kind, &reader.name, self.topic)
-                            == Membership::Left
-                    };
-                    match reader.position(partition).state {
-                        PositionState::At(next)
-                            if reader.kind == ReaderKind::Group && at_risk.contains(&next) && has_left() =>
-                        {
-                            Some((next, &reader.name))
-                        }
-                        _ => None,
-                    }
-                });
+        // Such a group is checked where it may have skipped records, and has its commit elsewhere.
+        let is_rewound = |group: &str| {
+            let mut skipped = self.state.skipped(self.topic).iter();
+            skipped.any(|one| one.partition == partition && one.group == group)
+        };
+        let groups = not_running
+            .iter()
+            .filter_map(|(CountedReader { reader, .. }, activity)| {
+                let PositionState::At(next) = reader.position(partition).state else {
+                    return None;
+                };
+                (reader.kind == ReaderKind::Group && at_risk.contains(&next) && !is_rewound(&reader.name))
+                    .then_some((next, &reader.name, *activity))
+            });
         let mut groups = Vec::from_iter(groups);
-        groups.sort();
-        let mut stranded = Vec::new();
-        for (next, group) in groups.into_iter().take(MAX_GROUPS) {
-            let end = probe.end_of_markers(next).await?;
+        groups.sort_by_key(|(next, ..)| *next);
+        let (mut stranded, mut fetches) = (Vec::new(), 0);
+        // The end of the markers that were fetched last, and the batch after them.
+        let (mut end, mut batch) = (-1, NextBatch::Unknown);
+        for (next, group, activity) in groups {
+            let has_left =
+                self.state.groups.membership(ReaderKind::Group, group, self.topic) == Membership::Left;
+            if next > end {
+                // A job that has read a young record keeps up.
+                let keeps_up = !has_left && !has_stopped_before(activity, batch, prover.now_ms);
+                if keeps_up || fetches == MAX_POSITIONS {
+                    continue;
+                }
+                fetches += 1;
+                (end, batch) = (probe.end_of_markers(next).await?, probe.peek(next).await?);
+            }
             stranded.extend((end > next).then(|| StrandedCommit {
                 group: Arc::clone(group),
+                activity,
+                has_stopped: has_left || has_stopped_before(activity, batch, prover.now_ms),
                 partition,
                 commit: Reading::named(ReaderKind::Group, group, self.policy).commit_for(end),
             }));
         }
         Ok(stranded)
     }
+}
 
-    /// Why the first group among `stranded` blocks the change, with the command that ends that.
-    pub(super) fn describe_stranded<'a>(
+impl<C: ClusterClient> TopicCheck<'_, C> {
+    /// Why the first stopped group with such a commit blocks the change, with the command that ends that.
+    ///
+    /// # Errors
+    /// When a leader does not answer.
+    pub(super) async fn describe_stranded(
         &self,
-        stranded: impl Iterator<Item = &'a StrandedCommit>,
-    ) -> Option<String> {
-        let mut stranded = stranded.peekable();
-        let group = &stranded.peek().copied()?.group;
-        let of_group = stranded.filter(|one| one.group == *group).take(MAX_NAMED);
+        counted: &[CountedReader],
+        partitions: &[CheckedPartition<'_>],
+    ) -> Result<Option<String>, PlanError> {
+        let stranded = Vec::from_iter(partitions.iter().flat_map(|checked| &checked.stranded));
+        let mut stopped = stranded.iter().find(|one| one.has_stopped).map(|one| &one.group);
+        let undecided = BTreeMap::from_iter(stranded.iter().map(|one| (&one.group, one.activity)));
+        for (group, activity) in undecided.into_iter().take(MAX_UNDECIDED) {
+            if stopped.is_none()
+                && self
+                    .has_stopped_elsewhere(counted, partitions, group, activity)
+                    .await?
+            {
+                stopped = Some(group);
+            }
+        }
+        let Some(group) = stopped else { return Ok(None) };
+        let of_group = stranded.iter().filter(|one| one.group == *group).take(MAX_NAMED);
         let lines = String::from_iter(
-            of_group.map(|one| format!(" {},{},{}", self.topic, one.partition, one.commit)),
+            of_group.map(|one| format!(" {},{},{}", self.observed.topic, one.partition, one.commit)),
         );
-        Some(format!(
-            "group {} has no members, and has committed the offset of a transaction's marker that the change would \
+        Ok(Some(format!(
+            "group {} has stopped, and has committed the offset of a transaction's marker that the change would \
              delete; its consumers could then skip unread records. Start it, or move its offsets past the markers, each a \
              line of a file for kafka-consumer-groups.sh --group {} --reset-offsets --execute --from-file:{lines}",
             text::name(group),
             text::shell_word(group)
-        ))
+        )))
+    }
+
+    /// Whether a group has stopped before a record of a partition on which its commit is safe.
+    async fn has_stopped_elsewhere(
+        &self,
+        counted: &[CountedReader],
+        partitions: &[CheckedPartition<'_>],
+        group: &str,
+        activity: Activity,
+    ) -> Result<bool, PlanError> {
+        let reader = counted
+            .iter()
+            .find(|one| one.reader.kind == ReaderKind::Group && *one.reader.name == *group);
+        let others = partitions
+            .iter()
+            .filter(|checked| checked.stranded.iter().all(|one| *one.group != *group));
+        let unread = Vec::from_iter(others.filter_map(|checked| {
+            let bounds = checked.log.bounds;
+            let position = reader?.counted_position(bounds.partition, bounds.high_watermark)?;
+            let offsets = position.next_offset(bounds.log_start)..bounds.high_watermark;
+            (!offsets.is_empty()).then(|| (self.key(bounds.partition), offsets))
+        }));
+        let mut found = next_batches(&FetchLimit::patient(self.client), unread.clone()).await;
+        for (key, _) in unread {
+            let next = found.remove(&key).unwrap_or(Ok(NextBatch::Unknown));
+            let next = next.map_err(|error| PlanError::Topic(key.to_string(), error))?;
+            if has_stopped_before(activity, next, self.now_ms) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 

@@ -8,7 +8,7 @@ use tidemark_core::decision::{Doubt, Facts, Unchecked};
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::positions::SkippedOffsets;
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{CountedReader, Reader, counted_readers, has_known_reader};
+use tidemark_core::retention::{Activity, CountedReader, Reader, counted_readers, has_known_reader};
 use tidemark_core::telemetry::defences::Defence;
 
 use super::bounds::ReaderVerdict;
@@ -115,7 +115,10 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         stopped: Option<&StoppedCheck<'r>>,
     ) -> Result<(Vec<CheckedPartition<'r>>, Option<ClusterError>), PlanError> {
         let (logs, size_error) = self.read_logs(prover).await?;
-        let partitions = futures::stream::iter(logs).map(|log| self.partition(prover, counted, stopped, log));
+        let activities = self.observed.state.groups.activities(self.observed.topic);
+        let not_running = &activities.not_running(counted);
+        let partitions =
+            futures::stream::iter(logs).map(|log| self.partition(prover, counted, not_running, stopped, log));
         let checked = partitions.buffered(MAX_CONCURRENT_FETCHES).try_collect().await?;
         Ok((checked, size_error))
     }
@@ -136,9 +139,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             .observed
             .lowering(prover, &readers, &partitions, size_error.as_ref());
         if facts.readers.losses.losses.is_empty() {
-            let why = self
-                .observed
-                .describe_stranded(partitions.iter().flat_map(|checked| &checked.stranded));
+            let why = Box::pin(self.describe_stranded(&counted, &partitions)).await?;
             facts
                 .doubts
                 .extend(why.map(|why| Doubt::Because(Reason::SlowReader, why)));
@@ -148,7 +149,9 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             .listed
             .iter()
             .find_map(|reader| SkippedOffsets::describe(state.skipped(topic), topic, &reader.name, policy));
-        let restore = found.losses.step_to_restore_offsets();
+        let restore = found
+            .losses
+            .steps_for_forgotten_groups(|group| state.has_never_committed(topic, group));
         found
             .remarks
             .next_steps
@@ -213,6 +216,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         &self,
         prover: &Prover,
         counted: &[CountedReader],
+        not_running: &[(&CountedReader, Activity)],
         stopped: Option<&StoppedCheck<'r>>,
         log: ObservedLog,
     ) -> Result<CheckedPartition<'r>, PlanError> {
@@ -273,7 +277,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
                 .transpose()?
                 .unwrap_or(log);
             let margin = (longer.map_or(prover, |longer| &longer.prover), &later);
-            stranded = Box::pin(observed.stranded_commits(counted, margin, &mut check.probe)).await;
+            stranded = Box::pin(observed.stranded_commits(not_running, margin, &mut check.probe)).await;
         }
         let PartitionProbe {
             survey,

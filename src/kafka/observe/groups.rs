@@ -119,6 +119,10 @@ pub struct ClusterGroups {
     pub(crate) gone: BTreeMap<Arc<str>, Vec<Reader>>,
     /// By such a topic, the activities of its groups by this poll and the earlier ones.
     pub(crate) activities: BTreeMap<Arc<str>, Activities>,
+    /// By such a topic, the groups that were assigned it and have never committed on it.
+    pub(crate) uncommitted: BTreeMap<Arc<str>, BTreeSet<String>>,
+    /// By such a topic, the groups with a UUID for a name that were seen to run more than once.
+    pub(crate) returned: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
     /// By such a topic, what groups that were gone may have skipped.
     pub(crate) skipped: BTreeMap<Arc<str>, Vec<SkippedOffsets>>,
     /// The wall time by which gone and declared readers were located, ms.
@@ -434,7 +438,11 @@ impl ClusterGroups {
     /// The groups with a position or an assignment on a topic that has `partitions` partitions.
     pub fn readers(&self, topic: &Arc<str>, partitions: usize) -> Vec<Reader> {
         let groups = self.by_topic.get(topic).into_iter().flatten();
-        groups.map(|group| group.reader(partitions)).collect()
+        let returned = self.returned.get(topic);
+        let has_come_back = |name: &str| returned.is_some_and(|returned| returned.contains(name));
+        groups
+            .map(|group| group.reader(partitions, has_come_back(&group.name)))
+            .collect()
     }
 }
 
@@ -446,7 +454,7 @@ impl GroupPositions {
         })
     }
 
-    fn reader(&self, partitions: usize) -> Reader {
+    fn reader(&self, partitions: usize, has_come_back: bool) -> Reader {
         // Kafka shows no assignment while a group is stopped or rebalances. It will get every partition
         // again.
         let without_commit = if self.subscribes {
@@ -459,6 +467,7 @@ impl GroupPositions {
             kind: self.kind,
             name: Arc::clone(&self.name),
             positions: (0..).take(partitions).map(known).map(Position::from).collect(),
+            has_come_back,
         }
     }
 }

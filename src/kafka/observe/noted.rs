@@ -75,10 +75,21 @@ impl ClusterState {
         // Each check applies its own policy.
         gone.extend(uncommitted.as_gone(partitions, &ReadersPolicy::default(), log));
         self.groups.gone.insert(Arc::clone(topic), gone);
+        let groups = noted.uncommitted.groups().map(str::to_owned).collect();
+        self.groups.uncommitted.insert(Arc::clone(topic), groups);
         self.groups.activities.insert(Arc::clone(topic), activities);
+        self.groups
+            .returned
+            .insert(Arc::clone(topic), noted.positions.returned().collect());
         self.groups
             .skipped
             .extend((!skipped.is_empty()).then(|| (Arc::clone(topic), skipped)));
+    }
+
+    /// Whether a group is remembered on a topic only by its assignment.
+    pub(crate) fn has_never_committed(&self, topic: &str, group: &str) -> bool {
+        let groups = self.groups.uncommitted.get(topic);
+        groups.is_some_and(|groups| groups.contains(group))
     }
 
     /// The offsets of a topic that groups may have skipped.

@@ -178,6 +178,43 @@ async fn markers_are_no_unread_data() {
 }
 
 #[tokio::test]
+async fn the_marker_at_the_commit_of_a_job_stays_once_its_next_record_has_waited_ten_minutes() {
+    for (assigned, minutes, expected) in [
+        (false, 11, Outcome::Refused),
+        (false, 2, Outcome::Applied),
+        (true, 11, Outcome::Applied),
+    ] {
+        for headroom_ms in [None, Some(0)] {
+            let timestamps = vec![NOW - 100 * HOUR, -1, NOW - minutes * 60_000];
+            let job = FakeGroup {
+                assigned,
+                ..group("flink", 1)
+            };
+            let client = FakeClient::new(timestamps, vec![job]);
+            let verdict = planned_with(headroom_ms, &client, &[("retention.ms", 48 * HOUR)]).await;
+            assert_eq!(verdict.verdict, expected, "{}", verdict.message);
+            let command = "--group flink --reset-offsets --execute --from-file: orders,0,2";
+            assert_eq!(verdict.message.contains(command), expected == Outcome::Refused);
+        }
+    }
+}
+
+#[tokio::test]
+async fn groups_among_the_same_markers_cost_no_fetch_each() {
+    let fetches = async |names: &[&'static str]| {
+        let stopped = (1..).zip(names).map(|(position, name)| FakeGroup {
+            has_left: true,
+            ..group(name, position)
+        });
+        let client = FakeClient::new(vec![NOW - 100 * HOUR, -1, -1, -1], stopped.collect());
+        let verdict = planned_with(None, &client, &[("retention.ms", 48 * HOUR)]).await;
+        assert_eq!(outcome(&verdict), (Outcome::Refused, Reason::SlowReader));
+        client.fetches.load(Ordering::SeqCst)
+    };
+    assert_eq!(fetches(&["a"]).await, fetches(&["a", "b", "c"]).await);
+}
+
+#[tokio::test]
 async fn the_marker_at_the_commit_of_a_stopped_group_stays_until_the_commit_is_moved() {
     for (young_records, headroom_ms) in [(0, None), (3, None), (3, Some(0))] {
         let mut timestamps = vec![NOW - 100 * HOUR, -1];
