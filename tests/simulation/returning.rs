@@ -1,11 +1,26 @@
 //! Groups that the cluster forgets although they will read on.
 use tidemark_core::contract::EventKind;
+use tidemark_core::storage::inspect::InspectStorage as _;
+use tidemark_core::survey::SurveyQuery;
 use tidemark_simulation::log::DAY_MS;
 use tidemark_simulation::{Membership, Simulation, Spec};
 
 use crate::ten_days::{assert_ready, commit, declare, play, settle, skip};
 
 const LOWERED: Spec = Spec::days(3);
+const UUID: &str = "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b";
+
+/// The group with a UUID for a name runs once for each of these positions.
+async fn run_and_stop(simulation: &Simulation, positions: impl Iterator<Item = i64>) {
+    simulation.world().membership = Membership::Classic;
+    for position in positions {
+        simulation.world().cluster.tailed_by = Some(UUID);
+        commit(simulation, UUID, position);
+        settle(simulation).await;
+        simulation.world().end_tail();
+        settle(simulation).await;
+    }
+}
 
 #[test]
 fn a_service_that_crashes_before_its_first_commit_counts_and_a_throw_away_group_does_not() {
@@ -18,6 +33,43 @@ fn a_service_that_crashes_before_its_first_commit_counts_and_a_throw_away_group_
             simulation.declare(LOWERED);
             simulation.wait(15).await;
             assert_ready(simulation, reason);
+        });
+    }
+}
+
+#[test]
+fn a_service_that_crashes_before_its_first_commit_keeps_its_day_when_it_joins_again() {
+    // The oldest record has half a day left under this limit.
+    const ELEVEN_DAYS: Spec = Spec {
+        headroom_s: None,
+        ..Spec::days(11)
+    };
+    for (has_crashed, restarts) in [(false, false), (true, false), (true, true)] {
+        play(10, async |simulation| {
+            simulation.world().cluster.tailed_by = Some("shipping");
+            simulation.wait(11).await;
+            if has_crashed {
+                simulation.world().end_tail();
+            }
+            simulation.declare(ELEVEN_DAYS);
+            simulation.wait(15).await;
+            if !has_crashed {
+                return assert_ready(simulation, "Applied");
+            }
+            let (_, message) = simulation.condition("RetentionApplied").unwrap();
+            assert!(
+                message.contains("deleting it does not help") && !message.contains("Restore"),
+                "{message}"
+            );
+            simulation.world().cluster.tailed_by = Some("shipping");
+            if restarts {
+                simulation.restart();
+            }
+            settle(simulation).await;
+            assert_eq!(simulation.retention_days(), Some(30));
+            commit(simulation, "shipping", 0);
+            simulation.wait(15).await;
+            assert_ready(simulation, "Applied");
         });
     }
 }
@@ -91,6 +143,40 @@ fn a_lowering_waits_a_day_for_what_a_gone_group_may_have_skipped() {
 }
 
 #[test]
+fn a_gone_group_may_have_skipped_records_although_the_log_grows_before_its_first_commit() {
+    for (first_commit, days) in [(11, 30), (9, 3)] {
+        play(10, async |simulation| {
+            wait_for_gone_group(simulation).await;
+            simulation.world().cluster.tailed_by = Some("export");
+            simulation.world().produce(0, 5, 0);
+            simulation.wait(45).await;
+            commit(simulation, "export", first_commit);
+            settle(simulation).await;
+            assert_eq!(simulation.retention_days(), Some(days), "{}", simulation.trace());
+        });
+    }
+}
+
+#[test]
+fn a_gone_group_may_have_skipped_records_of_a_partition_that_it_commits_later() {
+    for membership in [Membership::None, Membership::Classic] {
+        for (first_commit, days) in [(10, 30), (9, 3)] {
+            play(10, async |simulation| {
+                simulation.world().membership = membership;
+                wait_for_gone_group(simulation).await;
+                simulation.world().commit(&["export".into()], 1, 0, true);
+                simulation.wait(21).await;
+                simulation
+                    .world()
+                    .commit(&["export".into()], 0, first_commit, true);
+                settle(simulation).await;
+                assert_eq!(simulation.retention_days(), Some(days), "{}", simulation.trace());
+            });
+        }
+    }
+}
+
+#[test]
 fn a_gone_group_that_is_seen_to_read_its_records_has_skipped_nothing() {
     for first_commit in [1, 5] {
         play(10, async |simulation| {
@@ -109,22 +195,40 @@ fn a_gone_group_that_is_seen_to_read_its_records_has_skipped_nothing() {
 
 #[test]
 fn a_group_that_is_named_by_a_uuid_outlasts_its_offsets_if_it_has_come_back() {
-    const UUID: &str = "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b";
     for (runs, reason) in [(2, "SlowReader"), (1, "Applied")] {
         play(10, async |simulation| {
-            simulation.world().membership = Membership::Classic;
-            for position in 1..=runs {
-                simulation.world().cluster.tailed_by = Some(UUID);
-                commit(simulation, UUID, position);
-                settle(simulation).await;
-                simulation.world().end_tail();
-                settle(simulation).await;
-            }
+            run_and_stop(simulation, 1..=runs).await;
             simulation.restart();
             settle(simulation).await;
             simulation.world().remove_groups(&[UUID.into()], true);
             declare(simulation, LOWERED).await;
             assert_ready(simulation, reason);
+        });
+    }
+}
+
+#[test]
+fn a_group_that_is_named_by_a_uuid_is_a_known_reader_if_it_has_come_back() {
+    for (first, reason) in [(9, "Applied"), (10, "NoReadersKnown")] {
+        play(10, async |simulation| {
+            simulation.world().remove_groups(&["billing".into()], false);
+            run_and_stop(simulation, first..=10).await;
+            let storage = &simulation.manager().unwrap().storage;
+            let survey = storage
+                .survey_page(&SurveyQuery::default())
+                .await
+                .unwrap()
+                .unwrap()
+                .survey;
+            let mut readers = survey.topics.iter().flat_map(|topic| &topic.readers);
+            let group = readers.find(|reader| reader.name == UUID).unwrap();
+            assert_eq!(group.is_lasting(), reason == "Applied");
+            let spec = Spec {
+                needs_reader: true,
+                ignored: Some("billing"),
+                ..LOWERED
+            };
+            assert_eq!(simulation.plan(spec).await.reason.to_string(), reason);
         });
     }
 }

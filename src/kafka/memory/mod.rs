@@ -318,6 +318,7 @@ impl TopicMemory {
         let positions = Arc::make_mut(&mut self.positions);
         positions.skip_deleted_markers(polled, &self.markers);
         let found = positions.observe(polled);
+        positions.follow_uncommitted(self.uncommitted.groups(), polled);
         for ((group, cause), positions) in &found.vanished {
             let has_unread = |last: &LastPosition| {
                 let unread = log(last.partition).map(|log| log.end - last.unread..log.end);
@@ -434,7 +435,7 @@ impl TopicMemory {
             needs_poll |= is_new
                 && !is_known
                 && !matches!(kind, ReaderKind::Declared | ReaderKind::Required)
-                && outlasts_its_offsets(kind, name, policy);
+                && outlasts_its_offsets(kind, name, false, policy);
         }
         needs_poll
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting};
-use tidemark_core::retention::{Activities, LastPosition, Reader, Reading, VanishCause};
+use tidemark_core::retention::{Activities, GroupProgress, LastPosition, Reader, Reading, VanishCause};
 use tidemark_core::survey::TopicSurvey;
 
 use self::group::{GroupMemory, GroupPoll, Source};
@@ -83,10 +83,14 @@ pub struct PositionNews {
 #[derive(Debug, Clone, Default)]
 pub struct LastPositions {
     groups: BTreeMap<Arc<str>, GroupMemory>,
+    /// The progress of the groups that were assigned the topic and have never committed on it.
+    uncommitted: BTreeMap<Arc<str>, GroupProgress>,
     /// By partition, the log start at the last poll of this process that had it.
     starts: BTreeMap<i32, i64>,
     /// By partition, the last high watermark that is known.
     ends: BTreeMap<i32, i64>,
+    /// By partition, the high watermark that was known before that one.
+    former_ends: BTreeMap<i32, i64>,
     /// By partition, a leader epoch in or after which all positions were seen. A later leader may have cut the log below them.
     epochs: BTreeMap<i32, i32>,
     /// The most partitions that a poll has shown.
@@ -126,10 +130,9 @@ impl LastPositions {
             if group.source == Source::Check && !shown.contains_key(name) {
                 (group.source, has_skipped) = (Source::Poll, true);
             } else {
-                group.observe(
-                    &self.group_poll(name, shown.get(name).copied(), poll, &logs),
-                    news,
-                );
+                let shown = shown.get(name).copied();
+                group.returning = self.still_returning(group, shown);
+                group.observe(&self.group_poll(name, shown, poll, &logs), news);
             }
         }
         // Ignoring forgets only what is gone, so that its revert finds a running job on an added partition again.
@@ -144,7 +147,8 @@ impl LastPositions {
         self.note_first_epochs(poll);
         for (partition, log) in logs {
             self.starts.insert(partition, log.start);
-            self.ends.insert(partition, log.end);
+            let former = self.ends.insert(partition, log.end);
+            self.former_ends.extend(former.map(|end| (partition, end)));
         }
         self.partitions = self
             .partitions
@@ -302,20 +306,24 @@ impl LastPositions {
 
     /// The activity of each group that a poll shows which is not taken in.
     pub(crate) fn activities_in(&self, poll: PolledPositions<'_>) -> Activities {
-        let (logs, unknown) = (self.bounds_of(poll), GroupMemory::default());
+        let logs = self.bounds_of(poll);
         let shown = groups_by_name(poll.readers).into_iter().map(|(name, reader)| {
             let seen = self.group_poll(name, Some(reader), poll, &logs);
-            let progress = self.groups.get(name).unwrap_or(&unknown).progress_after(&seen);
+            let progress = self.progress_after(&seen);
             (
                 Arc::clone(name),
                 progress.activity(seen.membership(), poll.now_ms),
             )
         });
-        let returned = self.groups.iter().filter(|(_, group)| group.has_come_back());
         Activities {
             by_group: shown.collect(),
-            returned: returned.map(|(name, _)| Arc::clone(name)).collect(),
         }
+    }
+
+    /// The groups with a UUID for a name that were seen to run more than once.
+    pub(crate) fn returned(&self) -> impl Iterator<Item = Arc<str>> {
+        let returned = self.groups.iter().filter(|(_, group)| group.has_come_back());
+        returned.map(|(name, _)| Arc::clone(name))
     }
 
     fn bounds_of(&self, poll: PolledPositions<'_>) -> BTreeMap<i32, LogBounds> {

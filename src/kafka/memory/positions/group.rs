@@ -13,6 +13,7 @@ use tidemark_core::retention::{
     GroupProgress, LastPosition, PositionState, Reader, Reading, Runs, VanishCause,
 };
 
+use super::skipped::UnreadAtReturn;
 use super::{PolledPositions, PositionNews};
 use crate::memory::{idle_after_ms, stopped_after_ms};
 
@@ -49,6 +50,8 @@ pub(super) struct GroupMemory {
     /// It decides on the safety margin of the group, while `activity` decides when the group is stored.
     pub progress: GroupProgress,
     pub runs: Runs,
+    /// If it was gone and is back, the partitions with unread offsets on which it has yet to commit.
+    pub returning: BTreeMap<i32, UnreadAtReturn>,
     /// When a poll last showed a commit of it, ms.
     pub last_seen_ms: Option<i64>,
     /// A time before the newest commit that has renewed its offsets, ms.
@@ -363,6 +366,7 @@ impl GroupMemory {
             kind: ReaderKind::Group,
             name: Arc::clone(name),
             positions: positions.collect(),
+            has_come_back: self.has_come_back(),
         };
         let has_any = reader
             .positions

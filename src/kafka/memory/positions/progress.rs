@@ -1,9 +1,43 @@
 //! What a poll shows of whether a group reads on.
+use std::sync::Arc;
+
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::positions::{KnownPosition, Sighting, outlasts_its_offsets};
+use tidemark_core::positions::{KnownPosition, Sighting, is_followed, outlasts_its_offsets};
 use tidemark_core::retention::{GroupProgress, GroupSighting, Membership, Runs};
 
 use super::group::{GroupMemory, GroupPoll};
+use super::{LastPositions, PolledPositions, groups_by_name};
+
+impl LastPositions {
+    /// The progress of a group with this poll, also of one that has no position.
+    pub(super) fn progress_after(&self, poll: &GroupPoll<'_>) -> GroupProgress {
+        match self.groups.get(poll.name) {
+            Some(group) => group.progress_after(poll),
+            None => {
+                let progress = self.uncommitted.get(poll.name).copied().unwrap_or_default();
+                progress.after(GroupMemory::default().sighting(poll), poll.topic.now_ms)
+            }
+        }
+    }
+
+    /// Takes a poll in for these `groups`, which have never committed. One that has crashed may join and crash again.
+    pub(crate) fn follow_uncommitted<'a>(
+        &mut self,
+        groups: impl Iterator<Item = &'a str>,
+        poll: PolledPositions<'_>,
+    ) {
+        let groups = Vec::from_iter(groups.map(Arc::<str>::from));
+        if groups.is_empty() {
+            return self.uncommitted.clear();
+        }
+        let (shown, logs) = (groups_by_name(poll.readers), self.bounds_of(poll));
+        let followed = groups.iter().map(|name| {
+            let seen = self.group_poll(name, shown.get(name).copied(), poll, &logs);
+            (Arc::clone(name), self.progress_after(&seen))
+        });
+        self.uncommitted = followed.collect();
+    }
+}
 
 impl GroupPoll<'_> {
     pub fn membership(&self) -> Membership {
@@ -36,12 +70,12 @@ impl GroupMemory {
 
     /// Whether it goes on counting when its offsets expire.
     pub fn is_lasting(&self, name: &str, policy: &ReadersPolicy) -> bool {
-        self.has_come_back() || outlasts_its_offsets(ReaderKind::Group, name, policy)
+        outlasts_its_offsets(ReaderKind::Group, name, self.has_come_back(), policy)
     }
 
     /// Whether the end of its offsets is reported, and what it loses afterwards.
     pub fn is_followed(&self, name: &str, policy: &ReadersPolicy) -> bool {
-        !policy.ignores(name) && self.is_lasting(name, policy)
+        is_followed(name, self.has_come_back(), policy)
     }
 
     /// Its progress with a poll that its positions have not taken in yet.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::KnownPosition;
 use tidemark_core::remembered::{
     CommitState, GroupPartitions, GroupTimes, MOST_STORED_POSITIONS, PositionBounds, Remembered,
@@ -94,6 +94,7 @@ impl LastPositions {
         );
         let recalled = |name: &str| GroupMemory {
             expiries: Default::default(),
+            returning: BTreeMap::new(),
             positions: BTreeMap::new(),
             source: Source::Store,
             activity: Activity::Stopped,
@@ -108,6 +109,14 @@ impl LastPositions {
                 .and_then(|times| times.last_seen_ms.or(times.committed_after_ms)),
             renewed_after_ms: times.get(name).and_then(|times| times.renewed_after_ms),
         };
+        for reader in stored
+            .uncommitted
+            .iter()
+            .filter(|one| one.kind == ReaderKind::Group)
+        {
+            let progress = self.uncommitted.entry(reader.name.as_str().into());
+            progress.or_insert(GroupProgress::RECALLED);
+        }
         let (mut groups, mut last_partition) = (BTreeMap::new(), None);
         for row in stored_rows(stored).take(MOST_RECALLED) {
             let group = groups.entry(row.group).or_insert_with(|| recalled(row.group));
