@@ -21,7 +21,7 @@ use self::alterations::CheckedEdit;
 pub(crate) use self::alterations::Overtaken;
 pub(crate) use self::deletions::Trim;
 pub(crate) use self::positions::CompletePoll;
-use self::positions::{Positions, Progress};
+use self::positions::Positions;
 pub use self::reports::Reporter;
 use self::reports::Reports;
 use crate::cluster::{Commit, PARTITIONS};
@@ -321,13 +321,9 @@ impl Ledger {
 
     pub fn remove_group(&mut self, group: &Arc<str>, has_expired: bool, logs: &TopicLogs, now_ms: i64) {
         for (positions, log) in self.positions.iter_mut().zip(logs) {
-            let is_awaited = positions
-                .0
-                .get(group)
-                .is_some_and(|one| matches!(one.now(), Progress::Expired(_)));
             positions.remove(group, has_expired, log, now_ms);
-            if is_awaited && self.reports.ever_ignored.contains(group) {
-                positions.forget_group(group, now_ms);
+            if self.reports.lately_ignored.contains(group) {
+                positions.ignore(group, now_ms);
             }
         }
         self.reports.remove_group(group, now_ms);

@@ -39,6 +39,8 @@ pub struct Position {
     is_stored_as_idle: bool,
     /// Whether this manager has seen the last commit.
     is_in_memory: bool,
+    /// Whether it is a job that is still there, and has yet to begin this added partition.
+    pub is_awaited: bool,
     /// The commits that its log was cut below. Each is in doubt also when the group commits it again.
     doubted: Vec<i64>,
     /// Whether its commit is one of those, or it has none.
@@ -150,6 +152,7 @@ impl Positions {
         let position = self.0.entry(Arc::clone(group)).or_default();
         position.history.push((now_ms, Progress::Reads(next)));
         position.forget_polls();
+        position.is_awaited = false;
         position.is_unknown = position.doubted.contains(&offset);
         position.uncommitted_until_ms = position.uncommitted_until_ms.min(now_ms);
     }
@@ -162,13 +165,14 @@ impl Positions {
     pub fn remember(&mut self, group: &Arc<str>, next: u64, now_ms: i64) {
         let position = self.0.entry(Arc::clone(group)).or_default();
         position.history.push((now_ms, Progress::Expired(next)));
-        position.is_in_memory = true;
+        (position.is_in_memory, position.is_awaited) = (true, true);
     }
 
     pub fn remove(&mut self, group: &str, has_expired: bool, log: &Log, now_ms: i64) {
         let Some(position) = self.0.get_mut(group) else {
             return;
         };
+        position.is_awaited = false;
         let is_lost = |next| log.start > 0 && next <= log.record(log.start - 1).serial;
         let progress = match position.now() {
             Progress::Expired(_) if has_expired => return,
@@ -236,12 +240,15 @@ impl Positions {
         }
     }
 
-    /// Nothing is remembered of a group while it is ignored.
-    pub fn forget_group(&mut self, group: &str, now_ms: i64) {
+    /// Ignoring forgets a group that is gone. One that is still there stays in memory, but need not be stored.
+    pub fn ignore(&mut self, group: &str, now_ms: i64) {
         if let Some(position) = self.0.get_mut(group) {
+            let is_in_memory = position.is_in_memory;
             position.forget_polls();
-            if matches!(position.now(), Progress::Expired(_)) {
+            if matches!(position.now(), Progress::Expired(_)) && !position.is_awaited {
                 position.history.push((now_ms, Progress::Absent));
+            } else {
+                position.is_in_memory = is_in_memory;
             }
         }
     }
@@ -263,7 +270,8 @@ impl Positions {
 
     /// A complete poll has ended.
     pub fn polled(&mut self, poll: CompletePoll, log: &Log, ignored: Option<&Arc<str>>) {
-        for (_, position) in self.0.iter_mut().filter(|(group, _)| Some(*group) != ignored) {
+        for (group, position) in &mut self.0 {
+            let can_store = poll.can_store && Some(group) != ignored;
             let Some(&(_, progress)) = position
                 .history
                 .last()
@@ -278,10 +286,10 @@ impl Positions {
                 position.is_in_memory = true;
                 position
                     .polls
-                    .extend((poll.trims && poll.can_store).then_some(poll.began_ms));
+                    .extend((poll.trims && can_store).then_some(poll.began_ms));
             }
             let seen = log.between(0, log.end_at(poll.began_ms - 1)).last();
-            if poll.can_store
+            if can_store
                 && position.stirred_ms < poll.began_ms
                 && (progress == Progress::Expired(next) || seen.is_some_and(|last| next <= last.serial))
             {

@@ -6,7 +6,7 @@ use tidemark_core::contract::EventKind;
 use tidemark_core::survey::ReaderLoss;
 use tidemark_kafka::EventFacts;
 
-use super::positions::{Positions, Progress};
+use super::positions::Positions;
 use super::{Breach, Checked, CompletePoll, Ledger, TopicLogs};
 use crate::cluster::{PARTITIONS, TAIL, is_throwaway};
 use crate::log::Log;
@@ -87,8 +87,8 @@ pub struct Reports {
     /// The group that is ignored, and when that last changed.
     ignored: Option<Arc<str>>,
     ignored_ms: i64,
-    /// The groups that were ever ignored. A poll that is under way may still go by such a policy.
-    pub(super) ever_ignored: BTreeSet<Arc<str>>,
+    /// The groups that were ignored since the last complete poll began. A poll may still go by such a policy.
+    pub(super) lately_ignored: BTreeSet<Arc<str>>,
     /// Whether a manager has ever read `onLoss: Allow`, and when it last reported a loss as accepted.
     pub(super) may_accept: bool,
     accepted_ms: i64,
@@ -387,19 +387,10 @@ impl Ledger {
         }
         reports.debts.retain(|debt| !debt.owed.is_about(group.as_ref()));
         if let Some(group) = &group {
-            // A job that is still there goes on counting on an added partition.
-            let first = self.positions[0].0.get(group);
-            let is_there = first.is_some_and(|position| matches!(position.now(), Progress::Reads(_)));
             for positions in &mut self.positions {
-                let is_awaited = positions
-                    .0
-                    .get(group)
-                    .is_some_and(|one| matches!(one.now(), Progress::Expired(_)));
-                if !(is_there && is_awaited && reports.has_grown && !reports.removed.contains_key(group)) {
-                    positions.forget_group(group, now_ms);
-                }
+                positions.ignore(group, now_ms);
             }
-            reports.ever_ignored.insert(Arc::clone(group));
+            reports.lately_ignored.insert(Arc::clone(group));
         }
         (reports.ignored, reports.ignored_ms, reports.polled) = (group, now_ms, None);
     }
@@ -465,6 +456,7 @@ impl Ledger {
         }
         let began_ms = poll.began_ms;
         let reports = &mut self.reports;
+        reports.lately_ignored = reports.ignored.iter().cloned().collect();
         let before = reports.polled.replace(Poll {
             began_ms,
             ended_ms: poll.ended_ms,

@@ -47,6 +47,10 @@ impl Ledger {
         let Some(commits) = self.reports.commit_times(group, since_ms) else {
             return false;
         };
+        // A group that is gone has stopped, however lately it has committed.
+        if self.positions.iter().all(|one| one.lacks(group, sent.checked_ms)) {
+            return true;
+        }
         let mut records = log.between(0, i64::MAX).iter();
         let is_old = records
             .find(|record| record.serial >= next)
