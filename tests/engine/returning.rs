@@ -2,8 +2,11 @@
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{DeleteGroupsRequest, FetchRequest};
 use kafka_protocol::records::RecordBatchDecoder;
-use tidemark_core::contract::{EventKind, Outcome};
+use tidemark_core::contract::{EventKind, Outcome, WhenNone};
+use tidemark_core::survey::{FindingKind, Survey, SurveyQuery};
 use tidemark_core::telemetry::clock::Clock as _;
+use tidemark_operator::backend::engine_survey::survey;
+use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::client::ClientRecord;
 use tidemark_testkit::member::Member;
 
@@ -14,6 +17,7 @@ use crate::trim::markers::transact;
 use crate::trim::vanished::history;
 
 const OFFSET_OUT_OF_RANGE: i16 = 1;
+const UUID: &str = "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b";
 
 fn one_day() -> Desired {
     Desired::new().set("retention.ms", DAY)
@@ -210,7 +214,6 @@ async fn a_gone_group_that_is_deleted_starts_afresh_and_blocks_no_more() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_that_is_named_by_a_uuid_outlasts_its_offsets_if_it_has_come_back() {
-    const UUID: &str = "0b6c1c0e-5f0a-4d0e-9c53-7a1f6f1d2e3b";
     for (runs, outcome, reason) in [
         (2, Outcome::Refused, "SlowReader"),
         (1, Outcome::Applied, "Applied"),
@@ -227,5 +230,52 @@ async fn a_group_that_is_named_by_a_uuid_outlasts_its_offsets_if_it_has_come_bac
         scene.kafka.commit("billing", "t", 0, 100).await.unwrap();
         scene.restart(|_| {}).await;
         scene.apply_expecting("t", &one_day(), outcome, reason).await;
+    }
+}
+
+async fn surveyed(scene: &Scene) -> Survey {
+    survey(&scene.control, &SurveyQuery::default())
+        .await
+        .unwrap()
+        .survey
+}
+
+fn step_for_stopped_group(survey: &Survey) -> String {
+    let mut findings = survey.findings("").into_iter();
+    let of_group =
+        findings.find(|one| matches!(one.kind, FindingKind::StoppedGroup | FindingKind::AbandonedGroup));
+    of_group.unwrap().next_step
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nobody_is_asked_to_restore_the_offsets_of_a_gone_group() {
+    let step = step_for_stopped_group(&surveyed(&blocked_by_gone_group().await).await);
+    assert!(step.starts_with("start its consumers"), "{step}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_that_is_named_by_a_uuid_is_a_throw_away_group_nowhere_if_it_has_come_back() {
+    for runs in [1, 2] {
+        let mut scene = Scene::new().await;
+        scene.apply("t", &Desired::new()).await;
+        scene.ten_days("t", 0).await;
+        for run in 1..=runs {
+            let member = Member::join_consumer(&mut scene.kafka, UUID, "t").await;
+            member.commit(&mut scene.kafka, 50 + run).await;
+            member.leave(&mut scene.kafka).await;
+        }
+        scene.clock.advance_ms(4 * DAY);
+        let survey = surveyed(&scene).await;
+        let blocked = scene.control.plan("t", &one_day().0).await.unwrap();
+        let needs_reader = Desired::new()
+            .set("retention.ms", 12 * DAY)
+            .readers(|readers| readers.when_none = WhenNone::Refuse);
+        let is_lasting = [
+            !step_for_stopped_group(&survey).contains("throw-away"),
+            survey.topics[0].readers[0].expires_after_ms.is_some(),
+            !blocked.message.contains("throw-away"),
+            scene.apply("t", &needs_reader).await.verdict == Outcome::Applied,
+        ];
+        assert_eq!(is_lasting, [runs == 2; 4]);
     }
 }

@@ -431,7 +431,7 @@ fn one_topic_is_answered_in_a_breath_and_a_pattern_in_a_table() {
     let table = plan("*", 2).join(" ");
     let rows = [
         "✗ orders 30d → 5d 600 (60 %)",
-        "billing (stopped): 350",
+        "billing (no members): 350",
         "! visits 30d → 5d",
         "etl (ignored): 475",
         "✓ consents 180d → 5d",

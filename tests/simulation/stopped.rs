@@ -229,3 +229,14 @@ fn a_lowering_by_another_client_is_set_back_for_a_stopped_group() {
         assert_eq!(simulation.retention_days(), Some(14));
     });
 }
+
+#[test]
+fn a_plan_calls_a_job_stopped_only_if_it_would_get_the_margin_of_a_day() {
+    for (age_ms, state) in [(2 * MINUTE_MS, "no members"), (HOUR_MS, "stopped")] {
+        play(Membership::None, age_ms, async |simulation| {
+            assert_eq!(plan(simulation, MINUTE_MS).await.readers[0].state(), state);
+            let verdict = plan(simulation, 2 * DAY_MS).await;
+            assert_eq!(verdict.closest_reader.unwrap().is_stopped, state == "stopped");
+        });
+    }
+}

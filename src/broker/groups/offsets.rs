@@ -481,7 +481,7 @@ impl CommittedOffsets {
         // Expired positions first: without one on a deleted topic, the guard would not know that the group
         // reads the topic. Those of throw-away groups count for nothing.
         ranked.sort_by_cached_key(|(newer, (key, former))| {
-            let is_lasting = former.has_come_back || is_lasting_reader(ReaderKind::Group, &key.group, false);
+            let is_lasting = is_lasting_reader(ReaderKind::Group, &key.group, former.has_come_back);
             (
                 former.reason == RemovalReason::TopicDeleted,
                 is_lasting,

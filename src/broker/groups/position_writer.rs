@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::newtypes::TopicRef;
-use tidemark_core::retention::is_throwaway;
+use tidemark_core::retention::has_throwaway_name;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::logging::LineLimit;
 use tidemark_log::store::Store;
@@ -169,7 +169,7 @@ impl PositionWriter {
                     group,
                     topic,
                     interest,
-                } if interest.is_none() || is_throwaway(kind, group) => {
+                } if interest.is_none() || has_throwaway_name(kind, group) => {
                     listener.changed(TopicRef(topic), kind, group)
                 }
                 CoordinatorRecord::Interest { .. }

@@ -140,6 +140,7 @@ impl StandaloneConsumer {
             kind: ReaderKind::Fetcher,
             name: fetchers::name(&self.client_id, &self.host, &self.principal),
             positions: (0..partitions).map(position).collect(),
+            has_come_back: false,
         }
     }
 }
@@ -266,6 +267,7 @@ impl StandaloneConsumers {
             kind: ReaderKind::Fetcher,
             name: Arc::from(UNKNOWN_CONSUMERS),
             positions: vec![PositionState::Assigned.into(); usize::try_from(partitions).unwrap_or(0)],
+            has_come_back: false,
         });
         let groups = groups.iter().map(|group| group.reader(id, partitions));
         let consumers = consumers.iter().map(|consumer| consumer.reader(partitions));

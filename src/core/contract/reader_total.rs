@@ -21,6 +21,9 @@ pub struct ReaderTotal {
     /// Whether the group has members, or commits that keep advancing; absent for a reader that is no group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub live: Option<bool>,
+    /// Whether the guard takes it for stopped before unread records, which by default gives it a safety margin of a day.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_stopped: bool,
     /// The age of its oldest next record on the first 64 partitions that it is behind on, ms; absent where that
     /// is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -43,12 +46,13 @@ impl ReaderTotal {
         }
     }
 
-    /// `live`, `stopped`, `gone`, or the kind of a reader that is no group.
+    /// `live`, `no members`, `stopped`, `gone`, or the kind of a reader that is no group.
     pub fn state(&self) -> &'static str {
         match self.live {
             Some(false) if self.detail.as_deref().is_some_and(LastSeen::is_written_in) => "gone",
+            _ if self.is_stopped && self.kind.is_group() => "stopped",
             Some(true) => "live",
-            Some(false) => "stopped",
+            Some(false) => "no members",
             None => self.kind.noun(),
         }
     }

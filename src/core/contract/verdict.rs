@@ -225,6 +225,9 @@ pub struct ClosestReader {
     /// Whether the group has members, or commits that keep advancing; absent for a reader that is no group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub live: Option<bool>,
+    /// Whether the guard takes it for stopped before unread records, which by default gives it a safety margin of a day.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_stopped: bool,
 }
 
 impl ClosestReader {
@@ -236,9 +239,9 @@ impl ClosestReader {
     /// `group export is stopped and loses its first record in 58m (partition 0, retention.ms)`.
     pub fn warning(&self) -> String {
         let (name, left) = (text::name(&self.name), about_duration_ms(self.headroom_ms));
-        let loss = match self.live {
-            Some(false) => format!("is stopped and loses its first record in {left}"),
-            _ => format!("loses its first record in {left} unless it advances"),
+        let loss = match self.is_stopped {
+            true => format!("is stopped and loses its first record in {left}"),
+            false => format!("loses its first record in {left} unless it advances"),
         };
         format!(
             "{} {name} {loss} (partition {}, {})",

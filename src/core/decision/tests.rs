@@ -199,6 +199,7 @@ fn endanger(facts: &mut Facts) {
         limit: "retention.ms".to_owned(),
         is_endangered: true,
         live: None,
+        is_stopped: false,
     });
 }
 

@@ -31,13 +31,18 @@ impl NextExpiries {
 }
 
 /// Whether a reader goes on counting when it drops out of view. A throw-away reader does not, unless it is required.
-pub fn outlasts_its_offsets(kind: ReaderKind, name: &str, policy: &ReadersPolicy) -> bool {
-    !is_throwaway(kind, name) || Role::named(kind, name, policy) == Role::Required
+pub fn outlasts_its_offsets(
+    kind: ReaderKind,
+    name: &str,
+    has_come_back: bool,
+    policy: &ReadersPolicy,
+) -> bool {
+    !is_throwaway(kind, name, has_come_back) || Role::named(kind, name, policy) == Role::Required
 }
 
 /// Whether the end of a group's offsets is reported, and what it loses afterwards.
-pub fn is_followed(group: &str, policy: &ReadersPolicy) -> bool {
-    !policy.ignores(group) && outlasts_its_offsets(ReaderKind::Group, group, policy)
+pub fn is_followed(group: &str, has_come_back: bool, policy: &ReadersPolicy) -> bool {
+    !policy.ignores(group) && outlasts_its_offsets(ReaderKind::Group, group, has_come_back, policy)
 }
 
 /// Where a reader counts that went at one of the `next` offsets. A log that is unknown may have its next record.
@@ -76,7 +81,7 @@ pub fn recall_expired(
         let is_expired = |position: &Position| matches!(position.state, PositionState::Expired(_));
         if !reader.positions.iter().any(is_expired)
             || Role::of(reader, policy) == Role::Required
-            || !(outlasts_its_offsets(reader.kind, &reader.name, policy) || has_come_back(&reader.name))
+            || !outlasts_its_offsets(reader.kind, &reader.name, has_come_back(&reader.name), policy)
         {
             continue;
         }

@@ -1,12 +1,11 @@
 //! Whether a reader runs or has stopped. One that has stopped does not catch up within minutes, so a change has to leave
 //! it its unread records for a day.
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use super::moving::MAX_PAUSE_MS;
 use super::readers::{CountedReader, PositionState, Reading};
-use super::throwaway::is_throwaway;
 use crate::contract::{ReaderKind, ReadersPolicy};
 use crate::units::{DAY_MS, HOUR_MS};
 
@@ -136,22 +135,15 @@ impl PositionState {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Activities {
     pub by_group: BTreeMap<Arc<str>, Activity>,
-    /// The groups that have come back, and so are no throw-away groups, whatever their name suggests.
-    pub returned: BTreeSet<Arc<str>>,
 }
 
 impl Activities {
     /// A declared or throw-away reader counts as running, because nobody waits for it to come back.
-    pub fn of(&self, CountedReader { reader, required }: &CountedReader) -> Activity {
+    pub fn for_reader(&self, CountedReader { reader, required }: &CountedReader) -> Activity {
         match reader.kind {
             ReaderKind::Declared => Activity::Running,
             _ if reader.is_gone() => Activity::Stopped,
-            kind if !required
-                && is_throwaway(kind, &reader.name)
-                && !self.returned.contains(&reader.name) =>
-            {
-                Activity::Running
-            }
+            _ if !required && reader.is_throwaway() => Activity::Running,
             ReaderKind::Fetcher | ReaderKind::Mirror => Activity::Running,
             ReaderKind::Group | ReaderKind::Share | ReaderKind::Required => self
                 .by_group
@@ -159,6 +151,12 @@ impl Activities {
                 .copied()
                 .unwrap_or(Activity::Stopped),
         }
+    }
+
+    /// The activity of the one among `counted` that a verdict names.
+    pub fn for_name(&self, counted: &[CountedReader], kind: ReaderKind, name: &str) -> Activity {
+        let reader = counted.iter().find(|one| one.is_named(kind, name));
+        reader.map_or(Activity::Running, |reader| self.for_reader(reader))
     }
 }
 

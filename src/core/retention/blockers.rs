@@ -176,6 +176,7 @@ fn time_left(stopped: &StoppedReaders, risk: &AtRisk) -> Option<ClosestReader> {
         limit: limit.to_owned(),
         is_endangered: true,
         live: None,
+        is_stopped: true,
     })
 }
 

@@ -201,6 +201,7 @@ fn notes_come_once_and_before_the_warnings() {
         limit: "retention.ms".to_owned(),
         is_endangered: false,
         live: None,
+        is_stopped: false,
     });
     verdict.add_not_checked("readers without commits");
     verdict.add_not_checked("readers without commits");

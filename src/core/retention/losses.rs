@@ -189,6 +189,7 @@ impl Losses {
             records_at_risk: 0,
             records_at_least: 0,
             live: None,
+            is_stopped: false,
             behind_ms: None,
             detail: None,
         });

@@ -66,8 +66,7 @@ pub use rules::{Rules, is_lower};
 pub use size_limit::check_size_limit;
 pub use stopped::{IdleReader, StoppedReaders};
 pub use table::{ALLOW_LOSS, KeyRetention, TableChange};
-pub(crate) use throwaway::is_uuid;
-pub use throwaway::{Runs, is_throwaway};
+pub use throwaway::{Runs, has_throwaway_name, is_throwaway, is_uuid};
 pub(crate) use vanished::OFFSETS_EXPIRE;
 pub(crate) use vanished::released_by_ignoring;
 pub use vanished::{

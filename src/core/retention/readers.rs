@@ -77,6 +77,8 @@ pub struct Reader {
     pub name: Arc<str>,
     /// Positions by partition number. A partition past the end is [`PositionState::Absent`].
     pub positions: Vec<Position>,
+    /// Whether it is a group with a UUID for a name that was seen to run more than once.
+    pub has_come_back: bool,
 }
 
 impl Reader {
@@ -101,7 +103,18 @@ impl Reader {
             kind,
             name: name.into(),
             positions: positions.into_iter().map(Position::from).collect(),
+            has_come_back: false,
         }
+    }
+
+    /// See [`is_throwaway`].
+    pub fn is_throwaway(&self) -> bool {
+        is_throwaway(self.kind, &self.name, self.has_come_back)
+    }
+
+    /// Whether it is [a lasting reader](is_lasting_reader) without being required.
+    fn is_lasting(&self) -> bool {
+        is_lasting_reader(self.kind, &self.name, self.has_come_back)
     }
 
     /// Whether it counts only at remembered positions. A group that still has an offset on some partition is not gone.
@@ -347,7 +360,13 @@ pub struct CountedReader {
 impl CountedReader {
     /// See [`is_lasting_reader`].
     pub fn is_lasting(&self) -> bool {
-        is_lasting_reader(self.reader.kind, &self.reader.name, self.required)
+        self.required || self.reader.is_lasting()
+    }
+
+    /// Whether a verdict means it by this kind and name. A required group without a position has a kind of its own there.
+    pub fn is_named(&self, kind: ReaderKind, name: &str) -> bool {
+        *self.reader.name == *name
+            && (self.reader.kind == kind || (self.required && kind == ReaderKind::Required))
     }
 
     /// Its checked position on a partition whose log ends at `log_end`; `None` where it does not read it.
@@ -364,16 +383,15 @@ impl CountedReader {
 }
 
 /// Whether a counted reader shows that somebody takes care of a topic. Only such a one satisfies `whenNone`, starts
-/// trim and grounds advice; the others only ever keep records.
+/// trim and grounds advice; the others only ever keep records. A reader that is required always does.
 ///
 /// A fetch offset does not say that the records before it were read. A mirror copies what its patterns match, and the
 /// syncs of a deleted one stay.
-pub fn is_lasting_reader(kind: ReaderKind, name: &str, required: bool) -> bool {
+pub fn is_lasting_reader(kind: ReaderKind, name: &str, has_come_back: bool) -> bool {
     match kind {
-        _ if required => true,
         ReaderKind::Required | ReaderKind::Declared => true,
         ReaderKind::Fetcher | ReaderKind::Mirror => false,
-        ReaderKind::Group | ReaderKind::Share => !is_throwaway(kind, name),
+        ReaderKind::Group | ReaderKind::Share => !is_throwaway(kind, name, has_come_back),
     }
 }
 
@@ -384,7 +402,7 @@ pub fn has_known_reader<'a>(
 ) -> bool {
     readers.any(|(reader, required)| {
         let is_named = required || reader.kind == ReaderKind::Declared;
-        is_named || (!policy.awaits_reader() && is_lasting_reader(reader.kind, &reader.name, required))
+        is_named || (!policy.awaits_reader() && reader.is_lasting())
     })
 }
 
@@ -468,7 +486,7 @@ impl<'a> Counted<'a> {
     pub(crate) fn are_all_gone(&self) -> bool {
         let mut lasting = self
             .all()
-            .filter(|(reader, required)| is_lasting_reader(reader.kind, &reader.name, *required))
+            .filter(|(reader, required)| *required || reader.is_lasting())
             .peekable();
         lasting.peek().is_some() && lasting.all(|(reader, required)| !required && reader.is_gone())
     }

@@ -20,7 +20,7 @@ pub struct IdleReader<'a> {
 impl Activities {
     /// The readers among `counted` that are not known to run, with their activity.
     pub fn not_running<'a>(&self, counted: &'a [CountedReader]) -> Vec<(&'a CountedReader, Activity)> {
-        let all = counted.iter().map(|one| (one, self.of(one)));
+        let all = counted.iter().map(|one| (one, self.for_reader(one)));
         all.filter(|(_, activity)| *activity != Activity::Running)
             .collect()
     }

@@ -28,7 +28,14 @@ const CLIENT_IDS: [&str; 8] = [
     "kafdrop-client",
 ];
 
-pub fn is_throwaway(kind: ReaderKind, name: &str) -> bool {
+/// Whether a reader is a throw-away reader. `has_come_back` is true of a group with a UUID for a name that was seen to
+/// run more than once.
+pub fn is_throwaway(kind: ReaderKind, name: &str, has_come_back: bool) -> bool {
+    !has_come_back && has_throwaway_name(kind, name)
+}
+
+/// Whether a reader may be a throw-away reader, as far as its name shows.
+pub fn has_throwaway_name(kind: ReaderKind, name: &str) -> bool {
     let is_among = |patterns: &[&str], name: &str| patterns.iter().any(|pattern| matches(pattern, name));
     match kind {
         ReaderKind::Group | ReaderKind::Share => is_uuid(name) || is_among(&GROUPS, name),
@@ -40,7 +47,7 @@ pub fn is_throwaway(kind: ReaderKind, name: &str) -> bool {
 }
 
 /// Programs that want a new group at each start often name it so.
-pub(crate) fn is_uuid(name: &str) -> bool {
+pub fn is_uuid(name: &str) -> bool {
     name.split('-').map(str::len).eq([8, 4, 4, 4, 12])
         && name.chars().all(|one| one == '-' || one.is_ascii_hexdigit())
 }
@@ -118,7 +125,7 @@ mod tests {
             ("consumer-null-1@10.0.0.7", false),
             ("sarama@10.0.0.7", false),
         ] {
-            assert_eq!(is_throwaway(ReaderKind::Fetcher, name), expected, "{name}");
+            assert_eq!(has_throwaway_name(ReaderKind::Fetcher, name), expected, "{name}");
         }
     }
 }

@@ -224,10 +224,11 @@ impl Verdict {
             .iter()
             .find(|change| change.key == lowest.key && change.partition.is_none())?;
         let limit_ms: i64 = change.from.parse().ok()?;
-        let has_stopped = self
-            .readers
-            .iter()
-            .any(|reader| reader.live == Some(false) && is_lasting_reader(reader.kind, &reader.name, false));
+        // A group with a throw-away name counts as stopped only if it has come back or is required.
+        let has_stopped = self.readers.iter().any(|reader| {
+            reader.live == Some(false)
+                && (reader.is_stopped || is_lasting_reader(reader.kind, &reader.name, false))
+        });
         let away_ms = if has_stopped {
             self.offsets_retention_ms().max(DEFAULT_OUTAGE_MS)
         } else {

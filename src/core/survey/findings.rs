@@ -244,7 +244,8 @@ impl TopicSurvey {
         };
         let is_gone = reader.positions.iter().any(|one| one.is_gone);
         let lacks_offsets = reader.required && reader.positions.iter().all(|one| one.position.is_none());
-        let restore = match reader.kind.is_group() && (is_gone || lacks_offsets) {
+        let may_skip = reader.kind.is_group() && (is_gone || lacks_offsets) && !self.resumes_expired_offsets;
+        let restore = match may_skip {
             true => {
                 "restore its offsets (tidemark explain ReaderVanished), or it may skip what is unread; then "
             }

@@ -180,6 +180,9 @@ pub struct TopicSurvey {
     /// `offsets.retention.minutes` in ms, where it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub offsets_retention_ms: Option<i64>,
+    /// Whether a group that returns goes on at its expired offsets, as on the engine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub resumes_expired_offsets: bool,
     /// Whether the brokers say that an application restores a table from it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_table_source: bool,
@@ -212,6 +215,7 @@ impl TopicSurvey {
             trim_advice: None,
             min_age_ms: None,
             offsets_retention_ms: None,
+            resumes_expired_offsets: false,
             is_table_source: false,
             deletion_due_ms: None,
             disk: None,

@@ -42,6 +42,7 @@ impl TopicSurvey {
             min_age_ms: policy.min_age_ms,
             trim_older_than_ms: observed.trim.as_ref().map(|trim| trim.older_than_ms),
             deletion_due_ms: observed.deletion_due_ms,
+            resumes_expired_offsets: true,
             ..Self::new(&observed.name)
         }
     }

@@ -284,6 +284,9 @@ pub struct ReaderSurvey {
     /// Whether `readers.required` names it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub required: bool,
+    /// Whether it is a group with a UUID for a name that was seen to run more than once, and so is no throw-away group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_come_back: bool,
     /// `offsets.retention.minutes` in ms, where this group has unread records, is not required, and may have been
     /// stopped for half of that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -306,6 +309,7 @@ impl ReaderSurvey {
             at_risk: false,
             ignored: None,
             required: false,
+            has_come_back: false,
             expires_after_ms: None,
             positions,
         }
@@ -327,12 +331,12 @@ impl ReaderSurvey {
 
     /// See [`is_lasting_reader`].
     pub fn is_lasting(&self) -> bool {
-        is_lasting_reader(self.kind, &self.name, self.required)
+        self.required || is_lasting_reader(self.kind, &self.name, self.has_come_back)
     }
 
     /// Whether events and alerts are about it. They leave out a throw-away reader, unless it is a group that runs.
     pub fn is_reported(&self) -> bool {
-        self.required || self.live == Some(true) || !is_throwaway(self.kind, &self.name)
+        self.required || self.live == Some(true) || !is_throwaway(self.kind, &self.name, self.has_come_back)
     }
 
     /// Its lag on all partitions; `None` where it is unknown on one.

@@ -408,12 +408,20 @@ fn headroom_is_low_under_an_hour_and_under_a_quarter_of_either_limit() {
 }
 
 #[test]
-fn a_group_that_is_gone_is_started_only_with_its_offsets_restored() {
-    for is_gone in [false, true] {
+fn a_group_that_is_gone_needs_its_offsets_restored_unless_the_storage_resumes_them() {
+    for (is_gone, resumes_expired_offsets, first_step) in [
+        (false, false, "start its consumers"),
+        (true, false, "restore its offsets"),
+        (true, true, "start its consumers"),
+    ] {
         let mut stopped = group("a", 90, DAY);
         stopped.positions[0].is_gone = is_gone;
-        let step = &survey(topic(vec![stopped])).findings("")[0].next_step;
-        assert_eq!(step.starts_with("restore its offsets"), is_gone, "{step}");
+        let topic = TopicSurvey {
+            resumes_expired_offsets,
+            ..topic(vec![stopped])
+        };
+        let step = &survey(topic).findings("")[0].next_step;
+        assert!(step.starts_with(first_step), "{step}");
     }
 }
 

@@ -9,8 +9,8 @@ use tidemark_core::decision::{Doubt, ReaderFacts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention;
 use tidemark_core::retention::{
-    CheckPeriod, Clamped, Decision, GuardVerdict, PartitionView, ProjectedPartition, Proposed, Rules, Watch,
-    counted_readers,
+    Activities, CheckPeriod, Clamped, Decision, GuardVerdict, PartitionView, ProjectedPartition, Proposed,
+    Reader, Rules, Watch, counted_readers,
 };
 use tidemark_core::telemetry::clock::millis;
 
@@ -194,7 +194,7 @@ impl Checker {
         facts.doubts.extend(self.doubts(topic, proposal, unreadable));
         describe_readers(&self.readers, topic, &mut facts.readers, now_ms);
         if facts.readers.losses.decision == Decision::Apply {
-            self.add_slowest(topic, &change, &proposed, &mut facts.readers);
+            self.add_slowest(topic, &change, &proposed, stopped.activities, &mut facts.readers);
         }
         if let Some(asked) = proposal.layers()
             && facts.readers.losses.decision == Decision::Refuse
@@ -244,6 +244,7 @@ impl Checker {
         topic: &TopicState,
         change: &ProposedChange<'_>,
         proposed: &[(i32, Rules, Proposed)],
+        activities: &Activities,
         facts: &mut ReaderFacts,
     ) {
         if facts.losses.effect.is_none() {
@@ -254,7 +255,12 @@ impl Checker {
             change.period.now_ms,
         );
         let slowest = SlowestReader::of_lowered(topic, &counted, proposed);
-        let closest = ClosestReader::of(slowest.iter().filter_map(|slowest| slowest.time_left(now_ms)));
+        let activity = |reader: &Reader| activities.for_name(&counted, reader.kind, &reader.name);
+        let closest = ClosestReader::of(
+            slowest
+                .iter()
+                .filter_map(|slowest| slowest.time_left(now_ms, activity)),
+        );
         facts.closest = closest.map(|closest| ClosestReader {
             live: self.readers.is_live(topic, closest.kind, &closest.name),
             ..closest

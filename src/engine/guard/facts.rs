@@ -75,6 +75,7 @@ impl ProposedChange<'_> {
             };
             young.breach(&projections)
         });
+        self.mark_stopped(&mut facts.readers, stopped.activities);
         facts.readers.restores_table = self.readers.iter().any(|reader| restores_table(&reader.name));
         // What cannot be read may still be a table.
         let was_compacted = compaction.was_compacted || (record.was_compacted && projections.is_empty());

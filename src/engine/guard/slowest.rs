@@ -3,7 +3,9 @@ use std::ops::Range;
 
 use tidemark_core::contract::ClosestReader;
 use tidemark_core::decision::UnreadBytes;
-use tidemark_core::retention::{CountedReader, PositionState, Proposed, Reader, Rules, is_short_headroom};
+use tidemark_core::retention::{
+    Activity, CountedReader, PositionState, Proposed, Reader, Rules, is_short_headroom,
+};
 use tidemark_log::partition::PartitionLog;
 
 use crate::readers::headroom_in;
@@ -57,10 +59,11 @@ impl<'a> SlowestReader<'a> {
         proposed.iter().filter_map(on).collect()
     }
 
-    /// `None` where it may stop for ever.
-    pub fn time_left(&self, now_ms: i64) -> Option<ClosestReader> {
+    /// `None` where it may stop for ever. `activity` is asked for that of the reader.
+    pub fn time_left(&self, now_ms: i64, activity: impl Fn(&Reader) -> Activity) -> Option<ClosestReader> {
         let headroom = headroom_in(self.log, PositionState::At(self.position), &self.rules, now_ms)?;
         let (headroom_ms, limit) = headroom.time_left(self.log.bytes_per_second())?;
+        let age_ms = || Some(now_ms.saturating_sub(self.log.timestamp_from(self.position)?));
         Some(ClosestReader {
             kind: self.reader.kind,
             name: self.reader.name.to_string(),
@@ -69,6 +72,7 @@ impl<'a> SlowestReader<'a> {
             limit: limit.to_owned(),
             is_endangered: is_short_headroom(headroom_ms, self.rules.age_limit_ms()) && self.has_unread(),
             live: None,
+            is_stopped: activity(self.reader).has_stopped(age_ms) && self.has_unread(),
         })
     }
 

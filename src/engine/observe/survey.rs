@@ -149,7 +149,7 @@ impl Observer {
         let activities = self.readers.activities(topic);
         for counted in &counted {
             let mut reader = self.survey_reader(topic, counted, query, now_ms);
-            reader.activity = activities.of(counted);
+            reader.activity = activities.for_reader(counted);
             reader.required = counted.required;
             if expiring.contains(&counted.reader.name) {
                 reader.expires_after_ms = Some(self.readers.offsets_retention_ms);
@@ -187,6 +187,7 @@ impl Observer {
             .map(|position| with_age(topic, position, now_ms));
         let mut reader = ReaderSurvey::new(counted.reader.kind, &counted.reader.name, positions.collect());
         reader.at_risk = reader.headroom_ms() == Some(0);
+        reader.has_come_back = counted.reader.has_come_back;
         reader
     }
 }

@@ -126,6 +126,7 @@ impl CheckAtRest<'_> {
                 limit,
             }));
         let time_left = pass.headroom(&rules, position).time_left(view.bytes_per_second);
+        let activity = Activities::default().for_name(readers, reader.kind, &reader.name);
         let closest = time_left.map(|(headroom_ms, limit)| ClosestReader {
             kind: reader.kind,
             name: reader.name.to_string(),
@@ -134,6 +135,7 @@ impl CheckAtRest<'_> {
             limit: limit.to_owned(),
             is_endangered: retention::is_short_headroom(headroom_ms, rules.age_limit_ms()),
             live: None,
+            is_stopped: activity.has_stopped(|| self.change.age_ms(partition, position)),
         });
         facts.closest = ClosestReader::of(facts.closest.take().into_iter().chain(closest));
     }

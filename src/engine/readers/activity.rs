@@ -90,9 +90,6 @@ impl TopicReaders {
             };
             let progress = earlier.after(sighting, now_ms);
             seen.insert(Arc::clone(&group.group), (sum, progress));
-            if group.has_come_back {
-                activities.returned.insert(Arc::clone(&group.group));
-            }
             activities.by_group.insert(
                 Arc::clone(&group.group),
                 progress.activity(sighting.membership, now_ms),

@@ -17,7 +17,7 @@ use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::{
     CountedPosition, CountedReader, Headroom, HeadroomLeft, Position, PositionState, Reader, Role, Rules,
-    counted_readers, is_throwaway,
+    counted_readers,
 };
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::headroom_until_expiry;
@@ -100,10 +100,7 @@ impl TopicReaders {
     /// Whether events and alerts are about a reader. They leave out a throw-away reader, unless it is a group that runs.
     pub fn is_reported(&self, topic: &TopicState, counted: &CountedReader) -> bool {
         let Reader { kind, name, .. } = &counted.reader;
-        counted.required
-            || !is_throwaway(*kind, name)
-            || self.groups.has_come_back(name, &topic.record.name)
-            || self.is_live(topic, *kind, name) == Some(true)
+        counted.required || !counted.reader.is_throwaway() || self.is_live(topic, *kind, name) == Some(true)
     }
 
     /// `readers.headroom` of a topic, ms.

@@ -41,8 +41,7 @@ pub struct VanishedReader {
 
 /// Whether the end of a group's offsets on a topic is reported, and what it loses afterwards.
 fn is_followed_on(topic: &TopicState, group: &str, has_come_back: bool) -> bool {
-    let policy = &topic.record.readers;
-    is_followed(group, policy) || (has_come_back && !policy.ignores(group))
+    is_followed(group, has_come_back, &topic.record.readers)
 }
 
 /// A [`KnownPosition`] that is gone or released, as it is stored.

@@ -13,9 +13,9 @@ use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::newtypes::Millis;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{
-    AtRisk, CountedPosition, Decision, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader,
-    ReleaseConditions, Role, Rules, ShortStop, StoppedReaders, TableChange, Unknown, check_readers,
-    expiry_warning, is_short_headroom, possible_expiry_warning,
+    Activity, AtRisk, CountedPosition, Decision, GuardVerdict, PositionState, ProjectedPartition, Proposed,
+    Reader, ReleaseConditions, Role, Rules, ShortStop, StoppedReaders, TableChange, Unknown, check_readers,
+    counted_readers, expiry_warning, is_short_headroom, possible_expiry_warning,
 };
 use tidemark_core::telemetry::text;
 use tidemark_core::units::show_duration_ms;
@@ -186,11 +186,15 @@ impl ObservedChange<'_> {
         facts.logs.cleans_sooner = prover.change.compacts_sooner();
         facts.unchecked = self.limits_of_check(prover, size_error);
         let found = &mut facts.readers;
+        let counted = counted_readers(readers.to_vec(), self.policy);
+        let activities = self.state.groups.activities(self.topic);
+        let activity = |kind: ReaderKind, name: &str| activities.for_name(&counted, kind, name);
         for reader in &mut found.listed {
             reader.live = self.is_live(reader.kind, &reader.name);
+            reader.is_stopped = activity(reader.kind, &reader.name).has_stopped(|| None);
         }
         found.restores_table = self.state.groups.is_table_source(self.topic);
-        found.closest = self.closest_reader(prover, partitions);
+        found.closest = self.closest_reader(prover, partitions, activity);
         if let Some(limit) = prover
             .change
             .limits
@@ -485,11 +489,23 @@ impl ObservedChange<'_> {
             .then(|| self.state.groups.is_live(name).unwrap_or(false))
     }
 
-    fn closest_reader(&self, prover: &Prover, partitions: &[CheckedPartition<'_>]) -> Option<ClosestReader> {
+    fn closest_reader(
+        &self,
+        prover: &Prover,
+        partitions: &[CheckedPartition<'_>],
+        activity: impl Fn(ReaderKind, &str) -> Activity,
+    ) -> Option<ClosestReader> {
         ClosestReader::of(partitions.iter().filter_map(|checked| {
             let ((kind, name), (headroom_ms, limit)) =
                 (checked.slowest.as_ref()?, checked.outcome.time_left?);
             let has_unread = checked.outcome.slowest != Ok(Grounds::Both(Proof::NothingUnread));
+            // Only an age limit shows how old the next record is. Without it, a job that passes is taken to run.
+            let age_ms = prover
+                .change
+                .limits
+                .age_limit_ms
+                .filter(|_| limit == RETENTION_MS);
+            let age_ms = age_ms.map_or(0, |limit_ms| limit_ms.saturating_sub(headroom_ms));
             Some(ClosestReader {
                 kind: *kind,
                 name: name.to_string(),
@@ -499,6 +515,7 @@ impl ObservedChange<'_> {
                 is_endangered: has_unread
                     && is_short_headroom(headroom_ms, prover.change.limits.age_limit_ms),
                 live: self.is_live(*kind, name),
+                is_stopped: has_unread && activity(*kind, name).has_stopped(|| Some(age_ms)),
             })
         }))
     }

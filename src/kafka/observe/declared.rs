@@ -95,6 +95,7 @@ pub(crate) async fn locate(
                     kind: ReaderKind::Declared,
                     name: reader.name.as_str().into(),
                     positions,
+                    has_come_back: false,
                 }),
                 (Err(error), _) => *readers = Err(error),
                 (Ok(_), Err(_)) => {}

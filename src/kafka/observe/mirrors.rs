@@ -248,6 +248,7 @@ impl ClusterMirrors {
                     .map(position)
                     .map(|state| Position { state, updated_ms })
                     .collect(),
+                has_come_back: false,
             })
         })
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReaderTotal;
 use tidemark_core::decision::Facts;
+use tidemark_core::retention::Activity;
 
 use super::next_records::{NextRecord, NextRecords, UnreadFrom};
 use super::{SurveyProgress, positions, unread_from};
@@ -65,6 +66,11 @@ pub(crate) async fn describe_readers(
                     from.partition.partition,
                 ));
             }
+        }
+        // The age of its next record decides whether a job has stopped.
+        let mut named = surveyed.counted().filter(|reader| reader.name == total.name);
+        if named.any(|reader| reader.activity == Activity::Unseen) {
+            total.is_stopped &= Activity::Unseen.has_stopped(|| total.behind_ms);
         }
     }
     let steps = &mut readers.remarks.next_steps;

@@ -83,7 +83,8 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
                 members,
                 clients,
                 live: is_group.then(|| state.groups.is_live(&reader.name).unwrap_or(false)),
-                activity: activities.of(&counted),
+                activity: activities.for_reader(&counted),
+                has_come_back: reader.has_come_back,
                 required: counted.required,
                 ignored: ignored.map(|ignored| ignored.reason.clone()),
                 ..ReaderSurvey::new(reader.kind, &reader.name, positions.collect())

@@ -143,3 +143,49 @@ async fn a_clamp_leaves_a_stopped_group_a_day() {
     let clamp_ms: i64 = in_force.value_on(0, "retention.ms").unwrap().parse().unwrap();
     assert_eq!(clamp_ms / HOUR, 5 * 24);
 }
+
+/// The state of the reader that blocks a limit of half an hour, and the warning on one of six hours with a short margin.
+async fn words(scene: &Scene) -> (&'static str, String) {
+    let blocked = assert_plan(scene, &keep(30 * MINUTE), Outcome::Refused).await;
+    let short = keep(6 * HOUR).readers(|readers| readers.headroom_ms = Some(MINUTE));
+    let passed = assert_plan(scene, &short, Outcome::Applied).await;
+    (
+        blocked.readers[0].state(),
+        passed.endangered_reader().unwrap().warning(),
+    )
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_calls_a_group_stopped_only_if_it_would_get_the_margin_of_a_day() {
+    for (group, later) in [("flink", "stopped"), ("console-consumer-1", "no members")] {
+        let mut scene = scene(HOUR).await;
+        scene.kafka.commit(group, "t", 0, 4).await.unwrap();
+        for state in ["no members", later] {
+            let (found, warning) = words(&scene).await;
+            let is_stopped = state == "stopped";
+            assert_eq!(
+                (found, warning.contains("is stopped")),
+                (state, is_stopped),
+                "{warning}"
+            );
+            let outcome = if is_stopped {
+                Outcome::Refused
+            } else {
+                Outcome::Applied
+            };
+            assert_plan(&scene, &keep(6 * HOUR), outcome).await;
+            scene.clock.advance_ms(11 * MINUTE);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_calls_a_group_with_a_member_stopped_until_its_commit_advances() {
+    let scene = scene(HOUR).await;
+    read_and_leave(&scene, 4).await;
+    assert_eq!(words(&scene).await.0, "stopped");
+    let mut member = join(&scene).await;
+    assert_eq!(words(&scene).await.0, "stopped");
+    assert_eq!(member.commit(0, 5).await, 0);
+    assert_eq!(words(&scene).await.0, "live");
+}

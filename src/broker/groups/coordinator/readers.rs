@@ -58,6 +58,7 @@ impl GroupReader {
             positions: (0..partitions)
                 .map(|partition| self.position(id, partition))
                 .collect(),
+            has_come_back: self.has_come_back,
         }
     }
 
@@ -184,7 +185,7 @@ impl Coordinator {
         let image = self.topics.by_name(topic);
         let committed = self.lowest_offsets(id, topic);
         let has_come_back = self.has_come_back(id, topic);
-        let may_return = !committed.is_empty() || has_come_back || !is_throwaway(ReaderKind::Group, id);
+        let may_return = !committed.is_empty() || !is_throwaway(ReaderKind::Group, id, has_come_back);
         GroupReader {
             group: Arc::clone(id),
             state: group.map_or(ClassicGroupState::Empty.name(), Group::state),

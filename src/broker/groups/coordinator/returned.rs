@@ -1,15 +1,11 @@
 //! Groups with a UUID for a name that run more than once. They keep their name from start to start, and so are no
 //! throw-away groups. The group's interest in a topic says so, and after that its expired positions.
 use tidemark_core::newtypes::TopicRef;
-use uuid::Uuid;
+use tidemark_core::retention::is_uuid;
 
 use super::Coordinator;
 use crate::groups::Groups;
 use crate::groups::record::{CoordinatorRecord, Interest};
-
-fn is_uuid(group: &str) -> bool {
-    Uuid::try_parse(group).is_ok()
-}
 
 impl Groups {
     /// Whether a group with a UUID for a name has run more than once on a topic.

@@ -2,6 +2,8 @@
 //! [`DataTimes`](crate::guard::compaction::DataTimes).
 use std::collections::BTreeSet;
 
+use tidemark_core::contract::ReaderTotal;
+use tidemark_core::decision::ReaderFacts;
 use tidemark_core::retention::{
     Activities, CheckPeriod, IdleReader, PartitionView, ProjectedPartition, StoppedReaders, counted_readers,
 };
@@ -42,6 +44,31 @@ impl ProposedChange<'_> {
         }
     }
 
+    /// Says of each listed reader whether it has stopped before the records that it would lose.
+    pub(super) fn mark_stopped(&self, facts: &mut ReaderFacts, activities: &Activities) {
+        if facts.listed.is_empty() {
+            return;
+        }
+        let counted = counted_readers(self.readers.to_vec(), self.policy);
+        for total in &mut facts.listed {
+            let activity = activities.for_name(&counted, total.kind, &total.name);
+            let losses = facts
+                .losses
+                .losses
+                .iter()
+                .filter(|loss| **loss.name == *total.name);
+            total.is_stopped = losses
+                .take(ReaderTotal::MAX_AGED_PARTITIONS)
+                .any(|loss| activity.has_stopped(|| self.age_ms(loss.partition, loss.from)));
+        }
+    }
+
+    /// The age of the first record from `offset` on, ms.
+    pub(crate) fn age_ms(&self, partition: i32, offset: i64) -> Option<i64> {
+        let timestamp = self.data.timestamp_from(partition, offset)?;
+        Some(self.period.now_ms.saturating_sub(timestamp))
+    }
+
     /// `lag_ms` is the age from which the cleaner may remove records, if the change lowers it.
     fn stopped_on(
         &self,
@@ -56,10 +83,7 @@ impl ProposedChange<'_> {
             projection = Some(ProjectedPartition::of(&view.for_stopped(), period));
         });
         let mut projection = projection?;
-        let age_ms = |offset: i64| {
-            let timestamp = self.data.timestamp_from(partition, offset)?;
-            Some(period.now_ms.saturating_sub(timestamp))
-        };
+        let age_ms = |offset: i64| self.age_ms(partition, offset);
         // The age of a record is read from the log, so readers that lose nothing are left out first.
         let taken_to = projection.taken.last().map_or(i64::MIN, |taken| taken.end);
         idle.retain(|one| {

@@ -130,7 +130,7 @@ impl ReadersScraped {
                         |at_ms| log.with_pass_view(at_ms, |view| view.lowest_safe_retention_ms(one.next));
                     // A scrape reads no record, so the age of its segment stands in for that of the next one.
                     let margin_ms = activities
-                        .of(&counted)
+                        .for_reader(&counted)
                         .margin_ms(policy, running_ms, || lowest_ms(now_ms));
                     lowest_ms(now_ms.saturating_add(margin_ms))
                 });

@@ -34,7 +34,6 @@ impl ClusterGroups {
         });
         Activities {
             by_group: groups.collect(),
-            returned: remembered.map(|all| all.returned.clone()).unwrap_or_default(),
         }
     }
 }
