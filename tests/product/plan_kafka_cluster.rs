@@ -1,4 +1,6 @@
 //! `tidemark plan --kafka` with the KafkaCluster of its Topics.
+use serde_json::{Value, json};
+
 use crate::plan_on_kafka::{Cluster, kafka_topic};
 use crate::plan_rules::assert_ends;
 
@@ -136,4 +138,65 @@ fn a_topic_that_it_does_not_allow_or_whose_cluster_is_in_doubt_does_not_pass() {
         1,
         &["several manifests of KafkaCluster prod"],
     );
+}
+
+#[test]
+fn another_kafka_cluster_adds_its_protection_if_it_has_the_same_brokers() {
+    const UNCHECKED: &str = "KafkaCluster audit are not checked for the Topics of other KafkaClusters";
+    let cluster = Cluster::start();
+    let (strimzi, address) = ("strimzi: {kafka: main}", "bootstrapServers: ['kafka:9092']");
+    let elsewhere = "bootstrapServers: ['other:9092']";
+    cluster.write("new/orders.yaml", &topic(20));
+    for (ours, theirs, fields, code, is_remarked) in [
+        (strimzi, strimzi, MIN_AGE, 2, false),
+        (address, address, MIN_AGE, 2, false),
+        (
+            address,
+            address,
+            "rules: [{topics: [other], minAge: 90d}]",
+            0,
+            false,
+        ),
+        (address, elsewhere, MIN_AGE, 0, true),
+        (address, elsewhere, IGNORED, 0, false),
+    ] {
+        cluster.write("new/cluster.yaml", &kafka_cluster("").replace(strimzi, ours));
+        let other = kafka_cluster(fields)
+            .replace(strimzi, theirs)
+            .replace("prod", "audit");
+        cluster.write("new/other.yaml", &other);
+        let printed = assert_ends(cluster.plan("-f new --strict"), code, &[]);
+        assert_eq!(printed.contains(UNCHECKED), is_remarked, "{printed}");
+    }
+}
+
+#[test]
+fn one_in_a_plan_of_terraform_counts_too() {
+    let cluster = Cluster::start();
+    let entry = |name: &str, action: &str, manifests: [String; 2], is_hidden: bool| {
+        let hidden = Vec::from_iter(is_hidden.then_some("spec.rules"));
+        let [before, after] = manifests.map(|body| json!({"yaml_body": body, "sensitive_fields": hidden}));
+        let change = json!({"actions": [action], "before": before, "after": after});
+        json!({"address": format!("kubectl_manifest.{name}"), "mode": "managed", "type": "kubectl_manifest", "change": change})
+    };
+    let plan = |of_cluster: Value, manifest: fn(i64) -> String| {
+        let entries = [
+            entry("orders", "update", [90, 20].map(manifest), false),
+            of_cluster,
+        ];
+        let plan = json!({"format_version": "1.2", "planned_values": {}, "resource_changes": entries});
+        cluster.write("plan.json", &plan.to_string());
+        cluster.plan("-f plan.json --strict")
+    };
+    for manifest in [topic, kafka_topic] {
+        for (action, fields, is_hidden, code, text) in [
+            ("no-op", [MIN_AGE; 2], false, 2, "BelowMinAge"),
+            ("no-op", [""; 2], false, 0, "applies safely"),
+            ("no-op", [MIN_AGE; 2], true, 1, "has sensitive values"),
+            ("update", [MIN_AGE, ""], false, 1, "minAge 90d is removed"),
+        ] {
+            let of_cluster = entry("prod", action, fields.map(kafka_cluster), is_hidden);
+            assert_ends(plan(of_cluster, manifest), code, &[text]);
+        }
+    }
 }

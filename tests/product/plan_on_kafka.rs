@@ -83,6 +83,16 @@ fn a_kubectl_manifest_is_checked_like_the_manifest_in_it() {
         assert_ends(plan(actions, &same, &after), code, &[text]);
     }
 
+    for body in [
+        "kind: [KafkaTopic".to_owned(),
+        format!("a: [\n---\n{}", kafka_topic(100)),
+        String::new(),
+    ] {
+        let unreadable = json!({"yaml_body": body});
+        assert_ends(plan("update", &same, &unreadable), 1, &["cannot be read"]);
+        assert_ends(plan("delete create", &unreadable, &same), 1, &["cannot be read"]);
+    }
+
     let with = |attribute: &str, value: Value| {
         let mut changed = attributes(90);
         changed[attribute] = value;

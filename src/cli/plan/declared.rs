@@ -34,6 +34,8 @@ pub struct Declared {
     /// The Topic that hands the topic over to this one in the same change.
     pub former_owner: Option<Owner>,
     pub cluster: ClusterBinding,
+    /// The other KafkaClusters that would protect its topic more, and are not known to lead to the same brokers.
+    pub unrelated_clusters: Vec<String>,
 }
 
 impl Declared {
@@ -53,6 +55,7 @@ impl Declared {
             earlier: EarlierVersion::Unknown,
             former_owner: None,
             cluster: ClusterBinding::None,
+            unrelated_clusters: Vec::new(),
         }
     }
 }

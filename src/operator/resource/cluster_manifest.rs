@@ -22,6 +22,8 @@ pub struct ClusterManifest {
     pub key: Key,
     /// The Kafka that `spec.strimzi` names, also in a document that is invalid.
     pub strimzi_kafka: Option<String>,
+    /// `spec.bootstrapServers`, as they are written.
+    pub bootstrap_servers: Vec<String>,
     /// Without the fields of its connection.
     pub cluster: Result<KafkaCluster, Vec<ValidationError>>,
     pub fingerprint: u64,
@@ -56,7 +58,15 @@ impl ClusterManifest {
         };
         let unchecked = without(&OF_GUARD).into_iter();
         let unchecked = unchecked.map(|field| (field.name, field.node.fingerprint()));
+        let servers = node
+            .at(&["spec", "bootstrapServers"])
+            .map_or(&[][..], Node::items);
         Some(Self {
+            bootstrap_servers: servers
+                .iter()
+                .filter_map(Node::as_text)
+                .map(str::to_owned)
+                .collect(),
             line: node.line,
             key,
             strimzi_kafka: (node.at(&["spec", "strimzi", "kafka"]).and_then(Node::as_text))

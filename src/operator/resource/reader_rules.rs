@@ -85,7 +85,7 @@ impl TopicDefaults {
 
     /// With the required and declared readers of `other`, and the longer `minAge`.
     #[must_use]
-    pub(crate) fn with_protection_of(self, other: Self) -> Self {
+    pub fn with_protection_of(self, other: Self) -> Self {
         let protection = Readers {
             required: other.readers.required,
             declared: other.readers.declared,

@@ -11,6 +11,7 @@ use tidemark_operator::resource::cluster_manifest::{CLUSTER_KIND, ClusterManifes
 use tidemark_operator::resource::desired;
 use tidemark_operator::resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterSpec};
 use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
+use tidemark_operator::resource::reader_rules::TopicDefaults;
 use tidemark_operator::resource::weakening::weakened;
 use tidemark_operator::strimzi::check::add_defaults;
 
@@ -34,6 +35,55 @@ impl WrittenCluster {
     }
 }
 
+/// A KafkaCluster that a resource of Terraform applies.
+#[derive(Debug)]
+pub struct PlannedCluster {
+    pub file: String,
+    pub address: String,
+    pub before: Option<ClusterManifest>,
+    pub after: Option<ClusterManifest>,
+    /// Whether the plan has all its values, and marks none as sensitive.
+    pub is_readable: bool,
+}
+
+impl PlannedCluster {
+    pub(super) fn before(&self) -> Option<&ClusterManifest> {
+        self.usable(self.before.as_ref())
+    }
+
+    pub(super) fn after(&self) -> Option<&ClusterManifest> {
+        self.usable(self.after.as_ref())
+    }
+
+    fn usable<'a>(&self, manifest: Option<&'a ClusterManifest>) -> Option<&'a ClusterManifest> {
+        manifest.filter(|manifest| self.is_readable && manifest.cluster.is_ok())
+    }
+
+    /// Warns if it protects less after the change, and notes if the verdicts lack its readers and rules.
+    pub(super) fn report(&self, subject: &mut Subject) {
+        let Self { file, address, .. } = self;
+        let none = KafkaClusterSpec::default();
+        let spec =
+            |manifest: Option<&'_ ClusterManifest>| Some(manifest?.cluster.as_ref().ok()?.spec.clone());
+        let after = spec(self.after()).or_else(|| self.after.is_none().then_some(none));
+        if let Some((before, after)) = spec(self.before()).zip(after) {
+            let clauses = weakened(&before, &after).into_iter();
+            subject
+                .warnings
+                .extend(clauses.map(|clause| format!("{file}: {address}: {clause}")));
+        }
+        let is_missed = self.after.is_some() && self.after().is_none();
+        let is_noted = subject.notes.iter().any(|note| note.name == *address);
+        if is_missed && !is_noted && subject.questions.iter().any(Question::needs_check) {
+            let sentence = format!(
+                "{file}: {address} is not checked: its KafkaCluster is invalid or has sensitive values, so its readers \
+                 and rules do not count"
+            );
+            subject.notes.push(PlanNote::new(address, sentence));
+        }
+    }
+}
+
 /// The KafkaClusters of one side of a change.
 #[derive(Debug)]
 pub(super) struct KafkaClusters {
@@ -45,16 +95,25 @@ pub(super) struct KafkaClusters {
 }
 
 impl KafkaClusters {
-    pub(super) fn new(read: &Read, given: Option<&KafkaCluster>) -> Self {
-        let written = read.clusters.iter();
+    /// `planned` are those that Terraform applies.
+    pub(super) fn new<'a>(
+        read: &Read,
+        planned: impl Iterator<Item = &'a ClusterManifest>,
+        given: Option<&KafkaCluster>,
+    ) -> Self {
+        let written = read
+            .clusters
+            .iter()
+            .map(|(deployment, one)| (deployment.clone(), one.manifest.clone()));
         Self {
-            written: Vec::from_iter(
-                written.map(|(deployment, one)| (deployment.clone(), one.manifest.clone())),
-            ),
+            written: written
+                .chain(planned.map(|one| (DeploymentId::Files, one.clone())))
+                .collect(),
             given: given.map(|cluster| ClusterManifest {
                 line: 0,
                 key: (cluster.namespace().unwrap_or_default(), cluster.name_any()),
                 strimzi_kafka: cluster.spec.strimzi.as_ref().map(|strimzi| strimzi.kafka.clone()),
+                bootstrap_servers: Vec::new(),
                 cluster: Ok(cluster.clone()),
                 fingerprint: 0,
                 unchecked_fingerprint: 0,
@@ -181,7 +240,8 @@ impl KafkaClusters {
             }
             Ok(cluster) => {
                 let cluster = self.as_deployed(cluster, declared);
-                match with_defaults(declared, &cluster) {
+                let defaults = self.with_protection_of_others(deployment, (first, &cluster), declared);
+                match with_defaults(declared, &cluster, &defaults) {
                     Err(rejection) => ClusterBinding::Rejected(rejection),
                     Ok(())
                         if declared.origin == Origin::Topic
@@ -193,6 +253,65 @@ impl KafkaClusters {
                 }
             }
         };
+    }
+
+    /// The defaults that `cluster` gives a manifest, with what the other KafkaClusters of the same brokers add for a Topic.
+    /// The operator knows those by the id of the Kafka cluster, which no manifest has, so the rest is only noted.
+    fn with_protection_of_others(
+        &self,
+        deployment: &DeploymentId,
+        (own, cluster): (&ClusterManifest, &KafkaCluster),
+        declared: &mut Declared,
+    ) -> TopicDefaults {
+        let topic = declared.topic.topic_name();
+        let mut defaults = cluster.defaults_for(topic);
+        if declared.origin != Origin::Topic {
+            return defaults;
+        }
+        let is_own = |one: &ClusterManifest| {
+            one.key.1 == own.key.1 && self.namespace_of(one) == self.namespace_of(own)
+        };
+        let places = Vec::from_iter(
+            self.written
+                .iter()
+                .filter(|(_, one)| std::ptr::eq(one, own))
+                .map(|(place, _)| place),
+        );
+        let others = self.written.iter().filter(|(_, one)| !is_own(one));
+        // The same address in another overlay may be that of another Kubernetes cluster.
+        let (same, rest): (Vec<_>, Vec<_>) = others.partition(|(place, one)| {
+            (place == deployment || places.contains(&place))
+                && one.cluster.is_ok()
+                && self.share_brokers(own, one)
+        });
+        for other in same.into_iter().filter_map(|(_, one)| one.cluster.as_ref().ok()) {
+            defaults = defaults.with_protection_of(other.defaults_for(topic));
+        }
+        let adds_protection = |other: &KafkaCluster| {
+            let merged = defaults.clone().with_protection_of(other.defaults_for(topic));
+            merged.policy().ok() != defaults.policy().ok()
+        };
+        let rest = rest
+            .into_iter()
+            .filter(|(_, one)| one.cluster.as_ref().map_or(true, adds_protection));
+        declared.unrelated_clusters = rest.map(|(_, one)| shortened(&one.key.1)).collect();
+        defaults
+    }
+
+    /// Whether two have a bootstrap server in common, or name the same Kafka of Strimzi.
+    fn share_brokers(&self, one: &ClusterManifest, other: &ClusterManifest) -> bool {
+        let kafka = |manifest: &ClusterManifest| {
+            let strimzi = manifest.cluster.as_ref().ok()?.spec.strimzi.as_ref()?;
+            let namespace = strimzi
+                .namespace
+                .as_deref()
+                .unwrap_or(self.namespace_of(manifest));
+            Some((namespace.to_owned(), strimzi.kafka.clone()))
+        };
+        one.bootstrap_servers
+            .iter()
+            .any(|server| other.bootstrap_servers.contains(server))
+            || kafka(one).is_some_and(|named| kafka(other) == Some(named))
     }
 
     /// The cluster with its namespace. What it allows each namespace is left out where one of the two is not known.
@@ -216,14 +335,18 @@ impl KafkaClusters {
 }
 
 /// Makes a manifest what the operator checks.
-fn with_defaults(declared: &mut Declared, cluster: &KafkaCluster) -> Result<(), NotApplied> {
+fn with_defaults(
+    declared: &mut Declared,
+    cluster: &KafkaCluster,
+    defaults: &TopicDefaults,
+) -> Result<(), NotApplied> {
     let Declared { topic, desired, .. } = declared;
     if declared.origin == Origin::KafkaTopic {
         let added = add_defaults(topic, &mut desired.readers, cluster);
         return added.map_err(|invalid| NotApplied::new(Reason::Invalid, invalid.to_string()));
     }
     cluster.check_allowed(topic)?;
-    *topic = cluster.defaults_for(topic.topic_name()).under(topic.clone());
+    *topic = defaults.under(topic.clone());
     *desired = desired::desired(topic, preview::owner(topic)).map_err(|violations| {
         let first = violations.first().map(ToString::to_string).unwrap_or_default();
         NotApplied::new(
@@ -282,8 +405,17 @@ pub(super) fn compare(base: Option<&Read>, now: &Read, is_bound: bool, subject: 
 
 /// What the operator does differently with the Topics that are planned, by KafkaCluster.
 pub(super) fn remarks(questions: &[Question], has_rules: bool) -> Vec<String> {
-    let manifests = questions.iter().filter(|question| question.needs_check());
-    let remarks = manifests.map(Question::manifest).filter_map(|declared| {
+    let manifests = questions
+        .iter()
+        .filter(|question| question.needs_check())
+        .map(Question::manifest);
+    let unrelated = manifests.clone().flat_map(|declared| &declared.unrelated_clusters).map(|name| {
+        format!(
+            "The readers and rules of KafkaCluster {name} are not checked for the Topics of other KafkaClusters; the \
+             operator applies them there too if the brokers are the same"
+        )
+    });
+    let remarks = manifests.filter_map(|declared| {
         let name = shortened(&declared.topic.cluster()?.1);
         match declared.cluster {
             ClusterBinding::None if !has_rules => Some(format!(
@@ -296,5 +428,7 @@ pub(super) fn remarks(questions: &[Question], has_rules: bool) -> Vec<String> {
             _ => None,
         }
     });
-    BTreeSet::from_iter(remarks).into_iter().collect()
+    BTreeSet::from_iter(remarks.chain(unrelated))
+        .into_iter()
+        .collect()
 }

@@ -7,7 +7,7 @@ use clap::Args;
 use tidemark_operator::resource::reader_rules::ReaderRules;
 
 use self::comparison::ManifestComparison;
-use self::kafka_clusters::KafkaClusters;
+use self::kafka_clusters::{KafkaClusters, PlannedCluster};
 use self::manifests::files::{STANDARD_INPUT, shown};
 use self::manifests::{Kinds, LoadRestrictor, Read};
 use self::selector::TopicSelector;
@@ -92,7 +92,9 @@ impl ManifestFlags {
         }
         let on_kafka = kinds == Kinds::TopicAndKafkaTopic;
         let given = rules.and_then(ReaderRules::cluster);
-        let [clusters, former] = [&now, &base].map(|read| KafkaClusters::new(read, given));
+        let planned = terraform::kafka_clusters(if on_kafka { &now.terraform } else { &[] });
+        let clusters = KafkaClusters::new(&now, planned.iter().filter_map(PlannedCluster::after), given);
+        let former = KafkaClusters::new(&base, planned.iter().filter_map(PlannedCluster::before), given);
         if on_kafka {
             clusters.bind_all(&mut now, (&former, &mut base));
         }
@@ -144,6 +146,7 @@ impl ManifestFlags {
                 clusters.bind_planned(question);
             }
         }
+        planned.iter().for_each(|cluster| cluster.report(&mut subject));
         if subject.defaults.is_some() {
             let declared = now.valid.values().map(|valid| &valid.declared);
             let selected =

@@ -48,8 +48,13 @@ impl Unjudged {
         self.limits.extend(other.limits);
     }
 
-    /// A file that has one note as a whole. `within` is its path within the one on the command line.
-    pub(crate) fn of_whole_file(skipped: SkippedManifest, (path, within): (&Path, &str), text: &str) -> Self {
+    /// The note on a file that is skipped as a whole, and the limits in its text. `within` is its path within the one
+    /// on the command line.
+    pub(crate) fn search_skipped_file(
+        skipped: SkippedManifest,
+        (path, within): (&Path, &str),
+        text: &str,
+    ) -> Self {
         let limits = match skipped.relevance {
             _ if unchecked::is_of_terraform(path) => WrittenLimits::in_terraform(&skipped.file, within, text),
             // An output of Terraform sets nothing.

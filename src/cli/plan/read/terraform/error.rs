@@ -77,6 +77,8 @@ pub enum ChangeError {
          it depends on first (-target)"
     )]
     KnownOnlyLater { attribute: &'static str },
+    #[error("one version of it is a topic, and the other is no manifest of a topic or cannot be read")]
+    UnreadableManifest,
     #[error("its {attribute} changes without a replacement")]
     Renamed { attribute: &'static str },
     #[error(transparent)]

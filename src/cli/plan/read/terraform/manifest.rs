@@ -1,12 +1,13 @@
-//! A Topic or KafkaTopic that Terraform applies as a `kubernetes_manifest` or a `kubectl_manifest`.
+//! A Topic, KafkaTopic or KafkaCluster that Terraform applies as a `kubernetes_manifest` or a `kubectl_manifest`.
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 use serde_json::value::RawValue;
 use tidemark_core::contract::DeletionPolicy;
 use tidemark_core::telemetry::text;
+use tidemark_operator::resource::cluster_manifest::ClusterManifest;
 use tidemark_operator::resource::contents::ReadOptions;
-use tidemark_operator::resource::document;
+use tidemark_operator::resource::document::{self, Node};
 use tidemark_operator::resource::manifest::ValidationError;
 
 use super::change::TerraformAction;
@@ -15,6 +16,7 @@ use super::error::ChangeError;
 use super::others;
 use crate::plan::declared::{Declared, EarlierVersion, ManifestError};
 use crate::plan::question::{PlanNote, Question, Subject, TopicReplacement};
+use crate::plan::read::kafka_clusters::PlannedCluster;
 use crate::plan::read::manifests::{self, ValidManifest};
 
 /// The attribute of a `kubectl_manifest` that has its manifest, as text.
@@ -26,6 +28,8 @@ pub struct ManifestChange<'a> {
     file: &'a str,
     address: String,
     action: TerraformAction,
+    /// Whether the resource exists after the change.
+    remains: bool,
     before: Value,
     after: Value,
     /// The attribute that has the manifest, if that is known only after the apply.
@@ -54,10 +58,13 @@ fn manifest(raw: Option<&RawValue>) -> Value {
 }
 
 /// The manifest that a `kubectl_manifest` with these attributes applies. The provider reads only the first document.
+/// It is null if that cannot be read.
 fn body(attributes: &Value) -> Value {
     let documents = document::documents(attributes[YAML_BODY].as_str().unwrap_or_default());
-    let first = documents.into_iter().flatten().find(|node| !node.is_null());
-    let mut manifest = first.map(|node| node.json()).unwrap_or_default();
+    let first = documents
+        .into_iter()
+        .find(|document| !document.as_ref().is_ok_and(Node::is_null));
+    let mut manifest = first.and_then(Result::ok).map_or(Value::Null, |node| node.json());
     let namespace = attributes["override_namespace"].as_str();
     if let Some(namespace) = namespace.filter(|namespace| !namespace.is_empty())
         && let Some(metadata) = manifest.get_mut("metadata").and_then(Value::as_object_mut)
@@ -82,16 +89,33 @@ fn marks_of_body(attributes: &Value, marks: Option<&RawValue>) -> Value {
 impl<'a> ManifestChange<'a> {
     /// `None` for any other resource, and for one that does not change.
     pub(crate) fn from_entry(file: &'a str, entry: &ResourceChange<'_>) -> Option<Self> {
-        let action = TerraformAction::parse(&entry.change.actions);
-        if !action.changes() || entry.size() > MAX_RESOURCE_BYTES {
+        Self::changed(file, entry)
+            .filter(|found| declares_topic(&found.before) || declares_topic(&found.after))
+    }
+
+    pub(crate) fn changes_cluster(file: &'a str, entry: &ResourceChange<'_>) -> bool {
+        Self::changed(file, entry).and_then(Self::into_cluster).is_some()
+    }
+
+    fn changed(file: &'a str, entry: &ResourceChange<'_>) -> Option<Self> {
+        TerraformAction::parse(&entry.change.actions)
+            .changes()
+            .then(|| Self::of_any_kind(file, entry))?
+    }
+
+    /// `None` for a resource that applies no manifest, or is too large.
+    pub(crate) fn of_any_kind(file: &'a str, entry: &ResourceChange<'_>) -> Option<Self> {
+        if entry.size() > MAX_RESOURCE_BYTES {
             return None;
         }
-        let change = &entry.change;
-        let found = match entry.kind.as_str() {
+        let (action, change) = (TerraformAction::parse(&entry.change.actions), &entry.change);
+        let remains = !matches!(action, TerraformAction::Delete | TerraformAction::Forget);
+        Some(match entry.kind.as_str() {
             "kubernetes_manifest" => Self {
                 file,
                 address: entry.address.clone(),
                 action,
+                remains,
                 before: manifest(change.before),
                 after: manifest(change.after),
                 unknown: has_true(&manifest(change.after_unknown)).then_some("manifest"),
@@ -107,6 +131,7 @@ impl<'a> ManifestChange<'a> {
                         true => TerraformAction::Update,
                         false => action,
                     },
+                    remains,
                     before: body(&before),
                     after: body(&after),
                     unknown: has_true(&unknown[YAML_BODY]).then_some(YAML_BODY),
@@ -117,8 +142,30 @@ impl<'a> ManifestChange<'a> {
                 }
             }
             _ => return None,
-        };
-        (declares_topic(&found.before) || declares_topic(&found.after)).then_some(found)
+        })
+    }
+
+    /// `None` unless it is or was a KafkaCluster.
+    pub(crate) fn into_cluster(self) -> Option<PlannedCluster> {
+        let [before, after] =
+            [&self.before, &self.after].map(|manifest| ClusterManifest::read(&Node::from_json(manifest)));
+        // Terraform may let go of a resource that stays as it is.
+        let is_kept = !self.remains && !self.action.deletes();
+        (before.is_some() || after.is_some()).then(|| PlannedCluster {
+            file: self.file.to_owned(),
+            address: text::name(&self.address),
+            after: if is_kept { before.clone() } else { after },
+            before,
+            is_readable: self.unknown.is_none() && !self.sensitive.iter().any(has_true),
+        })
+    }
+
+    /// Whether a version that decides the verdict is missing, so that a deletion or a lowering would go unseen.
+    fn lacks_manifest(&self) -> bool {
+        match self.action {
+            TerraformAction::Replace => !self.before.is_object() || !self.after.is_object(),
+            _ => self.remains && !declares_topic(&self.after),
+        }
     }
 
     pub fn add_to(&self, options: ReadOptions<'_>, subject: &mut Subject) {
@@ -134,6 +181,9 @@ impl<'a> ManifestChange<'a> {
         }
         if let Some(attribute) = self.unknown {
             return Err(ChangeError::KnownOnlyLater { attribute });
+        }
+        if self.lacks_manifest() {
+            return Err(ChangeError::UnreadableManifest);
         }
         let before = self.read(&self.before, options)?.map(|valid| valid.declared);
         let after = self.read(&self.after, options)?;

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use tidemark_core::contract::Outcome;
 use tidemark_core::telemetry::text;
+use tidemark_operator::resource::cluster_manifest::CLUSTER_KIND;
 use tidemark_operator::resource::contents::ReadOptions;
 
 use self::change::{TerraformAction, TerraformChange};
@@ -13,6 +14,7 @@ use self::manifest::ManifestChange;
 use self::others::UncheckedResource;
 use self::providers::TopicResource;
 use super::defaults::ClusterDefaults;
+use super::kafka_clusters::PlannedCluster;
 use super::manifests::TerraformFile;
 use super::selector::TopicSelector;
 use crate::plan::declared::{ManifestError, TopicPresence};
@@ -68,6 +70,24 @@ pub fn add(
     }
 }
 
+/// The KafkaClusters that these plans apply, changed or not. [`add`] reports a plan that cannot be read.
+pub fn kafka_clusters(plans: &[TerraformFile]) -> Vec<PlannedCluster> {
+    let mut found = Vec::new();
+    for TerraformFile { file, source, .. } in plans {
+        if let Ok(text) = source.text()
+            && text.contains(CLUSTER_KIND)
+        {
+            _ = PlanDocument::read_each(&text, |document| {
+                let manifests = document
+                    .changes()
+                    .filter_map(|entry| ManifestChange::of_any_kind(file, entry));
+                found.extend(manifests.filter_map(ManifestChange::into_cluster));
+            });
+        }
+    }
+    found
+}
+
 #[derive(Default)]
 struct FoundChanges<'a> {
     topics: Vec<TerraformChange<'a>>,
@@ -99,6 +119,12 @@ impl<'a> FoundChanges<'a> {
                 }
             } else if let Some(manifest) = ManifestChange::from_entry(file, entry) {
                 manifest.add_to(options, subject);
+            } else if ManifestChange::changes_cluster(file, entry) {
+                let sentence = format!(
+                    "{file}: {address} is not checked: it changes a KafkaCluster, which may affect topics that the plan \
+                     does not change"
+                );
+                subject.notes.push(PlanNote::new(&address, sentence));
             } else if let Some(unchecked) = UncheckedResource::from_entry(entry, &facts) {
                 let sentence = format!("{file}: {address} is not checked: {}", unchecked.why);
                 subject.notes.push(PlanNote::new(&address, sentence));
