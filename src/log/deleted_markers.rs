@@ -14,6 +14,7 @@ use crate::fs::files::Files;
 use crate::fs::{checkpoints, files};
 use crate::local_log::LocalLog;
 use crate::read::data_search::DataSearch;
+use crate::segment::deleted_files::DeletedFiles;
 
 /// Name of the file in the partition's directory.
 pub(crate) const DELETED_MARKERS: &str = "deleted-markers";
@@ -39,31 +40,52 @@ pub(crate) fn find(log: &LocalLog, new_start: i64) -> Range<i64> {
 }
 
 /// Stores `markers` before their deletion is durable. A failure must not stop the deletion, which may be what frees a
-/// full disk.
-pub(crate) fn store(log: &LocalLog, markers: &Range<i64>) {
-    if markers.is_empty() {
-        return;
-    }
-    let directory = &log.directory;
-    let line = format!("{} {}", markers.start, markers.end);
-    let text = checkpoints::format_lines([line].into_iter());
-    let path = directory.path.join(DELETED_MARKERS);
-    if let Err(error) = files::replace(directory.files.as_ref(), &path, text.as_bytes()) {
-        tracing::warn!(topic = directory.topic, partition = directory.partition, %error,
-            "cannot store which deleted offsets were markers; after a restart they are out of range");
+/// full disk, so it leaves them to [`store_again`].
+pub(crate) fn store(log: &LocalLog, deleted: &mut DeletedFiles, markers: &Range<i64>) {
+    deleted.unstored_markers = None;
+    if !markers.is_empty()
+        && let Err(error) = write(log, markers)
+    {
+        tracing::warn!(topic = log.directory.topic, partition = log.directory.partition, %error,
+            "cannot store which deleted offsets were markers, will retry");
+        deleted.unstored_markers = Some(markers.clone());
     }
 }
 
-/// A file that is missing or cannot be read has no offsets, which leaves them out of range as on Kafka.
-pub(crate) fn load(files: &dyn Files, directory: &Path) -> Range<i64> {
+/// Repeats a [`store`] that has failed, unless the log is closed: its directory may be another log's by then.
+pub(crate) fn store_again(log: &LocalLog, deleted: &mut DeletedFiles) {
+    deleted.unstored_markers.take_if(|markers| {
+        let is_closed = log
+            .state
+            .lock()
+            .phase
+            .check_readable(&log.directory.path)
+            .is_err();
+        is_closed || write(log, markers).is_ok()
+    });
+}
+
+fn write(log: &LocalLog, markers: &Range<i64>) -> Result<(), LogError> {
+    let line = format!("{} {}", markers.start, markers.end);
+    let text = checkpoints::format_lines([line].into_iter());
+    let path = log.directory.path.join(DELETED_MARKERS);
+    files::replace(log.directory.files.as_ref(), &path, text.as_bytes())
+}
+
+/// A file that is missing or malformed has no offsets, which leaves them out of range as on Kafka. An error of the
+/// storage may pass, and so does not count as that.
+pub(crate) fn load(files: &dyn Files, directory: &Path) -> Result<Range<i64>, LogError> {
     let path = directory.join(DELETED_MARKERS);
     let parsed = checkpoints::read_text(files, &path, checkpoints::CHECKPOINT_LIMIT).and_then(|text| {
         parse(text.as_deref().unwrap_or("")).map_err(|what| LogError::malformed(&path, what))
     });
-    parsed.unwrap_or_else(|error| {
-        tracing::warn!(%error, "cannot read which deleted offsets were markers; they are out of range");
-        0..0
-    })
+    match parsed {
+        Err(error @ LogError::Malformed { .. }) => {
+            tracing::warn!(%error, "ignoring which deleted offsets were markers; they are out of range");
+            Ok(0..0)
+        }
+        parsed => parsed,
+    }
 }
 
 fn parse(text: &str) -> Result<Range<i64>, String> {

@@ -42,4 +42,5 @@ mod retention_pass;
 pub mod segment;
 pub mod store;
 pub mod threads;
+pub mod versions;
 pub mod waiters;

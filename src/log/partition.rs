@@ -388,9 +388,9 @@ impl PartitionLog {
             target
         };
         let markers = {
-            let _files = self.log.lock_files()?;
+            let mut deleted = self.log.lock_files()?;
             let markers = deleted_markers::find(&self.log, target);
-            deleted_markers::store(&self.log, &markers);
+            deleted_markers::store(&self.log, &mut deleted, &markers);
             markers
         };
         self.log_starts.persist(self.topic(), self.partition(), target)?;

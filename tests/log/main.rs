@@ -11,6 +11,7 @@ mod appending;
 mod bench;
 mod cases;
 mod compaction;
+mod deleted_markers;
 mod exactly_once;
 mod faults;
 mod file_handling;

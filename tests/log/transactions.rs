@@ -5,7 +5,7 @@ use tidemark_log::read::request::Isolation;
 
 use crate::bench::*;
 
-fn data(base_offset: i64, producer: i64, sequence: i32) -> Vec<u8> {
+pub fn data(base_offset: i64, producer: i64, sequence: i32) -> Vec<u8> {
     Maker {
         base_offset,
         transactional: true,
@@ -14,7 +14,7 @@ fn data(base_offset: i64, producer: i64, sequence: i32) -> Vec<u8> {
     .build()
 }
 
-fn marker(base_offset: i64, producer: i64, commit: bool) -> Vec<u8> {
+pub fn marker(base_offset: i64, producer: i64, commit: bool) -> Vec<u8> {
     Maker {
         base_offset,
         transactional: true,

@@ -116,6 +116,31 @@ async fn a_setting_of_a_newer_release_is_not_called_corrupt() {
     });
 }
 
+#[test]
+fn a_partition_file_of_a_newer_release_is_rejected_and_a_malformed_one_is_not() {
+    for file in ["deleted-markers", "reserved-offsets"] {
+        let home = TempDir::new("newer-file");
+        let mut engine = Tidemark::engine(home.path(), &[]);
+        engine.http("PUT", "/v1/topics/t", Some("{}")).json(200);
+        assert!(engine.stop().success());
+        let path = home.join("data/logs/t-0").join(file);
+        std::fs::write(&path, "1\nof a later release\n").unwrap();
+        let engine = Tidemark::engine_unready(home.path(), &[]);
+        eventually("the reason", TIMEOUT, || {
+            let reply = request(engine.control(), "GET", "/v1/topics", None, None)
+                .map_err(|error| error.to_string())?;
+            let is_named = reply.body.contains("NewerRelease") && reply.body.contains(file);
+            is_named.then_some(()).ok_or(reply.body)
+        });
+        drop(engine);
+        assert!(std::fs::read_to_string(&path).unwrap().starts_with("1\n"));
+        std::fs::write(&path, "0\nof no release\n").unwrap();
+        Tidemark::engine(home.path(), &[])
+            .http("GET", "/v1/topics/t", None)
+            .json(200);
+    }
+}
+
 #[track_caller]
 fn is_refused(home: &Path, command: &str, file: &str) {
     let output = tidemark(command.split(' ')).directory(home).output();

@@ -13,9 +13,10 @@ use tidemark_log::fs::files::{DirectoryEntry, FileKind, Files};
 use tidemark_log::fs::{checkpoints, names};
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::store::{Batch, Store, Table, format};
-use tidemark_log::{reservation, threads};
+use tidemark_log::{reservation, threads, versions};
 use uuid::Uuid;
 
+use crate::state::data_directory::DataDirectoryError;
 use crate::topics::catalog::TopicState;
 use crate::topics::inventory;
 use crate::topics::inventory::{FoundDirectory, Inventory, PartitionStart, TopicStart};
@@ -148,7 +149,11 @@ fn found_directory(
     };
     let topic_id = match (entry.kind, names::PartitionDirectoryName::parse(&entry.name)) {
         (FileKind::Directory, None) => Ok(None),
-        (FileKind::Directory, Some(_)) => {
+        (FileKind::Directory, Some(name)) => {
+            if name.state == names::DirectoryState::Live {
+                versions::check(files, &logs.join(&entry.name))
+                    .map_err(|(path, newer)| DataDirectoryError::Newer { path, newer })?;
+            }
             let metadata = logs.join(&entry.name).join(names::PARTITION_METADATA);
             match checkpoints::read_topic_id(files, &metadata) {
                 // The ids decide which topics there are, and only a start decides that.

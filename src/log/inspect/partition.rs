@@ -161,8 +161,10 @@ pub fn inspect(
 /// # Errors
 /// If their file cannot be read.
 pub fn stored_gaps(files: &dyn Files, directory: &Path) -> Result<Gaps, LogError> {
+    crate::versions::check(files, directory)
+        .map_err(|(path, newer)| LogError::malformed(&path, newer.to_string()))?;
     let mut gaps = StoredOffsets::load(files, directory)?.gaps;
-    gaps.deleted_markers = deleted_markers::load(files, directory);
+    gaps.deleted_markers = deleted_markers::load(files, directory)?;
     Ok(gaps)
 }
 

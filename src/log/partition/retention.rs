@@ -6,6 +6,7 @@ use tidemark_core::retention::{PassView, Plan, Promises, Rules};
 use tidemark_core::trim::SegmentTrim;
 
 use super::PartitionLog;
+use crate::deleted_markers;
 use crate::error::LogError;
 use crate::retain::{RetentionOutcome, TrimRequest};
 use crate::retention_pass::{PassRules, RetentionPass, plan_trim};
@@ -93,6 +94,8 @@ impl PartitionLog {
 
     fn unlink_until(&self, until: Duration) -> usize {
         let mut deleted = self.log.deleted.lock();
-        deleted.unlink(self.log.directory.files.as_ref(), until, self.clock.monotonic())
+        let unlinked = deleted.unlink(self.log.directory.files.as_ref(), until, self.clock.monotonic());
+        deleted_markers::store_again(&self.log, &mut deleted);
+        unlinked
     }
 }

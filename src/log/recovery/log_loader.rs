@@ -106,7 +106,7 @@ impl<'a> LogLoader<'a> {
         }
         let log_end = segments.log_end;
         segments.profile.gaps = self.gaps(log_end);
-        segments.profile.gaps.deleted_markers = deleted_markers::load(open.files.as_ref(), &open.directory);
+        segments.profile.gaps.deleted_markers = deleted_markers::load(open.files.as_ref(), &open.directory)?;
         let SegmentLoader {
             directory,
             live,

@@ -8,6 +8,7 @@
 //! its transaction index and those of all later segments.
 use std::collections::VecDeque;
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -30,6 +31,8 @@ pub(crate) struct DeletedFiles {
     unrenamed: VecDeque<PathBuf>,
     /// Segments that a cleaning has replaced, while their files are not all renamed.
     pub swap: Option<PendingSwap>,
+    /// The deleted markers that could not be stored, as on a full disk.
+    pub unstored_markers: Option<Range<i64>>,
 }
 
 impl DeletedFiles {
