@@ -4,6 +4,7 @@ use std::time::Duration;
 use tidemark_core::contract::{OnLoss, Outcome};
 use tidemark_engine::config::EngineConfig;
 use tidemark_engine::offline::AtRest;
+use tidemark_log::store::{Batch, Store, Table};
 use tidemark_operator::backend::storage::Storage as _;
 use tidemark_operator::plan::is_in_force;
 
@@ -179,4 +180,27 @@ async fn a_topic_that_has_only_lost_its_state_store_gets_the_default_limit_again
     confirm(&scene).await;
     scene.resumed("t").await;
     assert_eq!(scene.in_force("t", "retention.ms").await, (7 * DAY).to_string());
+}
+
+/// Makes the records of all topics those of a release that did not mark adopted topics.
+fn remove_marks(config: &mut EngineConfig) {
+    let store = Store::open(&config.data.join("state.redb")).unwrap();
+    let mut batch = Batch::new();
+    for (key, record) in store.scan(Table::Topics).unwrap() {
+        let mut record: serde_json::Value = serde_json::from_slice(&record).unwrap();
+        record.as_object_mut().unwrap().remove("adopted");
+        batch.put_json(Table::Topics, key, &record);
+    }
+    store.write_blocking(batch).unwrap();
+    store.close();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_that_an_earlier_release_has_adopted_is_protected_too() {
+    let mut scene = on_copied_directory().await;
+    scene.restart(remove_marks).await;
+    scene.apply("t", &only_partitions()).await;
+    scene.restart(|_| {}).await;
+    assert_eq!(scene.in_force("t", "retention.ms").await, "-1");
+    assert_needs_reader(&mut scene, &one_day()).await;
 }

@@ -24,6 +24,20 @@ pub(super) fn without_limits() -> Overrides {
 }
 
 impl TopicRecord {
+    /// Whether it is as the releases before 0.8.0 left an adopted topic, which they did not mark. Neither a client nor a
+    /// Topic has made it, and it still has the settings that keep every record.
+    pub(super) fn looks_adopted(&self) -> bool {
+        let config = &self.layers.config;
+        self.made_by.is_none()
+            && !self.is_guarded()
+            && self.requests.is_empty()
+            && without_limits()
+                .iter()
+                .all(|(key, value)| config.get(key) == Some(value))
+            && !config.contains_key("cleanup.policy")
+            && self.layers.partition_config.is_empty()
+    }
+
     /// The layers that the `declared` ones amount to on this topic.
     pub(crate) fn effective(&self, mut declared: Layers) -> Layers {
         if self.suspends_default_limits(&declared.config) {

@@ -81,3 +81,50 @@ fn only_a_repeated_old_request_is_answered_from_memory() {
     assert_eq!(record.requests.len(), REQUESTS_KEPT);
     assert_eq!(record.stale_answer("1"), None);
 }
+
+#[test]
+fn a_record_without_the_mark_is_adopted_only_if_nobody_has_made_or_limited_its_topic() {
+    use serde_json::{Value, json};
+
+    let layers = Layers {
+        config: overrides(&[("retention.ms", "-1"), ("retention.bytes", "-1")]),
+        ..Layers::default()
+    };
+    let is_adopted = |edit: &dyn Fn(&mut Value)| {
+        let mut stored = json!(TopicRecord::new("orders", Uuid::nil(), 1, layers.clone(), 7));
+        assert_eq!(
+            stored.as_object_mut().unwrap().remove("adopted"),
+            Some(false.into())
+        );
+        edit(&mut stored);
+        TopicRecord::decode(stored.to_string().as_bytes())
+            .unwrap()
+            .adopted
+    };
+    assert!(is_adopted(&|_| {}));
+    for (key, value, expected) in [
+        ("segment.ms", "1000", true),
+        ("retention.ms", "1000", false),
+        ("cleanup.policy", "compact", false),
+    ] {
+        assert_eq!(
+            is_adopted(&|stored| stored["layers"]["config"][key] = value.into()),
+            expected,
+            "{key}"
+        );
+    }
+    for (field, value) in [
+        ("adopted", json!(false)),
+        ("madeBy", json!(Creator::Principal("User:shop".to_owned()))),
+        (
+            "owner",
+            json!({"uid": "u", "namespace": "shop", "name": "orders"}),
+        ),
+        (
+            "retainedFor",
+            json!({"uid": "u", "namespace": "shop", "name": "orders"}),
+        ),
+    ] {
+        assert!(!is_adopted(&|stored| stored[field] = value.clone()), "{field}");
+    }
+}
