@@ -1,10 +1,11 @@
 //! A job that assigns its partitions itself counts on a partition that is added, and on no older one.
 use tidemark_core::contract::{EventKind, OnLoss};
-use tidemark_simulation::cluster::ORDERS;
+use tidemark_simulation::cluster::{Health, ORDERS};
 use tidemark_simulation::history::{Step, play_with};
 use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
 use tidemark_simulation::{Setup, Simulation, Spec};
 
+use crate::common::after_requests;
 use crate::ten_days::{MONTH, assert_ready, declare, setting, settle};
 
 const NARROW: Spec = Spec {
@@ -200,6 +201,36 @@ fn a_throw_away_job_counts_on_an_added_partition_until_a_restart_unless_it_is_re
             }
             declare(simulation, Spec { required, ..LOWERED }).await;
             assert_ready(simulation, reason);
+        });
+    }
+}
+
+/// 1. A broker is cut off. 2. A partition is added, and a group commits there. 3. A poll begins with the metadata of a
+/// current broker, and ends with that of the stale one.
+#[test]
+fn a_poll_that_ends_at_a_broker_without_the_added_partition_misses_no_group() {
+    for requests in 1..25 {
+        Simulation::scene(async |simulation| {
+            declare(simulation, NARROW).await;
+            start_job(simulation);
+            // A broker that leads nothing differs from the others only in the partitions.
+            simulation.world().cluster.set_health(1, Health::Down);
+            simulation.world().cluster.set_health(1, Health::Up);
+            simulation.world().connect_to(2);
+            simulation.wait(30).await;
+            simulation.world().cluster.set_health(1, Health::CutOff);
+            assert!(simulation.world().add_partition(ORDERS));
+            fill_second_partition(simulation);
+            simulation.world().produce(1, 2, 10);
+            simulation.wait(30).await;
+            after_requests(simulation, requests).await;
+            simulation.world().connect_to(1);
+            simulation.wait(30).await;
+            assert_eq!(
+                simulation.events(EventKind::ReaderVanished),
+                [""; 0],
+                "{requests}"
+            );
         });
     }
 }

@@ -381,14 +381,18 @@ fn partitions(
     })
 }
 
-/// Partitions of another topic than before, or in another term.
+/// Partitions of another topic than before, or in another term. So are those that only one of the answers has, because
+/// the later one may come from a broker that has not heard of an added partition.
 fn moved(
     before: &Answers<Arc<str>, TopicMetadata>,
     after: &Answers<Arc<str>, TopicMetadata>,
 ) -> Vec<TopicPartition> {
-    let before: BTreeMap<_, _> = partitions(before).collect();
-    let changed = partitions(after).filter(|(partition, leader)| before.get(partition) != Some(leader));
-    changed.map(|(partition, _)| partition).collect()
+    let mut before: BTreeMap<_, _> = partitions(before).collect();
+    let changed =
+        partitions(after).filter(|(partition, leader)| before.remove(partition).as_ref() != Some(leader));
+    let mut moved = Vec::from_iter(changed.map(|(partition, _)| partition));
+    moved.extend(before.into_keys());
+    moved
 }
 
 /// Notes high watermarks that were read just now, for the rate at which the logs grow.
