@@ -339,6 +339,27 @@ fn a_restart_puts_off_the_idle_roll_that_a_verdict_expects() {
     assert_eq!((totals.blocked, totals.intended_differences), (1, 1));
 }
 
+/// Without a restart the segment is about to close anyway, so the shorter `segment.ms` costs nothing.
+#[test]
+fn a_restart_puts_off_the_idle_roll_that_would_have_come_without_a_change() {
+    let mut topic = Manifest::new(1);
+    topic.readers.headroom_ms = Some(60_000);
+    let first = set(&mut topic, &[(0, SEGMENT_MS, DAY_MS)]);
+    let lower = set(&mut topic, &[(0, RETENTION_MS, DAY_MS / 24)]);
+    topic.readers.headroom_ms = Some(DAY_MS / 12);
+    let outcome = scene(&[
+        first,
+        produce(0, &[0]),
+        Step::CommitAll("billing", 100),
+        Step::Wait(DAY_MS),
+        produce(0, &[0]),
+        lower,
+        set(&mut topic, &[(0, SEGMENT_MS, DAY_MS / 24)]),
+    ]);
+    let totals = outcome.totals;
+    assert_eq!((totals.blocked, totals.intended_differences), (0, 1));
+}
+
 #[test]
 fn a_gone_group_counts_on_a_partition_that_is_added() {
     let mut topic = Manifest::new(1);

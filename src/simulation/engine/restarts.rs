@@ -141,7 +141,9 @@ impl Volatile {
                 IntendedDifference::TrimMargin,
             ),
             (
-                self.idle_rolls != other.idle_rolls || self.has_pending_idle_roll,
+                self.idle_rolls != other.idle_rolls
+                    || self.has_pending_idle_roll
+                    || other.has_pending_idle_roll,
                 IntendedDifference::IdleRoll,
             ),
             (self.gaps != other.gaps, IntendedDifference::NoGap),
