@@ -219,11 +219,11 @@ impl World {
             None => {
                 // Where no current broker has answered the last read in time, the one before it counts.
                 let read_ms = Some(now_ms - LAST_READ_MS).filter(|read_ms| facts.spoiled_read_ms < *read_ms);
-                ledger.raise(
-                    &Sent::new(now_ms, process, read_ms.unwrap_or(0), Vec::new()),
-                    defaults,
-                    edits,
-                )
+                let sent = Sent {
+                    started_ms: facts.started_ms,
+                    ..Sent::new(now_ms, process, read_ms.unwrap_or(0), Vec::new())
+                };
+                ledger.raise(&sent, defaults, edits)
             }
         };
         self.check(topic, checked);

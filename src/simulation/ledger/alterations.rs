@@ -157,13 +157,26 @@ impl Ledger {
     fn restores_policy(&self, sent: &Sent, defaults: Limits, seen: &Overrides, edits: &[ConfigEdit]) -> bool {
         let after = edited(seen, edits);
         let policy = after.get(CLEANUP_POLICY);
+        let at_start = self
+            .settings
+            .iter()
+            .rfind(|(at_ms, ..)| *at_ms <= sent.started_ms);
         policy != seen.get(CLEANUP_POLICY)
             && self.settings.windows(2).any(|change| {
-                let ((.., former), (_, author, made)) = (&change[0], &change[1]);
+                let ((.., former), (made_ms, author, made)) = (&change[0], &change[1]);
+                // A process takes the values that it finds at its start for the former ones, unless it has stored others.
+                let found = at_start.filter(|_| *made_ms <= sent.started_ms);
+                let unedited = found
+                    .into_iter()
+                    .flat_map(|(.., found)| found.clone())
+                    .filter(|(key, _)| edits.iter().all(|edit| edit.name != *key));
+                let known = Overrides::from_iter(former.clone().into_iter().chain(unedited));
                 *author != Some(sent.process)
                     && former.get(CLEANUP_POLICY) == policy
                     && former != made
-                    && Lowering::between(defaults.with(former), defaults.with(&after)).is_none()
+                    && [former, &known].iter().any(|former| {
+                        Lowering::between(defaults.with(former), defaults.with(&after)).is_none()
+                    })
             })
     }
 
