@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use tidemark_core::contract::{ClosestReader, ReaderKind, ReadersPolicy, SafeLimit, SettingChange};
+use tidemark_core::contract::{ReaderKind, ReadersPolicy, SafeLimit, SettingChange};
 use tidemark_core::decision::{
     Action, Alteration, Doubt, Facts, NOT_ATOMIC, ReaderFacts, TableLoss, Unchecked, UnreadBytes,
     WITHOUT_COMMITS,
@@ -13,23 +13,22 @@ use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::newtypes::Millis;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{
-    Activity, AtRisk, CountedPosition, Decision, GuardVerdict, PositionState, ProjectedPartition, Proposed,
-    Reader, ReleaseConditions, Role, Rules, ShortStop, StoppedReaders, TableChange, Unknown, check_readers,
-    counted_readers, expiry_warning, is_short_headroom, possible_expiry_warning,
+    AtRisk, CountedPosition, Decision, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader,
+    ReleaseConditions, Role, Rules, ShortStop, StoppedReaders, TableChange, Unknown, check_readers,
+    counted_readers, expiry_warning, possible_expiry_warning,
 };
 use tidemark_core::telemetry::text;
 use tidemark_core::units::show_duration_ms;
 use tidemark_log::fs::checkpoints::format_id;
 use uuid::Uuid;
 
-use super::bounds::Proof;
 use super::deciding::DecidingSettings;
 use super::markers::StrandedCommit;
 use super::missing_proof::MissingProof;
 use super::partition::PartitionOutcome;
 use super::partition_logs::ObservedLog;
 use super::plan::CheckedChange;
-use super::prover::{Grounds, Prover, RETENTION_BYTES, RETENTION_MS};
+use super::prover::{Prover, RETENTION_BYTES, RETENTION_MS};
 use super::settings::SettingsChange;
 use super::stopped::StoppedOutcome;
 use super::tightening::Tightening;
@@ -484,40 +483,9 @@ impl ObservedChange<'_> {
     }
 
     /// Whether a group has members; `None` for a reader that is no group.
-    fn is_live(&self, kind: ReaderKind, name: &str) -> Option<bool> {
+    pub(super) fn is_live(&self, kind: ReaderKind, name: &str) -> Option<bool> {
         kind.is_group()
             .then(|| self.state.groups.is_live(name).unwrap_or(false))
-    }
-
-    fn closest_reader(
-        &self,
-        prover: &Prover,
-        partitions: &[CheckedPartition<'_>],
-        activity: impl Fn(ReaderKind, &str) -> Activity,
-    ) -> Option<ClosestReader> {
-        ClosestReader::of(partitions.iter().filter_map(|checked| {
-            let ((kind, name), (headroom_ms, limit)) =
-                (checked.slowest.as_ref()?, checked.outcome.time_left?);
-            let has_unread = checked.outcome.slowest != Ok(Grounds::Both(Proof::NothingUnread));
-            // Only an age limit shows how old the next record is. Without it, a job that passes is taken to run.
-            let age_ms = prover
-                .change
-                .limits
-                .age_limit_ms
-                .filter(|_| limit == RETENTION_MS);
-            let age_ms = age_ms.map_or(0, |limit_ms| limit_ms.saturating_sub(headroom_ms));
-            Some(ClosestReader {
-                kind: *kind,
-                name: name.to_string(),
-                partition: checked.log.bounds.partition,
-                headroom_ms,
-                limit: limit.to_owned(),
-                is_endangered: has_unread
-                    && is_short_headroom(headroom_ms, prover.change.limits.age_limit_ms),
-                live: self.is_live(*kind, name),
-                is_stopped: has_unread && activity(*kind, name).has_stopped(|| Some(age_ms)),
-            })
-        }))
     }
 
     /// The lowered limits under which the readers of the `blocked` partitions are safe; `None` if unknown.

@@ -6,6 +6,7 @@
 pub(crate) mod aborted;
 pub(crate) mod bounds;
 pub(crate) mod clamp;
+mod closest;
 pub(crate) mod deciding;
 pub(crate) mod error;
 pub(crate) mod facts;
