@@ -98,6 +98,8 @@ async fn a_position_at_a_deleted_marker_is_served_and_one_at_a_deleted_record_is
             scene.restart(|_| {}).await;
         }
 
+        // The engine may have stored an earlier fetch of this client.
+        scene.kafka.fetch("t", 0, 9, 0).await.unwrap();
         scene.kafka.commit("billing", "t", 0, 9).await.unwrap();
         assert_eq!(delete_records(&mut scene, "t", 7).await, (0, 7));
         for _ in 0..2 {

@@ -144,10 +144,10 @@ async fn a_clamp_leaves_a_stopped_group_a_day() {
     assert_eq!(clamp_ms / HOUR, 5 * 24);
 }
 
-/// The state of the reader that blocks a limit of half an hour, and the warning on one of six hours with a short margin.
+/// The state of the reader that blocks a limit of half an hour, and the warning on one of 90 minutes with a short margin.
 async fn words(scene: &Scene) -> (&'static str, String) {
     let blocked = assert_plan(scene, &keep(30 * MINUTE), Outcome::Refused).await;
-    let short = keep(6 * HOUR).readers(|readers| readers.headroom_ms = Some(MINUTE));
+    let short = keep(90 * MINUTE).readers(|readers| readers.headroom_ms = Some(MINUTE));
     let passed = assert_plan(scene, &short, Outcome::Applied).await;
     (
         blocked.readers[0].state(),
