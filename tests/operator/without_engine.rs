@@ -223,15 +223,18 @@ fn a_standby_that_is_behind_answers_by_the_request_and_keeps_nothing_of_it() {
     apply(kube, "orders", &keeping("5d"));
     ready(kube, "orders", "True/Applied");
     broker.fill();
-    // Only the request has the former `minAge`, and the owner.
+    // Only the request has the former `minAge`.
     eventually("a warning about minAge", TIMEOUT, || {
         let warnings = scene.warned("orders", &keeping("4d")).concat();
-        warnings.contains("minAge 5d").then_some(()).ok_or(warnings)
+        warnings
+            .contains("lowered from 5d to 4d")
+            .then_some(())
+            .ok_or(warnings)
     });
     eventually("a blocked deletion", TIMEOUT, || {
         let deletion = kubectl(kube, ["delete", "topic", "orders", "--dry-run=server"]).output();
         let warnings = String::from_utf8_lossy(&deletion.stderr).into_owned();
-        warnings.contains("BelowMinAge").then_some(()).ok_or(warnings)
+        warnings.contains("blocked").then_some(()).ok_or(warnings)
     });
     assert_eq!(eventually("the topics", TIMEOUT, remembered), json!([]));
 }
