@@ -258,8 +258,7 @@ impl AtRest {
                 .get(&partition)
                 .map(|report| report.log_start..report.log_end)
         };
-        let has_come_back = |group: &str| self.groups.has_come_back(group, &record.name);
-        recall_expired(&mut readers, &desired.readers, has_come_back, log);
+        recall_expired(&mut readers, &desired.readers, log);
         let with_gaps = |partition| Some(gaps.get(&partition)?.around(log(partition)?));
         let gone = self.consumers.as_gone(record, &desired.readers, with_gaps);
         add_gone(&mut readers, &cross_gaps(gone));

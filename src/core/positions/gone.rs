@@ -68,20 +68,19 @@ pub(super) fn counted_at(
 }
 
 /// Counts readers at the expired positions that the storage itself has kept. `log` gives the offsets of a partition from
-/// its start to its end, and `has_come_back` says whether a reader is no throw-away reader in spite of its name.
+/// its start to its end.
 ///
 /// A required group stays unknown, which keeps more.
 pub fn recall_expired(
     readers: &mut [Reader],
     policy: &ReadersPolicy,
-    has_come_back: impl Fn(&str) -> bool,
     log: impl Fn(i32) -> Option<Range<i64>>,
 ) {
     for reader in readers {
         let is_expired = |position: &Position| matches!(position.state, PositionState::Expired(_));
         if !reader.positions.iter().any(is_expired)
             || Role::of(reader, policy) == Role::Required
-            || !outlasts_its_offsets(reader.kind, &reader.name, has_come_back(&reader.name), policy)
+            || !outlasts_its_offsets(reader.kind, &reader.name, reader.has_come_back, policy)
         {
             continue;
         }

@@ -81,7 +81,7 @@ fn an_expired_group_that_commits_what_it_has_read_keeps_the_first_record_where_i
     };
     let expired = [4, 5, 3, 2].map(|last| PositionState::Expired(Some(last)));
     let mut readers = ["billing", "console-consumer-1"].map(|name| Reader::group(name, expired));
-    recall_expired(&mut readers, &policy, |_| false, |_| Some(4..10));
+    recall_expired(&mut readers, &policy, |_| Some(4..10));
     let [first, second, third] = [4, 6, 4].map(PositionState::Gone);
     assert_eq!(states(&readers[0]), [first, second, third, expired[3]]);
     assert_eq!(states(&readers[1]), expired);
@@ -94,12 +94,7 @@ fn an_expired_mirror_counts_on_a_partition_without_a_sync_while_it_counts_elsewh
             kind: ReaderKind::Mirror,
             ..Reader::group("dr", [Some(6), None].map(PositionState::Expired))
         }];
-        recall_expired(
-            &mut mirror,
-            &ReadersPolicy::default(),
-            |_| false,
-            |_| Some(log_start..10),
-        );
+        recall_expired(&mut mirror, &ReadersPolicy::default(), |_| Some(log_start..10));
         assert_eq!(
             mirror[0].position(1).state == PositionState::Gone(log_start),
             counts

@@ -200,7 +200,7 @@ mod tests {
         };
         let mut readers = [Reader::group("billing", [PositionState::Expired(Some(5))])];
         Gaps::from_iter([6..20, 40..50]).move_readers(&mut readers, &policy, 0, 5..30);
-        recall_expired(&mut readers, &policy, |_| false, |_| Some(5..30));
+        recall_expired(&mut readers, &policy, |_| Some(5..30));
         assert_eq!(readers[0].position(0).state, PositionState::Gone(5));
     }
 
@@ -214,7 +214,7 @@ mod tests {
         let mut readers =
             [4, 5, 7].map(|offset| Reader::group("billing", [PositionState::Expired(Some(offset))]));
         gaps.move_readers(&mut readers, &policy, 0, 8..30);
-        recall_expired(&mut readers, &policy, |_| false, |_| Some(8..30));
+        recall_expired(&mut readers, &policy, |_| Some(8..30));
         assert_eq!(
             readers.map(|reader| reader.position(0).state),
             [

@@ -57,10 +57,7 @@ impl TopicReaders {
     /// are at `now_ms`.
     pub fn under(&self, topic: &TopicState, policy: &ReadersPolicy, now_ms: i64) -> Vec<Reader> {
         let mut readers = self.observed_under(topic, policy);
-        let has_come_back = |group: &str| self.groups.has_come_back(group, &topic.record.name);
-        recall_expired(&mut readers, policy, has_come_back, |partition| {
-            offsets(topic, partition)
-        });
+        recall_expired(&mut readers, policy, |partition| offsets(topic, partition));
         add_gone(&mut readers, &self.consumers_as_gone(topic, policy));
         readers.extend(declared::readers(topic, policy, now_ms));
         readers
@@ -156,14 +153,7 @@ fn as_counted(groups: &[GroupReader], topic: &TopicState, policy: &ReadersPolicy
             .map(|group| group.reader(record.id, record.partitions)),
     );
     cross_gaps(&mut readers, topic, policy);
-    let has_come_back = |name: &str| {
-        groups
-            .iter()
-            .any(|group| group.has_come_back && *group.group == *name)
-    };
-    recall_expired(&mut readers, policy, has_come_back, |partition| {
-        offsets(topic, partition)
-    });
+    recall_expired(&mut readers, policy, |partition| offsets(topic, partition));
     readers
 }
 

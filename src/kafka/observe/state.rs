@@ -197,12 +197,9 @@ impl ClusterState {
     pub(crate) fn discovered_readers(&self, topic: &Arc<str>) -> Vec<Reader> {
         let mut readers = self.shown_readers(topic);
         // Only mirrors leave expired positions on a cluster, and no policy reads theirs in another way.
-        recall_expired(
-            &mut readers,
-            &ReadersPolicy::default(),
-            |_| false,
-            |partition| self.offsets(topic, partition),
-        );
+        recall_expired(&mut readers, &ReadersPolicy::default(), |partition| {
+            self.offsets(topic, partition)
+        });
         add_gone(
             &mut readers,
             self.groups.gone.get(topic).map_or(&[], Vec::as_slice),
