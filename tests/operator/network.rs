@@ -4,6 +4,8 @@ use serde_json::{Value, json};
 use crate::chart::{objects, template};
 use crate::overlays::build_overlay;
 use crate::support::documentation::overlay;
+use crate::support::peers;
+use crate::support::process::Start;
 use crate::support::shell::ends_with;
 
 pub const KAFKA: u16 = 9092;
@@ -170,6 +172,9 @@ fn a_port_outside_the_cluster_is_refused_without_logins_or_ranges() {
         &format!("{},networkPolicy.enabled=false", ranged("192.0.2.0/24")),
         "at '/networkPolicy/enabled'",
     );
+    let balanced = format!("{ADVERTISE},external.sourceRanges={{192.0.2.0/24}},networkPolicy.enabled=false");
+    refuses(&balanced, "at '/networkPolicy/enabled'");
+    charted(&format!("{balanced},secure.enabled=true"));
     for range in [
         "office",
         "192.0.2.7",
@@ -226,4 +231,46 @@ fn ranges_reach_the_policy_and_only_the_service_of_a_load_balancer() {
     }
     let inside = charted("service.sourceRanges={192.0.2.0/24},external.sourceRanges={192.0.2.0/24}");
     assert!(!inside.contains("192.0.2.0"), "{inside}");
+}
+
+#[test]
+fn the_notes_name_everyone_who_needs_no_login() {
+    let notes = |values: &str| {
+        let printed = Start::new("helm", peers::executable("helm"))
+            .directory(peers::source("."))
+            .args(["install", "tidemark", "deploy/helm/tidemark", "--dry-run=client"])
+            .args(["--set", "crds.enabled=false", "--set", values])
+            .run();
+        printed.split_once("\nNOTES:").unwrap().1.to_owned()
+    };
+    let ranged = |range: &str| format!("{ADVERTISE},external.sourceRanges={{{range}}}");
+    for (values, has_label, has_range, is_everyone) in [
+        (String::new(), true, false, false),
+        (ranged("192.0.2.0/24"), true, true, false),
+        (ranged("192.0.2.0/24,0.0.0.0/0"), true, true, true),
+        (
+            "service.type=NodePort,service.sourceRanges={192.0.2.0/24}".to_owned(),
+            true,
+            true,
+            false,
+        ),
+        (
+            ranged("192.0.2.0/24") + ",secure.enabled=true",
+            false,
+            false,
+            false,
+        ),
+    ] {
+        let notes = notes(&values);
+        let said = [
+            "tidemark.dev/client=true",
+            "Every address in 192.0.2.0/24",
+            "everyone",
+        ];
+        assert_eq!(
+            said.map(|text| notes.contains(text)),
+            [has_label, has_range, is_everyone],
+            "{notes}"
+        );
+    }
 }

@@ -66,8 +66,10 @@ here leaves nothing half installed. This file makes no object.
 {{- $cure := printf "set secure.enabled=true, or list the address ranges that may connect in %s.sourceRanges" $section }}
 {{- fail (printf "at '/%s/%s': %s would open a Kafka port without a login to every address; %s" $section $key (get $service $key) $cure) }}
 {{- end }}
-{{- if and $service.sourceRanges (eq $service.type "NodePort") (not $.Values.networkPolicy.enabled) }}
-{{- fail (printf "at '/networkPolicy/enabled': false leaves nothing to enforce %s.sourceRanges on a NodePort; set it to true" $section) }}
+{{- /* A LoadBalancer has a node port too, which its own filter does not cover. */}}
+{{- $needsPolicy := or (eq $service.type "NodePort") (not $.Values.secure.enabled) }}
+{{- if and $service.sourceRanges $needsPolicy (not $.Values.networkPolicy.enabled) }}
+{{- fail (printf "at '/networkPolicy/enabled': false leaves nothing to enforce %s.sourceRanges on the node port; set it to true" $section) }}
 {{- end }}
 {{- range $index, $range := $service.sourceRanges }}
 {{- if not (include "tidemark.isRange" $range) }}
