@@ -15,6 +15,7 @@ use serde::Deserialize;
 use tidemark_net::secret::{Secret, read_token};
 use tidemark_net::web;
 use tidemark_operator::backend::control_token::ControlToken;
+use tidemark_operator::read_api;
 
 use super::network::Cidr;
 use super::pages::{self, PageFrame, error_pages};
@@ -106,6 +107,31 @@ impl BrowserSessions {
         Some(session)
     }
 
+    /// A program gets a problem document from the API; a browser gets a page.
+    fn not_admitted(&self, is_api: bool, headers: &HeaderMap) -> Response {
+        const NAME_IT: &str =
+            "name that file or a copy of it with --control-token-file, or send it as a bearer token";
+        if !is_api {
+            return self.unauthorized(false);
+        }
+        let (needed, how_to_send) = match (&self.access.token_file, &self.access.trusted_header) {
+            (Some(_), _) => (
+                "the console's token, in the file of its --console-token-file",
+                NAME_IT,
+            ),
+            (None, None) => (
+                "the control token, in control-token in the engine's data directory unless the server was given a \
+                 file for it",
+                NAME_IT,
+            ),
+            (None, Some(_)) => (
+                "a request through the proxy that signs users in",
+                "this console takes no token",
+            ),
+        };
+        read_api::unauthorized(headers, needed, how_to_send)
+    }
+
     fn unauthorized(&self, is_wrong: bool) -> Response {
         let page = match (&self.access.token_file, &self.access.trusted_header) {
             (Some(_), _) => error_pages::sign_in(is_wrong),
@@ -124,22 +150,26 @@ pub(super) async fn check(
     request: Request,
     next: Next,
 ) -> Response {
-    if let Some(why) = web::foreign_to_page(request.method(), request.headers(), &sessions.access.hosts) {
-        return (StatusCode::FORBIDDEN, why).into_response();
-    }
     let path = request.uri().path();
+    let is_api = path.starts_with("/api/");
+    if let Some(why) = web::foreign_to_page(request.method(), request.headers(), &sessions.access.hosts) {
+        return match is_api {
+            true => read_api::forbidden(why),
+            false => (StatusCode::FORBIDDEN, why).into_response(),
+        };
+    }
     if path == "/sign-in" || path.starts_with("/assets/") {
         return next.run(request).await;
     }
     let headers = request.headers().clone();
     if !sessions.admits(peer.ip(), &headers) {
-        return sessions.unauthorized(false);
+        return sessions.not_admitted(is_api, &headers);
     }
     let response = next.run(request).await;
     // This request may be the one by which the console has learnt that its engine has a token.
     match sessions.admits(peer.ip(), &headers) {
         true => response,
-        false => sessions.unauthorized(false),
+        false => sessions.not_admitted(is_api, &headers),
     }
 }
 

@@ -12,12 +12,13 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{DefaultBodyLimit, Path, Request, State};
-use axum::http::header::CONTENT_TYPE;
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, WWW_AUTHENTICATE};
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use http_body_util::BodyExt as _;
+use tidemark_core::contract::ProblemCode;
 use tidemark_net::accept::accept;
 use tidemark_net::secret::read_token;
 use tidemark_net::{http, web};
@@ -25,6 +26,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+use self::storage_routes::ProblemResponse;
 pub use self::storage_routes::{routes_of, v1_routes_of};
 use crate::backend::engine::{ControlClient, segment};
 
@@ -110,6 +112,11 @@ impl ReadApi {
             return (StatusCode::TOO_MANY_REQUESTS, message).into_response();
         };
         match self.engine.relay(method, path, body, "*/*").await {
+            // Passed on, it would blame the token of the client.
+            Ok(answer) if answer.status() == StatusCode::UNAUTHORIZED => {
+                let message = "this server lacks the engine's control token; start it with that in --control-token-file\n";
+                (StatusCode::BAD_GATEWAY, message).into_response()
+            }
             Ok(answer) => {
                 let (head, body) = answer.into_parts();
                 let body = body.map_frame(move |frame| {
@@ -127,21 +134,36 @@ impl ReadApi {
     }
 }
 
-fn admits(token_file: Option<PathBuf>, headers: &HeaderMap) -> bool {
-    match token_file {
-        Some(file) => read_token(&file).is_ok_and(|token| web::has_token(headers, token.expose())),
-        None => web::foreign(headers).is_none(),
-    }
+/// A 401 as a problem document. `needed` says which token it takes, and where that is; `how_to_send` follows unless
+/// the request has a token already.
+pub fn unauthorized(headers: &HeaderMap, needed: &str, how_to_send: &str) -> Response {
+    let detail = match headers.contains_key(AUTHORIZATION) {
+        true => format!("this needs {needed}"),
+        false => format!("this needs {needed}; {how_to_send}"),
+    };
+    let problem = ProblemResponse::new(ProblemCode::Unauthorized, detail);
+    ([(WWW_AUTHENTICATE, "Bearer")], problem).into_response()
+}
+
+/// A 403 as a problem document.
+pub fn forbidden(why: impl Into<String>) -> Response {
+    ProblemResponse::new(ProblemCode::Policy, why).into_response()
 }
 
 async fn admit(State(token_file): State<Option<PathBuf>>, request: Request, next: Next) -> Response {
-    match admits(token_file, request.headers()) {
-        true => next.run(request).await,
-        false => (
-            StatusCode::UNAUTHORIZED,
-            "this needs the bearer token of the read-only API\n",
-        )
-            .into_response(),
+    let headers = request.headers();
+    let refusal = match token_file {
+        Some(file) if read_token(&file).is_ok_and(|token| web::has_token(headers, token.expose())) => None,
+        Some(_) => Some(unauthorized(
+            headers,
+            "the token of the read-only API, in the file of the operator's --read-api-token-file",
+            "name a copy of it with --control-token-file, or with --token-file for kubectl tidemark",
+        )),
+        None => web::foreign(headers).map(forbidden),
+    };
+    match refusal {
+        Some(refusal) => refusal,
+        None => next.run(request).await,
     }
 }
 
@@ -151,7 +173,6 @@ mod tests {
     use tidemark_core::contract::{DeleteTopic, DeletionPolicy, TopicList};
 
     use super::*;
-    use crate::backend::storage::StorageError;
 
     /// An engine that notes every request, behind the read-only API; answers the address of that.
     async fn scene(token_file: Option<PathBuf>) -> (String, Arc<Mutex<Vec<String>>>) {
@@ -221,8 +242,13 @@ mod tests {
             client.get::<TopicList>("/v1/topics").await
         };
         ask(Some(&right)).await.unwrap();
-        for token in [None, Some(&wrong)] {
-            assert!(matches!(ask(token).await, Err(StorageError::Unreachable(_))));
+        for (token, words) in [
+            (None, "--token-file for kubectl"),
+            (Some(&wrong), "wrong is refused"),
+        ] {
+            let error = ask(token).await.unwrap_err();
+            assert_eq!(error.code(), Some(ProblemCode::Unauthorized));
+            assert!(error.to_string().contains(words), "{error}");
         }
     }
 }

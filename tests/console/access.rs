@@ -3,6 +3,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
 use crate::scene::{Scene, assert_shows, console_of};
+use crate::support::shell::ends_with;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{request, tidemark};
 use crate::support::wait::{TIMEOUT, until};
@@ -67,14 +68,7 @@ fn a_token_is_asked_for_and_other_sites_are_refused() {
         "403"
     );
 
-    for path in [
-        "/topics/orders",
-        "/readers",
-        "/events",
-        "/live",
-        "/api/v1/topics",
-        "/nowhere",
-    ] {
+    for path in ["/topics/orders", "/readers", "/events", "/live", "/nowhere"] {
         assert_shows(address, path, 401, &["Sign in"]);
     }
     let click = form.replace("/sign-in", "/sandbox") + "\r\nauthorization: Bearer secret";
@@ -126,6 +120,50 @@ fn every_console_of_an_engine_with_access_rules_asks_for_the_token_of_that_engin
     // The console still has the pages that it has shown.
     scene.tidemark.stop();
     assert_eq!(statuses(&apart, None), [401; 2]);
+}
+
+#[test]
+fn the_api_tells_a_program_which_token_it_needs() {
+    let home = TempDir::new("api-token");
+    let [own, wrong] = ["own", "wrong"].map(|token| {
+        std::fs::write(home.join(token), token).unwrap();
+        home.join(token).display().to_string()
+    });
+    for (flags, needed) in [
+        (&[][..], "the control token"),
+        (&["--console-token-file", own.as_str()], "the console's token"),
+    ] {
+        let scene = Scene::open(&[flags, &["--authorization=declared"]].concat());
+        let refused = request(&scene.console, "GET", "/api/v1/topics", None, None).unwrap();
+        assert_eq!(refused.json(401)["code"], "unauthorized");
+        assert!(
+            refused.head.contains("application/problem+json"),
+            "{}",
+            refused.head
+        );
+        let foreign = ask(
+            &scene.console,
+            "GET /api/v1/topics HTTP/1.1\r\nhost: other.example",
+            "",
+        );
+        assert!(foreign.contains(r#""code":"policy""#), "{foreign}");
+
+        let api = format!("http://{}/api", scene.console);
+        let topics = || tidemark(["topics", "--control", &api]);
+        let with = |file: &str| topics().args(["--control-token-file", file]);
+        for (command, words) in [
+            (topics(), "--control-token-file"),
+            (with(&wrong), "wrong is refused"),
+        ] {
+            let said = ends_with(&command, 1, words).unwrap();
+            assert!(
+                said.contains(needed) && !said.contains("unreachable") && !said.contains("--kafka"),
+                "{said}"
+            );
+        }
+        let control = scene.tidemark.data().join("control-token");
+        with(flags.last().copied().or(control.to_str()).unwrap()).run();
+    }
 }
 
 #[test]

@@ -52,6 +52,9 @@ pub struct ClusterFlags {
     token_file: Option<PathBuf>,
 }
 
+/// The flag with the token file, for messages.
+pub(super) const TOKEN_FLAG: &str = "--token-file";
+
 /// The cluster that is named in the words that kubectl wants completed; `None` where it is not kubectl who
 /// asks.
 pub(crate) fn completed_cluster() -> Option<ClusterFlags> {
@@ -148,7 +151,8 @@ impl ClusterFlags {
             let address = forward::to_pod(&client, &pod).await?;
             let installation = Installation {
                 pod,
-                api: ControlClient::new(&format!("http://{address}/api"), self.token_file.clone())?,
+                api: ControlClient::new(&format!("http://{address}/api"), self.token_file.clone())?
+                    .with_token_flag(TOKEN_FLAG),
                 token_file: self.token_file.clone(),
                 only_cluster: self.kafka_cluster.clone(),
             };

@@ -63,7 +63,8 @@ impl Installation {
             let client = ControlClient::new(
                 &format!("{}{}", self.api.url(), cluster.path()),
                 self.token_file.clone(),
-            )?;
+            )?
+            .with_token_flag(super::flags::TOKEN_FLAG);
             anyhow::Ok((cluster, client.with_deadline(CLUSTER_DEADLINE)))
         };
         Ok(SelectedStorages {

@@ -66,18 +66,30 @@ impl ControlAccess {
         }
     }
 
-    /// The response to a request without the token. It says where the token is.
-    fn unauthorized(&self) -> Response {
+    /// The response to a request without the token. It says where the token is, and how to send it if the request has
+    /// none at all.
+    fn unauthorized(&self, headers: &HeaderMap) -> Response {
+        let has_sent_one = headers.contains_key(axum::http::header::AUTHORIZATION);
         let Some(data) = &self.token_directory else {
-            let detail =
-                "this needs the control token; name the file that holds it with --control-token-file";
+            let detail = match has_sent_one {
+                true => {
+                    "this needs the control token, in the file that the server was given with --control-token-file"
+                }
+                false => {
+                    "this needs the control token; name the file that holds it with --control-token-file"
+                }
+            };
             return Failure::new(ProblemCode::Unauthorized, detail).into_response();
         };
-        let detail = format!(
-            "this needs the control token in {}; run the command on the engine's machine as a user who can read \
-             that file, or name a copy of it with --control-token-file",
-            data.join(local_token::TOKEN_FILE).display()
-        );
+        let cure = match has_sent_one {
+            true => "",
+            false => {
+                "; run the command on the engine's machine as a user who can read that file, or name a copy of it \
+                 with --control-token-file"
+            }
+        };
+        let file = data.join(local_token::TOKEN_FILE);
+        let detail = format!("this needs the control token in {}{cure}", file.display());
         let mut response = Failure::new(ProblemCode::Unauthorized, detail).into_response();
         local_token::name_directory(response.headers_mut(), data);
         response
@@ -177,7 +189,7 @@ async fn admit(State(admission): State<Admission>, request: Request, next: Next)
         .token()
         .is_some_and(|token| !web::has_token(headers, token.expose()))
     {
-        return admission.access.unauthorized();
+        return admission.access.unauthorized(headers);
     }
     match web::foreign(headers) {
         Some(why) if admission.is_loopback => Failure::forbidden(why).into_response(),

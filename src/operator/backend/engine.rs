@@ -55,6 +55,8 @@ const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 pub struct ControlClient {
     base: String,
     token: ControlToken,
+    /// The flag by which the user names a token file.
+    token_flag: &'static str,
     deadline: Duration,
     observed_within: Duration,
     listened_within: Duration,
@@ -129,6 +131,7 @@ impl ControlClient {
         Ok(Self {
             base,
             token: ControlToken::new(token_file),
+            token_flag: "--control-token-file",
             deadline: DEADLINE,
             observed_within: OBSERVED_WITHIN,
             listened_within: LISTENED_WITHIN,
@@ -151,6 +154,12 @@ impl ControlClient {
     #[must_use]
     pub fn with_token(self, token: ControlToken) -> Self {
         Self { token, ..self }
+    }
+
+    /// The same for a command that takes its token file by another flag.
+    #[must_use]
+    pub fn with_token_flag(self, token_flag: &'static str) -> Self {
+        Self { token_flag, ..self }
     }
 
     /// The same with another deadline for each call.
@@ -190,15 +199,39 @@ impl ControlClient {
         let response = tokio::time::timeout(self.deadline, self.send(Method::GET, path, None::<&()>, accept))
             .await
             .unwrap_or_else(|_| Err(late()))?;
-        let status = response.status();
-        if status.is_success() {
+        if response.status().is_success() {
             return Ok(response.into_body());
         }
-        let body = Limited::new(response.into_body(), LONGEST_LINE).collect().await;
-        Err(refusal(
-            status,
-            &body.map(|body| body.to_bytes()).unwrap_or_default(),
-        ))
+        Err(self.refusal_of_stream(response).await)
+    }
+
+    async fn refusal_of_stream(&self, response: http::Response<Incoming>) -> StorageError {
+        let status = response.status();
+        let body = Limited::new(response.into_body(), LONGEST_LINE).collect();
+        let body = tokio::time::timeout(self.listened_within, body).await;
+        let body = body.ok().and_then(Result::ok).map(|body| body.to_bytes());
+        self.refusal(status, &body.unwrap_or_default())
+    }
+
+    /// The server says where its token is. Only the client knows which file it has read.
+    fn refusal(&self, status: StatusCode, body: &[u8]) -> StorageError {
+        if status != StatusCode::UNAUTHORIZED {
+            return refusal(status, body);
+        }
+        let needed = serde_json::from_slice::<Problem>(body).map(|problem| problem.detail);
+        let detail = match (&self.token, needed) {
+            (ControlToken::File(file), needed) => {
+                let needed =
+                    needed.unwrap_or_else(|_| format!("{status}; ask for the token of this address"));
+                format!("the token in {} is refused: {needed}", file.display())
+            }
+            (_, Ok(needed)) => needed,
+            (_, Err(_)) => format!(
+                "this needs a token ({status}); name the file that holds it with {}",
+                self.token_flag
+            ),
+        };
+        StorageError::refused(ProblemCode::Unauthorized, detail)
     }
 
     /// `POST`s to a path of the control API and reads the answer.
@@ -260,7 +293,7 @@ impl ControlClient {
         if status.is_success() {
             Ok(body)
         } else {
-            Err(refusal(status, &body))
+            Err(self.refusal(status, &body))
         }
     }
 
@@ -284,7 +317,7 @@ impl ControlClient {
     /// arrived.
     ///
     /// # Errors
-    /// The engine cannot be reached.
+    /// The engine cannot be reached, or the token cannot be read.
     pub async fn relay(
         &self,
         method: Method,
@@ -293,8 +326,12 @@ impl ControlClient {
         accept: &'static str,
     ) -> Result<http::Response<Incoming>, StorageError> {
         let bearer = self.token.bearer(&self.base);
-        let bearer =
-            bearer.map_err(|problem| StorageError::Unreachable(format!("control token: {problem}")))?;
+        let bearer = bearer.map_err(|problem| {
+            StorageError::refused(
+                ProblemCode::Unauthorized,
+                format!("{}: {problem}", self.token_flag),
+            )
+        })?;
         let response = self.request(&method, path, body.clone(), accept, bearer).await?;
         if response.status() == StatusCode::UNAUTHORIZED
             && let Some(bearer) = self.token.after_refusal(response.headers(), &self.base)
@@ -343,6 +380,9 @@ impl ControlClient {
         };
         self.hang.set(Responsiveness::InTime);
         let response = response?;
+        if response.status() == StatusCode::UNAUTHORIZED {
+            return Err(self.refusal_of_stream(response).await);
+        }
         if !response.status().is_success() {
             let status = response.status();
             return Err(StorageError::Unreachable(format!("event stream: {status}")));
@@ -379,9 +419,6 @@ fn refusal(status: StatusCode, body: &[u8]) -> StorageError {
         // The read-only API of an operator has no problem document for it.
         Err(_) if status == StatusCode::NOT_FOUND && body.is_empty() => {
             StorageError::Unreachable(format!("{status}: {UPGRADE}"))
-        }
-        Err(_) if status == StatusCode::UNAUTHORIZED || status == StatusCode::FORBIDDEN => {
-            StorageError::Unreachable(format!("the control token is refused ({status})"))
         }
         Err(_) => {
             let text: String = String::from_utf8_lossy(body).chars().take(200).collect();
