@@ -110,6 +110,42 @@ fn a_given_token_takes_the_place_of_the_engines_own() {
 }
 
 #[test]
+fn a_refused_or_unreadable_token_file_is_named() {
+    for (flags, right) in [
+        (&[DECLARED][..], "data/control-token"),
+        (&["--control-token-file=token"], "the server was given"),
+    ] {
+        let home = TempDir::new("wrong-token");
+        fs::write(home.join("token"), "given").unwrap();
+        fs::write(home.join("wrong"), "other").unwrap();
+        fs::write(home.join("orders.yaml"), MANIFEST).unwrap();
+        let engine = Tidemark::engine(home.path(), flags);
+        for command in [
+            "topics",
+            "status",
+            "events",
+            "events --watch",
+            "plan -f orders.yaml",
+        ] {
+            for (file, cause, place) in [
+                ("wrong", "the token in wrong is refused", right),
+                ("missing", "--control-token-file: cannot read", "missing"),
+            ] {
+                let line = format!(
+                    "{command} --control {} --control-token-file {file}",
+                    engine.control()
+                );
+                let said = ends_with(&tidemark(line.split(' ')).directory(home.path()), 1, cause).unwrap();
+                assert!(said.contains(place), "{said}");
+                for misleading in ["unreachable", "--kafka", "name a copy"] {
+                    assert!(!said.contains(misleading), "{said}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
 fn logins_on_every_listener_close_the_control_api_too() {
     let shell = Shell::new("logins");
     let _engine = shell.serve_engine(&format!(
@@ -209,7 +245,7 @@ mod needs_root {
                 ),
                 ("cat data/state.redb", "Permission denied"),
                 ("cat data/control-token", "Permission denied"),
-                ("./tidemark status", "member of its group"),
+                ("./tidemark status", "the engine's group"),
                 (&topics, "as a user who can read that file"),
             ] {
                 ends_with(&self.command((OTHER, OTHER), line), 1, refusal).unwrap();
@@ -227,6 +263,22 @@ mod needs_root {
         let machine = Machine::new();
         let run = machine.run(OWNER, 0o755);
         machine.assert_only_the_group_gets_in(&run);
+    }
+
+    #[test]
+    #[ignore = "needs root and setpriv"]
+    fn status_names_the_engines_group_whichever_file_is_closed() {
+        let machine = Machine::new();
+        let mut run = machine.run(OWNER, 0o755);
+        run.stop();
+        let status = machine.command((OTHER, OWNER), "./tidemark status");
+        for file in ["logs/.lock", "status/default/orders.yaml"] {
+            let file = run.data().join(file);
+            std::os::unix::fs::chown(&file, None, Some(0)).unwrap();
+            ends_with(&status, 1, "the engine's group").unwrap();
+            std::os::unix::fs::chown(&file, None, Some(OWNER)).unwrap();
+            ends_with(&status, 0, "orders").unwrap();
+        }
     }
 
     /// The directory is as `fsGroup` leaves the top of a volume.

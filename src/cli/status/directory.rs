@@ -27,6 +27,10 @@ use crate::output::{paragraph, show};
 /// Timeout of a request to `tidemark run`.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(3);
 
+/// The cure for a denied permission. Files get the group of the process that writes them, not that of the directory.
+const GET_ACCESS: &str = "run this as the engine's user or as a member of the engine's group (those of the process \
+                          `tidemark run`), or ask the running Tidemark with --control URL";
+
 /// The conditions that hold only while a status is up to date.
 const CONDITIONS: [&str; 4] = [READY, STORAGE_HEALTHY, TRIM_ACTIVE, MAX_AGE_OK];
 
@@ -54,15 +58,18 @@ impl<'a> StatusDirectory<'a> {
     /// # Errors
     /// When there is no status directory, a status cannot be read, or the named Topic is not there.
     pub fn show(&self) -> anyhow::Result<()> {
+        self.print().map_err(|error| match error.downcast_ref() {
+            Some(cause) if is_denied(cause) => error.context(output::Tip(GET_ACCESS.to_owned())),
+            _ => error,
+        })
+    }
+
+    fn print(&self) -> anyhow::Result<()> {
         let Self { directory, view, .. } = self;
         if let Err(error) = std::fs::read_dir(directory)
-            && error.kind() == std::io::ErrorKind::PermissionDenied
+            && is_denied(&error)
         {
-            let tip = "run this as the owner of the data directory or as a member of its group, or ask the running \
-                       Tidemark with --control URL";
-            return Err(error)
-                .with_context(|| format!("read {}", directory.display()))
-                .context(output::Tip(tip.to_owned()));
+            return Err(error).with_context(|| format!("read {}", directory.display()));
         }
         if !directory.is_dir() {
             bail!(
@@ -180,9 +187,13 @@ impl<'a> StatusDirectory<'a> {
                 if file.extension().is_none_or(|extension| extension != "yaml") {
                     continue;
                 }
-                // A status that goes between the listing and the read is a Topic that went.
-                let Ok(text) = std::fs::read_to_string(&file) else {
-                    continue;
+                let text = match std::fs::read_to_string(&file) {
+                    Ok(text) => text,
+                    Err(error) if is_denied(&error) => {
+                        return Err(error).with_context(|| format!("read {}", file.display()));
+                    }
+                    // A status that goes between the listing and the read is a Topic that went.
+                    Err(_) => continue,
                 };
                 let mut topic: Topic =
                     serde_saphyr::from_str(&text).with_context(|| unreadable_record(&file))?;
@@ -229,6 +240,10 @@ impl<'a> StatusDirectory<'a> {
             format!("`tidemark run` does not answer at {control}: {error}"),
         ))
     }
+}
+
+fn is_denied(error: &std::io::Error) -> bool {
+    error.kind() == std::io::ErrorKind::PermissionDenied
 }
 
 /// An error with the words that say what it means for its manifest.
