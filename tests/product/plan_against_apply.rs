@@ -351,6 +351,56 @@ fn rules_that_nothing_enforces_are_applied_and_not_ready() {
 }
 
 #[test]
+fn a_plan_calls_unenforced_rules_neither_blocked_nor_not_applied() {
+    let installation = Installation::start();
+    installation.apply(&manifest("ruled", &json!({"config": {"retention.ms": "30d"}})));
+    installation.fill("ruled", Some(0));
+    let lowered = |to: &str| {
+        let access = json!([{"principal": "User:a", "allow": ["Read"]}]);
+        manifest(
+            "ruled",
+            &json!({"config": {"retention.ms": to}, "access": access}),
+        )
+    };
+    let plan = |to: &str, format: &str| {
+        let both = format!("{}\n---\n{}", lowered(to), manifest("stays", &json!({})));
+        let (code, text, errors) = installation.plan_files(&[both.as_bytes()], &["-o", format]);
+        assert_eq!(code, 2, "{text}{errors}");
+        text
+    };
+    for format in ["table", "markdown"] {
+        let blocked = plan("5d", format);
+        assert!(
+            blocked.contains("Stored all the same, but not ready: spec.access"),
+            "{blocked}"
+        );
+        assert!(!blocked.contains("Not applied"), "{blocked}");
+    }
+    assert!(plan("5d", "markdown").contains("plan: 1 blocked"));
+    assert!(plan("25d", "markdown").contains("plan: 1 not ready"));
+    for format in ["table", "markdown", "json", "github", "junit", "sarif"] {
+        let safe = plan("25d", format);
+        assert!(
+            safe.contains("applied all the same") && !safe.contains("blocked"),
+            "{safe}"
+        );
+    }
+    assert!(plan("25d", "json").contains("\"notReady\""));
+    let spec = json!({"topicName": "new", "access": lowered("25d")["spec"]["access"]});
+    let twins = ["first", "second"].map(|name| manifest(name, &spec));
+    let reasons = installation.plan(&["-f", "-"], &[&twins[0], &twins[1]]);
+    assert_eq!(reasons, ["AccessNotEnforced", "Conflict"]);
+    assert_eq!(installation.apply(&lowered("5d")), "SlowReader");
+    assert_eq!(
+        installation.engine.get("/v1/topics/ruled")["access"],
+        spec["access"]
+    );
+    assert_eq!(installation.apply(&lowered("25d")), "AccessNotEnforced");
+    let found = installation.engine.get("/v1/topics/ruled");
+    assert_eq!(found["inForce"]["config"]["retention.ms"]["value"], "2160000000");
+}
+
+#[test]
 fn a_plan_shows_changes_beside_the_settings() {
     let readers = json!({"onLoss": "Allow", "ignored": [{"group": "billing", "reason": "none"}]});
     let edited = manifest(

@@ -73,7 +73,7 @@ On an Apache Kafka cluster:
   tidemark plan --kafka localhost:9092 -f topics/ --ignore-group 'console-consumer-*'
   tofu show -json plan.bin | tidemark plan --kafka localhost:9092 -f -
 
-Exit code: 0 everything applies, also with a warning, 2 something would be blocked, applied in part only, or keep records past its maxAge, 1 error.";
+Exit code: 0 everything applies, also with a warning, 2 something would be blocked, applied in part only, not ready, or keep records past its maxAge, 1 error.";
 
 /// How verdicts are printed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

@@ -66,6 +66,19 @@ pub enum WrittenIn {
     Flags,
 }
 
+/// What a verdict is counted as: its [`Attention`], which does not tell a blocked change from one that is applied and
+/// leaves its Topic not ready.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Standing {
+    Blocked,
+    NotReady,
+    Deletion,
+    Warning,
+    Safe,
+    Unchanged,
+}
+
 impl Planned {
     /// What changes: `retention.ms 30d → 5d`; empty where nothing does.
     pub fn changes(&self) -> String {
@@ -133,6 +146,17 @@ impl Planned {
             Attention::Blocked => Attention::Blocked,
             _ if self.is_deletion => Attention::Deletion,
             attention => attention,
+        }
+    }
+
+    pub(crate) fn standing(&self) -> Standing {
+        match self.attention() {
+            Attention::Blocked if self.verdict.reason == Reason::AccessNotEnforced => Standing::NotReady,
+            Attention::Blocked => Standing::Blocked,
+            Attention::Deletion => Standing::Deletion,
+            Attention::Warning => Standing::Warning,
+            Attention::Safe => Standing::Safe,
+            Attention::Unchanged => Standing::Unchanged,
         }
     }
 
@@ -278,24 +302,25 @@ pub fn unchanged(planned: &[Planned]) -> Option<String> {
 /// of their topic.
 pub fn listed(planned: &[Planned]) -> Vec<&Planned> {
     let mut listed: Vec<&Planned> = planned.iter().filter(|one| !one.is_plainly_unchanged()).collect();
-    listed.sort_by_cached_key(|one| (one.attention(), Reverse(one.large_share())));
+    listed.sort_by_cached_key(|one| (one.standing(), Reverse(one.large_share())));
     listed
 }
 
-/// `1 blocked`, `1 deletion`, `2 warnings`, `70 safe`, `5 unchanged`.
+/// `1 blocked`, `1 not ready`, `1 deletion`, `2 warnings`, `70 safe`, `5 unchanged`.
 pub fn counts(planned: &[Planned]) -> Vec<String> {
-    let mut counts: BTreeMap<Attention, usize> = BTreeMap::new();
+    let mut counts: BTreeMap<Standing, usize> = BTreeMap::new();
     for one in planned {
-        *counts.entry(one.attention()).or_default() += 1;
+        *counts.entry(one.standing()).or_default() += 1;
     }
-    let counted = counts.into_iter().map(|(attention, count)| {
+    let counted = counts.into_iter().map(|(standing, count)| {
         let plural = if count == 1 { "" } else { "s" };
-        match attention {
-            Attention::Blocked => format!("{count} blocked"),
-            Attention::Deletion => format!("{count} deletion{plural}"),
-            Attention::Warning => format!("{count} warning{plural}"),
-            Attention::Safe => format!("{count} safe"),
-            Attention::Unchanged => format!("{count} unchanged"),
+        match standing {
+            Standing::Blocked => format!("{count} blocked"),
+            Standing::NotReady => format!("{count} not ready"),
+            Standing::Deletion => format!("{count} deletion{plural}"),
+            Standing::Warning => format!("{count} warning{plural}"),
+            Standing::Safe => format!("{count} safe"),
+            Standing::Unchanged => format!("{count} unchanged"),
         }
     });
     counted.collect()

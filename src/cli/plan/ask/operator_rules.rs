@@ -38,7 +38,8 @@ pub struct ClaimedNames(BTreeMap<ClaimedName, (String, String)>);
 impl ClaimedNames {
     /// Refuses a Topic whose topic an earlier one of the same change takes.
     pub fn check(&mut self, declared: &Declared, verdict: Verdict) -> Verdict {
-        if verdict.verdict == Outcome::Refused {
+        // A Topic with unenforced rules is applied, so it takes its topic.
+        if verdict.verdict == Outcome::Refused && verdict.reason != Reason::AccessNotEnforced {
             return verdict;
         }
         let name = declared.topic.topic_name();

@@ -274,17 +274,13 @@ fn sentences(one: &Planned, shared: &SharedSentences) -> Vec<String> {
         .warnings
         .iter()
         .filter(|warning| !summary.contains(warning) && !verdict.is_about_ignored(warning));
-    let parts = verdict
-        .not_applied
-        .iter()
-        .filter(|part| part.message != words.finding);
     cause
         .into_iter()
         .chain(notes)
         .chain(stalled)
         .chain(endangered)
         .chain(warnings.map(|warning| format!("Warning: {warning}")))
-        .chain(parts.map(|part| format!("Not applied: {} ({})", part.message, part.reason)))
+        .chain(render::other_parts(verdict))
         .chain(one.next_step())
         .chain(words.next_steps)
         .chain(shared.own_caveats(one))

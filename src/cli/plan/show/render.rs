@@ -111,12 +111,7 @@ pub(super) fn body(
             .collect();
         text.push_str(&layout.sentences(&own));
     }
-    let others = verdict
-        .not_applied
-        .iter()
-        .filter(|part| part.message != words.finding);
-    let others = others.map(|part| format!("Not applied: {} ({})", part.message, part.reason));
-    text.push_str(&layout.sentences(&others.collect::<Vec<_>>()));
+    text.push_str(&layout.sentences(&other_parts(verdict)));
     text.push_str(&layout.sentences(steps));
     // These may have a command, which has to stay on one line to be copied.
     text.push_str(&Layout::new(None, false).sentences(&words.next_steps));
@@ -124,6 +119,22 @@ pub(super) fn body(
         text.push_str(&details(layout, verdict));
     }
     text
+}
+
+/// What else keeps the Topic from being ready, beside the finding.
+pub(super) fn other_parts(verdict: &Verdict) -> Vec<String> {
+    let finding = verdict.parts().finding;
+    let others = verdict.not_applied.iter().filter(|part| part.message != finding);
+    let sentences = others.map(|part| {
+        let lead = match part.reason {
+            // The rules are stored, also while a lowering waits for readers.
+            Reason::AccessNotEnforced if verdict.pending => "Stored all the same, but not ready",
+            Reason::AccessNotEnforced => "Not ready",
+            _ => "Not applied",
+        };
+        format!("{lead}: {} ({})", part.message, part.reason)
+    });
+    sentences.collect()
 }
 
 fn totals(layout: Layout, verdict: &Verdict) -> String {

@@ -5,7 +5,6 @@ use std::str::FromStr;
 use anyhow::Context;
 use clap::ValueEnum;
 use serde::Serialize;
-use tidemark_core::contract::Attention;
 use tidemark_core::telemetry::text;
 
 use super::findings::{PINNING, PlanOutput};
@@ -15,7 +14,7 @@ use crate::ExitStatus;
 use crate::flags::backend::announce;
 use crate::output::{self, show};
 use crate::plan::PlanFormat;
-use crate::plan::planned::Planned;
+use crate::plan::planned::{Planned, Standing};
 
 /// A format, and the file that it goes to; standard output without one.
 #[derive(Debug, Clone)]
@@ -56,7 +55,7 @@ struct PlannedJson<'a> {
     #[serde(flatten)]
     planned: &'a Planned,
     asked: Option<&'a str>,
-    attention: Attention,
+    attention: Standing,
     /// The `retention.ms` to choose instead of one that is blocked.
     #[serde(skip_serializing_if = "Option::is_none")]
     advised_retention_ms: Option<i64>,
@@ -134,7 +133,7 @@ impl PlanOutput {
                     .map(|planned| PlannedJson {
                         planned,
                         asked,
-                        attention: planned.attention(),
+                        attention: planned.standing(),
                         advised_retention_ms: planned.retention_ms_to_choose(),
                     })
                     .collect();
