@@ -158,6 +158,24 @@ fn the_block_ends_with_a_commit_and_not_with_a_member_or_a_restart() {
 }
 
 #[test]
+fn restoring_the_offsets_of_a_gone_group_does_not_end_its_block() {
+    play(Membership::None, 0, async |simulation| {
+        simulation.wait(25).await;
+        simulation.world().remove_groups(&["billing".into()], true);
+        simulation.wait(25).await;
+        simulation.declare(days(1));
+        simulation.wait(25).await;
+        assert_ready(simulation, "SlowReader");
+        commit(simulation, "billing", 4);
+        simulation.wait(25).await;
+        assert_eq!(simulation.retention_days(), Some(14), "{}", simulation.trace());
+        commit(simulation, "billing", 5);
+        simulation.wait(25).await;
+        assert_eq!(simulation.retention_days(), Some(1), "{}", simulation.trace());
+    });
+}
+
+#[test]
 fn a_job_blocks_until_it_is_seen_to_commit() {
     play(Membership::None, 4 * DAY_MS + HOUR_MS, async |simulation| {
         declare(simulation, days(5)).await;

@@ -77,15 +77,24 @@ pub struct GroupSighting {
     pub advanced_ms: Option<i64>,
 }
 
+/// Whether the members of a group have left it, or its offsets have gone, before unread records. Only a commit that
+/// advances ends that, because a consumer may join and crash, and a tool may restore the offsets.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum WasLeft {
+    #[default]
+    No,
+    /// An earlier process may have seen it.
+    Perhaps,
+    Yes,
+}
+
 /// What a process remembers of the commits of one group on one topic.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct GroupProgress {
     advanced_ms: Option<i64>,
     /// Since when it has stood before unread records, ms.
     standing_since_ms: Option<i64>,
-    /// Whether its members have left it before unread records. Only a commit that advances ends that, because a
-    /// consumer may join and crash.
-    was_left: bool,
+    was_left: WasLeft,
 }
 
 impl GroupProgress {
@@ -93,17 +102,22 @@ impl GroupProgress {
     pub const RECALLED: Self = Self {
         advanced_ms: None,
         standing_since_ms: None,
-        was_left: true,
+        was_left: WasLeft::Perhaps,
     };
 
     #[must_use]
     pub fn after(self, seen: GroupSighting, now_ms: i64) -> Self {
         let standing_since_ms = self.standing_since_ms.filter(|_| !seen.has_advanced);
-        let was_left = seen.membership == Membership::Left || (self.was_left && !seen.has_advanced);
+        let was_left = match seen.membership {
+            _ if !seen.has_unread => WasLeft::No,
+            Membership::Left => WasLeft::Yes,
+            _ if seen.has_advanced => WasLeft::No,
+            Membership::Live | Membership::Job => self.was_left,
+        };
         Self {
             advanced_ms: seen.advanced_ms.or(self.advanced_ms),
             standing_since_ms: seen.has_unread.then(|| standing_since_ms.unwrap_or(now_ms)),
-            was_left: seen.has_unread && was_left,
+            was_left,
         }
     }
 
@@ -113,7 +127,9 @@ impl GroupProgress {
         match membership {
             Membership::Left => Activity::Stopped,
             _ if since(self.standing_since_ms) >= Some(MAX_STANDSTILL_MS) => Activity::Stopped,
-            Membership::Live if self.was_left => Activity::Stopped,
+            Membership::Live if self.was_left != WasLeft::No => Activity::Stopped,
+            // A group whose offsets were restored looks like a job.
+            Membership::Job if self.was_left == WasLeft::Yes => Activity::Stopped,
             Membership::Job if !has_just_advanced => Activity::Unseen,
             Membership::Live | Membership::Job => Activity::Running,
         }
@@ -194,6 +210,17 @@ mod tests {
         ];
         assert_steps(GroupProgress::default(), &steps);
         assert_steps(GroupProgress::RECALLED, &steps[2..]);
+    }
+
+    #[test]
+    fn restored_offsets_make_no_running_job_of_a_gone_group() {
+        let steps = [
+            (0, Left, true, false, Stopped),
+            (1, Job, true, false, Stopped),
+            (2, Job, true, true, Running),
+        ];
+        assert_steps(GroupProgress::default(), &steps);
+        assert_steps(GroupProgress::RECALLED, &[(0, Job, true, false, Unseen)]);
     }
 
     #[test]

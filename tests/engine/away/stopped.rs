@@ -2,11 +2,12 @@
 use std::time::Duration;
 
 use tidemark_core::contract::{OnLoss, Outcome, Verdict};
+use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_operator::backend::storage::Storage as _;
 
 use crate::groups::in_time;
 use crate::members::{Member, assignment};
-use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T};
+use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T, eventually};
 
 fn keep(retention_ms: i64) -> Desired {
     let desired = Desired::new().set("retention.ms", retention_ms);
@@ -97,6 +98,32 @@ async fn the_block_ends_with_a_commit_and_not_with_a_member() {
     assert_eq!(member.commit(0, 5).await, 0);
     scene.resumed("t").await;
     assert_eq!(scene.in_force("t", "retention.ms").await, (99 * HOUR).to_string());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restoring_the_offsets_of_a_gone_group_does_not_end_its_block() {
+    let mut scene = scene(MINUTE).await;
+    read_and_leave(&scene, 10).await;
+    scene.clock.advance_ms(8 * DAY);
+    // The group is gone before the first record that it lacks, which is therefore young.
+    eventually("the offsets to expire", async || {
+        scene.clock.advance_ms(MINUTE / 2);
+        let metrics = scene.metrics().await;
+        let mut groups = metrics
+            .lines()
+            .filter(|line| line.starts_with("tidemark_groups{"));
+        groups
+            .all(|line| line.ends_with(" 0"))
+            .then_some(())
+            .ok_or("they are there")
+    })
+    .await;
+    scene.segment("t", 0, 10, scene.clock.wall_ms()).await;
+    assert_plan(&scene, &keep(20 * HOUR), Outcome::Refused).await;
+    scene.kafka.commit("billing", "t", 0, 10).await.unwrap();
+    assert_plan(&scene, &keep(20 * HOUR), Outcome::Refused).await;
+    scene.kafka.commit("billing", "t", 0, 11).await.unwrap();
+    assert_plan(&scene, &keep(20 * HOUR), Outcome::Applied).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
