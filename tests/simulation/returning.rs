@@ -1,7 +1,7 @@
 //! Groups that the cluster forgets although they will read on.
 use tidemark_core::contract::EventKind;
 use tidemark_core::storage::inspect::InspectStorage as _;
-use tidemark_core::survey::SurveyQuery;
+use tidemark_core::survey::{SurveyQuery, TopicSurvey};
 use tidemark_simulation::log::DAY_MS;
 use tidemark_simulation::{Membership, Simulation, Spec};
 
@@ -108,6 +108,64 @@ fn skips(simulation: &Simulation) -> Vec<String> {
     let mut events = simulation.events(EventKind::ReaderVanished);
     events.retain(|event| event.contains("may have skipped"));
     events
+}
+
+async fn surveyed(simulation: &Simulation) -> TopicSurvey {
+    let query = SurveyQuery {
+        advice: true,
+        ..SurveyQuery::default()
+    };
+    let page = simulation.manager().unwrap().storage.survey_page(&query).await;
+    page.unwrap().unwrap().survey.topics[0].clone()
+}
+
+#[test]
+fn a_gone_group_that_joins_and_leaves_without_a_commit_keeps_its_position() {
+    for restarts in [false, true] {
+        play(10, async |simulation| {
+            wait_for_gone_group(simulation).await;
+            simulation.world().cluster.tailed_by = Some("export");
+            settle(simulation).await;
+            assert_ready(simulation, "SlowReader");
+            simulation.world().end_tail();
+            if restarts {
+                simulation.restart();
+            }
+            settle(simulation).await;
+            let topic = surveyed(simulation).await;
+            let export = topic.readers.iter().find(|one| one.name == "export").unwrap();
+            assert_eq!((export.positions[0].position, export.unread()), (Some(1), 9));
+            let (_, message) = simulation.condition("RetentionApplied").unwrap();
+            assert!(
+                message.contains("Restore its offsets") && !message.contains("never committed"),
+                "{message}"
+            );
+            // This limit deletes the first record that it has not read, and the next one only the record before.
+            declare(simulation, Spec::days(9)).await;
+            assert_ready(simulation, "SlowReader");
+            declare(simulation, Spec::days(10)).await;
+            assert_ready(simulation, "Applied");
+        });
+    }
+}
+
+#[test]
+fn no_value_is_called_safe_while_changes_wait_for_skipped_records() {
+    play(10, async |simulation| {
+        wait_for_gone_group(simulation).await;
+        commit(simulation, "export", 10);
+        settle(simulation).await;
+        let why = surveyed(simulation).await.lowest_safe_ms.unwrap_err().to_string();
+        assert!(why.contains("may have skipped records from offset 1"), "{why}");
+        let (_, message) = simulation.condition("RetentionApplied").unwrap();
+        assert!(
+            message.contains("may have skipped from offset 1") && !message.contains("committed offset"),
+            "{message}"
+        );
+        skip(simulation, DAY_MS).await;
+        settle(simulation).await;
+        assert!(surveyed(simulation).await.lowest_safe_ms.is_ok());
+    });
 }
 
 #[test]

@@ -26,6 +26,8 @@ pub struct AtRisk {
     pub(super) gone: Option<LastSeen>,
     /// Whether its offset on this partition is gone, while the group has others.
     pub(super) is_expired: bool,
+    /// Whether it counts at the first offset that it may have skipped, and has its commit elsewhere.
+    pub has_skipped: bool,
     /// Whether it is at risk only because it has stopped, and so has the longer safety margin.
     pub(super) is_later: bool,
     /// The position from which it is no longer in the way: after the last data record that would be taken.

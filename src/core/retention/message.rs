@@ -111,6 +111,7 @@ impl AtRisk {
             return format!("{kind} {} {FROM_START}", text::name(&self.name));
         }
         let offset = match self.kind {
+            _ if self.has_skipped => "may have skipped from offset",
             _ if self.reading == Reading::LastRead || self.gone.is_some() || self.is_expired => "next offset",
             ReaderKind::Group | ReaderKind::Required => "committed offset",
             ReaderKind::Fetcher => "fetch offset",

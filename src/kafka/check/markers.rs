@@ -72,10 +72,7 @@ impl ObservedChange<'_> {
             log.bounds.log_start..markers_go_below(prover, log),
         );
         // Such a group is checked where it may have skipped records, and has its commit elsewhere.
-        let is_rewound = |group: &str| {
-            let mut skipped = self.state.skipped(self.topic).iter();
-            skipped.any(|one| one.partition == partition && one.group == group)
-        };
+        let is_rewound = |group: &str| self.state.has_skipped(self.topic, group, partition);
         let groups = not_running
             .iter()
             .filter_map(|(CountedReader { reader, .. }, activity)| {

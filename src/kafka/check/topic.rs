@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
-use tidemark_core::contract::{DeclaredReader, ReadersPolicy, WhenNone};
+use tidemark_core::contract::{DeclaredReader, ReaderKind, ReadersPolicy, WhenNone};
 use tidemark_core::decision::{Doubt, Facts, Unchecked};
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::positions::SkippedOffsets;
@@ -145,6 +145,10 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
                 .extend(why.map(|why| Doubt::Because(Reason::SlowReader, why)));
         }
         let (topic, found) = (self.observed.topic, &mut facts.readers);
+        for risk in &mut found.losses.at_risk {
+            risk.has_skipped =
+                risk.kind == ReaderKind::Group && state.has_skipped(topic, &risk.name, risk.partition);
+        }
         let skipped = found
             .listed
             .iter()

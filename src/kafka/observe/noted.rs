@@ -1,7 +1,8 @@
 //! What a manager knows from earlier polls, and a new poll cannot show.
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{SkippedOffsets, UncommittedReaders};
 use tidemark_core::retention::Reader;
 use tidemark_log::fs::checkpoints::format_id;
@@ -73,9 +74,17 @@ impl ClusterState {
         });
         noted.mirrors.follow_log_starts(&mut uncommitted, log, now_ms);
         // Each check applies its own policy.
-        gone.extend(uncommitted.as_gone(partitions, &ReadersPolicy::default(), log));
+        let mut assigned = uncommitted.as_gone(partitions, &ReadersPolicy::default(), log);
+        let mut groups = BTreeSet::from_iter(noted.uncommitted.groups().map(str::to_owned));
+        for reader in assigned.iter_mut().filter(|one| one.kind == ReaderKind::Group) {
+            if let Some(expired) = gone.iter().find(|one| one.name == reader.name)
+                && keep_expired_commits(reader, expired)
+            {
+                groups.remove(&*reader.name);
+            }
+        }
+        gone.extend(assigned);
         self.groups.gone.insert(Arc::clone(topic), gone);
-        let groups = noted.uncommitted.groups().map(str::to_owned).collect();
         self.groups.uncommitted.insert(Arc::clone(topic), groups);
         self.groups.activities.insert(Arc::clone(topic), activities);
         self.groups
@@ -97,6 +106,12 @@ impl ClusterState {
         self.groups.skipped.get(topic).map_or(&[], Vec::as_slice)
     }
 
+    /// Whether a group may have skipped offsets of a partition.
+    pub(crate) fn has_skipped(&self, topic: &str, group: &str, partition: i32) -> bool {
+        let mut skipped = self.skipped(topic).iter();
+        skipped.any(|one| one.partition == partition && one.group == group)
+    }
+
     /// The `readers` of a topic as a change has to spare them: each group before what it may have skipped.
     pub(crate) fn before_skips(
         &self,
@@ -114,4 +129,14 @@ impl ClusterState {
     pub(crate) fn is_recalled(&self, topic: &str) -> bool {
         self.groups.gone.contains_key(topic)
     }
+}
+
+/// A group that joins again and leaves without a commit has still read what lay before its `expired` commits. Its
+/// assignment counts only where none of those does. Returns whether any does.
+fn keep_expired_commits(assigned: &mut Reader, expired: &Reader) -> bool {
+    let positions = assigned.positions.iter_mut().zip(&expired.positions);
+    for (position, commit) in positions.filter(|(_, commit)| commit.is_gone()) {
+        *position = *commit;
+    }
+    expired.positions.iter().any(|commit| commit.is_gone())
 }

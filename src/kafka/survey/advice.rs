@@ -3,11 +3,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::StreamExt as _;
-use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReadersPolicy};
-use tidemark_core::survey::{NoSafeValue, PartitionSurvey, RetentionAdvice, Survey, TopicSurvey, TrimAdvice};
+use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReaderKind, ReadersPolicy};
+use tidemark_core::retention::{Activity, STOPPED_MARGIN_MS};
+use tidemark_core::survey::{
+    NoSafeValue, PartitionSurvey, PositionSurvey, RetentionAdvice, Survey, TopicSurvey, TrimAdvice,
+};
+use tidemark_core::telemetry::text;
+use tidemark_core::units::show_duration_ms;
 
-use super::cut_off;
 use super::limits::{EffectiveRetention, TopicLimits};
+use super::{cut_off, find};
 use crate::client::{Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicPartition};
 use crate::observe::state::ClusterState;
 
@@ -30,6 +35,17 @@ pub(crate) fn lowest_safe_ms(
         return Err(NoSafeValue::OnlyCompacted);
     }
     let lowest_ms = topic.safe_retention_ms(policy, policy.headroom_ms.unwrap_or(settings.headroom_ms))?;
+    // The survey has the commit of such a group, and so knows no age of the records that the guard waits for.
+    let mut skipped = state.skipped(&topic.name).iter();
+    if let Some(skipped) = skipped.find(|one| !policy.ignores(&one.group)) {
+        return Err(NoSafeValue::Unknown(format!(
+            "group {}, partition {}: it may have skipped records from offset {}, and changes wait for those for {} after its return",
+            text::name(&skipped.group),
+            skipped.partition,
+            skipped.next,
+            show_duration_ms(STOPPED_MARGIN_MS)
+        )));
+    }
     let metadata = state.metadata(&topic.name);
     let is_up = |id: &i32| state.cluster.brokers.iter().any(|broker| broker.id == *id);
     if let Some(down) = metadata.and_then(|metadata| metadata.brokers().into_iter().find(|id| !is_up(id))) {
@@ -40,9 +56,37 @@ pub(crate) fn lowest_safe_ms(
     Ok(lowest_ms.max(settings.local_age_ms))
 }
 
+/// Why only the guard's own check can confirm the value that the next records prove, if that is so.
+pub(crate) fn reason_to_check(topic: &TopicSurvey, settings: &EffectiveRetention) -> Option<&'static str> {
+    if needs_check(topic, settings) {
+        Some("compaction or the size limit can delete the next record; `tidemark topics` checks the others")
+    } else {
+        may_strand_commit(topic).then_some(
+            "a stopped group may have committed the offset of a transaction's marker; `tidemark topics` checks that",
+        )
+    }
+}
+
+/// Whether a stopped group has offsets without a record before it. The guard keeps a marker at its commit.
+fn may_strand_commit(topic: &TopicSurvey) -> bool {
+    let has_gaps = |one: &PositionSurvey| {
+        let log = find(&topic.partitions, one).and_then(|found| found.offsets.as_ref().ok());
+        log.zip(one.position).is_some_and(|(log, next)| {
+            !one.is_gone && next >= log.log_start && one.unread < log.high_watermark.saturating_sub(next)
+        })
+    };
+    let mut groups = topic.counted().filter(|reader| reader.kind == ReaderKind::Group);
+    groups.any(|group| {
+        let waits =
+            |one: &PositionSurvey| one.unread > 0 && group.activity.has_stopped(|| one.expiring_age_ms());
+        (group.activity == Activity::Stopped || group.positions.iter().any(waits))
+            && group.positions.iter().any(has_gaps)
+    })
+}
+
 /// Whether the guard needs more than the next records: compaction or the size limit may delete those, and leave
 /// older ones behind them to the time limit.
-pub(crate) fn needs_check(topic: &TopicSurvey, settings: &EffectiveRetention) -> bool {
+fn needs_check(topic: &TopicSurvey, settings: &EffectiveRetention) -> bool {
     let is_near_limit = settings.limits.size_bytes.is_some_and(|limit| {
         let mut partitions = topic.partitions.iter();
         settings.tiered

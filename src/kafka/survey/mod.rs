@@ -409,15 +409,11 @@ impl Surveyor {
                 }
             };
             topic.lowest_safe_ms = advice::lowest_safe_ms(state, topic, settings, &policy);
-            match topic
-                .lowering_ms()
-                .filter(|_| advice::needs_check(topic, settings))
-            {
-                Some(lowest_ms) if depth == SurveyDepth::Full => {
+            match topic.lowering_ms().zip(advice::reason_to_check(topic, settings)) {
+                Some((lowest_ms, _)) if depth == SurveyDepth::Full => {
                     proposals.push((Arc::from(topic.name.as_str()), lowest_ms, policy));
                 }
-                Some(_) => {
-                    let why = "compaction or the size limit can delete the next record; `tidemark topics` checks the others";
+                Some((_, why)) => {
                     topic.lowest_safe_ms = Err(NoSafeValue::Unknown(why.to_owned()));
                 }
                 None => {}

@@ -241,6 +241,49 @@ async fn the_marker_at_the_commit_of_a_stopped_group_stays_until_the_commit_is_m
 }
 
 #[tokio::test]
+async fn no_value_is_called_safe_that_deletes_the_marker_at_the_commit_of_a_stopped_group() {
+    use crate::observe::settings::ClusterSettings;
+    use crate::observe::snapshot::Snapshot;
+    use crate::survey::{SurveyDepth, SurveyRequest, Surveyor};
+
+    for young_records in [0, 3] {
+        for (position, has_left, has_value) in [(1, true, false), (2, true, true), (1, false, true)] {
+            let mut timestamps = vec![NOW - 100 * HOUR, -1];
+            timestamps.extend(vec![NOW; young_records]);
+            let billing = FakeGroup {
+                has_left,
+                assigned: !has_left,
+                ..group("billing", position)
+            };
+            let client = FakeClient::new(timestamps, vec![billing]);
+            let state = ClusterState::observe(&client, None).await.unwrap();
+            let (none, settings) = (Default::default(), ClusterSettings::default());
+            let now = Snapshot::read(&client, state.into(), &none, &settings)
+                .await
+                .unwrap();
+            for depth in [SurveyDepth::Topics, SurveyDepth::Full] {
+                let (surveyor, request) = (Surveyor::default(), SurveyRequest::new(depth, NOW));
+                let survey = surveyor
+                    .survey(&client, &now, &request, |_| Default::default())
+                    .await;
+                let orders = survey.topics.iter().find(|topic| topic.name == "orders");
+                let lowest_ms = &orders.unwrap().lowest_safe_ms;
+                let why = lowest_ms.as_ref().err();
+                assert!(
+                    why.is_none_or(|why| why.to_string().contains("marker")),
+                    "{why:?}"
+                );
+                assert_eq!(
+                    lowest_ms.is_ok(),
+                    has_value,
+                    "{young_records}, {position}, {depth:?}: {lowest_ms:?}"
+                );
+            }
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_leader_that_changes_under_a_poll_has_it_made_again() {
     let state = async |changes| {
         let client = FakeClient::new(
