@@ -1,6 +1,7 @@
 //! The end of a history: the faults end, every reader catches up, and what is declared has to come about.
 use tidemark_core::contract::OnLoss;
 use tidemark_core::storage::DRIFT_REQUEST;
+use tidemark_log::fs::checkpoints::format_id;
 use tokio::time::sleep_until;
 
 use super::absences::WayOut;
@@ -153,8 +154,13 @@ impl Team<'_> {
     /// The groups that Tidemark suspects of having skipped records go back to the log start. Returns whether there are any.
     fn go_back(&self, topic: usize) -> bool {
         let mut world = self.simulation.world();
+        // A paused Topic still has the positions on a topic that was replaced.
+        let id = world.cluster.image.topics[topic]
+            .as_ref()
+            .map(|present| format_id(present.id));
         let skipped = world.stored[topic]
             .as_ref()
+            .filter(|stored| stored.remembered.topic_id == id)
             .map(|stored| stored.remembered.skipped.clone())
             .unwrap_or_default();
         let comes_back = |group: &str| self.way_out.is_none() || group != GROUPS[1];
