@@ -1,7 +1,7 @@
 //! How a client on the engine's machine finds the token that the engine has made for itself.
 //!
 //! A 401 names the data directory. Any server can name any directory, so the directory decides where its token
-//! goes: only to the address in [`ADDRESS_FILE`], and only while the engine holds the lock on that file. Once the
+//! goes: only to the address in `control-address`, and only while the engine holds the lock on that file. Once the
 //! engine has stopped, any user may listen at that address.
 use std::ffi::OsStr;
 use std::fs::{File, TryLockError};

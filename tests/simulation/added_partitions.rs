@@ -205,8 +205,9 @@ fn a_throw_away_job_counts_on_an_added_partition_until_a_restart_unless_it_is_re
     }
 }
 
-/// 1. A broker is cut off. 2. A partition is added, and a group commits there. 3. A poll begins with the metadata of a
-/// current broker, and ends with that of the stale one.
+/// 1. A broker is cut off.
+/// 2. A partition is added, and a group commits there.
+/// 3. A poll begins with the metadata of a current broker, and ends with that of the stale one.
 #[test]
 fn a_poll_that_ends_at_a_broker_without_the_added_partition_misses_no_group() {
     for requests in 1..25 {
