@@ -36,7 +36,7 @@ pub struct LocalToken {
 }
 
 impl LocalToken {
-    /// That of the engine that runs on `data`; `None` if none does, or this user cannot read the directory.
+    /// The token of the engine that runs on `data`; `None` if none does, or this user cannot read the directory.
     pub fn find(data: &Path) -> Option<Self> {
         let address_file = open(&data.join(ADDRESS_FILE), OFlags::RDONLY).ok()?;
         if !matches!(address_file.try_lock_shared(), Err(TryLockError::WouldBlock)) {

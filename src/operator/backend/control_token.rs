@@ -11,7 +11,7 @@ use tidemark_net::secret::{Secret, read_token};
 pub enum ControlToken {
     /// It is read for each request, so a rotated one is picked up without a restart.
     File(PathBuf),
-    /// That of a server in this process.
+    /// The token of a server in this process.
     Fixed(Secret),
     /// None is given. If an engine on this machine demands its own, that one is read from its data directory.
     Local(Arc<Mutex<Option<FoundToken>>>),

@@ -100,11 +100,11 @@ impl<'a> ManifestChange<'a> {
     fn changed(file: &'a str, entry: &ResourceChange<'_>) -> Option<Self> {
         TerraformAction::parse(&entry.change.actions)
             .changes()
-            .then(|| Self::of_any_kind(file, entry))?
+            .then(|| Self::from_resource(file, entry))?
     }
 
     /// `None` for a resource that applies no manifest, or is too large.
-    pub(crate) fn of_any_kind(file: &'a str, entry: &ResourceChange<'_>) -> Option<Self> {
+    pub(crate) fn from_resource(file: &'a str, entry: &ResourceChange<'_>) -> Option<Self> {
         if entry.size() > MAX_RESOURCE_BYTES {
             return None;
         }

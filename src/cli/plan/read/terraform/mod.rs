@@ -80,7 +80,7 @@ pub fn kafka_clusters(plans: &[TerraformFile]) -> Vec<PlannedCluster> {
             _ = PlanDocument::read_each(&text, |document| {
                 let manifests = document
                     .changes()
-                    .filter_map(|entry| ManifestChange::of_any_kind(file, entry));
+                    .filter_map(|entry| ManifestChange::from_resource(file, entry));
                 found.extend(manifests.filter_map(ManifestChange::into_cluster));
             });
         }
