@@ -113,10 +113,12 @@ spec:
           livenessProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 10
+            timeoutSeconds: 5
             failureThreshold: 3
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
+            timeoutSeconds: 5
           resources:
             requests: {cpu: 10m, memory: 32Mi}
             limits: {memory: 768Mi}

@@ -108,10 +108,12 @@ spec:
           livenessProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 10
+            timeoutSeconds: 5
             failureThreshold: 3
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
+            timeoutSeconds: 5
           resources: {{- toYaml .Values.operator.resources | nindent 12 }}
           securityContext: {{- include "tidemark.securityContext" . | nindent 12 }}
           volumeMounts:
