@@ -107,6 +107,14 @@ cat >cni/pods.conflist <<END
 END
 keep containerd containerd --config containerd.toml
 
+# The containers of all nodes are in one control group. By default that gets as much processor time as one of the other tests' many
+# threads, and an operator beside a busy container then stands still for minutes. The group comes and goes with its containers.
+weigh_containers() {
+    [ ! -d /sys/fs/cgroup/cpu/k8s.io ] || echo 8192 >/sys/fs/cgroup/cpu/k8s.io/cpu.shares
+    [ ! -e /sys/fs/cgroup/k8s.io/cpu.weight ] || echo 800 >/sys/fs/cgroup/k8s.io/cpu.weight
+}
+keep weigh weigh_containers
+
 # image TAG FILE…: an archive of an image of static programs, the first of which is what it runs.
 image() {
     local tag=$1 work=images/work layer config

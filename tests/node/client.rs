@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout};
 
-/// The resources of a client's container. All nodes on a machine share one control group, in which a container without
-/// a request gets a fiftieth of the processor time that another node's engine does.
+/// The resources of a client's container. The containers of all nodes on a machine share the processor by their requests,
+/// so this one lies between the operator's and the engine's. A busy client with much more starves another test's operator.
 pub fn resources() -> Value {
-    json!({"requests": {"cpu": "300m"}})
+    json!({"requests": {"cpu": "30m"}})
 }
 
 pub struct Client {
