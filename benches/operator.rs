@@ -4,7 +4,8 @@
 //! A real API server and etcd, and the operator as a process under its Role. `ready` takes the time from each
 //! Topic's creation to its Ready, with a real engine, and the processor time to create and to lower one. `costs` has
 //! a control API in memory, so that the figures are the operator's own: requests and pages are checked; memory and
-//! processor time are printed. `kafka` has the memory with the Topics on a real broker, and the time to lower all.
+//! processor time are printed. `kafka` has the memory with the Topics on a real broker, and the times to lower
+//! the first and all, and to raise one among them.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -13,8 +14,10 @@
     reason = "what a measurement needs it takes, or fails; it prints its figures"
 )]
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::io::{BufRead as _, BufReader, Read};
+use std::process::Child;
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use kube::ResourceExt as _;
@@ -131,9 +134,7 @@ fn ready(topics: usize) {
     let mut engine = Tidemark::engine(kube.home(), &[]);
     let operator = Operator::start(&kube, &format!("http://{}", engine.control()));
     let processes = [operator.pid(), engine.process().pid()];
-    let path = format!("/apis/tidemark.dev/v1alpha1/namespaces/{NAMESPACE}/topics?watch=1");
-    let mut watch = kube.kubectl(["get", "--raw", &path]).piped();
-    let events = watch.stdout.take().expect("piped");
+    let (mut watch, events) = watch_topics(&kube);
     let watcher = std::thread::spawn(move || times_until_ready(events, topics));
     let mut times = Vec::new();
     let began = Instant::now();
@@ -145,7 +146,7 @@ fn ready(topics: usize) {
     watch.kill().and_then(|()| watch.wait()).expect("kubectl ends");
     let to_lower = processor_ms_each(processes, topics, || {
         fleet::lower(&kube, 0..topics, "partitions: 3");
-        until_lowered(&kube, topics, Duration::from_secs(1));
+        until_lowered(&kube, topics);
     });
     engine.kill();
     times.sort_unstable();
@@ -154,6 +155,14 @@ fn ready(topics: usize) {
         "{topics} Topics, created in {created:.0} s: from creation to Ready p50 {p50:.2} s, p99 {p99:.2} s, \
          at most {most:.2} s; ms of CPU in operator and engine: {to_create:.1?} to create one, {to_lower:.1?} to lower one"
     );
+}
+
+/// Starts a watch on the Topics, which begins with those that exist.
+fn watch_topics(kube: &KubeApi) -> (Child, impl Read + Send + use<>) {
+    let path = format!("/apis/tidemark.dev/v1alpha1/namespaces/{NAMESPACE}/topics?watch=1");
+    let mut watch = kube.kubectl(["get", "--raw", &path]).piped();
+    let events = watch.stdout.take().expect("piped");
+    (watch, events)
 }
 
 /// The processor time of these processes during `work`, for each Topic.
@@ -165,9 +174,9 @@ fn processor_ms_each(processes: [u32; 2], topics: usize, work: impl FnOnce()) ->
 }
 
 /// Waits until every status reports the limit of [`fleet::lower`].
-fn until_lowered(kube: &KubeApi, topics: usize, pause: Duration) {
+fn until_lowered(kube: &KubeApi, topics: usize) {
     support::wait::until("the lowerings", fleet::FLEET_TIMEOUT, || {
-        std::thread::sleep(pause);
+        std::thread::sleep(Duration::from_secs(1));
         let lowered = running::kubectl(kube, ["get", "topics"])
             .run()
             .matches(" 5d ")
@@ -256,15 +265,66 @@ fn kafka(topics: usize) {
     // The edits wait for the next process, which lowers all at once.
     operator.stop();
     fleet::lower(&kube, 0..topics, "clusterRef: {name: prod}");
-    let began = Instant::now();
-    operator.start_again();
-    until_lowered(&kube, topics, Duration::from_secs(15));
-    print!(
-        "lowered in {} s, with {} leases lost: ",
-        began.elapsed().as_secs(),
-        operator.log().matches("lease expired").count()
-    );
+    time_lowerings(&kube, &mut operator, topics);
     when_all_are(&operator, "True", "Applied");
     kafka.kill();
     when_all_are(&operator, "Unknown", "ClusterUnreachable");
+}
+
+/// Starts the operator on Topics that are all lowered. When the first is reported, raises one that still waits.
+fn time_lowerings(kube: &KubeApi, operator: &mut Operator, topics: usize) {
+    let (mut watch, events) = watch_topics(kube);
+    let (sender, reports) = mpsc::channel();
+    std::thread::spawn(move || {
+        for line in BufReader::new(events).lines().map_while(Result::ok) {
+            let Ok(WatchEvent { object }) = serde_json::from_str(&line) else {
+                return;
+            };
+            let retention = object.status.as_ref().and_then(|status| status.retention.clone());
+            let is_ready = object
+                .condition("Ready")
+                .is_some_and(|ready| ready.status == "True");
+            let report = (object.name_any(), retention.filter(|_| is_ready), Instant::now());
+            if sender.send(report).is_err() {
+                return;
+            }
+        }
+    });
+    let next_report = || {
+        reports
+            .recv_timeout(fleet::FLEET_TIMEOUT)
+            .expect("an event of the watch")
+    };
+    let mut waiting: HashSet<String> = (0..topics).map(|_| next_report().0).collect();
+
+    let began = Instant::now();
+    operator.start_again();
+    let listed = began.elapsed();
+    let (mut first, mut raise, mut raised_after) = (None, None::<(String, Instant)>, Duration::ZERO);
+    while !waiting.is_empty() {
+        let (name, retention, at) = next_report();
+        match (retention.as_deref(), &raise) {
+            (Some("30d"), Some((_, sent))) if waiting.remove(&name) => raised_after = at - *sent,
+            (Some("5d"), _) if raise.as_ref().is_none_or(|(raised, _)| *raised != name) => {
+                waiting.remove(&name);
+            }
+            _ => continue,
+        }
+        if first.is_none() {
+            first = Some(at - began);
+            raise = waiting.iter().max().map(|name| {
+                let patch = r#"--patch={"spec": {"config": {"retention.ms": "30d"}}}"#;
+                running::kubectl(kube, ["patch", "topic", name.as_str(), "--type=merge", patch]).run();
+                (name.clone(), Instant::now())
+            });
+        }
+    }
+    let [listed, first, all, raised] =
+        [listed, first.unwrap_or_default(), began.elapsed(), raised_after].map(|time| time.as_secs_f64());
+    watch.kill().and_then(|()| watch.wait()).expect("kubectl ends");
+    println!(
+        "{topics} lowerings, from the start of the operator: Topics listed after {listed:.1} s, the first reported after \
+         {first:.1} s, all after {all:.0} s; a raise among them took {raised:.1} s; {} leases lost",
+        operator.log().matches("lease expired").count()
+    );
 }
