@@ -67,6 +67,9 @@ impl<S: Storage> Reconciler<S> {
 
         // The guard of the storage applies or blocks a lowering here. Its verdict is among the effects.
         let effects = self.act(&declaration, &observed, &plan).await;
+        if effects.only_queued_edit(topic, &observed, &plan) && owners.is_backlogged(topic) {
+            return Reconciliation::queued();
+        }
 
         let after = self
             .observe_again(topic, observed, effects.may_have_changed_topic())
@@ -103,6 +106,8 @@ pub struct Reconciliation {
     pub events: Vec<TopicEvent>,
     /// When to reconcile again.
     pub next: Next,
+    /// Whether storage has queued a change, and wakes the Topic when that has ended.
+    pub awaits_result: bool,
     /// The result for metrics: `settled`, `applied`, `refused`, `blocked`, `retry`, `deleted`.
     pub result: &'static str,
 }
@@ -114,6 +119,14 @@ impl Reconciliation {
             finalizer: Some(Finalizer::Add),
             next: Next::After(Duration::ZERO),
             ..Self::quiet("blocked")
+        }
+    }
+
+    /// The status stays as it is, so the Topic counts as edited until the result is reported.
+    fn queued() -> Self {
+        Self {
+            awaits_result: true,
+            ..Self::quiet("retry")
         }
     }
 
@@ -130,6 +143,7 @@ impl Reconciliation {
             status: None,
             events: Vec::new(),
             next: Next::Settled,
+            awaits_result: false,
             result,
         }
     }

@@ -32,6 +32,26 @@ impl Effects {
         matches!(self.answer, Some(Ok(_))) || matches!(self.protection, Some(Ok(true)))
     }
 
+    /// Whether storage has queued an edit of a topic that the Topic had before, and nothing else happened that only this
+    /// reconciliation could report.
+    pub(crate) fn only_queued_edit(&self, topic: &Topic, observed: &Observed, plan: &ReconcilePlan) -> bool {
+        let is_queued =
+            |verdict: &Verdict| verdict.reason == Reason::Progressing && verdict.not_applied.is_empty();
+        matches!(&self.answer, Some(Ok(verdict)) if is_queued(verdict))
+            && matches!(plan.actions[..], [PlannedAction::Apply(_)])
+            && plan.weakened_min_age().is_none()
+            && observed.is_ours()
+            && observed
+                .state
+                .topic()
+                .is_some_and(|found| found.pending.is_none())
+            && topic.is_edited()
+            && topic
+                .status
+                .as_ref()
+                .is_some_and(|status| status.topic_id.is_some())
+    }
+
     /// Returns whether the source can let a deleted Topic go, which then needs no status.
     pub(crate) fn ends_deletion_of(&self, topic: &Topic) -> bool {
         topic.metadata.deletion_timestamp.is_some() && self.finalizer == Some(Finalizer::Remove)

@@ -60,6 +60,11 @@ pub trait Owners: Send + Sync {
         std::future::ready(Ok(()))
     }
 
+    /// Whether so many Topics wait beside this one that a queued change is reported only by its result.
+    fn is_backlogged(&self, _topic: &Topic) -> bool {
+        false
+    }
+
     /// How to end a blocked deletion and keep the topic, as a sentence for its report.
     fn how_to_keep(&self, _owner: &Owner) -> Option<String> {
         None

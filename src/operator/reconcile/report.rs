@@ -63,6 +63,9 @@ impl<S: Storage> Reconciler<S> {
         Reconciliation {
             finalizer: effects.finalizer,
             result: result(&facts, &status),
+            awaits_result: status
+                .condition(READY)
+                .is_some_and(|ready| ready.reason == Reason::Progressing),
             status: writes_status.then_some(status),
             events,
             next,

@@ -19,17 +19,26 @@ struct Scene {
     other_owner: Existence,
     figures_after: Duration,
     removal: Removal,
+    is_backlogged: bool,
 }
 
-struct Answer(Existence, Removal);
+struct Answer {
+    other_owner: Existence,
+    removal: Removal,
+    is_backlogged: bool,
+}
 
 impl Owners for Answer {
     async fn exists(&self, _: &Owner) -> Existence {
-        self.0.clone()
+        self.other_owner.clone()
     }
 
     async fn removal(&self, _: &Owner) -> Removal {
-        self.1.clone()
+        self.removal.clone()
+    }
+
+    fn is_backlogged(&self, _: &Topic) -> bool {
+        self.is_backlogged
     }
 }
 
@@ -54,6 +63,7 @@ impl Scene {
             other_owner: Existence::Exists,
             figures_after: Duration::ZERO,
             removal: Removal::Requested,
+            is_backlogged: false,
         }
     }
 
@@ -69,7 +79,11 @@ impl Scene {
             namespace: "shop".to_owned(),
             name: self.topic.metadata.name.clone().expect("name"),
         };
-        let owners = Answer(self.other_owner.clone(), self.removal.clone());
+        let owners = Answer {
+            other_owner: self.other_owner.clone(),
+            removal: self.removal.clone(),
+            is_backlogged: self.is_backlogged,
+        };
         let reconciliation = self
             .reconciler
             .reconcile(&self.topic, &us, &owners, self.figures_after)
@@ -141,6 +155,26 @@ impl Scene {
 
     fn changes(&self) -> usize {
         self.storage().calls.lock().len()
+    }
+}
+
+#[tokio::test]
+async fn a_backlogged_source_reports_a_queued_edit_by_its_result_unless_it_weakens_min_age() {
+    for (min_age, reports_progress) in [("12h", false), ("1h", true)] {
+        let mut scene = Scene::new("{minAge: 12h, config: {retention.ms: 7d}}");
+        scene.settle().await;
+        scene.is_backlogged = true;
+        scene.storage().behaviour.lock().reader_at = Some(40);
+        scene.storage().behaviour.lock().queues = true;
+        scene.edit(&format!("{{minAge: {min_age}, config: {{retention.ms: 1d}}}}"));
+        let queued = scene.reconcile().await;
+        assert!(queued.awaits_result);
+        assert_eq!(queued.status.is_some(), reports_progress);
+
+        scene.storage().catch_up();
+        assert!(!scene.reconcile().await.awaits_result);
+        assert_eq!(scene.condition("Ready"), "True/Applied");
+        assert!(!scene.topic.is_edited());
     }
 }
 

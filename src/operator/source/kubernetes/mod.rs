@@ -13,31 +13,33 @@ mod namespace_watch;
 mod orphans;
 mod owners;
 mod raises;
+mod scheduler;
 mod settings;
 mod standby;
 mod topic_index;
 mod watches;
+mod work_queue;
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
+use futures::channel::mpsc::{UnboundedSender, unbounded};
+use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _, future, stream};
 use kube::api::Api;
-use kube::runtime::controller::{Action, Config as ControllerConfig};
 use kube::runtime::events::Reporter;
 use kube::runtime::reflector::{self, ObjectRef, Store};
-use kube::runtime::{Controller, WatchStreamExt as _, predicates, watcher};
+use kube::runtime::{WatchStreamExt as _, predicates, watcher};
 use kube::{Client, ResourceExt as _};
 use parking_lot::Mutex;
 use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::failpoints::fail_point;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use self::definitions::DefinitionCheck;
@@ -46,6 +48,7 @@ use self::last_writes::{LastWrites, LatestTopic};
 use self::listen::{listen, listen_to_clusters, wake_blocked};
 pub use self::settings::ClusterSettings;
 use self::topic_index::TopicIndex;
+use self::work_queue::{Requeue, WorkQueue};
 use super::finalizers::{self, FinalizerState};
 use super::kafka_clusters::{Claim, KafkaClusters, Place, RecordWrites, ServedCluster, Shared, WorkerRole};
 use super::publisher::EventPublisher;
@@ -67,8 +70,7 @@ struct Context<S> {
     client: Client,
     reconciler: Reconciler<S>,
     clock: Arc<dyn Clock>,
-    /// Bounds the concurrent reconciliations of the engine's Topics.
-    permits: Semaphore,
+    queue: Mutex<WorkQueue>,
     clusters: Arc<KafkaClusters>,
     /// The Topics that are watched.
     topics: OnceLock<Vec<Store<Topic>>>,
@@ -106,7 +108,7 @@ impl<S: Storage> Context<S> {
             events: EventPublisher::new(client.clone(), reporter),
             reconciler: Reconciler::new(storage, Arc::clone(&clock)),
             clock,
-            permits: Semaphore::new(settings.concurrency.into()),
+            queue: Mutex::new(WorkQueue::new(settings.concurrency.into())),
             record_writes: Arc::clone(&shared.record_writes),
             unlisted: shared.watched.unlisted.clone(),
             clusters: settings.clusters.begin(shared),
@@ -163,8 +165,12 @@ impl<S> Context<S> {
 
     fn cached(&self, owner: &Owner) -> Option<Arc<Topic>> {
         let reference = ObjectRef::new(&owner.name).within(&owner.namespace);
-        let topic = topic_index::find(&reference, self.topics.get()?);
-        topic.filter(|topic| topic.metadata.uid.as_ref() == Some(&owner.uid))
+        self.watched(&reference)
+            .filter(|topic| topic.metadata.uid.as_ref() == Some(&owner.uid))
+    }
+
+    fn watched(&self, reference: &ObjectRef<Topic>) -> Option<Arc<Topic>> {
+        topic_index::find(reference, self.topics.get()?)
     }
 }
 
@@ -182,21 +188,10 @@ async fn lead<S: Storage>(
         ..settings.shared(&client, clock, WorkerRole::Leader)
     };
     let context = Arc::new(Context::new(storage, shared, &settings, wake, stop.clone()));
-    let mut stores = Vec::new();
-    let mut controllers = Vec::new();
-    let mut routes = BTreeMap::new();
-    for namespace in settings.watched_namespaces() {
-        let (route, routed) = unbounded();
-        let (store, running) = controller(
-            (namespace.clone(), &check),
-            Arc::clone(&context),
-            routed,
-            stop.clone(),
-        );
-        stores.push(store);
-        controllers.push(running);
-        routes.insert(namespace, route);
-    }
+    let namespaces = settings.watched_namespaces().into_iter();
+    let (stores, edits): (Vec<_>, Vec<_>) = namespaces
+        .map(|namespace| watch(namespace, &check, &context))
+        .unzip();
     let _first = context.topics.set(stores.clone());
     let listed = async {
         future::join_all(stores.iter().map(Store::wait_until_ready)).await;
@@ -211,37 +206,22 @@ async fn lead<S: Storage>(
         .await;
     };
     let listening = listen_to_clusters(Arc::clone(&context), stores.clone(), cluster_events);
-    let helpers = future::join3(dispatch(woken, routes), listed, listening);
-    let reconciliations = future::join_all(controllers);
+    let helpers = future::join(listed, listening);
+    let reconciliations = scheduler::run(stream::select(stream::select_all(edits), woken), &context);
     tokio::pin!(helpers);
     tokio::pin!(reconciliations);
     future::select(reconciliations, helpers).await;
     context.clusters.stop().await;
 }
 
-/// Passes each woken Topic to the controller of its namespace, or to that of all namespaces.
-async fn dispatch(
-    mut woken: UnboundedReceiver<ObjectRef<Topic>>,
-    routes: BTreeMap<Option<String>, UnboundedSender<ObjectRef<Topic>>>,
-) {
-    while let Some(topic) = woken.next().await {
-        let route = routes.get(&topic.namespace).or_else(|| routes.get(&None));
-        if let Some(route) = route {
-            // A controller that has ended needs no waking.
-            let _ended = route.unbounded_send(topic);
-        }
-    }
-}
-
-/// A controller for one namespace, or all.
-fn controller<S: Storage>(
-    (namespace, check): (Option<String>, &DefinitionCheck),
-    context: Arc<Context<S>>,
-    woken: UnboundedReceiver<ObjectRef<Topic>>,
-    stop: CancellationToken,
-) -> (Store<Topic>, impl Future<Output = ()> + use<S>) {
+/// Watches the Topics of one namespace, or of all. The stream fills the store, and names the Topics to reconcile.
+fn watch<S: Storage>(
+    namespace: Option<String>,
+    check: &DefinitionCheck,
+    context: &Arc<Context<S>>,
+) -> (Store<Topic>, BoxStream<'static, ObjectRef<Topic>>) {
     let (store, writer) = reflector::store();
-    let shared = Arc::clone(&context);
+    let shared = Arc::clone(context);
     let (known, listed) = (store.clone(), store.clone());
     let changes = watches::topics(
         (&context.client, namespace),
@@ -261,7 +241,7 @@ fn controller<S: Storage>(
         }
         _ => shared.index.update(event, &known),
     })
-    .inspect_ok(orphans::on_deletions(Arc::clone(&context)))
+    .inspect_ok(orphans::on_deletions(Arc::clone(context)))
     .map_ok(move |event| stream::iter(stored_by(event, &listed)).map(|topic| Ok(Arc::unwrap_or_clone(topic))))
     .try_flatten()
     // The status that a reconciliation writes changes none of these.
@@ -272,25 +252,9 @@ fn controller<S: Storage>(
         ),
         kube::runtime::utils::PredicateConfig::default(),
     )
-    // Errors are logged above. The controller would stop handling requests for reconciliation at one.
-    .filter_map(|change| future::ready(change.ok().map(Ok)));
-    let running = Controller::for_stream(changes, store.clone())
-        // Unbounded here: each storage has permits of its own.
-        .with_config(ControllerConfig::default().concurrency(0))
-        .reconcile_on(woken)
-        .graceful_shutdown_on(stop.cancelled_owned())
-        .run(
-            reconcile,
-            |_, _: &kube::Error, _| Action::requeue(Duration::from_secs(5)),
-            context,
-        )
-        .for_each(|result| {
-            if let Err(error) = result {
-                tracing::debug!(%error, "controller skips a reconciliation");
-            }
-            future::ready(())
-        });
-    (store, running)
+    // The watch logs its errors.
+    .filter_map(|change| future::ready(change.ok().map(|topic| ObjectRef::from_obj(&topic))));
+    (store, changes.boxed())
 }
 
 /// The Topics that an event has put into `store`. Those of a list are there only at its end, and a reconciliation before that
@@ -315,43 +279,34 @@ fn vanished_groups(topic: &Topic) -> Option<u64> {
     Some(BuildHasherDefault::<DefaultHasher>::default().hash_one(groups))
 }
 
-/// Reconciles a Topic with the storage that has its topic when it has a permit, and returns when to do it again. What waits
-/// for a permit is small, however many there are.
-async fn reconcile<S: Storage>(topic: Arc<Topic>, context: Arc<Context<S>>) -> Result<Action, kube::Error> {
-    let (place, us, generation) = (
-        context.clusters.place(&topic),
-        owner(&topic),
-        topic.metadata.generation,
-    );
-    drop(topic);
-    let permits = match &place {
-        Place::Cluster(cluster) => &cluster.permits,
-        Place::Engine | Place::Nowhere(_) => &context.permits,
-        // It is woken when that is known.
-        Place::Unknown => return Ok(Action::requeue(Duration::from_secs(5))),
-    };
-    let Some(_permit) = context.stop.run_until_cancelled(permits.acquire()).await else {
-        return Ok(Action::await_change());
-    };
-    // An edit meanwhile has a reconciliation of its own.
-    let watched = || {
+/// Reconciles a Topic with the storage that has its topic. Returns `None` if the Topic is gone or has been edited
+/// meanwhile, or if the operator stops.
+async fn reconcile<S: Storage>(reference: &ObjectRef<Topic>, context: &Context<S>) -> Option<Requeue> {
+    let topic = context.watched(reference)?;
+    let (place, us) = (context.clusters.place(&topic), owner(&topic));
+    let latest = || {
+        let watched = || {
+            context
+                .cached(&us)
+                .filter(|now| now.metadata.generation == topic.metadata.generation)
+        };
         context
-            .cached(&us)
-            .filter(|topic| topic.metadata.generation == generation)
+            .last_writes
+            .latest(|| watched().map(Arc::unwrap_or_clone))
+            .map(Box::new)
     };
-    let Some(latest) = context
-        .last_writes
-        .latest(|| watched().map(Arc::unwrap_or_clone))
-        .map(Box::new)
-    else {
-        return Ok(Action::await_change());
-    };
-    Ok(match &place {
-        Place::Cluster(cluster) => Box::pin(reconcile_on(cluster, latest, &context)).await,
-        Place::Nowhere(blocked) => Box::pin(reconcile_nowhere(blocked.clone(), latest, &context)).await,
-        Place::Engine | Place::Unknown => {
-            Box::pin(reconcile_now(latest, &context, &context.reconciler)).await
+    Some(match &place {
+        Place::Cluster(cluster) => {
+            let _permit = context
+                .stop
+                .run_until_cancelled(cluster.permits.acquire())
+                .await?;
+            Box::pin(reconcile_on(cluster, latest()?, context)).await
         }
+        Place::Nowhere(blocked) => Box::pin(reconcile_nowhere(blocked.clone(), latest()?, context)).await,
+        Place::Engine => Box::pin(reconcile_now(latest()?, context, &context.reconciler)).await,
+        // The Topic is woken when its place is known.
+        Place::Unknown => Requeue::after(Duration::from_secs(5)),
     })
 }
 
@@ -359,7 +314,7 @@ async fn reconcile_on<S: Storage>(
     cluster: &ServedCluster,
     mut latest: Box<LatestTopic>,
     context: &Context<S>,
-) -> Action {
+) -> Requeue {
     if let Cow::Owned(with_defaults) = cluster.with_defaults(&latest.topic) {
         latest.topic = with_defaults;
     }
@@ -379,7 +334,7 @@ async fn reconcile_on<S: Storage>(
         Claim::Refused(refused)
             if refused.reason == Reason::Conflict && latest.topic.metadata.deletion_timestamp.is_some() => {}
         Claim::Refused(refused) => return Box::pin(reconcile_nowhere(refused, latest, context)).await,
-        Claim::Undecided => return Action::requeue(Duration::from_secs(1)),
+        Claim::Undecided => return Requeue::after(Duration::from_secs(1)),
     }
     reconcile_now(latest, context, &cluster.reconciler).await
 }
@@ -388,7 +343,7 @@ async fn reconcile_nowhere<S: Storage>(
     blocked: NotApplied,
     latest: Box<LatestTopic>,
     context: &Context<S>,
-) -> Action {
+) -> Requeue {
     let nowhere = Reconciler::new(Arc::new(NoStorage(blocked)), Arc::clone(&context.clock));
     reconcile_now(latest, context, &nowhere).await
 }
@@ -397,12 +352,17 @@ async fn reconcile_now<S: Storage, T: Storage>(
     mut latest: Box<LatestTopic>,
     context: &Context<S>,
     reconciler: &Reconciler<T>,
-) -> Action {
+) -> Requeue {
     let began = Instant::now();
     let running = RunningReconciliation::begin(&context.metrics);
     let reference = ObjectRef::from_obj(&latest.topic);
-    let (result, action) = match reconcile_topic(&mut latest, context, reconciler).await {
-        Ok((result, next)) => {
+    let (result, requeue) = match reconcile_topic(&mut latest, context, reconciler).await {
+        Ok(Reconciliation {
+            result,
+            next,
+            awaits_result,
+            ..
+        }) => {
             let wait = match next {
                 Next::Settled => spread(context.settings.resync),
                 Next::After(wait) if wait > context.settings.resync => spread(context.settings.resync),
@@ -412,15 +372,21 @@ async fn reconcile_now<S: Storage, T: Storage>(
             if next != Next::Retry {
                 context.backoff.succeeded(&reference);
             }
-            (result, Action::requeue(wait))
+            (
+                result,
+                Requeue {
+                    awaits_result,
+                    ..Requeue::after(wait)
+                },
+            )
         }
         Err(error) => {
             tracing::warn!(topic = %reference, error = api_error::describe(&error), "reconciliation failed; retrying");
-            ("error", Action::requeue(context.backoff.failed(&reference)))
+            ("error", Requeue::after(context.backoff.failed(&reference)))
         }
     };
     running.end(result, began.elapsed());
-    action
+    requeue
 }
 
 /// A Topic as the owner of a topic.
@@ -437,7 +403,7 @@ async fn reconcile_topic<S: Storage, T: Storage>(
     latest: &mut LatestTopic,
     context: &Context<S>,
     reconciler: &Reconciler<T>,
-) -> Result<(&'static str, Next), kube::Error> {
+) -> Result<Reconciliation, kube::Error> {
     let us = owner(&latest.topic);
     let figures_after = latest
         .written_at
@@ -457,7 +423,8 @@ async fn reconcile_topic<S: Storage, T: Storage>(
         let leaves = finalizer == Finalizer::Remove && topic.metadata.deletion_timestamp.is_some();
         let Some(changed) = changed.filter(|_| !leaves) else {
             publish(context, topic, &reconciliation.events).await;
-            return Ok((reconciliation.result, Next::Settled));
+            reconciliation.next = Next::Settled;
+            return Ok(reconciliation);
         };
         topic.metadata.finalizers = changed.finalizers;
         topic.metadata.labels = changed.labels;
@@ -482,7 +449,7 @@ async fn reconcile_topic<S: Storage, T: Storage>(
         context.last_writes.watched(&watched);
     }
     publish(context, &latest.topic, &reconciliation.events).await;
-    Ok((reconciliation.result, reconciliation.next))
+    Ok(reconciliation)
 }
 
 async fn write_status<S: Storage>(

@@ -12,6 +12,7 @@ use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::reason::Reason;
 
 use super::Context;
+use super::work_queue::Lane;
 use crate::api_error;
 use crate::backend::storage::Storage;
 use crate::plan::{DELAY_LABEL, may_be_delayed};
@@ -25,7 +26,15 @@ use crate::source::kafka_clusters::Declaration;
 use crate::source::unlisted::Unlisted;
 use crate::source::writes::MANAGER;
 
+/// With more waiting Topics than a Kafka cluster lowers at a time, the source counts as backlogged.
+const MAX_BACKLOG: usize = 200;
+
 impl<S: Storage> Owners for Context<S> {
+    fn is_backlogged(&self, topic: &Topic) -> bool {
+        let lane = topic.cluster().map_or(Lane::Default, Lane::Cluster);
+        self.queue.lock().backlog(&lane) > MAX_BACKLOG
+    }
+
     async fn exists(&self, owner: &Owner) -> Existence {
         match self.namesake(owner).await {
             Ok(Some(found)) if found.metadata.uid.as_ref() == Some(&owner.uid) => Existence::Exists,
