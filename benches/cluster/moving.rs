@@ -3,9 +3,9 @@ use std::sync::Arc;
 
 use futures::{StreamExt as _, stream};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::client::{ConnectOptions, KafkaClient};
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::Exporter;
+use tidemark_kafka_client::{ConnectOptions, KafkaClient};
 use tidemark_protocol::client::ClientRecord;
 
 use crate::support::kafka::Kafka;

@@ -9,8 +9,8 @@ use tidemark_core::retention::matches;
 use tidemark_core::survey::{DEFAULT_OUTAGE_MS, Survey, SurveyQuery};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_core::telemetry::text;
-use tidemark_kafka::client::KafkaClient;
 use tidemark_kafka::survey::{SurveyDepth, SurveyError, SurveyRequest, Surveyor};
+use tidemark_kafka_client::KafkaClient;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::engine_survey;
 
@@ -183,7 +183,7 @@ impl<'a> SurveySource<'a> {
             SurveyConnection::Kafka(..) => format!(
                 "{} has no topics that this client may Describe; if it should, {}",
                 self.name,
-                tidemark_kafka::client::NeededAcl::Topic("Describe", "*")
+                tidemark_kafka_client::NeededAcl::Topic("Describe", "*")
             ),
         }
     }

@@ -5,13 +5,12 @@ use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use tidemark_kafka_client::*;
 use tidemark_log::record::batch::{BatchHeader, attributes, encode};
 use tidemark_log::record::compression::Codec;
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, ConfigSource, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
-
-use super::client::*;
 
 /// One topic `orders` with one partition, led by broker 1 of one.
 #[derive(Debug, Default)]
@@ -32,7 +31,7 @@ pub struct FakeClient {
     pub metadata_delay: Duration,
     /// The partitions that `DeleteRecords` was sent for.
     pub trims: AtomicUsize,
-    pub memory: Option<crate::LogMemory>,
+    pub cache: Option<Cache>,
 }
 
 #[derive(Debug, Clone)]
@@ -115,8 +114,8 @@ fn batch(offset: i64, timestamp: i64) -> Vec<u8> {
 }
 
 impl ClusterClient for FakeClient {
-    fn memory(&self) -> Option<&crate::LogMemory> {
-        self.memory.as_ref()
+    fn cache(&self) -> Option<&Cache> {
+        self.cache.as_ref()
     }
 
     async fn describe_cluster(&self) -> Result<ClusterDescription, ClusterError> {

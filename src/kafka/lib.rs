@@ -4,9 +4,7 @@
 //! start is an upper bound, and check and change are not atomic.
 mod ages;
 pub mod apply;
-mod batcher;
 mod check;
-pub mod client;
 mod edits;
 mod event_facts;
 pub mod exporter;
@@ -37,7 +35,6 @@ pub use leadership::Leadership;
 pub use observe::assumptions::{Assumption, assumptions};
 pub(crate) use observe::groups::ClusterGroups;
 pub use observe::groups::ReadersIncomplete;
-pub use observe::memory::LogMemory;
 pub use observe::settings::CHECK_INTERVAL;
 pub use observe::state::ClusterState;
 pub(crate) use observe::state::LogOffsets;

@@ -12,14 +12,15 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::TableChange;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, CurrentTopic, DeclaredPolicies, Review, SpecFacts, StorageKind};
+use tidemark_kafka_client::{
+    ChangeRequest, ClusterClient, ClusterError, OFFSETS_TOPIC, Setting, TopicMetadata,
+};
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::check::plan::{gather, mark_clamped, verdict_on};
-use crate::client::{ChangeRequest, ClusterClient, ClusterError, Setting, TopicMetadata};
 use crate::edits::edits;
-use crate::observe::groups::OFFSETS_TOPIC;
 use crate::observe::settings::{describe_topic, overrides, source};
 use crate::observe::truncation::is_unsupported;
 use crate::survey::in_the_way::describe_readers;

@@ -1,6 +1,6 @@
 //! A small Kafka client: one connection, one request at a time.
 //!
-//! The client of a cluster (`src/kafka/client`), the demonstration and the tests speak the real protocol
+//! The client of a cluster (`src/kafka-client`), the demonstration and the tests speak the real protocol
 //! through it. It is no client library by itself: no retries, no metadata, no compression.
 use std::io;
 

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tidemark_kafka::client::{
+use tidemark_kafka_client::{
     Answers, BrokerEndpoint, ClusterDescription, ClusterError, FetchedBatches, ListedOffset, OffsetAt,
     PartitionMetadata, Setting, TopicMetadata,
 };

@@ -2,7 +2,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tidemark_kafka::client::{FetchedBatches, ShareProgress, TopicPartition};
+use tidemark_kafka_client::{FetchedBatches, ShareProgress, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::answers::batch;

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::client::ClusterError;
+use tidemark_kafka_client::ClusterError;
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;

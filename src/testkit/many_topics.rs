@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
     CreateTopicsRequest, GroupId, OffsetCommitRequest, ProduceRequest, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
-use tidemark_kafka::client::{ClusterClient as _, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, KafkaClient};
 use tidemark_protocol::client::{Client, ClientRecord, encode_batch};
 
 /// Each has one replica. The brokers may still be making their directories when this returns.

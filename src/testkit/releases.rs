@@ -11,7 +11,7 @@ use kafka_protocol::messages::{DeleteGroupsRequest, GroupId};
 use regex::Regex;
 use serde_json::Value;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::client::{ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ConnectOptions, KafkaClient};
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use super::many_topics::{commit_all, create_topics, produce};

@@ -10,8 +10,8 @@ use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::{DeclaredReader, DesiredTopic, Outcome, WhenNone};
 use tidemark_core::retention::PositionState;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
-use tidemark_kafka::client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_kafka::{ClusterState, plan};
+use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, NewTopic};
 use tidemark_protocol::client::{Client, ClientError, ClientRecord, encode_batch};
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use tidemark_core::contract::ReaderKind;
 use tidemark_kafka::ClusterState;
-use tidemark_kafka::client::{
+use tidemark_kafka_client::{
     ClusterClient, ClusterError, ConnectOptions, GroupType, KafkaClient, OffsetAt, TopicPartition,
 };
 use tidemark_log::record::batch;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use tidemark_kafka::client::*;
+use tidemark_kafka_client::*;
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
 use uuid::Uuid;
 

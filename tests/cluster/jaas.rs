@@ -1,6 +1,6 @@
 //! `sasl.jaas.config` means what Kafka's own parser makes of it.
 use fastrand::Rng;
-use tidemark_kafka::client::{ClientProperties, Credentials};
+use tidemark_kafka_client::{ClientProperties, Credentials};
 
 use crate::support::kafka::jvm;
 use crate::support::peers;

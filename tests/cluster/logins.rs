@@ -4,7 +4,7 @@ use std::fs;
 
 use kafka_protocol::messages::{CreateDelegationTokenRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::StrBytes;
-use tidemark_kafka::client::{ClientProperties, ClusterClient as _, KafkaClient};
+use tidemark_kafka_client::{ClientProperties, ClusterClient as _, KafkaClient};
 use tidemark_net::tls::server_tls::{ServerTls, ServerTlsConfig};
 use tidemark_net::tls::store::{self, Passwords};
 use tidemark_protocol::client::Client;

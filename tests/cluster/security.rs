@@ -2,7 +2,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use tidemark_kafka::client::{ClientProperties, ClusterClient, ClusterError, KafkaClient};
+use tidemark_kafka_client::{ClientProperties, ClusterClient, ClusterError, KafkaClient};
 
 use crate::certificates::Certificates;
 use crate::support::kafka::{CLUSTER_ID, Kafka};

@@ -7,7 +7,7 @@ use kafka_protocol::messages::ApiKey;
 use tidemark_core::contract::Outcome;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::ClusterState;
-use tidemark_kafka::client::{
+use tidemark_kafka_client::{
     ClusterClient, ClusterError, ConnectOptions, GroupType, KafkaClient, OffsetAt, TopicPartition,
 };
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, NewTopic};

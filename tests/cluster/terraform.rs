@@ -5,7 +5,7 @@
 //! replaced. `plan-services-composed.json` is composed from the schemas of the other providers.
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
-use tidemark_kafka::client::ClusterClient as _;
+use tidemark_kafka_client::ClusterClient as _;
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::{Client, ClientRecord};
 

@@ -10,7 +10,7 @@ use kafka_protocol::messages::{DescribeQuorumRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::Outcome;
 use tidemark_core::reason::Reason;
-use tidemark_kafka::client::{ClusterClient, TopicPartition};
+use tidemark_kafka_client::{ClusterClient, TopicPartition};
 use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::Client;

@@ -9,7 +9,7 @@ use kafka_protocol::messages::alter_partition_reassignments_request::{
 use kafka_protocol::messages::{AlterPartitionReassignmentsRequest, BrokerId, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use rustix::process::Signal;
-use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient, PartitionMetadata};
+use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, PartitionMetadata};
 use tidemark_protocol::client::Client;
 use tokio_util::task::AbortOnDropHandle;
 

@@ -1,5 +1,5 @@
 //! The same pages for a topic of an Apache Kafka cluster, with bounds instead of segments.
-use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::{DAY_MS, Scene, assert_shows, lowest_safe, serving};

@@ -2,7 +2,7 @@
 //!
 //! `TIDEMARK_PICTURES=DIR` keeps a picture of each page.
 use serde_json::json;
-use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::StreamExt as _;
 use serde_json::Value;
-use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
 use tidemark_protocol::admin::NewTopic;
 
 use crate::support::kafka::Kafka;

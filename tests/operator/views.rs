@@ -4,7 +4,7 @@
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;

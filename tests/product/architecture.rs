@@ -60,7 +60,8 @@ fn the_operator_reaches_kafka_only_in_its_backend() {
         "operator/source/kafka_clusters/",
         "operator/strimzi/live_topics.rs",
     ];
-    let below_the_trait = regex::Regex::new(r"(?m)^[^/\n]*\btidemark_(kafka|log|protocol)::").unwrap();
+    let below_the_trait =
+        regex::Regex::new(r"(?m)^[^/\n]*\btidemark_(kafka|kafka_client|log|protocol)::").unwrap();
     // The check of a format version and the permissions serve every file of a data directory.
     let of_every_file = regex::Regex::new(r"tidemark_log::(store::format|fs::private)").unwrap();
     let reaches = |code: &str| below_the_trait.is_match(&of_every_file.replace_all(code, ""));

@@ -2,7 +2,7 @@
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
-use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, TopicPartition};
 use tidemark_operator::source::directory::status_files::StatusFiles;
 use tokio::runtime::Runtime;
 

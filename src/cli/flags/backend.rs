@@ -3,7 +3,7 @@ use std::fmt;
 use std::io::Write as _;
 
 use clap::Args;
-use tidemark_kafka::client::KafkaClient;
+use tidemark_kafka_client::KafkaClient;
 
 use super::given::GivenFlags;
 use super::kafka::KafkaConnection;

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::Args;
-use tidemark_kafka::client::{ClientProperties, ConnectOptions, KafkaClient, bootstrap_addresses};
+use tidemark_kafka_client::{ClientProperties, ConnectOptions, KafkaClient, bootstrap_addresses};
 
 use crate::output;
 

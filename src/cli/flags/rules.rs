@@ -6,7 +6,7 @@ use clap::Args;
 use tidemark_console::manifests::ManifestFolder;
 use tidemark_core::contract::PolicyRules;
 use tidemark_core::telemetry::text;
-use tidemark_kafka::client::ClusterClient;
+use tidemark_kafka_client::ClusterClient;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::reader_rules::ReaderRules;
 use tidemark_operator::source::directory::scan;

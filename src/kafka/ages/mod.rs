@@ -13,11 +13,11 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::{Clock, millis};
 use tidemark_core::telemetry::text;
+use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::check::next_batches::next_batches;
 use crate::check::unread::NextBatch;
-use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::settings::CHECK_INTERVAL_MS;
 use crate::observe::snapshot::Snapshot;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use tidemark_core::max_age::AgeSettings;
 use tidemark_core::settings::Overrides;
+use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;
 
-use crate::client::{ClusterClient, ClusterError};
 use crate::observe::settings::{CHECK_INTERVAL_MS, ClusterSettings, SettingsByBroker, SettingsOnBroker};
 use crate::observe::state::ClusterState;
 

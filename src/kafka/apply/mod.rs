@@ -1,5 +1,4 @@
 //! Applying a change: its steps, its verification and its rollback.
-pub mod batching_client;
 pub(crate) mod change;
 pub mod clamp_mark;
 mod lockstep;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures::{StreamExt as _, TryStreamExt as _};
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::retention::{Activity, IdleReader, counted_readers};
+use tidemark_kafka_client::{ClusterClient, ClusterError, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::bounds::ReaderCheck;
@@ -12,7 +13,6 @@ use super::error::PlanError;
 use super::lowering::Lowering;
 use super::settings::SettingsChange;
 use super::unread::{NextBatch, RemoteLogReader};
-use crate::client::{ClusterClient, ClusterError, TopicPartition};
 use crate::observe::state::ClusterState;
 
 /// Partitions that are checked in one batch.

@@ -4,7 +4,7 @@ use tidemark_core::keys::InvalidValue;
 use tidemark_core::reason::Reason;
 use tidemark_protocol::error_code::ErrorCode;
 
-use crate::client::ClusterError;
+use tidemark_kafka_client::ClusterError;
 
 /// Why there is no verdict.
 #[derive(Debug, Clone, thiserror::Error)]

@@ -19,6 +19,7 @@ use tidemark_core::retention::{
 };
 use tidemark_core::telemetry::text;
 use tidemark_core::units::show_duration_ms;
+use tidemark_kafka_client::ClusterError;
 use tidemark_log::fs::checkpoints::format_id;
 use uuid::Uuid;
 
@@ -32,7 +33,6 @@ use super::prover::{Prover, RETENTION_BYTES, RETENTION_MS};
 use super::settings::SettingsChange;
 use super::stopped::StoppedOutcome;
 use super::tightening::Tightening;
-use crate::client::ClusterError;
 use crate::observe::assumptions::{Assumption, hides_sizes};
 use crate::observe::settings::fallback::FALLBACK_WARNING;
 use crate::observe::state::ClusterState;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{OnLoss, ReaderKind};
 use tidemark_core::retention::{Activity, CountedReader, Membership, PositionState, Reading};
 use tidemark_core::telemetry::text;
+use tidemark_kafka_client::ClusterClient;
 
 use super::aborted::MARKER_BYTES;
 use super::error::PlanError;
@@ -18,7 +19,6 @@ use super::probe::PartitionProbe;
 use super::prover::Prover;
 use super::topic::TopicCheck;
 use super::unread::NextBatch;
-use crate::client::ClusterClient;
 use crate::observe::fetch_limit::FetchLimit;
 
 /// The positions of one partition that are fetched, the slowest first.

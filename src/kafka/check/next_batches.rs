@@ -3,11 +3,11 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use futures::StreamExt as _;
+use tidemark_kafka_client::{Answers, ClusterClient, TopicPartition};
 use tidemark_log::record::batch::batches;
 
 use super::partition_logs::MAX_CONCURRENT_FETCHES;
 use super::unread::{NextBatch, RemoteLogReader};
-use crate::client::{Answers, ClusterClient, TopicPartition};
 use crate::observe::fetch_limit::FetchLimit;
 
 /// Bytes that are fetched from each position, in turn: a batch of Java's default `batch.size` fits the first.

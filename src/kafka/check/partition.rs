@@ -2,13 +2,13 @@
 use std::collections::BTreeSet;
 
 use tidemark_core::retention::Headroom;
+use tidemark_kafka_client::ClusterClient;
 
 use super::error::PlanError;
 use super::missing_proof::MissingProof;
 use super::probe::{FetchBudget, PartitionProbe, ProofTarget};
 use super::prover::{COMPACTION_LAG, Evidence, Grounds, Prover};
 use super::unread::NextBatch;
-use crate::client::ClusterClient;
 
 /// Positions of readers that are tried on a partition, slowest first. One proof at the slowest settles it; the
 /// others only narrow the bound.

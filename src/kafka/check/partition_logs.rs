@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 use tidemark_core::newtypes::Millis;
+use tidemark_kafka_client::{
+    Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicMetadata, TopicPartition,
+};
 use tokio::time::Instant;
 
 use super::bounds::{ClusterLog, arrivals_bytes};
@@ -13,9 +16,6 @@ use super::facts::ObservedChange;
 use super::prover::Prover;
 use super::topic::TopicCheck;
 use super::unread::RemoteLogReader;
-use crate::client::{
-    Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicMetadata, TopicPartition,
-};
 use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::growth::{Growth, Stamped};

@@ -7,6 +7,7 @@ use tidemark_core::decision::{Decision, Facts, Fate, decide};
 use tidemark_core::keys::effects::keeps_as_long;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
+use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 
@@ -17,7 +18,6 @@ use super::settings::SettingsChange;
 use super::support::check_support;
 use super::tightening::Tightening;
 use super::topic::TopicCheck;
-use crate::client::{ClusterClient, ClusterError};
 use crate::edits::edits;
 use crate::observe::state::ClusterState;
 use crate::planned::partition_count;

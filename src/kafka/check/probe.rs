@@ -2,6 +2,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::error::PlanError;
@@ -10,7 +11,6 @@ use super::partition_logs::ObservedLog;
 use super::prover::{Evidence, Grounds, Prover, Unproved};
 use super::survey::LogSamples;
 use super::unread::{NextBatch, RemoteLogReader};
-use crate::client::{ClusterClient, ClusterError};
 use crate::observe::fetch_limit::FetchLimit;
 
 /// Bytes that one fetch of a scan asks for.

@@ -9,6 +9,7 @@ use tidemark_core::keys::InvalidValue;
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::settings::Overrides;
+use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 
@@ -16,7 +17,6 @@ use super::deciding::{DecidingSettings, REMOTE};
 use super::error::PlanError;
 use super::lowering::Lowering;
 use super::tightening::Tightening;
-use crate::client::{ClusterClient, ClusterError};
 use crate::observe::assumptions::foreign_key;
 use crate::observe::settings::{SettingsByBroker, SettingsOnBroker};
 

@@ -10,6 +10,7 @@ use tidemark_core::positions::SkippedOffsets;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Activity, CountedReader, Reader, counted_readers, has_known_reader};
 use tidemark_core::telemetry::defences::Defence;
+use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata};
 
 use super::bounds::ReaderVerdict;
 use super::deciding::DecidingSettings;
@@ -24,9 +25,9 @@ use super::stopped::StoppedCheck;
 use super::survey::LogSamples;
 use super::tightening::Tightening;
 use super::unread::RemoteLogReader;
-use crate::client::{ClusterClient, ClusterError, TopicMetadata};
 use crate::memory::arrivals::Arrivals;
 use crate::observe::declared::locate;
+use crate::observe::memory::LogMemory;
 use crate::survey::in_the_way::describe_readers;
 
 /// Bytes that one check fetches for the proofs of a topic, and that all checks fetch for one partition.
@@ -235,7 +236,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         // The cleaner changes what was fetched.
         let compacted = observed.is_compacted();
         // Without an id, another topic of the same name could not be told from this one.
-        let memory = self.client.memory().filter(|_| !self.metadata.id.is_nil());
+        let memory = LogMemory::of(self.client).filter(|_| !self.metadata.id.is_nil());
         let epoch = self
             .metadata
             .partitions

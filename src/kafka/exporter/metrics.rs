@@ -17,11 +17,11 @@ use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_core::telemetry::metrics::{build, reader_label};
 use tidemark_core::telemetry::process::Process;
 use tidemark_core::telemetry::series::{Labels, Series};
+use tidemark_kafka_client::Traffic;
 use tokio::time::Instant;
 
 use super::gauges::SurveyGauges;
 use super::lifetimes::{LifetimeFigures, LifetimeSeries};
-use crate::client::Traffic;
 use crate::observe::verdict_counts::VerdictCounts;
 
 /// Positions that one poll fetches from at most, 16 KiB or a whole batch each.

@@ -6,14 +6,13 @@ use tidemark_core::event_history::EventHistory;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_kafka_client::{BatchingClient, ClusterError};
 use tokio::sync::OwnedMutexGuard;
 
 use super::declarations::DeclaredTopics;
 use super::events::ClusterEvents;
 use super::mode::ManagingMode;
-use crate::apply::batching_client::BatchingClient;
 use crate::apply::change::{Changing, SharedPolls, disagreement};
-use crate::client::ClusterError;
 use crate::event_facts::{EventFacts, EventListener, TopicEvent};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::observer::Observer;

@@ -9,6 +9,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
+use tidemark_kafka_client::ClusterClient;
 use tidemark_protocol::admin::ConfigEdit;
 use tokio::time::Instant;
 
@@ -18,7 +19,6 @@ use super::describe;
 use crate::apply::rollback::describe_losses;
 use crate::check::prover::{COMPACTION_LAG, TOMBSTONES};
 use crate::check::settings::SettingsChange;
-use crate::client::ClusterClient;
 use crate::edits::edits;
 use crate::observe::settings::SettingsByBroker;
 use crate::observe::snapshot::Snapshot;

@@ -4,19 +4,9 @@ use tidemark_core::reason::Reason;
 use tidemark_core::storage::StorageError;
 
 use crate::PlanError;
-use crate::client::ClusterError;
 use crate::topic::store::NotDurable;
 use crate::write::WriteError;
 use crate::write::error::ChangeError;
-
-impl From<ClusterError> for StorageError {
-    fn from(error: ClusterError) -> Self {
-        match error.reason() {
-            Reason::ClusterUnreachable => Self::ClusterUnreachable(error.to_string()),
-            reason => Self::refused_for(reason, error.to_string()),
-        }
-    }
-}
 
 impl From<NotDurable> for StorageError {
     fn from(error: NotDurable) -> Self {

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tidemark_core::contract::{EventKind, PolicyRules, ReadersPolicy};
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_kafka_client::ClusterClient;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::ClusterStorage;
 use super::declarations::Undeclared;
-use crate::client::ClusterClient;
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::observer::until_next_poll;
 

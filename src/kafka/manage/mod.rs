@@ -66,9 +66,9 @@ use self::queue::LoweringQueue;
 use self::reader_events::ReaderEvents;
 pub use self::storage::ClusterStorage;
 pub use self::topic_copy::TopicCopy;
+use tidemark_kafka_client::{BatchingClient, TopicMetadata};
+
 use crate::ClusterState;
-use crate::apply::batching_client::BatchingClient;
-use crate::client::TopicMetadata;
 pub use crate::topic::reported::LifetimeReport;
 use crate::topic::store::ManagedTopics;
 

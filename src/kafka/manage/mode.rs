@@ -2,9 +2,9 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tokio::time::Instant;
 
-use crate::client::{ClusterClient, ClusterError};
 use crate::{Assumption, ClusterState, assumptions};
 
 /// How long it is taken as known what the brokers are.

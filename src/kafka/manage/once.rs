@@ -27,8 +27,9 @@ use super::queue::MAX_CONCURRENT_CHANGES;
 use super::{AnnotatedTopic, ClusterStorage, Manager, describe, known_topic};
 use crate::ages::LifetimeSettings;
 pub use crate::apply::rollback::RetriedRollbacks;
+use tidemark_kafka_client::ClusterClient;
+
 use crate::apply::rollback::RollbackRetry;
-use crate::client::ClusterClient;
 use crate::edits::edits;
 use crate::observe::observer::POLL_INTERVAL;
 use crate::topic::record::TopicRecord;

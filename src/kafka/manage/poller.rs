@@ -7,12 +7,13 @@ use futures::{StreamExt as _, stream};
 use tidemark_core::contract::{EventKind, OnLoss, ReadersSummary};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::StorageError;
+use tidemark_kafka_client::TopicMetadata;
 
 use super::Manager;
 use super::declarations::PolledTopics;
 use super::queue::MAX_CONCURRENT_CHANGES;
 use crate::ClusterState;
-use crate::client::{ClusterClient, TopicMetadata};
+use crate::observe::memory::LogMemory;
 use crate::observe::observed::surveyed_readers;
 use crate::observe::snapshot::Snapshot;
 use crate::topic::record::TopicRecord;
@@ -229,8 +230,12 @@ impl Manager {
             let period = self.cluster.now_ms() / RECHECK_INTERVAL_MS;
             PolledReaders::Checked(state.readers(topic), state.logs_of(topic), period)
         } else {
-            let ReadersSummary { checked, slowest, .. } =
-                surveyed_readers(self.cluster.client().memory(), state, topic, &managed.readers);
+            let ReadersSummary { checked, slowest, .. } = surveyed_readers(
+                LogMemory::of(self.cluster.client()),
+                state,
+                topic,
+                &managed.readers,
+            );
             PolledReaders::Reported(checked, slowest.map(|slowest| slowest.name))
         };
         let settings = now.settings.for_topic(topic).ok();

@@ -18,6 +18,7 @@ use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, 
 use tidemark_core::storage::{Storage, StorageError};
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_kafka_client::{BatchingClient, ClusterClient, ClusterError};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -26,8 +27,6 @@ use super::cluster::Cluster;
 use super::declarations::{Declarations, Undeclared};
 use super::events::ClusterEvents;
 use super::once::{ChangeEnd, OneChange};
-use crate::apply::batching_client::BatchingClient;
-use crate::client::{ClusterClient, ClusterError};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
 use crate::observe::state::Polled;

@@ -7,10 +7,10 @@ use futures::stream::BoxStream;
 use tidemark_core::contract::{DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::{Storage, StorageError};
+use tidemark_kafka_client::ClusterClient;
 
 use super::ClusterStorage;
 use crate::ManagedTopic;
-use crate::client::ClusterClient;
 use crate::topic::record::TopicRecord;
 
 /// A cluster on which the topic that is asked about has this record. It answers plans and dry runs only.

@@ -10,13 +10,13 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::counted_readers;
 use tidemark_core::storage::StorageError;
 use tidemark_core::trim::record_of_deletion;
+use tidemark_kafka_client::TopicMetadata;
 use tidemark_log::fs::checkpoints::format_id;
 use tokio::time::Instant;
 
 use super::declarations::PolledTopics;
 use super::{Manager, known_topic};
 use crate::check::plan::{gather, verdict_on};
-use crate::client::TopicMetadata;
 use crate::memory::DeletedBy;
 use crate::planned::new_topic;
 use crate::topic::record::TopicRecord;

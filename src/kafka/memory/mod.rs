@@ -20,6 +20,7 @@ use tidemark_core::remembered::{LogEnds, Remembered};
 use tidemark_core::retention::{LastPosition, Reader, VanishedGroup};
 use tidemark_core::survey::{ReaderLoss, Survey, TopicSurvey};
 use tidemark_core::units::{DAY_MS, MINUTE_MS};
+use tidemark_kafka_client::TopicMetadata;
 use tidemark_log::fs::checkpoints::format_id;
 
 use self::arrivals::Arrivals;
@@ -27,7 +28,6 @@ use self::losses::{describe_unread, loss, lost_with_topic};
 use self::mirrors::GoneMirrors;
 use self::positions::{LastPositions, PolledPositions};
 use self::purges::TopicPurges;
-use crate::client::TopicMetadata;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::observe::noted::NotedTopic;
 use crate::survey::expiring::COMMIT_EXPECTED_MS;

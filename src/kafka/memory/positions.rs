@@ -12,10 +12,10 @@ use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting};
 use tidemark_core::retention::{Activities, GroupProgress, LastPosition, Reader, Reading, VanishCause};
 use tidemark_core::survey::TopicSurvey;
+use tidemark_kafka_client::TopicMetadata;
 
 use self::group::{GroupMemory, GroupPoll, Source};
 use super::stopped_after_ms;
-use crate::client::TopicMetadata;
 use crate::survey::markers::TrailingMarkers;
 use crate::{ClusterGroups, LogOffsets};
 

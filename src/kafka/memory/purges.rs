@@ -9,10 +9,10 @@ use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::survey::{ReaderLoss, Survey, TopicSurvey};
 use tidemark_core::trim::{list_offsets, list_readers};
 use tidemark_core::units::{MINUTE_MS, show_duration_ms};
+use tidemark_kafka_client::{ClusterClient, OffsetAt, Term, TopicPartition};
 use tokio::time::Instant;
 
 use crate::ClusterState;
-use crate::client::{ClusterClient, OffsetAt, Term, TopicPartition};
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::topic::state::TopicStates;
 

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemark_core::settings::Overrides;
+use tidemark_kafka_client::{ClusterError, TopicPartition};
 use tidemark_protocol::admin::ConfigEdit;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::ClusterState;
-use crate::client::{ClusterError, TopicPartition};
 
 /// How long a request without a response may still arrive.
 const IN_FLIGHT_FOR: Duration = Duration::from_secs(3_600);

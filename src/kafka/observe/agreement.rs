@@ -9,12 +9,14 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::future::join_all;
 use tidemark_core::telemetry::defences::Defence;
+use tidemark_kafka_client::{
+    Answers, ClusterClient, ClusterDescription, ClusterError, Coordinators, OFFSETS_TOPIC, TopicMetadata,
+};
 
-use super::groups::{OFFSETS_TOPIC, coordinators};
+use super::groups::coordinators;
 use super::settings::{MAX_TOPICS, SettingsByBroker, overrides, topic_resources};
 use super::snapshot::Snapshot;
 use super::state::{ClusterState, answered, is_unknown};
-use crate::client::{Answers, ClusterClient, ClusterDescription, ClusterError, Coordinators, TopicMetadata};
 
 /// Brokers hear of a change some milliseconds apart, so one that differs is asked once more after this pause.
 const CATCH_UP: Duration = Duration::from_millis(200);

@@ -3,14 +3,13 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use tidemark_core::telemetry::text;
+use tidemark_kafka_client::{ClusterClient, ClusterError, OFFSETS_TOPIC, Setting};
 use tidemark_protocol::admin::ConfigResource;
 use tidemark_protocol::error_code::ErrorCode;
 
-use super::groups::OFFSETS_TOPIC;
 use super::settings::describe;
 use super::state::ClusterState;
 use super::truncation::is_unsupported;
-use crate::client::{ClusterClient, ClusterError, Setting};
 
 /// Prefixes of settings that Apache Kafka does not have.
 const FOREIGN_PREFIXES: [&str; 4] = ["automq.", "confluent.", "diskless.", "redpanda."];

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{DeclaredReader, ReaderKind};
 use tidemark_core::retention::{Position, PositionState, Reader};
+use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::state::ClusterState;
 use super::timeline::at_times;
 use super::truncation::is_unsupported;
-use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 use crate::memory::arrivals::Arrivals;
 
 /// Declared readers by topic.

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
+use tidemark_kafka_client::{ClusterClient, TopicPartition};
 use tidemark_log::record::batch::batches;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::fetch_limit::FetchLimit;
 use super::sizes::Replicas;
-use crate::client::{ClusterClient, TopicPartition};
+use crate::observe::memory::LogMemory;
 
 /// Bytes of one sample: a batch of Java's default `batch.size` fits.
 const SAMPLE_BYTES: i32 = 17 << 10;
@@ -77,9 +78,7 @@ pub(crate) async fn deleted_bytes(
     logs: Vec<SizedLog>,
 ) -> BTreeMap<TopicPartition, i64> {
     let unremembered = DeletedBytesMemory::default();
-    let memory = &limit
-        .client
-        .memory()
+    let memory = &LogMemory::of(limit.client)
         .map_or(&unremembered, |memory| &memory.deleted_bytes)
         .0;
     let now = Instant::now();

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::client::{Answers, ClusterClient, ClusterError, FetchedBatches, TopicPartition};
+use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, FetchedBatches, TopicPartition};
 
 /// How long a brief limit lasts.
 const BRIEFLY: Duration = Duration::from_secs(4);

@@ -14,20 +14,17 @@ use tidemark_core::positions::{KnownPosition, SkippedOffsets};
 use tidemark_core::retention::{Activities, Position, PositionState, Reader};
 use tidemark_core::survey::{ReaderSurvey, restores_table};
 use tidemark_core::telemetry::text::shortened;
+use tidemark_kafka_client::{
+    Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, GroupListing, GroupType,
+    NeededAcl, Positions, TopicMetadata, TopicPartition,
+};
 use tidemark_protocol::error_code::ErrorCode;
 
 use self::listing::{list_loaded, read_commits};
 use super::memory::LogMemory;
 use super::state::LogOffsets;
 use super::truncation::EpochCommit;
-use crate::client::{
-    Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, GroupListing, GroupType,
-    NeededAcl, Positions, TopicMetadata, TopicPartition,
-};
 use crate::memory::arrivals::Arrivals;
-
-/// The topic whose partitions divide the groups among the brokers.
-pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// Why a group may be missing from the list, or its position from the group.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -101,7 +98,7 @@ pub struct ClusterGroups {
     assigned: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
     /// The number of members of each group that has any, and the first of them.
     members: BTreeMap<Arc<str>, (u32, Vec<String>)>,
-    /// Whether there are groups although the brokers deny that [`OFFSETS_TOPIC`] exists.
+    /// Whether there are groups although the brokers deny that `__consumer_offsets` exists.
     without_offsets_topic: bool,
     /// The commits that have a leader epoch, until they are compared with the logs.
     pub(super) epoch_commits: Vec<EpochCommit>,
@@ -250,7 +247,7 @@ impl ClusterGroups {
             incomplete,
             ..Self::default()
         };
-        if let Some(memory) = client.memory() {
+        if let Some(memory) = LogMemory::of(client) {
             observed.find_moving(memory);
         }
         observed
@@ -318,7 +315,7 @@ impl ClusterGroups {
         reasons.any(|why| matches!(why, Broker { .. } | Coordinators(_) | Moved) && !why.is_denied())
     }
 
-    /// Whether a group that is not listed may exist all the same. Some brokers deny [`OFFSETS_TOPIC`] to everybody.
+    /// Whether a group that is not listed may exist all the same. Some brokers deny `__consumer_offsets` to everybody.
     pub(crate) fn may_hide_groups(&self) -> bool {
         !self
             .incomplete
@@ -424,7 +421,7 @@ impl ClusterGroups {
                 .is_some_and(|topics| topics.contains(topic))
     }
 
-    /// Whether the brokers hide [`OFFSETS_TOPIC`]. On Apache Kafka a denial is an ACL that can be granted; on
+    /// Whether the brokers hide `__consumer_offsets`. On Apache Kafka a denial is an ACL that can be granted; on
     /// a `foreign` broker it is not.
     pub(crate) fn hides_offsets_topic(&self, foreign: bool) -> bool {
         self.without_offsets_topic
@@ -498,11 +495,11 @@ fn by_topic(
     by_topic
 }
 
-/// The leader and its epoch by partition of [`OFFSETS_TOPIC`], from its metadata: none where no group ever
+/// The leader and its epoch by partition of `__consumer_offsets`, from its metadata: none where no group ever
 /// committed.
 pub type CoordinatorsOrError = Result<Coordinators, ClusterError>;
 
-/// Who coordinates the groups by the metadata of [`OFFSETS_TOPIC`].
+/// Who coordinates the groups by the metadata of `__consumer_offsets`.
 pub(crate) fn coordinators(
     offsets_topic: Option<Result<TopicMetadata, ClusterError>>,
 ) -> CoordinatorsOrError {

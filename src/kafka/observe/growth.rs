@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidemark_kafka_client::{Answers, ClusterClient, OffsetAt, TopicMetadata, TopicPartition};
 use tokio::time::Instant;
 
 use crate::check::prover::CLOCK_AHEAD_MS;
-use crate::client::{Answers, ClusterClient, OffsetAt, TopicMetadata, TopicPartition};
 use crate::observe::memory::{GrowthSample, LogMemory, MIN_WINDOW, SAMPLE_INTERVAL};
 use crate::observe::state::{ClusterState, log_offsets, partition_keys, remember};
 
@@ -83,7 +83,7 @@ impl Growth {
             false => SAMPLE_INTERVAL - UNTIL_VERIFIED,
         };
         let own = LogMemory::default();
-        let memory = client.memory().unwrap_or(&own);
+        let memory = LogMemory::of(client).unwrap_or(&own);
         let oldest_recent = || {
             let samples = memory.samples(topic, metadata.id).into_iter();
             // One from before a partition was added, or had a leader, gives it no rate.
@@ -92,7 +92,7 @@ impl Growth {
         };
         if oldest_recent().is_none() {
             let only = Answers::from([(Arc::clone(topic), Ok(metadata.clone()))]);
-            let topics = if client.memory().is_some() {
+            let topics = if LogMemory::of(client).is_some() {
                 &state.topics
             } else {
                 &only
@@ -169,7 +169,7 @@ pub(crate) async fn rates(
     now_ms: i64,
 ) -> BTreeMap<TopicPartition, f64> {
     let own = LogMemory::default();
-    let memory = client.memory().unwrap_or(&own);
+    let memory = LogMemory::of(client).unwrap_or(&own);
     let growth = |topic: &Arc<str>, metadata: &TopicMetadata| Growth(memory.samples(topic, metadata.id));
     let mut new = Answers::new();
     for (topic, metadata) in topics {
@@ -177,7 +177,7 @@ pub(crate) async fn rates(
             new.insert(Arc::clone(*topic), Ok(TopicMetadata::clone(metadata)));
         }
     }
-    if client.memory().is_none() {
+    if LogMemory::of(client).is_none() {
         remember(memory, &new, &state.logs);
     }
     let samples = new
@@ -237,7 +237,7 @@ mod tests {
     async fn a_verification_waits_for_no_sample_however_old_that_of_its_check_was() {
         for seconds in 0..70 {
             let mut client = FakeClient::new(vec![1], Vec::new());
-            client.memory = Some(LogMemory::default());
+            client.cache = Some(Default::default());
             let state = ClusterState::observe(&client, None).await.unwrap();
             let topic = (&Arc::from("orders"), state.metadata("orders").unwrap());
             tokio::time::advance(Duration::from_secs(seconds)).await;
@@ -266,12 +266,14 @@ mod tests {
             let mut client = FakeClient::new(vec![1], Vec::new());
             let state = ClusterState::observe(&client, None).await.unwrap();
             let (topic, metadata) = (&Arc::from("orders"), state.metadata("orders").unwrap());
-            client.memory = Some(LogMemory::default());
+            client.cache = Some(Default::default());
             for (polls, is_in_force) in scene.into_iter().zip([false, true]) {
                 for (after_ms, end) in polls {
                     tokio::time::advance(Duration::from_millis(*after_ms)).await;
                     let ends = vec![*end; metadata.partitions.len()];
-                    client.memory().unwrap().record(topic, metadata.id, ends.into());
+                    LogMemory::of(&client)
+                        .unwrap()
+                        .record(topic, metadata.id, ends.into());
                 }
                 let began = Instant::now();
                 Growth::observe(&client, &state, (topic, metadata), is_in_force).await;

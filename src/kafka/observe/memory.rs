@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_core::retention::CommitMoves;
+use tidemark_kafka_client::{ClusterClient, TopicPartition};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -14,7 +15,6 @@ use super::outdated_epochs::OutdatedEpochs;
 use super::settled_ids::SettledIds;
 use super::truncation::EpochEnds;
 use crate::check::survey::LogSamples;
-use crate::client::TopicPartition;
 use crate::survey::next_records::NextRecords;
 
 /// The shortest time over which growth is measured.
@@ -74,6 +74,11 @@ impl GrowthSample {
 }
 
 impl LogMemory {
+    /// The memory in the cache of `client`, if it has a cache.
+    pub(crate) fn of(client: &impl ClusterClient) -> Option<&Self> {
+        client.cache()?.get_or_default()
+    }
+
     /// A monotonic time.
     pub(super) fn uptime(&self) -> Duration {
         self.first_used.get_or_init(Instant::now).elapsed()

@@ -13,6 +13,7 @@ use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::retention::{Position, PositionState, Reader, Role};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_core::telemetry::text;
+use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
@@ -21,7 +22,7 @@ use self::progress::Progress;
 use self::syncs::{OffsetSyncs, SyncsOfTopic};
 use super::settings::offsets_retention_ms;
 use super::state::LogOffsets;
-use crate::client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
+use crate::observe::memory::LogMemory;
 
 /// How long the list of all topics is used for each partition that it has. A poll of a few topics needs it only to
 /// find new mirrors, and on a large cluster it costs more than the rest.
@@ -140,7 +141,7 @@ impl ClusterMirrors {
         topics: &Answers<Arc<str>, TopicMetadata>,
     ) -> Self {
         let unremembered = MirrorMemory::default();
-        let memory = client.memory().map_or(&unremembered, |memory| &memory.mirrors);
+        let memory = LogMemory::of(client).map_or(&unremembered, |memory| &memory.mirrors);
         let mut known = memory.syncs.lock().await;
         known.retain(|topic, _| sync_topics.contains_key(topic));
         let mut found = Self::default();
@@ -217,7 +218,7 @@ impl ClusterMirrors {
                     } else {
                         continue;
                     }
-                    if let Some(memory) = client.memory()
+                    if let Some(memory) = LogMemory::of(client)
                         && let Some(known) = memory.mirrors.syncs.lock().await.get_mut(&mirror.sync_topic)
                     {
                         known.keep(&key, progress);

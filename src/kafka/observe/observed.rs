@@ -8,13 +8,13 @@ use tidemark_core::contract::{
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::counted_readers;
 use tidemark_core::settings::Overrides;
+use tidemark_kafka_client::{ClusterClient, ClusterError, Setting, TopicMetadata, TopicPartition};
 use tidemark_log::fs::checkpoints::format_id;
 
 use super::memory::LogMemory;
 use super::settings::{describe_topic, overrides, source};
 use super::sizes::{PartitionSizes, Replicas};
 use super::state::ClusterState;
-use crate::client::{ClusterClient, ClusterError, Setting, TopicMetadata, TopicPartition};
 use crate::survey::{add_next_records, positions};
 use crate::topic::stored::ManagedTopic;
 
@@ -94,7 +94,7 @@ pub async fn observed(
         pending: managed.pending.clone(),
         partitions: partitions.collect(),
         replicas: fewest_replicas.and_then(|count| i16::try_from(count).ok()),
-        readers: surveyed_readers(client.memory(), state, topic, &managed.readers),
+        readers: surveyed_readers(LogMemory::of(client), state, topic, &managed.readers),
         health: Health::healthy(),
         exposed_listeners: Vec::new(),
         volume: Volume::default(),

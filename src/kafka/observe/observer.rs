@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tidemark_core::contract::DeclaredReader;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_kafka_client::{Batcher, BatchingClient};
 use tokio::time::Instant;
 
 use super::declared::DeclaredByTopic;
@@ -15,8 +16,6 @@ use super::settings::ClusterSettings;
 use super::snapshot::Snapshot;
 use super::state::{ClusterState, Polled};
 use super::verdict_counts::VerdictCounts;
-use crate::apply::batching_client::BatchingClient;
-use crate::batcher::Batcher;
 use crate::topic::state::TopicStates;
 
 /// How often a cluster is polled by default, and how old a poll may be for a status.

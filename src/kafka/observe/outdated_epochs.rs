@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidemark_kafka_client::TopicPartition;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::truncation::EpochCommit;
-use crate::client::TopicPartition;
 
 /// How long a commit is remembered that no poll sees again.
 const KEPT_FOR: Duration = Duration::from_secs(3_600);

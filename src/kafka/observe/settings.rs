@@ -13,11 +13,11 @@ pub use cluster::ClusterSettings;
 use futures::future::join_all;
 use tidemark_core::contract::ValueSource;
 use tidemark_core::settings::Overrides;
+use tidemark_kafka_client::{ClusterClient, ClusterError, DEFAULTS_IN_OTHER_UNITS, Setting};
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, ConfigSource};
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::check::error::PlanError;
-use crate::client::{ClusterClient, ClusterError, DEFAULTS_IN_OTHER_UNITS, Setting};
 
 /// Kafka's key of a broker's check interval.
 pub const CHECK_INTERVAL: &str = "log.retention.check.interval.ms";

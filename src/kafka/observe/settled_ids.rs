@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidemark_kafka_client::{Answers, ClusterClient, ClusterDescription, TopicMetadata};
 use uuid::Uuid;
 
 use super::agreement::Reported;
-use crate::client::{Answers, ClusterClient, ClusterDescription, TopicMetadata};
 
 /// The most ids that are remembered; beyond that all are compared anew.
 const MAX_IDS: usize = 1_000_000;

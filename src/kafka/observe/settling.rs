@@ -1,12 +1,12 @@
 //! The poll of a command that has only one. A manager leaves to its next poll what a few seconds clear up.
 use std::time::Duration;
 
+use tidemark_kafka_client::ClusterError;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::{Instant, sleep};
 
 use super::groups::ReadersIncomplete;
 use super::state::ClusterState;
-use crate::client::ClusterError;
 
 /// Redpanda spreads new leaders every 3 s, and Kafka's consumers commit every 5 s.
 pub(super) const SETTLES_WITHIN: Duration = Duration::from_secs(6);

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use thiserror::Error;
 use tidemark_core::survey::{PartitionSurvey, scaled};
 
-use crate::client::{
+use tidemark_kafka_client::{
     Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicMetadata, TopicPartition,
 };
 

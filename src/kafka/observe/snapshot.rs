@@ -2,9 +2,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use tidemark_kafka_client::{ClusterClient, ClusterError};
+
 use super::settings::ClusterSettings;
 use super::state::ClusterState;
-use crate::client::{ClusterClient, ClusterError};
 
 /// Readers, logs and settings, read in this order.
 #[derive(Debug, Clone)]

@@ -6,12 +6,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::join_all;
+use tidemark_kafka_client::{ClusterClient, ClusterDescription, ClusterError, OFFSETS_TOPIC};
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::error_code::ErrorCode;
 
-use super::groups::OFFSETS_TOPIC;
 use super::state::is_unknown;
-use crate::client::{ClusterClient, ClusterDescription, ClusterError};
 
 /// The log of a KRaft controller, which is on disk and no topic.
 const METADATA_LOG: &str = "__cluster_metadata";

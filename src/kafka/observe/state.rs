@@ -6,12 +6,16 @@ use std::sync::Arc;
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::Reader;
+use tidemark_kafka_client::{
+    Answers, ClusterClient, ClusterDescription, ClusterError, ListedOffset, OFFSETS_TOPIC, OffsetAt, Term,
+    TopicMetadata, TopicPartition,
+};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::agreement::Reported;
-use super::groups::{ClusterGroups, CoordinatorsOrError, OFFSETS_TOPIC, ReadersIncomplete, coordinators};
+use super::groups::{ClusterGroups, CoordinatorsOrError, ReadersIncomplete, coordinators};
 use super::memory::LogMemory;
 use super::mirrors::{ClusterMirrors, is_sync_topic};
 use super::settled_ids::SettledIds;
@@ -19,10 +23,6 @@ use super::settling::{PAUSE, SETTLES_WITHIN};
 use super::starting::confirm_absent;
 use super::truncation::doubt_truncated;
 use super::verdict_counts::VerdictCounts;
-use crate::client::{
-    Answers, ClusterClient, ClusterDescription, ClusterError, ListedOffset, OffsetAt, Term, TopicMetadata,
-    TopicPartition,
-};
 use crate::topic::state::TopicStates;
 
 /// How often a poll is made before partitions whose leader changes under it count as unknown.
@@ -82,7 +82,7 @@ impl ClusterState {
         remembered: &TopicStates,
     ) -> Result<Self, ClusterError> {
         let cluster = client.describe_cluster().await?;
-        let memory = client.memory();
+        let memory = LogMemory::of(client);
         let known = memory.and_then(|memory| memory.mirrors.sync_topics());
         let mut before = read_started(client, &cluster, topics, known).await?;
         let of_this_poll = SettledIds::default();
@@ -310,7 +310,7 @@ async fn read_topics(
         (Polled::Named(_), Some(sync_topics)) => (Answers::new(), sync_topics),
         _ => {
             let all = client.metadata(None).await?;
-            if let Some(memory) = client.memory() {
+            if let Some(memory) = LogMemory::of(client) {
                 memory.mirrors.note_listed(&all);
             }
             (all, BTreeSet::new())

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
-use crate::client::{ClusterClient, OffsetAt, TopicPartition};
+use tidemark_kafka_client::{ClusterClient, OffsetAt, TopicPartition};
 
 /// An age is searched to this fraction of it, at best.
 const AGE_FRACTION: i64 = 50;

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::retention::{PositionState, Reader, Reading};
 use tidemark_core::telemetry::defences::Defence;
+use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -16,7 +17,7 @@ use uuid::Uuid;
 use super::groups::ClusterGroups;
 use super::outdated_epochs::SeenCommit;
 use super::state::{ClusterState, LogOffsets, answered, is_unknown};
-use crate::client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
+use crate::observe::memory::LogMemory;
 use crate::topic::state::TopicStates;
 
 /// The most ends that are remembered; beyond that all are requested anew.
@@ -128,7 +129,7 @@ pub(super) async fn doubt_truncated(
         ) else {
             continue;
         };
-        let outdated = client.memory().map(|memory| &memory.outdated_epochs);
+        let outdated = LogMemory::of(client).map(|memory| &memory.outdated_epochs);
         let made_in = outdated.and_then(|outdated| outdated.made_in(&commit, past.topic_id, began));
         past.epoch = made_in.unwrap_or(past.epoch);
         if past.epoch < past.current_epoch {
@@ -220,7 +221,7 @@ async fn read_ends(
     client: &impl ClusterClient,
     wanted: BTreeMap<TopicPartition, BTreeSet<PastEpoch>>,
 ) -> Answers<(TopicPartition, PastEpoch), Option<i64>> {
-    let known = client.memory().map(|memory| &memory.epoch_ends.0);
+    let known = LogMemory::of(client).map(|memory| &memory.epoch_ends.0);
     let mut ends = Answers::new();
     let mut rounds: Vec<BTreeMap<TopicPartition, PastEpoch>> = Vec::new();
     for (partition, epochs) in wanted {

@@ -10,10 +10,10 @@ use tidemark_core::survey::{
 };
 use tidemark_core::telemetry::text;
 use tidemark_core::units::show_duration_ms;
+use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicPartition};
 
 use super::limits::{EffectiveRetention, TopicLimits};
 use super::{cut_off, find};
-use crate::client::{Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicPartition};
 use crate::observe::state::ClusterState;
 
 /// Topics that the guard checks at a time.

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::survey::{PositionSurvey, Survey, TopicSurvey, UnknownCause};
+use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
 use super::next_records::{NextRecord, NextRecords, UnreadFrom};
 use super::{SurveyRequest, Surveyor, others, positions, unread_from};
-use crate::client::{ClusterClient, TopicPartition};
 use crate::observe::fetch_limit::FetchLimit;
+use crate::observe::memory::LogMemory;
 use crate::observe::state::ClusterState;
 
 /// The bytes of records that the first poll may fetch, and each later one on average.
@@ -101,7 +102,7 @@ impl Surveyor {
             *last = Arc::new(known);
             Arc::clone(last)
         };
-        if let Some(memory) = client.memory() {
+        if let Some(memory) = LogMemory::of(client) {
             *memory.next_records.lock() = Arc::clone(&known);
         }
         let Some((TopicPartition { topic, partition }, error)) = known.failures.first_key_value() else {

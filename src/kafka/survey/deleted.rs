@@ -1,10 +1,10 @@
 //! The bytes that partitions still hold below their log starts.
 use tidemark_core::survey::{Survey, TopicSurvey};
+use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
 use super::advice::each_partition;
 use super::limits::TopicLimits;
 use super::{SurveyDepth, is_filling};
-use crate::client::{ClusterClient, TopicPartition};
 use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::sizes::Replicas;

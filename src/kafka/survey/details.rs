@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use tidemark_core::state_topics::StateOwner;
 use tidemark_core::survey::{FUTURE_FROM_MS, Survey, TopicSurvey};
+use tidemark_kafka_client::{ClusterClient, OffsetAt, TopicPartition};
 use tidemark_log::record::batch::batches;
 use tidemark_log::record::records::OpenBatch;
 
 use super::advice::{each_partition, first_kept, listed, listed_by_age};
 use super::cut_off;
-use crate::client::{ClusterClient, OffsetAt, TopicPartition};
 use crate::observe::fetch_limit::FetchLimit;
 
 /// The size up to which a batch is decompressed for its keys.

@@ -7,9 +7,9 @@ use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::survey::DirectorySurvey;
 use tidemark_core::survey::Survey;
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_kafka_client::{ClusterClient, LogDirectory};
 
 use super::{SurveyError, SurveyRequest, Surveyor};
-use crate::client::{ClusterClient, LogDirectory};
 use crate::observe::sizes::is_remote;
 use crate::observe::state::ClusterState;
 

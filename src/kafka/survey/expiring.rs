@@ -9,11 +9,11 @@ use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::retention::Reading;
 use tidemark_core::survey::{ReaderSurvey, Survey};
 use tidemark_core::units::{HOUR_MS, MINUTE_MS};
+use tidemark_kafka_client::{ClusterClient, TopicPartition};
 use tokio::time::Instant;
 
 use super::positions::{commit_of, reader_names};
 use crate::ages::LifetimeSettings;
-use crate::client::{ClusterClient, TopicPartition};
 use crate::observe::memory::MIN_WINDOW;
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;

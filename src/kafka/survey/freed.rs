@@ -4,10 +4,10 @@ use std::sync::Arc;
 use tidemark_core::contract::{ObservedTrim, ReadersPolicy};
 use tidemark_core::decision::Facts;
 use tidemark_core::survey::{MIN_DIAGNOSED_BYTES, PartitionSurvey, Survey, TopicSurvey};
+use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
 use super::limits::TopicLimits;
 use super::{SurveyDepth, Surveyor, advice, cut_off, deleted, positions, segments};
-use crate::client::{ClusterClient, TopicPartition};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::settings::ClusterSettings;
 use crate::planned::TopicPlanner;

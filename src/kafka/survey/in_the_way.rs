@@ -5,10 +5,10 @@ use std::sync::Arc;
 use tidemark_core::contract::ReaderTotal;
 use tidemark_core::decision::Facts;
 use tidemark_core::retention::Activity;
+use tidemark_kafka_client::ClusterClient;
 
 use super::next_records::{NextRecord, NextRecords, UnreadFrom};
 use super::{SurveyProgress, positions, unread_from};
-use crate::client::ClusterClient;
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::state::ClusterState;
 

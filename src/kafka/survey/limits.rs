@@ -3,9 +3,9 @@ use std::sync::Arc;
 
 use tidemark_core::survey::{DiskSettings, RemoteStorage, RetentionLimits};
 use tidemark_core::units::DAY_MS;
+use tidemark_kafka_client::{Answers, ClusterError};
 use tidemark_protocol::error_code::ErrorCode;
 
-use crate::client::{Answers, ClusterError};
 use crate::observe::settings::{ClusterSettings, FOREIGN_TIERING, SettingsByBroker, SettingsOnBroker};
 
 const POLICY: &str = "cleanup.policy";

@@ -33,13 +33,14 @@ use tokio::time::Instant;
 
 pub(crate) use self::ages::SurveyPace;
 pub(crate) use self::ages::add_next_records;
+use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata, TopicPartition};
+
 use self::deleted::add_deleted_bytes;
 use self::expiring::{COMMIT_EXPECTED_MS, StoppedGroups};
 use self::limits::TopicLimits;
 use self::markers::{MarkersByTopic, TrailingMarkers};
 use self::next_records::{NextRecords, UnreadFrom};
 use crate::ages::LifetimeSettings;
-use crate::client::{ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use crate::observe::assumptions::{Assumption, assumptions};
 use crate::observe::growth;
 use crate::observe::settings::fallback::FALLBACK_WARNING;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::StreamExt;
 use tidemark_core::contract::OpenTransaction;
+use tidemark_kafka_client::{ClusterClient, ClusterError, TopicPartition};
 use tidemark_log::record::batch::batches;
 use tidemark_log::record::next_timestamps::NextTimestamps;
 use tidemark_protocol::error_code::ErrorCode;
@@ -13,7 +14,6 @@ use uuid::Uuid;
 
 use super::SurveyProgress;
 use crate::check::aborted::{MARKER_BYTES, are_aborted, is_abort, is_abort_marker, transaction_at};
-use crate::client::{ClusterClient, ClusterError, TopicPartition};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::state::{ClusterState, answered};
 use crate::observe::timeline::{Precision, Timelines, Wanted};

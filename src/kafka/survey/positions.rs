@@ -7,9 +7,9 @@ use tidemark_core::retention::{CountedPosition, CountedReader, Reading, Role, Un
 use tidemark_core::survey::{
     NoSafeValue, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, Survey, TopicSurvey, UnknownCause,
 };
+use tidemark_kafka_client::{Answers, ClusterClient, Positions, TopicPartition};
 
 use super::find;
-use crate::client::{Answers, ClusterClient, Positions, TopicPartition};
 use crate::observe::state::ClusterState;
 
 /// A topic with offsets and positions. Its lags are spans of offsets so far.

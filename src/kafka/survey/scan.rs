@@ -2,9 +2,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use tidemark_kafka_client::{ClusterClient, TopicPartition};
+
 use crate::check::survey::BatchRun;
 use crate::check::unread::RemoteLogReader;
-use crate::client::{ClusterClient, TopicPartition};
 use crate::observe::fetch_limit::FetchLimit;
 
 /// The most bytes of one fetch from one log. A batch of the default `max.message.bytes` fits.

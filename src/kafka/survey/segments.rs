@@ -9,11 +9,11 @@ use std::sync::Arc;
 use tidemark_core::survey::{
     MIN_DIAGNOSED_BYTES, PartitionSurvey, SegmentEnd, Survey, TopicSurvey, UnseenSegments, scaled,
 };
+use tidemark_kafka_client::{ClusterClient, OffsetAt, TopicPartition};
 
 use super::advice::{each_partition, listed};
 use super::limits::{SegmentLimits, TopicLimits};
 use super::scan::{LogScan, ScannedSegment, read_all};
-use crate::client::{ClusterClient, OffsetAt, TopicPartition};
 use crate::observe::deleted_bytes::{MAX_SINGLE, SAMPLED_AT, SizedLog, record_bytes};
 use crate::observe::fetch_limit::FetchLimit;
 

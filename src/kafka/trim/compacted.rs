@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use tidemark_core::retention::TableChange;
 use tidemark_core::settings::Overrides;
+use tidemark_kafka_client::ClusterClient;
 use tidemark_protocol::admin::ConfigEdit;
 
 use crate::PlanError;
 use crate::check::deciding::DecidingSettings;
-use crate::client::ClusterClient;
 use crate::observe::settings::ClusterSettings;
 use crate::observe::state::ClusterState;
 

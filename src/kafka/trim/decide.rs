@@ -1,8 +1,8 @@
 //! What trim deletes of one partition: a pure function of the leader's answers.
 use tidemark_core::trim::TrimStall;
+use tidemark_kafka_client::ListedOffset;
 
 use crate::check::unread::NextBatch;
-use crate::client::ListedOffset;
 use crate::observe::timeline::Milestone;
 
 /// The limits of a topic at one moment.

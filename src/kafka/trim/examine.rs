@@ -3,13 +3,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemark_core::trim::TrimStall;
+use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 
 use super::decide::{TrimLimits, TrimStep, TrimmableLog};
 use crate::check::next_batches::next_batches;
 use crate::check::unread::NextBatch;
-use crate::client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
 use crate::observe::fetch_limit::FetchLimit;
+use crate::observe::memory::LogMemory;
 use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
 use crate::observe::timeline::{Milestone, Precision, Timelines, Wanted};
@@ -196,9 +197,7 @@ fn has_read_all(client: &impl ClusterClient, key: &TopicPartition, facts: &Trimm
         offset: facts.position(),
         high_watermark: facts.high_watermark,
     };
-    let surveyed = client
-        .memory()
-        .and_then(|memory| memory.next_records.lock().get(&from));
+    let surveyed = LogMemory::of(client).and_then(|memory| memory.next_records.lock().get(&from));
     facts.next == Some(NextBatch::Nothing) || matches!(surveyed, Some(NextRecord::NothingBelow(_)))
 }
 

@@ -7,11 +7,11 @@ use tidemark_core::reason::Reason;
 use tidemark_core::remembered::LogEnds;
 use tidemark_core::telemetry::clock::{Clock, millis};
 use tidemark_core::trim::{PartitionFinding, PositionWindow, TrimObstacle, trim_state};
+use tidemark_kafka_client::ClusterError;
 
 use super::examine::ExaminedPartition;
 use super::topic::{TrimReaders, TrimmedTopic};
 use crate::ages::LifetimeSettings;
-use crate::client::ClusterError;
 use crate::memory::arrivals::Arrivals;
 use crate::observe::settings::CHECK_INTERVAL_MS;
 

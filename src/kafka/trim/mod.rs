@@ -26,12 +26,13 @@ pub(crate) use topic::TrimmedTopic;
 
 use self::clock::ClockWatch;
 pub(crate) use self::clock::{TrustedPeriod, was_ahead};
+use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, TopicPartition};
+
 use self::decide::TrimStep;
 use self::examine::{ExaminedPartition, TrimCandidate, examine};
 use self::memory::{TrimMemory, TrimTime, not_begun};
 use self::topic::TrimReaders;
 use crate::ages::LifetimeSettings;
-use crate::client::{Answers, ClusterClient, ClusterError, TopicPartition};
 use crate::observe::agreement::confirm_overrides;
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;

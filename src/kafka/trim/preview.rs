@@ -6,13 +6,13 @@ use tidemark_core::contract::{DesiredTopic, EffectiveValue, ObservedTrim, Outcom
 use tidemark_core::decision::{WITHOUT_COMMITS, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::trim::{TrimObstacle, trim_state};
+use tidemark_kafka_client::{ChangeRequest, ClusterClient, ClusterError, TopicPartition};
 use tidemark_protocol::admin::ConfigEdit;
 
 use super::examine::{TrimCandidate, examine};
 use super::memory::TrimMemory;
 use super::topic::{TrimReaders, TrimmedTopic};
 use crate::ages::{DeclaredMaxAge, LifetimeSettings};
-use crate::client::{ChangeRequest, ClusterClient, ClusterError, TopicPartition};
 use crate::memory::{PolledTopic, TopicMemory};
 use crate::observe::declared::declared_readers;
 use crate::planned::{KnownSpec, TopicPlanner};

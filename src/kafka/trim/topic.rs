@@ -9,12 +9,12 @@ use tidemark_core::retention::{CLOCK_TOLERANCE_MS, CountedReader, PositionState,
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::text;
 use tidemark_core::trim::{self, PartitionFinding, ReaderFinding, TrimObstacle};
+use tidemark_kafka_client::{ClusterError, TopicPartition};
 use tidemark_log::fs::checkpoints::format_id;
 
 use super::decide::{TrimLimits, TrimStep};
 use super::examine::ExaminedPartition;
 use crate::ages::LifetimeSettings;
-use crate::client::{ClusterError, TopicPartition};
 use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
 use crate::write::permit::TrimSpec;
 

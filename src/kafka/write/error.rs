@@ -1,8 +1,8 @@
 //! Why a change of a cluster has failed.
 use tidemark_core::telemetry::text::shortened;
+use tidemark_kafka_client::ClusterError;
 
 use crate::check::error::PlanError;
-use crate::client::ClusterError;
 use crate::topic::store::{ManagedTopics, NotDurable};
 
 /// Why a change could not be ended.

@@ -18,6 +18,10 @@ use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::defences::Defence;
+use tidemark_kafka_client::{
+    Answers, Batcher, ClusterClient, ClusterDescription, ClusterError, NeededAcl, TopicMetadata,
+    TopicPartition, has_passed, send_by,
+};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
@@ -25,11 +29,6 @@ use self::error::{ChangeError, confirm_cluster};
 use self::permit::{Permit, Write, WriteConditions};
 use self::replaced::ReplacedValues;
 use crate::apply::rollback::RollbackRetry;
-use crate::batcher::Batcher;
-use crate::client::deadline::{has_passed, send_by};
-use crate::client::{
-    Answers, ClusterClient, ClusterDescription, ClusterError, NeededAcl, TopicMetadata, TopicPartition,
-};
 use crate::leadership::Leadership;
 use crate::memory::sent::SentWrites;
 use crate::observe::state::leader_changed;

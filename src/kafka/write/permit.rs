@@ -15,12 +15,12 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::write_intent::WriteIntent;
+use tidemark_kafka_client::TopicMetadata;
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tokio::time::Instant;
 
 use crate::check::settings::{SettingsChange, with_raises};
-use crate::client::TopicMetadata;
 use crate::edits::{CLEANUP_POLICY, config_edits, edits, restore_policy};
 use crate::observe::settings::SettingsByBroker;
 use crate::topic::settings::CompetingWriter;

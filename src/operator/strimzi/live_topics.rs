@@ -7,9 +7,9 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::{PositionState, Reader, counted_readers, released_by_absence};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka::ClusterState;
-use tidemark_kafka::client::KafkaClient;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::planned::{TopicPlanner, is_missing};
+use tidemark_kafka_client::KafkaClient;
 
 use super::review;
 use crate::backend::kafka::manifests::{self, AppliedManifest, EarlierManifest, ManifestVersion};

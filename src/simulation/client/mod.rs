@@ -6,9 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemark_kafka::LogMemory;
-use tidemark_kafka::client::{
-    Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, FetchedBatches,
+use tidemark_kafka_client::{
+    Answers, Cache, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, FetchedBatches,
     GroupDescription, GroupListing, GroupMember, GroupType, ListedOffset, Loaded, OffsetAt, Positions,
     ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition,
 };
@@ -31,7 +30,7 @@ use crate::writes::Write;
 pub struct SimulatedClient {
     world: Shared,
     process: usize,
-    memory: LogMemory,
+    cache: Cache,
     loaded: Loaded,
     names: [Arc<str>; TOPICS.len()],
     /// The broker that has last listed the groups of each partition of `__consumer_offsets`.
@@ -55,7 +54,7 @@ impl SimulatedClient {
         Self {
             world,
             process,
-            memory: LogMemory::default(),
+            cache: Cache::default(),
             loaded: Loaded::default(),
             names: TOPICS.map(Arc::from),
             listed_by: Mutex::default(),
@@ -73,8 +72,8 @@ impl SimulatedClient {
 }
 
 impl ClusterClient for SimulatedClient {
-    fn memory(&self) -> Option<&LogMemory> {
-        Some(&self.memory)
+    fn cache(&self) -> Option<&Cache> {
+        Some(&self.cache)
     }
 
     async fn describe_cluster(&self) -> Result<ClusterDescription, ClusterError> {

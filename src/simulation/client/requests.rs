@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_kafka::client::{Answers, ClusterError, Commits, TopicPartition, check_deadline};
+use tidemark_kafka_client::{Answers, ClusterError, Commits, TopicPartition, check_deadline};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::{Instant, sleep};
 

@@ -16,7 +16,6 @@ use tidemark_core::contract::{DesiredTopic, Owner};
 use tidemark_core::settings::TopicSettings;
 use tidemark_engine::clients::kafka_broker::KafkaBroker;
 use tidemark_engine::offline::AtRest;
-use tidemark_kafka::client;
 use tidemark_log::error::LogError;
 use tidemark_log::fs::checkpoints;
 use tidemark_log::fs::files::DiskFiles;
@@ -121,7 +120,7 @@ fn examine(table: &ApiTable<KafkaBroker>, bytes: &[u8]) -> Result<(), CallError>
 
 /// What a broker answers to the client of a cluster: walk and decoder of every API that it uses.
 pub fn cluster_answers(bytes: &[u8]) {
-    client::read_as_any_answer(bytes);
+    tidemark_kafka_client::read_as_any_answer(bytes);
 }
 
 /// Record batches as a producer sends them or a segment holds them. The first batch gets a right checksum

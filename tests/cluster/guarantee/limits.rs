@@ -5,8 +5,8 @@ use tidemark_core::contract::Outcome;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_kafka::CheckedChange;
-use tidemark_kafka::client::OffsetAt;
 use tidemark_kafka::edits;
+use tidemark_kafka_client::OffsetAt;
 use tidemark_protocol::client::Client;
 
 use super::lab::{DAY, HEADROOM, HOUR, Lab, assert_says, config, policy, verdict_of};

@@ -2,9 +2,9 @@
 use tidemark_core::contract::{Outcome, ReadersPolicy, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::client::{ConnectOptions, KafkaClient, OffsetAt};
 use tidemark_kafka::edits;
 use tidemark_kafka::{Assumption, CheckedChange, ClusterState, assumptions, check};
+use tidemark_kafka_client::{ConnectOptions, KafkaClient, OffsetAt};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::lab::{DAY, HOUR, Lab, assert_says, config, observe, policy, until, verdict_of};

@@ -9,9 +9,9 @@ use futures::future::join_all;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::client::OffsetAt;
 use tidemark_kafka::edits;
 use tidemark_kafka::{CheckedChange, check};
+use tidemark_kafka_client::OffsetAt;
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use super::lab::{HOUR, Lab, config, now_ms, observe, policy, until};

@@ -1,7 +1,7 @@
 //! Errors of a broker that the simulation lacks: a rejected value, an unreadable disk and a failed lookup.
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Outcome};
 use tidemark_core::reason::Reason;
-use tidemark_kafka::client::ClusterError;
+use tidemark_kafka_client::ClusterError;
 use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::error_code::ErrorCode;
 

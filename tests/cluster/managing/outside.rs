@@ -5,8 +5,8 @@ use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::{DeclaredReader, DeleteTopic, DeletionPolicy, EventKind, Outcome, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::inspect::InspectStorage;
-use tidemark_kafka::client::{ClusterClient as _, TopicPartition};
 use tidemark_kafka::edits;
+use tidemark_kafka_client::{ClusterClient as _, TopicPartition};
 use tidemark_operator::backend::storage::Storage as _;
 
 use super::{AGE, Broker, DAY, until};

@@ -2,7 +2,7 @@
 use futures::future::join_all;
 use tidemark_core::contract::{EventKind, Outcome};
 use tidemark_core::reason::Reason;
-use tidemark_kafka::client::{ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ConnectOptions, KafkaClient};
 use tidemark_operator::backend::storage::Storage as _;
 use tokio_util::sync::CancellationToken;
 

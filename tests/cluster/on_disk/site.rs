@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use tidemark_core::survey::FreeingStep;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;

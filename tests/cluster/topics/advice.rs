@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use tidemark_core::contract::{DesiredTopic, Outcome, WhenNone};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::client::ClusterClient as _;
 use tidemark_kafka::{ClusterState, plan};
+use tidemark_kafka_client::ClusterClient as _;
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation};
 
 use super::{DAY, HOUR, Site, lines};

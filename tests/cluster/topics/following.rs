@@ -1,8 +1,8 @@
 //! Every piece of advice, followed to the letter.
 use regex::Regex;
 use serde_json::Value;
-use tidemark_kafka::client::ClusterClient as _;
 use tidemark_kafka::edits;
+use tidemark_kafka_client::ClusterClient as _;
 
 use super::{DAY, HOUR, Site};
 use crate::support::kafka::jvm;

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::client::{ClusterClient as _, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, TopicPartition};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation};
 use tidemark_protocol::client::{Client, ClientRecord};
 

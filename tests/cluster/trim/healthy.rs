@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tidemark_core::contract::{EventKind, EventList};
-use tidemark_kafka::client::OffsetAt;
+use tidemark_kafka_client::OffsetAt;
 
 use super::metric;
 use super::mirrors::Mirror;

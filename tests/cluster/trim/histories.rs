@@ -10,7 +10,7 @@ use futures::{StreamExt as _, stream};
 use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::ManagedTopic;
-use tidemark_kafka::client::OffsetAt;
+use tidemark_kafka_client::OffsetAt;
 use tidemark_operator::backend::storage::Storage as _;
 
 use super::peers::{OFFSETS_TOPIC, Peers, now_ms};

@@ -5,9 +5,9 @@ use tidemark_core::contract::{DesiredTopic, ObservedMaxAge};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_core::telemetry::exposition::Exposition;
-use tidemark_kafka::client::KafkaClient;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::Exporter;
+use tidemark_kafka_client::KafkaClient;
 use tidemark_operator::backend::storage::Storage as _;
 
 use super::peers::{Peers, now_ms};

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 
 use tidemark_core::reason::Reason;
 use tidemark_kafka::ClusterState;
-use tidemark_kafka::client::{ClusterClient as _, ConnectOptions, KafkaClient, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, TopicPartition};
 use tidemark_log::record::batch::batches;
 use tidemark_log::record::records::OpenBatch;
 use tidemark_protocol::admin::NewTopic;

@@ -17,9 +17,9 @@ use tidemark_core::contract::{DesiredTopic, ObservedTrim, Owner, TrimPolicy};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::ManagedTopics;
-use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
+use tidemark_kafka_client::ClusterClient;
 use tidemark_operator::backend::storage::Storage as _;
 
 use self::peers::Peers;

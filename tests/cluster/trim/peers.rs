@@ -12,10 +12,10 @@ use kafka_protocol::messages::offset_commit_request::{
 };
 use kafka_protocol::protocol::StrBytes;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::client::{
+use tidemark_kafka::edits;
+use tidemark_kafka_client::{
     ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicMetadata, TopicPartition,
 };
-use tidemark_kafka::edits;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 

@@ -7,8 +7,8 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::exposition::Exposition;
-use tidemark_kafka::client::{ClusterClient as _, KafkaClient};
 use tidemark_kafka::manage::{AnnotatedTopic, Declarations, WatchedTopics};
+use tidemark_kafka_client::{ClusterClient as _, KafkaClient};
 use tidemark_operator::backend::storage::Storage as _;
 
 use super::peers::{Peers, now_ms};

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use serde_json::json;
-use tidemark_kafka::client::{ClientProperties, ClusterClient as _, ClusterError, KafkaClient};
+use tidemark_kafka_client::{ClientProperties, ClusterClient as _, ClusterError, KafkaClient};
 use tokio::net::TcpListener;
 
 use crate::support::authority::Authority;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tidemark_core::contract::Verdict;
 use tidemark_kafka::ManagedTopic;
-use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner};
+use tidemark_kafka_client::ClusterClient;
 
 use crate::plan::declared::{Declared, Resets, TerraformFacts, TopicPresence};
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use tidemark_core::telemetry::defences::Defence;
+use tidemark_kafka_client::{
+    Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, GroupListing,
+};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::{CoordinatorsOrError, ReadersIncomplete};
-use crate::client::{
-    Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, GroupListing,
-};
 use crate::observe::agreement::Reported;
 
 /// The groups by id, from coordinators that serve their latest state.

@@ -2,7 +2,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::client::{Answers, ClusterClient, OffsetAt, ShareProgress};
+use tidemark_kafka_client::{Answers, ClusterClient, OffsetAt, ShareProgress};
+
 use crate::observe::state::LogOffsets;
 
 /// Reads them. A group without a lag is done with all that its log had before the lag was asked for.

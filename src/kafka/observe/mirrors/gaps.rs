@@ -2,13 +2,13 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use tidemark_kafka_client::{ClusterClient, TopicPartition};
 use tidemark_log::record::batch::{BatchSlice, batches};
 use tidemark_log::record::records::OpenBatch;
 
 use super::progress::{GapContent, Progress};
 use super::syncs::MAX_BATCH_BYTES;
 use crate::check::aborted::is_abort;
-use crate::client::{ClusterClient, TopicPartition};
 
 /// Bytes that one fetch asks for.
 const FETCH_BYTES: i32 = 256 << 10;

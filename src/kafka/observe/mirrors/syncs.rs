@@ -2,13 +2,13 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use tidemark_kafka_client::{ClusterClient, ClusterError, OffsetAt, TopicMetadata, TopicPartition};
 use tidemark_log::record::batch::batches;
 use tidemark_log::record::records::OpenBatch;
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
 use super::progress::{OffsetSync, Progress};
-use crate::client::{ClusterClient, ClusterError, OffsetAt, TopicMetadata, TopicPartition};
 
 /// Bytes that one fetch asks for.
 const FETCH_BYTES: i32 = 4 << 20;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 use tidemark_core::keys::effects::deciding_keys;
 use tidemark_core::settings::Overrides;
+use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, Setting};
 use tidemark_protocol::admin::ConfigResource;
 use tidemark_protocol::error_code::ErrorCode;
 
@@ -12,7 +13,6 @@ use super::{
     BrokerSettings, Described, FOREIGN_TIERING, MAX_TOPICS, SettingsByBroker, SettingsOnBroker, broker_keys,
     last, overrides, topic_resources,
 };
-use crate::client::{Answers, ClusterClient, ClusterError, Setting};
 use crate::observe::memory::LogMemory;
 use crate::observe::observer::POLL_INTERVAL;
 use crate::observe::state::{ClusterState, answered};
@@ -93,7 +93,7 @@ impl ClusterSettings {
             keys.insert(key);
         }
         let keys: Vec<&str> = keys.into_iter().collect();
-        let uptime = client.memory().map(LogMemory::uptime).unwrap_or_default();
+        let uptime = LogMemory::of(client).map(LogMemory::uptime).unwrap_or_default();
         // Rounded, because polls begin at multiples of their interval.
         let turn = uptime.div_duration_f64(POLL_INTERVAL).round() as usize;
         let shares = shares(state, topics, turn);

@@ -7,8 +7,8 @@ use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::{self, DeclaredPolicies};
 use tidemark_kafka::ManagedTopic;
 use tidemark_kafka::PlanError;
-use tidemark_kafka::client::ClusterClient;
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner, internal_deletion};
+use tidemark_kafka_client::ClusterClient;
 
 use crate::backend::storage::StorageError;
 use crate::plan::blocked_by_error;

@@ -6,8 +6,8 @@ pub(crate) use tidemark_kafka::Leadership;
 pub(crate) use tidemark_kafka::exporter::metrics::HeldTopic;
 pub(crate) use tidemark_kafka::manage::{AnnotatedTopic, LifetimeReport, WatchedTopics};
 
-use tidemark_kafka::client::KafkaClient;
 use tidemark_kafka::manage::ClusterStorage;
+use tidemark_kafka_client::KafkaClient;
 
 /// A Kafka cluster over the network.
 pub type KafkaStorage = ClusterStorage<KafkaClient>;

@@ -8,7 +8,7 @@ use kube::{Api, Client, ResourceExt as _};
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
-use tidemark_kafka::client::{
+use tidemark_kafka_client::{
     AwsCredentials, AwsIdentity, ClientCertificate, ClientCredentials, ConnectOptions, Connector, Extensions,
     Login, MskSigner, PasswordMechanism, Secret, TokenEndpoint, TokenSource, msk_region, tls_connector,
 };
@@ -435,7 +435,7 @@ fn msk_signer(
 
 #[cfg(test)]
 mod tests {
-    use tidemark_kafka::client::Credentials;
+    use tidemark_kafka_client::Credentials;
 
     use super::*;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
 use tidemark_core::names;
-use tidemark_kafka::client::{ClusterClient, ClusterError};
+use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_log::fs::checkpoints::format_id;
 
 use crate::resource::strimzi::is_managed;

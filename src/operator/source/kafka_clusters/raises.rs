@@ -3,8 +3,9 @@ use std::sync::Arc;
 
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
-use tidemark_kafka::client::KafkaClient;
+use tidemark_kafka::manage::{ClusterStorage, Declarations};
 use tidemark_kafka::{ManagedTopic, ManagedTopics};
+use tidemark_kafka_client::KafkaClient;
 
 use super::connection::connector;
 use super::served_cluster::{owner, recalled, recorded};
@@ -15,7 +16,6 @@ use crate::resource::conditions::READY;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
 use crate::strimzi::guards::Guards;
-use tidemark_kafka::manage::{ClusterStorage, Declarations};
 
 /// Returns whether `cluster` is managed, and the statuses show that `topic` owns its topic there.
 pub(crate) fn is_managed_on(topic: &Topic, cluster: &KafkaCluster) -> bool {

@@ -13,8 +13,9 @@ use tidemark_core::contract::{
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::storage::DRIFT_REQUEST;
-use tidemark_kafka::client::KafkaClient;
+use tidemark_kafka::manage::{ClusterStorage, TopicCopy};
 use tidemark_kafka::{ClampedLimits, ManagedTopic};
+use tidemark_kafka_client::KafkaClient;
 use tokio::sync::{Semaphore, watch};
 
 use super::records::names_stored_field;
@@ -28,7 +29,6 @@ use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
 use crate::resource::overdue_deletion::OverdueDeletion;
 use crate::resource::reader_rules::TopicDefaults;
 use crate::resource::topic::Topic;
-use tidemark_kafka::manage::{ClusterStorage, TopicCopy};
 
 /// Topics of one cluster that are reconciled at a time.
 const AT_ONCE: usize = 32;

@@ -12,9 +12,10 @@ use tidemark_core::reason::Reason;
 use tidemark_core::trim::TrimObstacle;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::ManagedTopics;
-use tidemark_kafka::client::KafkaClient;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
+use tidemark_kafka::manage::{ClusterStorage, Declarations};
 use tidemark_kafka::observe::observer::{POLL_INTERVAL, until_next_poll};
+use tidemark_kafka_client::KafkaClient;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -43,7 +44,6 @@ use crate::source::unlisted::Unlisted;
 use crate::strimzi::guards::{self, Guards};
 use crate::strimzi::listed::ListedKafkaTopics;
 use crate::strimzi::watch::KafkaTopicWatches;
-use tidemark_kafka::manage::{ClusterStorage, Declarations};
 
 /// On a KafkaCluster, each new value does what `tidemark confirm clock` does.
 const CLOCK_ANNOTATION: &str = "tidemark.dev/confirm-clock";

@@ -26,7 +26,7 @@ const OF_THE_TOPIC: i8 = 1;
 
 /// Keys of a broker that stand for a key of topics in another unit, the one that applies first. Kafka does
 /// not list them among the synonyms of the topic's key.
-pub(crate) const DEFAULTS_IN_OTHER_UNITS: [(&str, &str); 3] = [
+pub const DEFAULTS_IN_OTHER_UNITS: [(&str, &str); 3] = [
     ("log.retention.minutes", "retention.ms"),
     ("log.retention.hours", "retention.ms"),
     ("log.roll.hours", "segment.ms"),

@@ -1,19 +1,22 @@
-//! What is asked of an Apache Kafka cluster, and of which broker.
+//! The client of an Apache Kafka cluster: what is requested, and of which broker.
 //!
 //! [`ClusterClient`] is the only way to a cluster; nothing above it knows connections, versions or messages.
 //! Brokers: Apache Kafka 2.8 to 4.4. No call joins a group or commits a position, and only
 //! [`ClusterClient::delete_records`] deletes records.
 mod acl;
 mod address;
+mod batcher;
+mod batching_client;
 mod broker;
+mod cache;
 mod changes;
 mod command_config;
 mod commits;
 mod connection;
 mod credential_file;
-pub(crate) mod deadline;
+mod deadline;
 mod description;
-pub(crate) mod dynamic;
+mod dynamic;
 mod error;
 mod fetch;
 mod groups;
@@ -46,14 +49,17 @@ use std::sync::Arc;
 
 pub use acl::NeededAcl;
 pub use address::bootstrap_addresses;
-pub(crate) use changes::ChangeRequest;
+pub use batcher::Batcher;
+pub use batching_client::BatchingClient;
+pub use cache::Cache;
+pub use changes::ChangeRequest;
 pub use command_config::ClientProperties;
 pub use commits::Commits;
-pub use deadline::check_deadline;
+pub use deadline::{check_deadline, has_passed, send_by};
 pub use error::ClusterError;
 pub use groups::{GroupDescription, GroupListing, GroupMember, GroupType, Positions};
 pub use kafka_client::KafkaClient;
-pub use loaded::{Coordinators, Loaded};
+pub use loaded::{Coordinators, Loaded, OFFSETS_TOPIC};
 pub use login::{
     AwsCredentials, AwsIdentity, ClientCredentials, Extensions, Login, MskSigner, TokenEndpoint, TokenSource,
     msk_region,
@@ -62,7 +68,7 @@ pub use offsets::{FetchedBatches, ListedOffset, OffsetAt, TopicPartition};
 pub use options::{ConnectOptions, Connector};
 pub use requests::read_as_any_answer;
 pub use sasl::{Credentials, PasswordMechanism};
-pub(crate) use settings::DEFAULTS_IN_OTHER_UNITS;
+pub use settings::DEFAULTS_IN_OTHER_UNITS;
 pub use settings::Setting;
 pub use share_groups::ShareProgress;
 pub use sizes::LogDirectory;
@@ -73,8 +79,6 @@ use tidemark_protocol::error_code::ErrorCode;
 pub use topics::{BrokerEndpoint, ClusterDescription, PartitionMetadata, ReplicaOnDisk, Term, TopicMetadata};
 pub use traffic::Traffic;
 use uuid::Uuid;
-
-use crate::observe::memory::LogMemory;
 
 /// An answer for each key that was asked for, or why there is none. A broker that cannot be reached fails
 /// only its own keys.
@@ -146,9 +150,9 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         keys: &[&str],
     ) -> impl Future<Output = Result<Vec<Result<Vec<Setting>, ClusterError>>, ClusterError>> + Send;
 
-    /// What this client remembers of logs between polls. Without that, each check of a size limit measures the
-    /// growth of the log anew, which takes two seconds.
-    fn memory(&self) -> Option<&LogMemory> {
+    /// Where the callers of this client keep what they have learnt of its cluster. Without a cache, each check of a
+    /// size limit measures the growth of the log anew, which takes two seconds.
+    fn cache(&self) -> Option<&Cache> {
         None
     }
 

@@ -21,12 +21,11 @@ use super::routing::{Routing, metadata_request, text};
 use super::settings::{BROKER, TOPIC};
 use super::sizes::{LogDirectory, SizeReader};
 use super::{
-    Answers, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, ConnectOptions, Connector,
-    FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt, Positions,
-    ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition, Traffic, map_answers,
+    Answers, Cache, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, ConnectOptions,
+    Connector, FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt,
+    Positions, ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition, Traffic, map_answers,
     streams_groups,
 };
-use crate::observe::memory::LogMemory;
 
 /// Groups, partitions, and topics or brokers in one request.
 const MAX_GROUPS: usize = 250;
@@ -41,7 +40,7 @@ const MAX_BYTES_OF_GROUPS: usize = 2 << 20;
 pub struct KafkaClient {
     routing: Routing,
     loaded: Loaded,
-    memory: LogMemory,
+    cache: Cache,
     fetcher: BatchFetcher,
     sizes: SizeReader,
     /// Falls when the responses turn out too large.
@@ -59,7 +58,7 @@ impl KafkaClient {
         Self {
             routing: Routing::new(connector),
             loaded: Loaded::default(),
-            memory: LogMemory::default(),
+            cache: Cache::default(),
             fetcher: BatchFetcher::default(),
             sizes: SizeReader::default(),
             groups_per_request: AtomicUsize::new(MAX_GROUPS),
@@ -324,8 +323,8 @@ impl ClusterClient for KafkaClient {
         Ok(groups)
     }
 
-    fn memory(&self) -> Option<&LogMemory> {
-        Some(&self.memory)
+    fn cache(&self) -> Option<&Cache> {
+        Some(&self.cache)
     }
 
     fn has_loaded_groups(&self, coordinators: &Coordinators) -> bool {

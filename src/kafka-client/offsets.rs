@@ -20,7 +20,7 @@ pub struct TopicPartition {
 }
 
 impl TopicPartition {
-    pub(crate) fn new(topic: &Arc<str>, partition: i32) -> Self {
+    pub fn new(topic: &Arc<str>, partition: i32) -> Self {
         Self {
             topic: Arc::clone(topic),
             partition,

@@ -19,7 +19,9 @@ use tidemark_protocol::error_code::ErrorCode;
 use super::commits::Consistency;
 use super::routing::{Routing, answer_each, metadata_request};
 use super::{Answers, ClusterError, Commits, GroupListing, NeededAcl};
-use crate::observe::groups::OFFSETS_TOPIC;
+
+/// The topic whose partitions divide the groups among the brokers.
+pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// Leader and epoch by partition of `__consumer_offsets`.
 pub type Coordinators = BTreeMap<i32, (i32, i32)>;

@@ -13,7 +13,7 @@ use tracing::Dispatch;
 use super::aws_identity::AwsIdentity;
 use super::cached::Cached;
 use super::endpoints::form;
-use crate::client::address::host_of;
+use crate::address::host_of;
 
 const TOKEN_LIFETIME: Duration = Duration::from_secs(900);
 

@@ -5,8 +5,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::client::connection::BrokerConnection;
-use crate::client::{ConnectOptions, Connector};
+use crate::connection::BrokerConnection;
+use crate::{ConnectOptions, Connector};
 
 /// A server that responds to each request with `status` and `body`; returns its URL and the requests.
 async fn server(status: u16, body: &'static str) -> (String, Arc<Mutex<Vec<String>>>) {

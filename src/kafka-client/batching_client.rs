@@ -12,10 +12,10 @@ use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
-use crate::LogMemory;
 use crate::batcher::Batcher;
-use crate::client::{
-    Answers, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators,
+use crate::dynamic::DynClient;
+use crate::{
+    Answers, Cache, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators,
     FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, LogDirectory, OffsetAt,
     Positions, ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition,
 };
@@ -45,7 +45,7 @@ struct BrokerBatchers {
 #[derive(Debug)]
 pub struct BatchingClient {
     /// The client that sends.
-    inner: Arc<dyn crate::client::dynamic::DynClient>,
+    inner: Arc<dyn DynClient>,
     cluster: Batcher<(), Result<ClusterDescription, ClusterError>>,
     metadata: Batcher<BTreeSet<Arc<str>>, TopicsOrError>,
     offsets: Batcher<OffsetsQuery, ListedOffsets>,
@@ -263,8 +263,8 @@ impl ClusterClient for BatchingClient {
         fn delete_records_at(leader: i32, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()>;
     }
 
-    fn memory(&self) -> Option<&LogMemory> {
-        self.inner.memory()
+    fn cache(&self) -> Option<&Cache> {
+        self.inner.cache()
     }
 
     async fn describe_cluster(&self) -> Result<ClusterDescription, ClusterError> {

@@ -9,8 +9,8 @@ use tidemark_net::tls::store;
 
 use super::tls::read_location;
 use super::{CommandConfigError, UnusedProperties, jaas};
-use crate::client::properties::Property;
-use crate::client::{
+use crate::properties::Property;
+use crate::{
     AwsCredentials, AwsIdentity, ClientCredentials, Extensions, Login, MskSigner, PasswordMechanism,
     TokenEndpoint, TokenSource, msk_region,
 };

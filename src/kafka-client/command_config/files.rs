@@ -8,7 +8,7 @@ use tidemark_net::secret::read_small;
 /// Reads regular files each time, and any other file only at the start. Opening a pipe again would block its thread
 /// until a writer comes.
 #[derive(Clone, Default)]
-pub(in crate::client) struct ConfigFiles {
+pub(crate) struct ConfigFiles {
     /// The content of each file that is not a regular one.
     pipes: BTreeMap<PathBuf, Vec<u8>>,
     is_renewal: bool,

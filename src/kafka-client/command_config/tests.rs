@@ -1,5 +1,5 @@
 use super::*;
-use crate::client::{Credentials, PasswordMechanism, Secret};
+use crate::{Credentials, PasswordMechanism, Secret};
 
 fn read(properties: impl AsRef<[u8]>) -> Result<ClientProperties, String> {
     let directory = tempfile::tempdir().unwrap();

@@ -30,7 +30,7 @@ macro_rules! dyn_client {
 }
 
 dyn_client! {
-    fn memory() -> Option<&LogMemory>;
+    fn cache() -> Option<&Cache>;
     fn has_loaded_groups(coordinators: &Coordinators) -> bool;
     fn has_stable_reads() -> bool;
     fn fetch_quota() -> Option<ClusterError>;

@@ -2,6 +2,7 @@
 use kafka_protocol::protocol::StrBytes;
 use thiserror::Error;
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text::escaped;
 use tidemark_protocol::error_code;
 use tidemark_protocol::error_code::ErrorCode;
@@ -106,6 +107,15 @@ impl From<ErrorCode> for ClusterError {
     }
 }
 
+impl From<ClusterError> for StorageError {
+    fn from(error: ClusterError) -> Self {
+        match error.reason() {
+            Reason::ClusterUnreachable => Self::ClusterUnreachable(error.to_string()),
+            reason => Self::refused_for(reason, error.to_string()),
+        }
+    }
+}
+
 impl ClusterError {
     pub(super) fn unreachable(broker: &str, problem: impl ToString) -> Self {
         Self::Unreachable {
@@ -174,7 +184,7 @@ impl ClusterError {
 
     /// The same error; a denial gets the command that grants `acl`.
     #[must_use]
-    pub(crate) fn needing(self, acl: NeededAcl<'_>) -> Self {
+    pub fn needing(self, acl: NeededAcl<'_>) -> Self {
         match self {
             Self::Kafka { code, .. } if self.is_denied() => Self::Kafka {
                 code,

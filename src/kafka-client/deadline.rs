@@ -12,11 +12,12 @@ tokio::task_local! {
 }
 
 /// Makes a call whose requests are sent by `deadline` or not at all.
-pub(crate) async fn send_by<F: Future>(deadline: Instant, call: F) -> F::Output {
+pub async fn send_by<F: Future>(deadline: Instant, call: F) -> F::Output {
     SEND_BY.scope(deadline, call).await
 }
 
-pub(crate) fn has_passed(deadline: Instant) -> bool {
+/// Whether it is too late for a write with this deadline.
+pub fn has_passed(deadline: Instant) -> bool {
     deadline < Instant::now() && !Defence::Deadline.is_removed()
 }
 
