@@ -14,6 +14,7 @@ pub mod max_age;
 pub mod min_age;
 pub mod names;
 pub mod newtypes;
+pub mod origin;
 pub mod positions;
 #[cfg(feature = "test-support")]
 pub mod random;

@@ -9,10 +9,10 @@ use tidemark_core::contract::{
 };
 use tidemark_core::decision::shorter_min_age;
 use tidemark_core::keys::effects::{decide_alike, deciding_overrides};
+use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, SpecRejection};
-use tidemark_core::storage::DRIFT_REQUEST;
 use tidemark_core::storage::blocked_by_storage;
 
 use crate::backend::storage::StorageError;
@@ -147,9 +147,7 @@ fn continues_repair(desired: &DesiredTopic, found: &ObservedTopic) -> bool {
     found.pending.as_ref().is_some_and(|pending| {
         let [before, now] = [&pending.partition_config, &desired.partition_config]
             .map(|partitions| deciding_overrides(partitions.iter().map(|own| (&own.partition, &own.config))));
-        pending.request_id.starts_with(DRIFT_REQUEST)
-            && decide_alike(&pending.config, &desired.config)
-            && before == now
+        pending.origin().is_repair() && decide_alike(&pending.config, &desired.config) && before == now
     })
 }
 
@@ -247,8 +245,12 @@ impl ReconcilePlan {
         }
         if needs_apply(&desired, found, ownership, &settings) {
             let is_repair = !self.drift.is_empty() || continues_repair(&desired, found);
-            let prefix = if is_repair { DRIFT_REQUEST } else { "" };
-            self.apply(desired, || format!("{prefix}{}", request()));
+            let origin = if is_repair {
+                Origin::DriftRepair
+            } else {
+                Origin::Edit
+            };
+            self.apply(desired, || origin.request_id(&request()));
         }
     }
 

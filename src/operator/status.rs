@@ -13,7 +13,6 @@ use tidemark_core::contract::{
 use tidemark_core::reason::{Progress, Reason};
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::spec_rules;
-use tidemark_core::storage::DRIFT_REQUEST;
 use tidemark_core::telemetry::text;
 use tidemark_core::trim::list_readers;
 use tidemark_core::units;
@@ -94,8 +93,6 @@ impl Facts<'_> {
     }
 }
 
-/// How the message about a pending repair of drift begins.
-pub(crate) const DRIFT_LEAD: &str = "Drift: ";
 /// Settings that are listed whatever their source.
 const ALWAYS_SHOWN: &[&str] = &["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
 
@@ -286,6 +283,7 @@ fn pending_change(pending: &PendingChange, found: &ObservedTopic, facts: &Facts<
     StatusPlan {
         // Nobody knows when the conflict over a topic that was never changed began.
         since: Some(pending.since_ms).filter(|ms| *ms > 0).map(time),
+        drift_repair: pending.origin().is_repair(),
         changes,
         changes_omitted,
         partitions: partitions.collect(),
@@ -495,11 +493,8 @@ fn retention_applied(facts: &Facts<'_>) -> (ConditionStatus, Reason, String) {
                 Outcome::Clamped => Reason::Clamped,
                 _ => verdict.reason,
             };
-            let message = match drift.filter(|_| pending.request_id.starts_with(DRIFT_REQUEST)) {
-                Some(drift) => format!(
-                    "{DRIFT_LEAD}{drift}. {}",
-                    facts.topic.without_name(&verdict.message)
-                ),
+            let message = match drift.filter(|_| pending.origin().is_repair()) {
+                Some(drift) => format!("Drift: {drift}. {}", facts.topic.without_name(&verdict.message)),
                 None => verdict.message.clone(),
             };
             (ConditionStatus::False, reason, message)

@@ -1,6 +1,6 @@
 //! What stays although no reader is behind: by `minAge`, under a size limit, for want of a reader, and after a rescue.
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, EventKind, OnLoss, Outcome, WhenNone};
-use tidemark_core::storage::DRIFT_REQUEST;
+use tidemark_core::origin::Origin;
 use tidemark_operator::backend::storage::Storage as _;
 
 use crate::doors::{POLICY_VIOLATION, delete_records, delete_topic, set};
@@ -195,7 +195,7 @@ async fn a_raised_size_limit_stays_while_half_of_the_former_one_is_unread() {
             .0,
         0
     );
-    let repair = declared.change(|desired| desired.request_id = format!("{DRIFT_REQUEST}1"));
+    let repair = declared.change(|desired| desired.request_id = Origin::DriftRepair.request_id("1"));
     let verdict = scene
         .apply_expecting("t", &repair, Outcome::Refused, "RaiseKept")
         .await;
@@ -212,7 +212,7 @@ async fn a_rescue_stays_until_its_reader_has_caught_up() {
             .0,
         0
     );
-    let repair = declared.change(|desired| desired.request_id = format!("{DRIFT_REQUEST}1"));
+    let repair = declared.change(|desired| desired.request_id = Origin::DriftRepair.request_id("1"));
     let verdict = scene
         .apply_expecting("t", &repair, Outcome::Refused, "RaiseKept")
         .await;

@@ -1,7 +1,7 @@
 //! A pending change with settings per partition, over a restart and an upgrade.
 use serde_json::json;
 use tidemark_core::contract::{EventKind, OnLoss, Outcome, WhenNone};
-use tidemark_core::storage::DRIFT_REQUEST;
+use tidemark_core::origin::Origin;
 use tidemark_log::store::Table;
 
 use crate::remembered::while_stopped;
@@ -79,7 +79,7 @@ async fn the_first_verdict_after_a_start_knows_that_the_change_sets_back_a_raise
     let mut scene = Scene::read_to("g", 100, &base()).await;
     let repair = base()
         .partition(0, "retention.ms", DAY / 2)
-        .change(|topic| topic.request_id = format!("{DRIFT_REQUEST}1"));
+        .change(|topic| topic.request_id = Origin::DriftRepair.request_id("1"));
     scene
         .apply_expecting("t", &repair, Outcome::Refused, "RaiseKept")
         .await;

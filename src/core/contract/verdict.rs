@@ -10,6 +10,7 @@ use super::explanation::Explanation;
 use super::reader_total::ReaderTotal;
 use super::trim::{ObservedMaxAge, ObservedTrim};
 use crate::keys;
+use crate::origin::Origin;
 use crate::reason::Reason;
 use crate::settings::EffectiveValue;
 use crate::telemetry::text;
@@ -555,4 +556,11 @@ pub struct PendingChange {
     #[serde(default)]
     pub partition_config: Vec<PartitionConfig>,
     pub verdict: Verdict,
+}
+
+impl PendingChange {
+    /// Why it was requested.
+    pub fn origin(&self) -> Origin {
+        Origin::of_request(&self.request_id)
+    }
 }

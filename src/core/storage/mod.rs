@@ -16,10 +16,6 @@ use crate::contract::{
 };
 use crate::reason::Reason;
 
-/// Prefix of the ids of requests that reset drift. A storage returns the id of a pending change, so the
-/// status can name drift as the cause.
-pub const DRIFT_REQUEST: &str = "drift-";
-
 /// The query of `GET /v1/events` for [`Storage::watch_unreported`].
 pub const UNREPORTED_EVENTS: &str = "unreported";
 

@@ -1,8 +1,8 @@
 //! What the pending change of a topic adds to the check of the next one, and what it has to remember for that. Pure.
 use tidemark_core::contract::{ChangeHistory, Outcome};
 use tidemark_core::keys::effects::{decide_alike, deciding_overrides};
+use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
-use tidemark_core::storage::DRIFT_REQUEST;
 
 use super::pending::{PendingRecord, PendingTarget};
 use super::transition::{Change, PendingUpdate, Transition};
@@ -10,7 +10,7 @@ use super::transition::{Change, PendingUpdate, Transition};
 /// The history is reset only when the Topic declares new settings. Otherwise a Kafka client could apply the
 /// change that is blocked for the Topic.
 pub(super) fn change_history(change: &Change, pending: Option<&PendingRecord>) -> ChangeHistory {
-    let is_repair = |request_id: &str| request_id.starts_with(DRIFT_REQUEST);
+    let is_repair = |request_id: &str| Origin::of_request(request_id).is_repair();
     let awaits_reader = pending.is_some_and(|pending| match change {
         Change::Declare(declared) => {
             pending.awaits_reader && has_same_limits(&declared.target, &pending.target)

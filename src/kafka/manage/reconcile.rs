@@ -5,9 +5,10 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 use tidemark_core::contract::{
     DesiredTopic, EngineEvent, ObservedTopic, Outcome, OwnedTopic, PendingChange, Verdict,
 };
+use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_core::storage::{DRIFT_REQUEST, StorageError};
+use tidemark_core::storage::StorageError;
 use tidemark_log::fs::checkpoints::format_id;
 use tokio::sync::broadcast;
 
@@ -177,7 +178,7 @@ impl Manager {
             _ if !self.queue.is_served() => LoweringRun::Now,
             Some(pending) => LoweringRun::Pending(&pending.verdict),
             // The event that reports the repair of drift needs its verdict.
-            None if desired.request_id.starts_with(DRIFT_REQUEST) => LoweringRun::UnlessBlocked(&state),
+            None if Origin::of_request(&desired.request_id).is_repair() => LoweringRun::UnlessBlocked(&state),
             None => LoweringRun::Queued,
         };
         let declared = DeclaredSettings {

@@ -24,6 +24,8 @@ use super::topic::Topic;
 
 /// Where an object in memory has its errors. No API server takes this name for an annotation or a field.
 pub(crate) const UNREADABLE: &str = "unreadable fields";
+/// Where a Topic in memory has the names of the dropped fields of its status, one on each line.
+const UNREADABLE_STATUS: &str = "unreadable status fields";
 /// The most characters of an error of the parser, which may quote a value.
 const MAX_ERROR_CHARS: usize = 200;
 
@@ -41,13 +43,30 @@ pub trait Readable: Resource + DeserializeOwned {
         self.annotations_mut().insert(UNREADABLE.to_owned(), errors);
     }
 
+    /// Keeps the names of the dropped fields of `status`, for a kind whose status holds stored state.
+    fn set_unreadable_status(&mut self, _fields: &[String]) {}
+
     /// The fields that were dropped, each with the cause.
     fn unreadable(&self) -> Option<&str> {
         self.annotations().get(UNREADABLE).map(String::as_str)
     }
 }
 
-impl Readable for Topic {}
+impl Readable for Topic {
+    fn set_unreadable_status(&mut self, fields: &[String]) {
+        self.annotations_mut()
+            .insert(UNREADABLE_STATUS.to_owned(), fields.join("\n"));
+    }
+}
+
+/// The names of the fields that were dropped from the status of a Topic.
+pub(crate) fn unreadable_status_fields(topic: &Topic) -> impl Iterator<Item = &str> {
+    topic
+        .annotations()
+        .get(UNREADABLE_STATUS)
+        .into_iter()
+        .flat_map(|fields| fields.lines())
+}
 
 impl Readable for KafkaCluster {}
 
@@ -101,7 +120,7 @@ fn read<K: Readable>(text: &str) -> serde_json::Result<K> {
     let mut parts: Parts<'_> = serde_json::from_str(text)?;
     parts.metadata.remove("managedFields");
     let whole_spec = parts.spec.clone();
-    let mut errors = Vec::new();
+    let (mut errors, mut of_status) = (Vec::new(), Vec::new());
     let mut keep =
         |section: &str, fields: &mut Fields<'_>, check: &dyn Fn(&str, &RawValue) -> Result<(), String>| {
             fields.retain(|name, value| {
@@ -111,6 +130,7 @@ fn read<K: Readable>(text: &str) -> serde_json::Result<K> {
                         .as_ref()
                         .map(|error| format!("{section}.{} {error}", shortened(name))),
                 );
+                of_status.extend((section == "status" && error.is_some()).then(|| name.clone()));
                 error.is_none()
             });
         };
@@ -150,6 +170,9 @@ fn read<K: Readable>(text: &str) -> serde_json::Result<K> {
     if !errors.is_empty() {
         let errors = format!("{}; correct or remove it", errors.join("; "));
         object.set_unreadable(errors, &serde_json::to_string(&whole_spec)?);
+    }
+    if !of_status.is_empty() {
+        object.set_unreadable_status(&of_status);
     }
     Ok(object)
 }
@@ -262,6 +285,7 @@ mod tests {
             "spec.config is nested more than 64 levels deep; status.partitions cannot be read: invalid value: integer \
              `4294967296`, expected i32; correct or remove it"
         );
+        assert!(unreadable_status_fields(&topic).eq(["partitions"]));
         assert_eq!(topic.topic_name(), "sales");
         assert_eq!(topic.status.unwrap().topic_id.unwrap(), "id");
     }

@@ -136,6 +136,9 @@ pub struct StatusPlan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::date_time")]
     pub since: Option<String>,
+    /// Whether it sets back what another client has changed. Such a change is never applied at a loss.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub drift_repair: bool,
     /// What would change: the settings that differ.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 10))]

@@ -1,6 +1,5 @@
 //! The end of a history: the faults end, every reader catches up, and what is declared has to come about.
 use tidemark_core::contract::OnLoss;
-use tidemark_core::storage::DRIFT_REQUEST;
 use tidemark_log::fs::checkpoints::format_id;
 use tokio::time::sleep_until;
 
@@ -140,7 +139,7 @@ impl Team<'_> {
             .is_some_and(|stored| {
                 let mut pending = stored.pending.iter();
                 stored.readers.on_loss == OnLoss::Allow
-                    && pending.any(|one| one.request_id.starts_with(DRIFT_REQUEST))
+                    && pending.any(|one| one.request_id.starts_with("drift-"))
             })
     }
 

@@ -1828,6 +1828,9 @@ spec:
                     description: How many more settings would change.
                     format: int32
                     type: integer
+                  driftRepair:
+                    description: Whether it sets back what another client has changed. Such a change is never applied at a loss.
+                    type: boolean
                   partitions:
                     description: Where each log would start.
                     items:

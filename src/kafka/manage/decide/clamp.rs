@@ -2,7 +2,6 @@
 use tidemark_core::contract::Verdict;
 use tidemark_core::keys::effects::{LIMIT_KEYS, rank};
 use tidemark_core::settings::Overrides;
-use tidemark_core::storage::DRIFT_REQUEST;
 use tidemark_core::write_intent::WriteIntent;
 
 use crate::RETENTION_MS;
@@ -29,7 +28,7 @@ pub(crate) fn recognise_clamp(managed: &mut TopicRecord, present: &Overrides, de
         && managed
             .change
             .pending()
-            .is_none_or(|pending| pending.request_id.starts_with(DRIFT_REQUEST));
+            .is_none_or(|pending| pending.origin().is_repair());
     let is_lost = managed.change.clamp.is_none()
         && !is_replaced
         && is_clamp(limit_ms(present.get(RETENTION_MS)))

@@ -5,9 +5,9 @@ mod clamp;
 
 use tidemark_core::contract::{ChangeHistory, EventKind, Outcome, PendingChange, ReadersPolicy, Verdict};
 use tidemark_core::keys::effects::is_deciding;
+use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_core::storage::DRIFT_REQUEST;
 
 pub(crate) use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp};
 use crate::can_clamp;
@@ -83,7 +83,7 @@ pub fn history(managed: &TopicRecord, declared: DeclaredSettings<'_>, present: &
         .filter(|(key, value)| present.get(*key) != Some(value));
     ChangeHistory {
         awaits_reader: managed.awaits_reader(declared.config),
-        sets_back: declared.request_id.starts_with(DRIFT_REQUEST)
+        sets_back: Origin::of_request(declared.request_id).is_repair()
             && differing.any(|(key, _)| is_deciding(key)),
     }
 }

@@ -25,6 +25,7 @@ async fn drift_that_a_reader_blocks_is_reported_as_drift() {
     let ready = status.condition("Ready").expect("a condition");
     assert_eq!(ready.reason, "SlowReader");
     assert!(ready.message.starts_with(drift), "{}", ready.message);
+    assert!(status.plan.as_ref().expect("a plan").drift_repair);
 }
 
 #[tokio::test]

@@ -16,6 +16,7 @@ mod same_brokers;
 mod served_cluster;
 mod status;
 mod status_writer;
+mod stored;
 mod worker;
 
 use std::collections::BTreeMap;

@@ -8,9 +8,9 @@ use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::SpecRejection;
 use tidemark_kafka::ManagedTopic;
 
-use super::KafkaClusters;
 use super::same_brokers::{ANSWERS_WITHIN, Route};
-use super::served_cluster::{ServedCluster, owner, recorded};
+use super::served_cluster::{ServedCluster, owner};
+use super::{KafkaClusters, stored};
 use crate::backend::storage::Storage as _;
 use crate::resource::topic::Topic;
 use crate::source::directory::scan::Key;
@@ -60,7 +60,7 @@ fn topic_id(topic: &Topic) -> Option<&str> {
 fn known(route: &Route, topic: &str) -> ManagedTopic {
     match (&route.served, &route.resource.status) {
         (Some(served), _) => served.reconciler.storage().topics().get(topic),
-        (None, Some(status)) => recorded(status, topic),
+        (None, Some(status)) => stored::of_cluster(status, topic),
         (None, None) => ManagedTopic::default(),
     }
 }

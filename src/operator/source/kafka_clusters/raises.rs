@@ -8,9 +8,9 @@ use tidemark_kafka::{ManagedTopic, ManagedTopics};
 use tidemark_kafka_client::KafkaClient;
 
 use super::connection::connector;
-use super::served_cluster::{owner, recalled, recorded};
+use super::served_cluster::owner;
 use super::worker::manages;
-use super::{Shared, discovery};
+use super::{Shared, discovery, stored};
 use crate::backend::kafka::KafkaStorage;
 use crate::resource::conditions::READY;
 use crate::resource::kafka_cluster::KafkaCluster;
@@ -28,7 +28,7 @@ pub(crate) fn is_managed_on(topic: &Topic, cluster: &KafkaCluster) -> bool {
             .condition(READY)
             .is_some_and(|ready| ready.reason != Reason::Conflict)
         && status
-            .and_then(|status| recorded(status, topic.topic_name()).retained_for)
+            .and_then(|status| stored::of_cluster(status, topic.topic_name()).retained_for)
             .is_some_and(|recorded| recorded.is_namesake_of(&owner(topic)))
 }
 
@@ -53,7 +53,7 @@ pub(crate) async fn connect(
             owned_keys,
             clamped,
             ..
-        } = recalled(topic, &owner(*topic));
+        } = stored::of_topic(topic, &owner(*topic));
         managed.recall(
             topic.topic_name(),
             ManagedTopic {

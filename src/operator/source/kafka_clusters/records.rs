@@ -16,8 +16,8 @@ use tidemark_kafka::Leadership;
 use tidemark_kafka::{DurableTopics, ManagedTopic, NotDurable};
 use tokio::sync::Semaphore;
 
-use super::pending_deletions;
 use super::status_writer::StatusWriter;
+use super::{pending_deletions, stored};
 use crate::api_error;
 use crate::metrics::OperatorMetrics;
 use crate::resource::bounded::{Bounded, Readable};
@@ -146,27 +146,6 @@ impl StatusRecords {
     }
 }
 
-/// What is stored of a topic.
-fn stored(managed: &ManagedTopic) -> [(&'static str, Value); 4] {
-    [
-        ("ownedKeys", json!(managed.owned_keys)),
-        (
-            "clampedFrom",
-            json!(managed.clamped.as_ref().map(|clamped| &clamped.before)),
-        ),
-        ("note", json!(managed.note)),
-        ("remembered", json!(managed.remembered)),
-    ]
-}
-
-/// Whether the `errors` of a Topic that was read in part name one of those fields.
-pub(super) fn names_stored_field(errors: &str) -> bool {
-    let fields = stored(&ManagedTopic::default());
-    fields
-        .iter()
-        .any(|(field, _)| errors.contains(&format!("status.{field} ")))
-}
-
 impl DurableTopics for StatusRecords {
     fn pin<'a>(&'a self, cluster_id: &'a str) -> BoxFuture<'a, Result<(), NotDurable>> {
         async move {
@@ -202,8 +181,10 @@ impl DurableTopics for StatusRecords {
             else {
                 return Ok(());
             };
-            let fields = stored(managed);
-            if before.is_some_and(|before| before.owner.as_ref() == Some(owner) && stored(before) == fields) {
+            let fields = stored::topic_fields(managed);
+            if before.is_some_and(|before| {
+                before.owner.as_ref() == Some(owner) && stored::topic_fields(before) == fields
+            }) {
                 return Ok(());
             }
             if self.set::<Topic>(owner, &fields).await? || managed.note.is_none() {

@@ -7,24 +7,15 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt as _;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use tidemark_core::contract::{
-    DeclaredReader, DesiredTopic, Outcome, Owner, PendingChange, ReadersPolicy, Verdict,
-};
-use tidemark_core::reason::Reason;
-use tidemark_core::remembered::Remembered;
-use tidemark_core::storage::DRIFT_REQUEST;
+use tidemark_core::contract::Owner;
+use tidemark_kafka::ManagedTopic;
 use tidemark_kafka::manage::{ClusterStorage, TopicCopy};
-use tidemark_kafka::{ClampedLimits, ManagedTopic};
 use tidemark_kafka_client::KafkaClient;
 use tokio::sync::{Semaphore, watch};
 
-use super::records::names_stored_field;
-use super::{Shared, WatchedResources, WorkerRole, pending_deletions};
+use super::{Shared, WatchedResources, WorkerRole, stored};
 use crate::backend::storage::Storage as _;
 use crate::reconcile::Reconciler;
-use crate::resource::bounded::Readable as _;
-use crate::resource::conditions::RETENTION_APPLIED;
-use crate::resource::desired;
 use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
 use crate::resource::overdue_deletion::OverdueDeletion;
 use crate::resource::reader_rules::TopicDefaults;
@@ -112,7 +103,7 @@ impl ServedCluster {
 
     /// Gives each topic its owner after a start: the `recorded` one, else the oldest of its `topics`.
     pub(super) fn restore(&self, recorded: &KafkaClusterStatus, topics: Vec<Arc<Topic>>) {
-        for (topic, kept) in retained(recorded) {
+        for (topic, kept) in stored::all_of_cluster(recorded) {
             self.reconciler.storage().topics().recall(&topic, kept);
         }
         for topic in by_precedence(recorded, topics) {
@@ -133,14 +124,14 @@ impl ServedCluster {
             storage.set_readers(
                 topic.topic_name(),
                 &us,
-                recalled(&self.with_defaults(&topic), &us).readers,
+                stored::of_topic(&self.with_defaults(&topic), &us).readers,
             );
         }
     }
 
     /// Replaces what a standby knows of topics with what the leader has written into statuses.
     pub(super) fn mirror(&self, recorded: &KafkaClusterStatus, topics: Vec<Arc<Topic>>) {
-        let mut mirrored = retained(recorded);
+        let mut mirrored = stored::all_of_cluster(recorded);
         for topic in by_precedence(recorded, topics) {
             let (us, known) = (
                 owner(&*topic),
@@ -204,7 +195,8 @@ impl ServedCluster {
             let is_in_topic = owner.is_some() && remembered.declared_topic_id.is_some();
             let is_needed = !is_in_topic || !remembered.vanished_groups().is_empty();
             let has_readers = remembered.has_positions() || !remembered.uncommitted.is_empty();
-            (is_needed && deletion_due_ms.is_none() && has_readers).then(|| json!(positions(remembered)))
+            (is_needed && deletion_due_ms.is_none() && has_readers)
+                .then(|| json!(stored::positions(remembered)))
         };
         let size = |value: &Value| value.to_string().len();
         self.fitting("topicReaders", MAX_READER_BYTES, readers, size)
@@ -271,7 +263,7 @@ impl ServedCluster {
             _ => {}
         }
         let former = topics.get(name);
-        let is_unreadable = topic.unreadable().is_some_and(names_stored_field);
+        let is_unreadable = stored::is_unreadable(topic);
         if needs_adoption(&former, topic, us) || (is_unreadable && former.retained_for.as_ref() == Some(us)) {
             return;
         }
@@ -349,59 +341,15 @@ impl ServedCluster {
     }
 }
 
-/// The topics of `status.topicOwners`, each as kept for its recorded owner, those whose deletion is pending, and
-/// those of KafkaTopics whose readers are remembered.
-fn retained(status: &KafkaClusterStatus) -> BTreeMap<String, ManagedTopic> {
-    let topics = status.topic_owners.keys().chain(status.pending_deletions.keys());
-    topics
-        .chain(status.topic_readers.keys())
-        .map(|topic| (topic.clone(), recorded(status, topic)))
-        .collect()
-}
-
-/// One of those.
-pub(super) fn recorded(status: &KafkaClusterStatus, topic: &str) -> ManagedTopic {
-    let deletion = status.pending_deletions.get(topic);
-    deletion.and_then(pending_deletions::recalled).unwrap_or_else(|| {
-        let owner = status
-            .topic_owners
-            .get(topic)
-            .and_then(|owner| owner.split_once('/'));
-        let readers = status.topic_readers.get(topic).and_then(|stored| {
-            let read = serde_json::from_value(stored.clone());
-            read.inspect_err(
-                |error| tracing::warn!(topic, %error, "cannot read status.topicReaders of a KafkaCluster"),
-            )
-            .ok()
-        });
-        ManagedTopic {
-            retained_for: owner.map(|(namespace, name)| Owner {
-                uid: String::new(),
-                namespace: namespace.to_owned(),
-                name: name.to_owned(),
-            }),
-            remembered: Remembered {
-                min_age_ms: status.topic_min_ages.get(topic).copied(),
-                ..readers.map(positions).unwrap_or_default()
-            },
-            ..ManagedTopic::default()
-        }
-    })
-}
-
-fn positions(all: Remembered) -> Remembered {
-    Remembered::default().with_positions_of(all)
-}
-
-/// As [`recalled`]. A Topic that has stored nothing yet takes the positions and the `minAge` from the `former` record.
+/// As [`stored::of_topic`]. A Topic that has stored nothing yet takes the positions and the `minAge` from the `former` record.
 fn succeeding(former: &ManagedTopic, topic: &Topic, us: &Owner) -> ManagedTopic {
-    let mut managed = recalled(topic, us);
+    let mut managed = stored::of_topic(topic, us);
     if topic
         .status
         .as_ref()
         .is_none_or(|status| status.remembered.is_none())
     {
-        managed.remembered = positions(former.remembered.clone());
+        managed.remembered = stored::positions(former.remembered.clone());
         managed.remembered.min_age_ms = former.last_min_age_ms();
     }
     managed
@@ -440,72 +388,6 @@ fn created(topic: &Topic) -> Option<Timestamp> {
 
 fn qualified(owner: &Owner) -> String {
     format!("{}/{}", owner.namespace, owner.name)
-}
-
-/// What a cluster does not store about the topic of a Topic, from the Topic and its status.
-pub(super) fn recalled(topic: &Topic, us: &Owner) -> ManagedTopic {
-    let status = topic.status.clone().unwrap_or_default();
-    let desired = desired::checked(topic, us.clone());
-    // An invalid spec declares nothing. As a pending change, that would reset every setting.
-    let is_current = desired.is_ok() && !topic.is_edited();
-    let desired = desired.unwrap_or_else(|_| {
-        // Its readers are unknown, and one that reads from the start blocks every lowering.
-        let declared = vec![DeclaredReader {
-            name: "(the readers of an invalid spec)".to_owned(),
-            behind_at_most_ms: DeclaredReader::FROM_START,
-        }];
-        DesiredTopic {
-            readers: ReadersPolicy {
-                declared,
-                ..ReadersPolicy::default()
-            },
-            ..DesiredTopic::default()
-        }
-    });
-    let ms = |time: Option<&String>| Some(time?.parse::<Timestamp>().ok()?.as_millisecond());
-    // A pending change is checked again with the next poll; until then the last verdict stands.
-    let plan = status.plan.as_ref().filter(|_| is_current);
-    let pending = plan.map(|plan| {
-        let blocked = topic.condition(RETENTION_APPLIED);
-        let (reason, message) = blocked.map_or((Reason::Progressing, String::new()), |blocked| {
-            (blocked.known_reason(), blocked.message.clone())
-        });
-        // A raise by another client stays over a restart too.
-        let is_repair = message.starts_with(crate::status::DRIFT_LEAD);
-        PendingChange {
-            request_id: if is_repair {
-                DRIFT_REQUEST.to_owned()
-            } else {
-                String::new()
-            },
-            since_ms: ms(plan.since.as_ref()).unwrap_or(0),
-            deletion: false,
-            config: desired.config.clone(),
-            partition_config: Vec::new(),
-            verdict: Verdict {
-                changes: plan.changes.clone(),
-                ..Verdict::of(Outcome::Refused, reason, message)
-            },
-        }
-    });
-    ManagedTopic {
-        owner: Some(us.clone()),
-        readers: desired.readers,
-        trim: desired.trim,
-        max_age_ms: desired.max_age_ms,
-        deletion_policy: desired.deletion_policy,
-        deletion_delay_ms: desired.deletion_delay_ms,
-        paused: topic.is_paused(),
-        owned_keys: status.owned_keys,
-        note: status.note,
-        remembered: status.remembered.unwrap_or_default(),
-        clamped: status
-            .clamped_from
-            .map(|before| ClampedLimits { at_ms: 0, before }),
-        pending,
-        last_applied_ms: ms(status.last_applied_time.as_ref()),
-        ..ManagedTopic::default()
-    }
 }
 
 /// A resource as an owner.
