@@ -35,7 +35,7 @@ use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::manage::Exporter;
 use tidemark_kafka::observe::settings::overrides;
 use tidemark_kafka::{ClusterState, plan};
-use tidemark_kafka::{ManagedTopic, ManagedTopics};
+use tidemark_kafka::{ManagedTopics, TopicRecord};
 use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, TopicPartition, Traffic};
 use tidemark_operator::backend::storage::Storage as _;
 use tidemark_operator::source::SourceReport;
@@ -180,13 +180,8 @@ async fn trim(other: &KafkaClient, client: KafkaClient, names: &[String]) {
     for name in names {
         let owner = owner(name);
         storage.confirm_trim(name, &owner, Some(&desired));
-        let managed = ManagedTopic {
-            owner: Some(owner),
-            readers: desired.readers.clone(),
-            trim: desired.trim,
-            ..ManagedTopic::default()
-        };
-        storage.topics().recall(name, managed);
+        let managed = TopicRecord::new(Some(owner), (&desired).into(), [].into());
+        storage.topics().restore(name, managed);
     }
     for (position, to) in [(1, "a reader that is behind"), (3, "the floor")] {
         commit_all(other, GROUP, names, PARTITIONS, position).await;
@@ -377,12 +372,9 @@ async fn as_the_operator(client: KafkaClient, names: &[String]) {
 fn managing(client: KafkaClient, names: &[String], home: &TempDir) -> ClusterStorage<KafkaClient> {
     let topics = ManagedTopics::open(&home.join("cluster.store")).unwrap();
     for name in names {
-        topics.recall(
+        topics.restore(
             name,
-            ManagedTopic {
-                owner: Some(owner(name)),
-                ..ManagedTopic::default()
-            },
+            TopicRecord::new(Some(owner(name)), Default::default(), [].into()),
         );
     }
     ClusterStorage::new(client, topics, Arc::new(SystemClock::new()))

@@ -39,6 +39,7 @@ pub use observe::settings::CHECK_INTERVAL;
 pub use observe::state::ClusterState;
 pub(crate) use observe::state::LogOffsets;
 pub use topic::change::ClampedLimits;
+pub use topic::record::TopicRecord;
 pub use topic::store::{DurableTopics, ManagedTopics, NotDurable};
 pub use topic::stored::ManagedTopic;
 pub use write::error::{ChangeError, confirm_cluster};

@@ -24,7 +24,7 @@ use crate::edits::edits;
 use crate::observe::settings::{describe_topic, overrides, source};
 use crate::observe::truncation::is_unsupported;
 use crate::survey::in_the_way::describe_readers;
-use crate::topic::stored::ManagedTopic;
+use crate::topic::record::TopicRecord;
 use crate::trim::compacted::TableEdit;
 use crate::{CheckedChange, ClusterState, PlanError, can_clamp};
 
@@ -32,7 +32,7 @@ use crate::{CheckedChange, ClusterState, PlanError, can_clamp};
 #[derive(Debug, Clone, Copy)]
 pub struct KnownSpec<'a> {
     /// Its owner, the keys that the owner has set, and its policies.
-    pub managed: &'a ManagedTopic,
+    pub managed: &'a TopicRecord,
     /// Whether those policies are the ones that were declared last, and not merely the defaults.
     pub has_policies: bool,
     /// Whether an apply removes every override that it does not name, as Strimzi's operator does.
@@ -47,7 +47,7 @@ pub struct KnownSpec<'a> {
 
 impl<'a> KnownSpec<'a> {
     /// The spec of a topic as Tidemark has stored it.
-    pub fn from_managed(managed: &'a ManagedTopic) -> Self {
+    pub fn of(managed: &'a TopicRecord) -> Self {
         Self {
             managed,
             has_policies: true,
@@ -66,17 +66,17 @@ impl<'a> KnownSpec<'a> {
     fn facts(self, state: &ClusterState, topic: &'a str) -> SpecFacts<'a> {
         let managed = self.managed;
         let current = state.metadata(topic).map(|metadata| CurrentTopic {
-            owner: managed.owner.as_ref(),
-            retained_for: managed.retained_for.as_ref(),
+            owner: managed.owner(),
+            retained_for: managed.former_owner(),
             partitions: i32::try_from(metadata.partitions.len()).unwrap_or(i32::MAX),
             replicas: replicas(metadata),
             policies: self.has_policies.then_some(DeclaredPolicies {
-                readers: &managed.readers,
-                deletion_policy: managed.deletion_policy,
-                deletion_delay_ms: managed.deletion_delay_ms,
+                readers: &managed.policy.readers,
+                deletion_policy: managed.policy.deletion_policy,
+                deletion_delay_ms: managed.policy.deletion_delay_ms,
                 access: &[],
-                trim: managed.trim,
-                max_age_ms: managed.max_age_ms,
+                trim: managed.policy.trim,
+                max_age_ms: managed.policy.max_age_ms,
             }),
         });
         SpecFacts {
@@ -141,12 +141,10 @@ pub fn internal_deletion(topic: &str) -> Option<Verdict> {
 pub fn review(
     state: &ClusterState,
     topic: &str,
-    managed: &ManagedTopic,
+    managed: &TopicRecord,
     desired: &DesiredTopic,
 ) -> Result<Review, NotApplied> {
-    Ok(KnownSpec::from_managed(managed)
-        .facts(state, topic)
-        .review(desired)?)
+    Ok(KnownSpec::of(managed).facts(state, topic).review(desired)?)
 }
 
 /// Plans on one poll of a cluster, and changes nothing.
@@ -236,7 +234,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let before = overrides(&settings);
         let after = if known.removes_others {
             desired.config.clone()
-        } else if known.managed.owner.is_some() {
+        } else if known.managed.owner().is_some() {
             known.managed.overrides_after(&before, &desired.config)
         } else {
             // Adopting a topic removes no setting.
@@ -244,7 +242,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         };
         let edits = edits(&before, &after);
         let mut policy = desired.readers.clone();
-        policy.history.awaits_reader |= known.managed.record().awaits_reader(&desired.config);
+        policy.history.awaits_reader |= known.managed.awaits_reader(&desired.config);
         let table = TableEdit {
             topic,
             before: &before,
@@ -261,7 +259,12 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             .ok()
             .and_then(|facts| facts.readers.offsets_retention_ms);
         let checked = checked.map(|mut facts| {
-            facts.former_min_age_ms = known.managed.readers.min_age_ms.filter(|_| known.has_policies);
+            facts.former_min_age_ms = known
+                .managed
+                .policy
+                .readers
+                .min_age_ms
+                .filter(|_| known.has_policies);
             if is_table {
                 facts.logs.table_loss.get_or_insert(TableLoss::AfterCompaction);
             }

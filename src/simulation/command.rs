@@ -7,7 +7,7 @@ use tidemark_core::contract::{
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_kafka::ClusterState;
-use tidemark_kafka::ManagedTopic;
+use tidemark_kafka::TopicRecord;
 use tidemark_kafka::manage::once::{ChangeEnd, OnceManager, OneChange, TrimEnd};
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner};
 use tidemark_log::fs::checkpoints::format_id;
@@ -88,11 +88,7 @@ impl Command {
         };
         let desired = config.map_or_else(|| self.trimmed(), |config| self.desired(config));
         planner
-            .plan(
-                &topic,
-                KnownSpec::from_managed(&ManagedTopic::default()),
-                &desired,
-            )
+            .plan(&topic, KnownSpec::of(&TopicRecord::default()), &desired)
             .await
             .unwrap()
     }

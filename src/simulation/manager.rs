@@ -60,7 +60,9 @@ impl Manager {
                 let written = stored
                     .as_ref()
                     .map(|stored| serde_json::to_string(stored).unwrap());
-                written.inspect(|json| topics.recall(name, serde_json::from_str(json).unwrap()));
+                written.inspect(|json| {
+                    topics.restore(name, serde_json::from_str::<ManagedTopic>(json).unwrap().into())
+                });
             }
             !world.observes_only
         };

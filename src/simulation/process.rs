@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use tidemark_core::contract::EngineEvent;
 use tidemark_core::contract::EventKind;
 use tidemark_core::telemetry::clock::{Clock, Uptime};
-use tidemark_kafka::{DurableTopics, ManagedTopic, NotDurable};
+use tidemark_kafka::{DurableTopics, NotDurable, TopicRecord};
 use tidemark_kafka::{EventFacts, EventListener};
 use tidemark_protocol::admin::ConfigEdit;
 use tokio::time::{Instant, sleep};
@@ -191,8 +191,8 @@ impl DurableTopics for Host {
     fn store<'a>(
         &'a self,
         topic: &'a str,
-        _: Option<&'a ManagedTopic>,
-        after: Option<&'a ManagedTopic>,
+        _: Option<&'a TopicRecord>,
+        after: Option<&'a TopicRecord>,
     ) -> BoxFuture<'a, Result<(), NotDurable>> {
         async move {
             sleep(Duration::from_millis(2)).await;
@@ -202,7 +202,7 @@ impl DurableTopics for Host {
             }
             self.world
                 .lock()
-                .store(topic_named(topic).unwrap(), after.cloned());
+                .store(topic_named(topic).unwrap(), after.map(Into::into));
             sleep(Duration::from_millis(2)).await;
             Ok(())
         }

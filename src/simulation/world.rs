@@ -416,7 +416,7 @@ impl World {
         }
         if managed
             .as_ref()
-            .is_none_or(|managed| managed.guarded_for().is_none())
+            .is_none_or(|managed| managed.owner.is_none() && managed.deletion_due_ms.is_none())
         {
             self.ledgers[topic].forget_polls();
         }

@@ -115,7 +115,7 @@ impl Orders {
 
     /// The note of a change that was not ended.
     pub fn note(&self) -> Option<WriteIntent> {
-        self.managed().get("orders").note
+        self.managed().get("orders").intent().cloned()
     }
 
     /// Applies another `retention.ms`, again and again until the answer is no error.

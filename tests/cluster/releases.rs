@@ -145,10 +145,10 @@ impl Scene {
         let found = self.runtime.block_on(self.client.metadata(Some(&names))).unwrap();
         let id = Some(format_id(found[name].as_ref().unwrap().id));
         let store = self.store();
-        let mut managed = store.get(name);
+        let mut managed = tidemark_kafka::ManagedTopic::from(&*store.get(name));
         managed.remembered.topic_id = managed.remembered.topic_id.and(id.clone());
         managed.remembered.declared_topic_id = managed.remembered.declared_topic_id.and(id);
-        self.runtime.block_on(store.put(name, &managed)).unwrap();
+        self.runtime.block_on(store.store(name, &managed.into())).unwrap();
     }
 
     /// Changes `retention.ms` in a manifest, and nothing else of it.
@@ -434,7 +434,7 @@ fn record_gone_group(scene: &Scene, build: &Build) {
     until("the position of monthly to be stored", TIMEOUT, || {
         std::thread::sleep(Duration::from_secs(12));
         assert!(run.stop().success());
-        let is_stored = scene.store().get("expired").remembered.has_positions();
+        let is_stored = scene.store().get("expired").remembered().has_positions();
         if !is_stored {
             run = scene.run(build);
         }

@@ -413,25 +413,26 @@ fn directories_of_run_with_kafka_are_read_whole() {
         assert_finds(&archive, home.path(), &values("", &status));
 
         let managed = ManagedTopics::open(&home.join("data/cluster.store")).unwrap();
-        assert!(managed.get("blocked").pending.is_some());
-        assert!(managed.get("blocked").owned_keys.contains("retention.ms"));
-        assert!(managed.get("clamped").clamped.is_some());
-        assert!(managed.get("paused").paused);
-        assert_eq!(managed.get("kept").retained_for.unwrap().name, "kept");
+        let stored = |topic: &str| tidemark_kafka::ManagedTopic::from(&*managed.get(topic));
+        assert!(stored("blocked").pending.is_some());
+        assert!(stored("blocked").owned_keys.contains("retention.ms"));
+        assert!(stored("clamped").clamped.is_some());
+        assert!(stored("paused").paused);
+        assert_eq!(stored("kept").retained_for.unwrap().name, "kept");
         if has_lifetimes(home.path()) {
-            for topic in ["aged", "ruled"].map(|topic| managed.get(topic)) {
+            for topic in ["aged", "ruled"].map(stored) {
                 assert_eq!(topic.readers.min_age_ms, Some(5 * DAY_MS));
                 assert_eq!(topic.pending.unwrap().verdict.reason, Reason::BelowMinAge);
             }
-            assert_eq!(managed.get("aged").deletion_delay_ms, Some(DAY_MS));
-            assert_eq!(managed.get("ruled").readers.required, ["billing"]);
-            let delayed = managed.get("delayed");
+            assert_eq!(stored("aged").deletion_delay_ms, Some(DAY_MS));
+            assert_eq!(stored("ruled").readers.required, ["billing"]);
+            let delayed = stored("delayed");
             assert!(delayed.deletion_due_ms.is_some() && delayed.remembered.declared_topic_id.is_some());
             assert_eq!(delayed.guarded_for().unwrap().name, "delayed");
             assert_eq!(delayed.readers.required, ["billing"]);
         }
         if has_bounds(home.path()) {
-            let wide = managed.get("wide");
+            let wide = stored("wide");
             let bounds = &wide.remembered.position_bounds[0];
             assert_eq!(bounds.groups.len(), WIDE_GROUPS);
             assert_eq!(bounds.least, [3; WIDE_PARTITIONS as usize]);
@@ -439,7 +440,7 @@ fn directories_of_run_with_kafka_are_read_whole() {
             assert!(wide.remembered.positions.is_empty() && wide.pending.is_some());
         }
         if has_gone_readers(home.path()) {
-            let expired = managed.get("expired");
+            let expired = stored("expired");
             assert_eq!(Vec::from_iter(expired.remembered.vanished_groups()), ["monthly"]);
             assert_eq!(expired.pending.unwrap().verdict.reason, Reason::SlowReader);
         }

@@ -248,7 +248,7 @@ fn readers_and_plan_show_a_vanished_group_that_trim_waits_for() {
         let listed = storage.all_readers(ReaderQuery::default()).await.unwrap();
         let billing = listed.readers.iter().find(|reader| reader.name == "billing");
         assert_eq!(billing.map(|reader| reader.lag), Some(12), "{listed:?}");
-        let owner = storage.topics().get(TOPICS[ORDERS]).owner;
+        let owner = storage.topics().get(TOPICS[ORDERS]).owner().cloned();
         let wanted = DesiredTopic {
             owner,
             ..desired(TRIMMED)
@@ -285,7 +285,7 @@ fn a_verdict_names_the_evidence_that_brokers_cannot_give() {
             simulation.world().cluster.has_stable_reads = has_stable_reads;
             simulation.wait(10).await;
             let storage = &simulation.manager().unwrap().storage;
-            let owner = storage.topics().get(TOPICS[ORDERS]).owner;
+            let owner = storage.topics().get(TOPICS[ORDERS]).owner().cloned();
             let wanted = DesiredTopic {
                 owner,
                 ..desired(LOWERED)

@@ -207,7 +207,7 @@ fn a_restored_topic_adds_its_positions_to_those_that_were_followed() {
         settle(simulation).await;
 
         let storage = &simulation.manager().unwrap().storage;
-        let mut backup = storage.topics().get("orders").remembered;
+        let mut backup = storage.topics().get("orders").remembered().clone();
         backup
             .positions
             .retain(|one| one.group == "late" && one.partition == 0);

@@ -36,7 +36,7 @@ fn a_new_kafka_topic_takes_over_a_group_that_expired_before_or_during_the_move()
             if restarts {
                 // The operator has the record in the status of the KafkaCluster.
                 let record = simulation.manager().unwrap().storage.topics().get("orders");
-                simulation.world().stored[ORDERS] = Some(record);
+                simulation.world().stored[ORDERS] = Some((&*record).into());
                 simulation.restart();
             } else {
                 watch(simulation, None).await;
@@ -64,7 +64,7 @@ fn a_new_kafka_topic_takes_over_a_group_that_expired_before_or_during_the_move()
                     .vanished_groups()
                     .is_empty()
             );
-            assert!(!storage.topics().get("orders").remembered.has_positions());
+            assert!(!storage.topics().get("orders").remembered().has_positions());
         });
     }
 }

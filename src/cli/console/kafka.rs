@@ -7,7 +7,7 @@ use tidemark_console::serve::ConsoleContent;
 use tidemark_core::contract::{ReadersPolicy, WhenNone};
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_kafka::manage::ClusterStorage;
-use tidemark_kafka::{ManagedTopic, ManagedTopics};
+use tidemark_kafka::{ManagedTopics, TopicRecord};
 use tidemark_kafka_client::ClusterClient as _;
 use tidemark_operator::read_api;
 use tidemark_operator::resource::desired::policy_of;
@@ -78,14 +78,11 @@ fn count_readers_of(
             .when_none
             .get_or_insert(WhenNone::Refuse);
         if let Ok(policy) = policy_of(&spec) {
-            let managed = ManagedTopic {
-                readers: policy.with_defaults(defaults),
-                ..ManagedTopic::default()
-            };
-            topics.recall(name, managed);
+            let policy = policy.with_defaults(defaults).into();
+            topics.restore(name, TopicRecord::new(None, policy, [].into()));
         }
     }
-    for (name, _) in topics.all() {
+    for name in topics.all().into_keys() {
         if folder.errors.is_empty() && !folder.topics.contains_key(&name) {
             topics.forget_unowned(&name);
         }

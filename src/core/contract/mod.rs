@@ -13,6 +13,7 @@ mod lowering;
 mod observed;
 mod overview;
 mod pass;
+mod policy;
 mod policy_rules;
 mod problem;
 mod queries;
@@ -35,6 +36,7 @@ pub use self::observed::{
 };
 pub use self::overview::{TopicFigures, TopicOrder, TopicOverview, TopicOverviews, TopicQuery, is_found_by};
 pub use self::pass::{PartitionPass, PassReport};
+pub use self::policy::TopicPolicy;
 pub use self::policy_rules::{FollowedRules, PolicyRule, PolicyRules};
 pub use self::problem::{Problem, ProblemCode};
 pub use self::queries::{EventQuery, PlanQuery, PositionQuery, ReaderQuery, SegmentQuery};

@@ -325,7 +325,14 @@ impl<C: ClusterClient> Changing<'_, C> {
             .call(Arc::clone(self.topic), |topics| self.observe(topics))
             .await?;
         let (asked, now_ms) = ((self.topic, change), now_ms());
-        let facts = Box::pin(gather(self.client, &state, asked, &managed.policy(), now_ms)).await?;
+        let facts = Box::pin(gather(
+            self.client,
+            &state,
+            asked,
+            &managed.readers_for_check(),
+            now_ms,
+        ))
+        .await?;
         Ok((decide(facts), state))
     }
 
@@ -381,9 +388,9 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             Ok((_, state)) => {
                 // A reader that a pass has overtaken has nothing more to lose, so no verdict names it.
-                let lost = lost_since(&changed.logs, &state, self.topic, &managed.readers);
+                let lost = lost_since(&changed.logs, &state, self.topic, &managed.policy.readers);
                 let overtaken = lost.into_iter().flatten().find(|lost| lost.moved_back);
-                match overtaken.filter(|_| managed.readers.on_loss != OnLoss::Allow) {
+                match overtaken.filter(|_| managed.policy.readers.on_loss != OnLoss::Allow) {
                     Some(lost) => {
                         changed.cause = Some(format!("a reader moved back and lost records: {lost}"))
                     }

@@ -61,8 +61,8 @@ impl Cluster {
         blocked: &Verdict,
         state: &ClusterState,
     ) {
-        let counted = counted_readers(state.readers(topic), &managed.readers);
-        if let Some(message) = released_by_absence(topic, blocked, &counted, &managed.readers) {
+        let counted = counted_readers(state.readers(topic), &managed.policy.readers);
+        if let Some(message) = released_by_absence(topic, blocked, &counted, &managed.policy.readers) {
             self.emit(EventKind::Released, topic, managed, message);
         }
     }
@@ -202,7 +202,7 @@ impl Manager {
         }
         let of_table = (table == Some(TableChange::FirstLimit)).then(|| {
             let action = Action::Alter(Alteration::between(&intent.before, &intent.after));
-            let mut facts = Facts::without_readers(topic, action, &managed.readers);
+            let mut facts = Facts::without_readers(topic, action, &managed.policy.readers);
             facts.logs.table_loss = Some(TableLoss::AfterCompaction);
             Box::new(decide(facts))
         });
@@ -266,7 +266,7 @@ impl Manager {
             before: &intent.before,
             edits: &edits(&intent.before, &intent.after),
             was_compacted: managed.remembered.was_compacted,
-            trims: managed.trim.is_some(),
+            trims: managed.policy.trim.is_some(),
         };
         if !edit.may_matter() {
             return Ok(TableChange::None);
@@ -387,7 +387,7 @@ impl Manager {
         };
         let edits = decision::edits(&intent.before, &intent.after);
         let change = SettingsChange::from_edits(&settings, &config_edits(&edits)).ok()?;
-        Some(change.facts_of_raise(topic, edits, &managed.readers))
+        Some(change.facts_of_raise(topic, edits, &managed.policy.readers))
     }
 
     async fn lower_or_clamp(
@@ -398,7 +398,11 @@ impl Manager {
         state: Option<&ClusterState>,
     ) -> Result<Verdict, StorageError> {
         let verdict = self.lower(topic, managed, intent, state).await?;
-        if !is_clamped(&verdict, &managed.policy(), self.cluster.mode.manages()) {
+        if !is_clamped(
+            &verdict,
+            &managed.readers_for_check(),
+            self.cluster.mode.manages(),
+        ) {
             return Ok(verdict);
         }
         if state.is_none() {
@@ -444,7 +448,7 @@ impl Manager {
             self.cluster.client(),
             state,
             change,
-            &managed.policy(),
+            &managed.readers_for_check(),
             now_ms,
         ))
         .await?)
@@ -513,7 +517,13 @@ impl Manager {
         let state = self.cluster.observer.fresh_state_with(topic).await.ok();
         let lost = state.and_then(|state| {
             let before = (&changed.logs[..], &self.cluster.surveyor.markers(&state, topic));
-            lost_by(state.readers(topic), before, &state, topic, &managed.readers)
+            lost_by(
+                state.readers(topic),
+                before,
+                &state,
+                topic,
+                &managed.policy.readers,
+            )
         });
         self.cluster
             .metrics

@@ -35,7 +35,7 @@ impl Manager {
         let former = self.former_limits(topic, before).await?;
         let last_step_ms = earlier.as_ref().map(|clamped| clamped.at_ms);
         let (client, reserve_ms) = (self.cluster.client(), former.reserve_ms());
-        let floor = clamp_floor(client, &state, topic, &managed.readers, reserve_ms, now_ms);
+        let floor = clamp_floor(client, &state, topic, &managed.policy.readers, reserve_ms, now_ms);
         let floor = Box::pin(floor).await?;
         let steps = decide_clamp(ClampFacts {
             change,

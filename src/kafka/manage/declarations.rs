@@ -51,7 +51,7 @@ impl WatchedTopics {
         let Some(readers) = self.readers.get(topic) else {
             return false;
         };
-        managed.readers = readers.clone();
+        managed.set_readers(readers.clone());
         managed.remembered = self
             .stored(topic)
             .and_positions_of(std::mem::take(&mut managed.remembered));
@@ -129,7 +129,7 @@ impl DeclaredTopics {
             && let Undeclared::Shown(readers) | Undeclared::Watched(readers) = &self.undeclared
             && managed == TopicRecord::default()
         {
-            managed.readers = self.rules.lock().rules.over(topic, readers.clone());
+            managed.set_readers(self.rules.lock().rules.over(topic, readers.clone()));
         }
         managed
     }
@@ -159,7 +159,7 @@ impl DeclaredTopics {
 
     /// The managed topics, and the watched ones as topics without an owner.
     pub fn all(&self) -> PolledTopics {
-        let mut topics = self.managed.records();
+        let mut topics = self.managed.all();
         let watched = self.watched.lock();
         for topic in watched.readers.keys() {
             let managed = topics.entry(topic.clone()).or_default();
@@ -183,7 +183,7 @@ impl DeclaredTopics {
 
     /// Whether what happens to a topic is reported.
     pub fn is_guarded(&self, topic: &str, managed: &TopicRecord) -> bool {
-        managed.lifecycle.guarded_for().is_some() || self.is_wide() || self.is_watched(topic)
+        managed.guarded_for().is_some() || self.is_wide() || self.is_watched(topic)
     }
 
     /// Whether the console and the API have a topic.
@@ -200,7 +200,7 @@ impl PollScope for DeclaredTopics {
     fn topics(&self) -> DeclaredByTopic {
         let topics = self.all().into_iter();
         topics
-            .map(|(topic, managed)| (topic.into(), managed.readers.declared.clone()))
+            .map(|(topic, managed)| (topic.into(), managed.policy.readers.declared.clone()))
             .collect()
     }
 
@@ -209,13 +209,13 @@ impl PollScope for DeclaredTopics {
     }
 
     fn declared_keys(&self) -> BTreeSet<String> {
-        let records = self.managed.records();
+        let records = self.managed.all();
         let keys = BTreeSet::from_iter(records.values().flat_map(|record| &record.owned_keys));
         keys.into_iter().cloned().collect()
     }
 
     fn declared_readers(&self, topic: &str) -> Vec<DeclaredReader> {
-        self.get(topic).readers.declared
+        self.get(topic).policy.readers.declared.clone()
     }
 
     async fn confirm_cluster(&self, id: &str) -> Result<(), StorageError> {

@@ -82,7 +82,7 @@ impl Cluster {
                 return true;
             }
             history.defaults = Some(settings.clone());
-            history.accept_log_starts(LogStarts::for_topic(&now.state, topic, &managed.readers));
+            history.accept_log_starts(LogStarts::for_topic(&now.state, topic, &managed.policy.readers));
             false
         })
     }
@@ -228,7 +228,7 @@ impl Cluster {
 
     fn repairs(&self, topic: &str, managed: &TopicRecord) -> bool {
         let is_paused = managed.paused || self.is_paused(topic);
-        self.mode.manages() && managed.lifecycle.guarded_for().is_some() && !is_paused
+        self.mode.manages() && managed.guarded_for().is_some() && !is_paused
     }
 
     /// Checks a change by others as if it were ours, and reports a lowering. Returns the overrides if they were
@@ -265,7 +265,7 @@ impl Cluster {
             return Err(error.clone().into());
         }
         let verdict = self.outside_verdict(topic, managed, &undo).await;
-        let has_cost = lowers && verdict.losses.is_some() && managed.readers.on_loss != OnLoss::Allow;
+        let has_cost = lowers && verdict.losses.is_some() && managed.policy.readers.on_loss != OnLoss::Allow;
         let action = decide_repair(OutsideFacts {
             lowers,
             is_blocked: verdict.is_blocked.map(|is_blocked| is_blocked || has_cost),
@@ -346,8 +346,8 @@ impl Cluster {
             Ok((verdict, state)) => {
                 let before = self.settings(topic, |history| history.log_starts.clone());
                 let markers = self.surveyor.markers(&state, topic);
-                let lost = before.overtaken(&state, topic, &managed.readers, &markers);
-                let log_starts = LogStarts::for_topic(&state, topic, &managed.readers);
+                let lost = before.overtaken(&state, topic, &managed.policy.readers, &markers);
+                let log_starts = LogStarts::for_topic(&state, topic, &managed.policy.readers);
                 self.settings(topic, |history| history.accept_log_starts(log_starts));
                 let doubt = match before.passed(&state, topic, &markers) {
                     Some(group) => Some(format!(

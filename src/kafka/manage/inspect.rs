@@ -107,7 +107,7 @@ impl Manager {
         let mut declared: BTreeMap<_, _> = watched
             .map(|topic| (topic, TopicDeclaration::default()))
             .collect();
-        for (topic, managed) in self.cluster.topics().records() {
+        for (topic, managed) in self.cluster.topics().all() {
             if let Some(owner) = managed.owner() {
                 let (pending, deletion) = (managed.change.pending(), managed.deletion.pending.as_ref());
                 let declaration = declared.entry(topic).or_default();
@@ -139,7 +139,7 @@ impl Manager {
             outage_ms: query.outage_ms(),
             ..SurveyRequest::new(depth, self.cluster.now_ms())
         };
-        let policy = |topic: &str| query.policy(topic, declared.get(topic).readers);
+        let policy = |topic: &str| query.policy(topic, declared.get(topic).policy.readers.clone());
         let surveyed = self
             .cluster
             .surveyor
@@ -154,7 +154,7 @@ impl Manager {
             if let Some(disk) = &mut topic.disk {
                 disk.is_declared = managed.owner().is_some();
             }
-            topic.deletion_due_ms = managed.lifecycle.deletion_due_ms();
+            topic.deletion_due_ms = managed.deletion_due_ms();
             let Some(pending) = self.shown_pending(&topic.name, &managed, managed.change.pending().cloned())
             else {
                 continue;
@@ -318,8 +318,8 @@ impl InspectStorage for Manager {
                     ..observed
                 }));
             }
-            let (client, stored) = (self.cluster.client(), managed.stored());
-            let mut observed = observed(client, &state, (&Arc::from(topic), metadata), &stored).await?;
+            let client = self.cluster.client();
+            let mut observed = observed(client, &state, (&Arc::from(topic), metadata), &managed).await?;
             self.trim_controller()
                 .add_to(&mut observed, &managed, &state)
                 .await;
@@ -410,11 +410,7 @@ impl InspectStorage for Manager {
                 now_ms,
             };
             let mut verdict = planner
-                .plan(
-                    topic,
-                    KnownSpec::from_managed(&self.cluster.declared().get(topic).stored()),
-                    desired,
-                )
+                .plan(topic, KnownSpec::of(&self.cluster.declared().get(topic)), desired)
                 .await?;
             // No bound is known for the size rule, so there is a safe value only if the age alone changes.
             if let [change] = verdict.changes.as_slice()

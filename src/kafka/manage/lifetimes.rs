@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemark_core::contract::{DesiredTopic, EventKind, ObservedTopic, Owner, ReadersPolicy, TrimPolicy};
+use tidemark_core::contract::{EventKind, ObservedTopic, Owner, ReadersPolicy, TopicPolicy};
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::survey::Survey;
@@ -34,8 +34,7 @@ const MAX_CONCURRENT_STORES: usize = 8;
 #[derive(Debug)]
 struct ConfirmedTopic {
     topic: String,
-    trim: Option<TrimPolicy>,
-    readers: ReadersPolicy,
+    policy: Arc<TopicPolicy>,
 }
 
 /// What is kept of trim and `maxAge` from poll to poll.
@@ -48,7 +47,7 @@ pub(super) struct LifetimeMemory {
     pub ages: AgeWatch,
     /// By uid, the Topics that were valid at their last reconciliation. What is stored of a topic is not enough to
     /// delete records, because its Topic may be gone or edited since. `None` is one that was paused, invalid or missing.
-    confirmed: Mutex<HashMap<String, Option<Box<ConfirmedTopic>>>>,
+    confirmed: Mutex<HashMap<String, Option<ConfirmedTopic>>>,
     /// The settings that the last poll read.
     settings: Mutex<Arc<ClusterSettings>>,
 }
@@ -62,20 +61,17 @@ impl LifetimeMemory {
         }
     }
 
-    pub fn confirm(&self, topic: &str, owner: &Owner, desired: Option<&DesiredTopic>) {
-        let declared = desired.map(|desired| {
-            Box::new(ConfirmedTopic {
-                topic: topic.to_owned(),
-                trim: desired.trim,
-                readers: desired.readers.clone(),
-            })
+    pub fn confirm(&self, topic: &str, owner: &Owner, policy: Option<Arc<TopicPolicy>>) {
+        let declared = policy.map(|policy| ConfirmedTopic {
+            topic: topic.to_owned(),
+            policy,
         });
         self.confirmed.lock().insert(owner.uid.clone(), declared);
     }
 
     fn has_declared(&self, owner: &Owner, is_so: impl FnOnce(&ConfirmedTopic) -> bool) -> bool {
         let all = self.confirmed.lock();
-        all.get(&owner.uid).and_then(Option::as_deref).is_some_and(is_so)
+        all.get(&owner.uid).and_then(Option::as_ref).is_some_and(is_so)
     }
 
     pub(crate) fn is_withdrawn(&self, owner: &Owner) -> bool {
@@ -84,19 +80,21 @@ impl LifetimeMemory {
 
     fn is_confirmed(&self, topic: &str, owner: &Owner, managed: &TopicRecord) -> bool {
         self.has_declared(owner, |confirmed| {
-            confirmed.topic == topic && confirmed.trim == managed.trim && confirmed.readers == managed.readers
+            confirmed.topic == topic
+                && confirmed.policy.trim == managed.policy.trim
+                && confirmed.policy.readers == managed.policy.readers
         })
     }
 
     /// Whether a Topic is valid, and has these settings of the guard.
     pub fn declares(&self, owner: &Owner, readers: &ReadersPolicy) -> bool {
-        self.has_declared(owner, |confirmed| confirmed.readers == *readers)
+        self.has_declared(owner, |confirmed| confirmed.policy.readers == *readers)
     }
 
     /// The defaults of a Topic have changed, which gives it these settings of the guard.
     pub fn set_readers(&self, owner: &Owner, readers: &ReadersPolicy) {
         if let Some(Some(confirmed)) = self.confirmed.lock().get_mut(&owner.uid) {
-            confirmed.readers.clone_from(readers);
+            Arc::make_mut(&mut confirmed.policy).readers.clone_from(readers);
         }
     }
 
@@ -133,7 +131,7 @@ impl TrimController<'_> {
         PollStart {
             at: Instant::now(),
             wall_ms: self.cluster.now_ms(),
-            records: self.cluster.topics().records(),
+            records: self.cluster.topics().all(),
         }
     }
 
@@ -163,7 +161,7 @@ impl TrimController<'_> {
     /// Whether `trim` is declared, whatever stands in its way.
     pub(crate) fn has_trim(&self, topic: &str, managed: &TopicRecord) -> bool {
         match managed.owner() {
-            Some(_) => managed.trim.is_some(),
+            Some(_) => managed.policy.trim.is_some(),
             None => self.cluster.declared().annotated(topic).trim.is_some(),
         }
     }
@@ -176,12 +174,16 @@ impl TrimController<'_> {
         let is_declared = managed.owner().is_some()
             && managed.deletion.pending.is_none()
             && self.memory.is_declared(managed);
-        let (has_topic, now_ms) = (managed.lifecycle.guarded_for().is_some(), self.cluster.now_ms());
+        let (has_topic, now_ms) = (managed.guarded_for().is_some(), self.cluster.now_ms());
         let (due, polled_id, accepted) = self.cluster.states().update(topic, |state| {
             let known = state.readers.as_mut().filter(|known| known.is_recalled())?;
             let id = known.topic_id().filter(|_| is_declared).map(str::to_owned);
             let accepted = state.settings.as_ref().and_then(|known| known.defaults.clone());
-            Some((known.due(stored, &managed.readers, trims, now_ms), id, accepted))
+            Some((
+                known.due(stored, &managed.policy.readers, trims, now_ms),
+                id,
+                accepted,
+            ))
         })?;
         let defaults = match accepted {
             None => stored.defaults.clone(),
@@ -197,9 +199,9 @@ impl TrimController<'_> {
             min_age_ms: if has_topic {
                 managed.last_min_age_ms()
             } else {
-                managed.readers.min_age_ms
+                managed.policy.readers.min_age_ms
             },
-            clock_doubted_until_ms: doubt.filter(|_| trims || managed.lifecycle.deletion_due_ms().is_some()),
+            clock_doubted_until_ms: doubt.filter(|_| trims || managed.deletion_due_ms().is_some()),
             declared_topic_id: polled_id.or_else(|| stored.declared_topic_id.clone()),
             ..due
         };
@@ -208,14 +210,14 @@ impl TrimController<'_> {
 
     /// The same for the record of a topic. What is remembered of a watched one is stored by its resource.
     fn to_record(&self, topic: &str, managed: &TopicRecord) -> Option<Remembered> {
-        if managed.lifecycle.guarded_for().is_some() {
+        if managed.guarded_for().is_some() {
             return self.to_remember(topic, managed);
         }
         self.cluster.topics().find(topic)?;
         let (states, now_ms) = (self.cluster.states(), self.cluster.now_ms());
         let known = states.part(topic, |state| state.readers.as_deref_mut());
         let mut known = known.filter(|known| known.is_retained())?;
-        let due = known.due(&managed.remembered, &managed.readers, false, now_ms);
+        let due = known.due(&managed.remembered, &managed.policy.readers, false, now_ms);
         (due != managed.remembered).then_some(due)
     }
 
@@ -223,7 +225,7 @@ impl TrimController<'_> {
     pub async fn store(&self, topics: &PolledTopics) {
         let mut stores = Vec::new();
         for (topic, managed) in topics {
-            if managed.lifecycle.guarded_for().is_none() && self.cluster.declared().is_watched(topic) {
+            if managed.guarded_for().is_none() && self.cluster.declared().is_watched(topic) {
                 self.copy_gone_groups(topic, managed);
             } else if self.to_record(topic, managed).is_some() {
                 stores.push(async move {
@@ -249,7 +251,7 @@ impl TrimController<'_> {
 
     fn declared_max_age(&self, topic: &str, managed: &TopicRecord) -> Option<i64> {
         match managed.owner() {
-            Some(_) => managed.max_age_ms,
+            Some(_) => managed.policy.max_age_ms,
             None => self.cluster.declared().annotated(topic).max_age_ms,
         }
     }
@@ -257,7 +259,7 @@ impl TrimController<'_> {
     pub(crate) fn declared_trim(&self, topic: &str, managed: &TopicRecord) -> Option<TrimmedTopic> {
         let declared = match managed.owner() {
             Some(owner) => {
-                let declared = TrimmedTopic::new(managed.trim?, managed.readers.clone());
+                let declared = TrimmedTopic::new(managed.policy.trim?, managed.policy.readers.clone());
                 let obstacle = self.obstacle_of_owner(topic, owner, managed);
                 TrimmedTopic { obstacle, ..declared }
             }
@@ -387,7 +389,7 @@ impl TrimController<'_> {
                 is_overdue: report.max_age.as_ref().map(|age| age.reason == Reason::Overdue),
                 older_than_ms: report.trim.as_ref().map(|trim| trim.older_than_ms),
                 trim: self.memory.trimmer.counters(name),
-                deletion_due_ms: managed.lifecycle.deletion_due_ms(),
+                deletion_due_ms: managed.deletion_due_ms(),
                 ..LifetimeFigures::new(&topic, &self.memory.ages)
             });
             if report != LifetimeReport::default() {

@@ -33,7 +33,7 @@ impl<'a> LoweringBasis<'a> {
             cluster,
             lifetimes,
             owner: managed.owner().cloned(),
-            readers: managed.readers.clone(),
+            readers: managed.policy.readers.clone(),
             began_in: lifetimes.trimmer.trusted_period(cluster.clock()),
             change,
         }

@@ -340,13 +340,9 @@ impl Manager {
 
     async fn write(&self, topic: &Arc<str>, change: OneChange<'_>) -> ChangeEnd {
         let edits = change.edits();
-        let mut managed = TopicRecord {
-            readers: change.desired.readers.clone(),
-            trim: change.desired.trim,
-            // One of these that is not declared is removed.
-            owned_keys: edits.iter().map(|edit| edit.name.clone()).collect(),
-            ..TopicRecord::default()
-        };
+        // One of these that is not declared is removed.
+        let keys = edits.iter().map(|edit| edit.name.clone()).collect();
+        let mut managed = TopicRecord::new(None, change.desired.into(), keys);
         let declared = DeclaredSettings {
             config: &change.applied_to(&Overrides::new()),
             request_id: "",

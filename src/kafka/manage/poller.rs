@@ -234,7 +234,7 @@ impl Manager {
                 LogMemory::of(self.cluster.client()),
                 state,
                 topic,
-                &managed.readers,
+                &managed.policy.readers,
             );
             PolledReaders::Reported(checked, slowest.map(|slowest| slowest.name))
         };
@@ -260,7 +260,7 @@ pub(super) async fn side_by_side(changes: Vec<impl Future<Output = ()>>, limit: 
 fn depends_on_readers_only(managed: &TopicRecord) -> bool {
     let reason = managed.change.pending().map(|pending| pending.verdict.reason);
     managed.change.unverified.is_none()
-        && managed.readers.on_loss != OnLoss::Clamp
+        && managed.policy.readers.on_loss != OnLoss::Clamp
         && matches!(
             reason,
             Some(

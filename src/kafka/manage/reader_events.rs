@@ -94,7 +94,7 @@ impl ReaderEvents {
         let policy = |topic: &str| {
             topics
                 .get(topic)
-                .map(|managed| managed.readers.clone())
+                .map(|managed| managed.policy.readers.clone())
                 .unwrap_or_default()
         };
         let mut survey = cluster.surveyor.survey(client, now, &request, policy).await;

@@ -19,8 +19,7 @@ use crate::ClusterState;
 use crate::observe::observed::observed;
 use crate::planned::{KnownSpec, TopicPlanner, review};
 use crate::topic::change::Wanted;
-use crate::topic::lifecycle::Lifecycle;
-use crate::topic::record::TopicRecord;
+use crate::topic::record::{Lifecycle, TopicRecord};
 use crate::topic::settings::CompetingWriter;
 
 impl Manager {
@@ -34,14 +33,17 @@ impl Manager {
     ) -> Result<(), StorageError> {
         if exists {
             self.finish_unverified(topic, managed).await?;
-            if managed.lifecycle.former_owner().is_some() {
+            if managed.former_owner().is_some() {
                 self.unclamp(topic, managed).await?;
             }
         }
         managed.declare(desired, exists);
         if let Some(owner) = &desired.owner {
-            self.lifetimes
-                .confirm(topic, owner, (!desired.paused).then_some(desired));
+            self.lifetimes.confirm(
+                topic,
+                owner,
+                (!desired.paused).then(|| Arc::clone(&managed.policy)),
+            );
         }
         Ok(())
     }
@@ -94,7 +96,7 @@ impl Manager {
             return Ok(None);
         };
         let client = self.cluster.client();
-        let mut observed = Box::pin(observed(client, state, (topic, metadata), &managed.stored())).await?;
+        let mut observed = Box::pin(observed(client, state, (topic, metadata), managed)).await?;
         observed.readers_policy.min_age_ms = managed.last_min_age_ms();
         Ok(Some(observed))
     }
@@ -128,8 +130,7 @@ impl Manager {
         if let Some(rules) = &rules {
             desired.readers = rules.policy(topic, desired.readers);
         }
-        let mut verdict =
-            Box::pin(planner.plan(topic, KnownSpec::from_managed(&managed.stored()), &desired)).await?;
+        let mut verdict = Box::pin(planner.plan(topic, KnownSpec::of(&managed), &desired)).await?;
         if let Some(rules) = &rules {
             rules.block_in_doubt(topic, &mut verdict);
         }
@@ -142,12 +143,12 @@ impl Manager {
         let state = self.cluster.observer.state_with(topic).await?;
         let metadata = known_topic(&state, topic)?;
         let mut managed = self.cluster.topics().record(topic);
-        let review = review(&state, topic, &managed.stored(), desired)?;
+        let review = review(&state, topic, &managed, desired)?;
         self.cluster.mode.identify(self.cluster.client(), &state).await?;
         self.cluster.forget_poll(topic);
         self.cluster.take_verdict(topic);
         let repeated = managed.change.pending().cloned().filter(|pending| {
-            pending.config == desired.config && managed.readers == desired.readers && !managed.paused
+            pending.config == desired.config && managed.policy.readers == desired.readers && !managed.paused
         });
         Box::pin(self.take_over(topic, &mut managed, desired, metadata.is_some())).await?;
         let defaults = self
@@ -197,7 +198,7 @@ impl Manager {
 
     pub async fn due_deletions(&self) -> Result<Vec<OwnedTopic>, StorageError> {
         let now_ms = self.trusted_now_ms();
-        let records = self.topics().records().into_iter();
+        let records = self.topics().all().into_iter();
         let due = records.filter_map(|(topic, record)| match record.lifecycle.clone() {
             Lifecycle::Deleting { owner, due_ms } if due_ms <= now_ms? => Some(OwnedTopic { topic, owner }),
             _ => None,

@@ -40,7 +40,7 @@ impl TrimController<'_> {
         });
         if let Some(mut known) = known {
             let mut news = TopicNews::default();
-            known.end(topic, &managed.readers, by, &mut news);
+            known.end(topic, &managed.policy.readers, by, &mut news);
             self.report_news(topic, managed, news);
         }
     }
@@ -49,7 +49,7 @@ impl TrimController<'_> {
         let cluster = self.cluster;
         // The answer to our own deletion may have been lost.
         if news.is_deleted_outside
-            && managed.lifecycle.guarded_for().is_some()
+            && managed.guarded_for().is_some()
             && managed.deletion.allowed_since_ms.is_none()
         {
             cluster.metrics.deleted_outside();
@@ -86,7 +86,7 @@ impl TrimController<'_> {
         let (states, mut kept) = (cluster.states(), BTreeSet::new());
         for (topic, managed) in topics {
             let is_guarded = declared.is_guarded(topic, managed);
-            let has_resource = managed.lifecycle.guarded_for().is_some() || declared.is_watched(topic);
+            let has_resource = managed.guarded_for().is_some() || declared.is_watched(topic);
             let stored = has_resource.then_some(&managed.remembered);
             let doubt = stored.and_then(|stored| stored.clock_doubted_until_ms);
             let is_recalled = || {
@@ -101,7 +101,7 @@ impl TrimController<'_> {
             let poll = PolledTopic {
                 topic: &Arc::from(topic.as_str()),
                 state: &now.state,
-                policy: &managed.readers,
+                policy: &managed.policy.readers,
                 stored,
                 offsets_retention_ms: settings.and_then(|settings| settings.offsets_retention_ms),
                 began_ms: start.wall_ms,
@@ -117,7 +117,7 @@ impl TrimController<'_> {
                 if clock_doubt.is_none() && !now.state.groups.may_hide_groups() {
                     known.expire(poll.ended_ms);
                 }
-                state.noted = Some(known.noted(&managed.readers).into());
+                state.noted = Some(known.noted(&managed.policy).into());
                 news
             });
             self.report_news(topic, managed, news);
@@ -145,12 +145,12 @@ impl TrimController<'_> {
         let due = self.to_remember(topic, managed);
         let (due, topics) = (due.as_ref().unwrap_or(&managed.remembered), self.cluster.topics());
         if !due.vanished_groups().is_empty() {
-            topics.keep_positions(topic, &managed.readers, due.clone());
+            topics.keep_positions(topic, &managed.policy.readers, due.clone());
         } else if topics
             .find(topic)
             .is_some_and(|record| record.remembered.topic_id.is_some())
         {
-            topics.keep_positions(topic, &managed.readers, Remembered::default());
+            topics.keep_positions(topic, &managed.policy.readers, Remembered::default());
         }
     }
 
@@ -162,7 +162,7 @@ impl TrimController<'_> {
         trim: &ObservedTrim,
         state: &ClusterState,
     ) {
-        let (policy, now_ms) = (&managed.readers, self.cluster.now_ms());
+        let (policy, now_ms) = (&managed.policy.readers, self.cluster.now_ms());
         let blockers = trim.readers.iter().filter(|kept| kept.bytes > 0);
         let blockers = blockers.map(|kept| (kept.kind, kept.name.as_str()));
         self.cluster.states().update(topic, |known| {
@@ -182,7 +182,7 @@ impl TrimController<'_> {
             return;
         }
         let (cluster, began_ms) = (self.cluster, self.cluster.now_ms());
-        let (policy, stored) = (&managed.readers, &managed.remembered);
+        let (policy, stored) = (&managed.policy.readers, &managed.remembered);
         let readers = verdict.readers.iter().map(|one| (one.kind, one.name.as_str()));
         let needs_poll = cluster.states().update(topic, |known| {
             let known = known.readers_mut(stored)?;

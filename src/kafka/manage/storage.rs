@@ -203,7 +203,9 @@ impl<C: ClusterClient> ClusterStorage<C> {
             .clone()
             .and_positions_of(self.topics().record(topic).remembered);
         let noted = self.topics().states.read(topic, |known| {
-            known.with_readers(&stored, policy, |readers| readers.noted(policy))
+            known.with_readers(&stored, policy, |readers| {
+                readers.noted(&Arc::new(policy.clone().into()))
+            })
         });
         state.recall_topic(&Arc::from(topic), &noted, self.cluster().now_ms());
     }
@@ -347,7 +349,8 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
     }
 
     fn confirm_trim(&self, topic: &str, owner: &Owner, desired: Option<&DesiredTopic>) {
-        self.manager.lifetimes.confirm(topic, owner, desired);
+        let policy = desired.map(|desired| self.topics().get(topic).shared_policy(desired));
+        self.manager.lifetimes.confirm(topic, owner, policy);
     }
 
     fn take_verdict(&self, topic: &str) -> Option<Verdict> {

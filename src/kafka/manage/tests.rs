@@ -107,10 +107,10 @@ async fn a_topic_is_deleted_when_it_has_been_read_to_its_end_for_a_minute() {
 #[tokio::test]
 async fn a_topic_that_another_client_has_created_anew_is_not_deleted() {
     let world = world(3).await;
-    let mut managed = world.storage.topics().get("orders");
+    let mut managed = world.storage.topics().record("orders");
     assert!(managed.remembered.declared_topic_id.is_some());
     managed.remembered.declared_topic_id = Some("that of an earlier topic".to_owned());
-    world.storage.topics().put("orders", &managed).await.unwrap();
+    world.storage.topics().store("orders", &managed).await.unwrap();
     let verdict = world.delete(DeletionPolicy::Delete).await.unwrap();
     assert!(verdict.message.contains("created it anew"), "{}", verdict.message);
     assert_eq!((verdict.verdict, world.deletions()), (Outcome::Applied, 0));

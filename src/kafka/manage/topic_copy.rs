@@ -10,7 +10,6 @@ use tidemark_core::storage::{Storage, StorageError};
 use tidemark_kafka_client::ClusterClient;
 
 use super::ClusterStorage;
-use crate::ManagedTopic;
 use crate::topic::record::TopicRecord;
 
 /// A cluster on which the topic that is asked about has this record. It answers plans and dry runs only.
@@ -21,8 +20,7 @@ pub struct TopicCopy<C> {
 }
 
 impl<C> TopicCopy<C> {
-    pub fn new(storage: Arc<ClusterStorage<C>>, managed: ManagedTopic) -> Self {
-        let record = managed.into();
+    pub fn new(storage: Arc<ClusterStorage<C>>, record: TopicRecord) -> Self {
         Self { storage, record }
     }
 }

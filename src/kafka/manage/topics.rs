@@ -108,14 +108,13 @@ impl Manager {
         let mut managed = copy.cloned().unwrap_or_else(|| self.topics().record(topic));
         let lifetimes = self.trim_controller();
         let is_owner = managed
-            .lifecycle
             .guarded_for()
             .is_some_and(|owner| owner.uid == request.owner);
         if !request.dry_run && !is_owner {
             let message = format!("topic {topic} does not belong to this resource");
             return Err(StorageError::refused(ProblemCode::Conflict, message));
         }
-        let effect = request.effect(managed.deletion_policy, managed.deletion_delay_ms);
+        let effect = request.effect(managed.policy.deletion_policy, managed.policy.deletion_delay_ms);
         let effect = effect.map_err(NotApplied::from)?;
         if effect == DeletionEffect::Release {
             return self.release(topic, managed, request, "").await;
@@ -160,10 +159,13 @@ impl Manager {
             let why = ": another client has created it anew since it was last declared";
             return self.release(topic, managed, request, why).await;
         }
-        let readers = request.readers.clone().unwrap_or_else(|| managed.readers.clone());
+        let readers = request
+            .readers
+            .clone()
+            .unwrap_or_else(|| managed.policy.readers.clone());
         // Rules that came after the owner has gone are not stored, so that they count only while they exist.
         if managed.owner().is_some() {
-            managed.readers.clone_from(&readers);
+            managed.set_readers(readers.clone());
         }
         if let (DeletionEffect::Delay(delay_ms), false) = (effect, request.dry_run) {
             return self.delay((topic, metadata), managed, delay_ms).await;
@@ -187,7 +189,7 @@ impl Manager {
         let evidence = DeletionEvidence {
             checked_at,
             read_to_end_since_ms: managed.deletion.allowed_since_ms,
-            due_ms: managed.lifecycle.deletion_due_ms(),
+            due_ms: managed.deletion_due_ms(),
             now_ms,
             is_clock_trusted,
         };
@@ -254,7 +256,7 @@ impl Manager {
         delay_ms: i64,
     ) -> Result<Verdict, StorageError> {
         let now_ms = self.cluster.now_ms();
-        if let Some(due_ms) = managed.lifecycle.deletion_due_ms() {
+        if let Some(due_ms) = managed.deletion_due_ms() {
             let message = format!("{topic}: {}", describe_pending(due_ms, now_ms));
             return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
         }
@@ -275,7 +277,7 @@ impl Manager {
     pub(super) async fn end_needless_deletions(&self, topics: &PolledTopics, state: &ClusterState) {
         for (topic, polled) in topics
             .iter()
-            .filter(|(_, polled)| polled.lifecycle.deletion_due_ms().is_some())
+            .filter(|(_, polled)| polled.deletion_due_ms().is_some())
         {
             let is_gone = match state.topics.get(topic.as_str()) {
                 Some(Ok(metadata)) => is_created_anew(polled, metadata),
@@ -284,8 +286,7 @@ impl Manager {
             };
             if is_gone
                 && let Some(_lock) = self.cluster.try_lock(topic)
-                && self.topics().record(topic).lifecycle.deletion_due_ms()
-                    == polled.lifecycle.deletion_due_ms()
+                && self.topics().record(topic).deletion_due_ms() == polled.deletion_due_ms()
                 && let Err(error) = self.topics().remove(topic).await
             {
                 tracing::warn!(topic, %error, "cannot drop the pending deletion of a topic that is gone");

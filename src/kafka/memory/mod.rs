@@ -11,7 +11,7 @@ pub(crate) mod sent;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy};
+use tidemark_core::contract::{EventKind, ReaderKind, ReadersPolicy, TopicPolicy};
 use tidemark_core::positions::{
     LostOffsets, SkippedOffsets, UncommittedReader, UncommittedReaders, outlasts_its_offsets,
     released_with_positions,
@@ -540,7 +540,7 @@ impl TopicMemory {
     }
 
     /// What every poll and check of the topic is completed with.
-    pub(crate) fn noted(&self, policy: &ReadersPolicy) -> NotedTopic {
+    pub(crate) fn noted(&self, policy: &Arc<TopicPolicy>) -> NotedTopic {
         NotedTopic {
             topic_id: self.topic_id.clone(),
             arrivals: self.arrivals.clone(),
@@ -548,7 +548,7 @@ impl TopicMemory {
             uncommitted: self.uncommitted.clone(),
             skipped: self.skipped.clone(),
             mirrors: self.mirrors.clone(),
-            policy: policy.clone(),
+            policy: Arc::clone(policy),
             offsets_retention_ms: self.offsets_retention_ms,
         }
     }

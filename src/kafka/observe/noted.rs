@@ -2,7 +2,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::contract::{ReaderKind, ReadersPolicy, TopicPolicy};
 use tidemark_core::positions::{SkippedOffsets, UncommittedReaders};
 use tidemark_core::retention::Reader;
 use tidemark_log::fs::checkpoints::format_id;
@@ -24,7 +24,7 @@ pub(crate) struct NotedTopic {
     pub skipped: Vec<SkippedOffsets>,
     pub mirrors: GoneMirrors,
     /// The policy by which the positions are read.
-    pub policy: ReadersPolicy,
+    pub policy: Arc<TopicPolicy>,
     pub offsets_retention_ms: Option<i64>,
 }
 
@@ -58,7 +58,7 @@ impl ClusterState {
         }
         let poll = PolledTopic {
             offsets_retention_ms: noted.offsets_retention_ms,
-            ..PolledTopic::at(topic, self, &noted.policy, now_ms)
+            ..PolledTopic::at(topic, self, &noted.policy.readers, now_ms)
         };
         let (readers, logs) = (self.groups.readers(topic, partitions), self.logs_of(topic));
         let activities = noted.positions.activities_in(poll.positions(&readers, &logs));

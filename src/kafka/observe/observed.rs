@@ -16,7 +16,7 @@ use super::settings::{describe_topic, overrides, source};
 use super::sizes::{PartitionSizes, Replicas};
 use super::state::ClusterState;
 use crate::survey::{add_next_records, positions};
-use crate::topic::stored::ManagedTopic;
+use crate::topic::record::TopicRecord;
 
 /// The topic with the settings in effect, read now, and readers as of `state`.
 ///
@@ -26,7 +26,7 @@ pub async fn observed(
     client: &impl ClusterClient,
     state: &ClusterState,
     (topic, metadata): (&Arc<str>, &TopicMetadata),
-    managed: &ManagedTopic,
+    managed: &TopicRecord,
 ) -> Result<ObservedTopic, ClusterError> {
     let leader = metadata
         .partitions
@@ -76,25 +76,25 @@ pub async fn observed(
     Ok(ObservedTopic {
         name: topic.to_string(),
         id: format_id(metadata.id),
-        owner: managed.owner.clone(),
-        retained_for: managed.retained_for.clone(),
-        readers_policy: managed.readers.clone(),
+        owner: managed.owner().cloned(),
+        retained_for: managed.former_owner().cloned(),
+        readers_policy: managed.policy.readers.clone(),
         access: Vec::new(),
         access_enforced: false,
         accepts_unenforced_access: false,
-        deletion_policy: managed.deletion_policy,
-        deletion_delay_ms: managed.deletion_delay_ms,
-        deletion_due_ms: managed.deletion_due_ms,
+        deletion_policy: managed.policy.deletion_policy,
+        deletion_delay_ms: managed.policy.deletion_delay_ms,
+        deletion_due_ms: managed.deletion_due_ms(),
         paused: managed.paused,
         in_force: InForce {
             config: in_effect(&settings, managed),
             partition_config: Vec::new(),
         },
         unmanaged: unmanaged(&settings, managed),
-        pending: managed.pending.clone(),
+        pending: managed.change.pending().cloned(),
         partitions: partitions.collect(),
         replicas: fewest_replicas.and_then(|count| i16::try_from(count).ok()),
-        readers: surveyed_readers(LogMemory::of(client), state, topic, &managed.readers),
+        readers: surveyed_readers(LogMemory::of(client), state, topic, &managed.policy.readers),
         health: Health::healthy(),
         exposed_listeners: Vec::new(),
         volume: Volume::default(),
@@ -107,7 +107,7 @@ pub async fn observed(
 
 /// Values in effect. An override that the resource did not make counts as the cluster's own, so that it is
 /// left alone.
-fn in_effect(settings: &[Setting], managed: &ManagedTopic) -> EffectiveConfig {
+fn in_effect(settings: &[Setting], managed: &TopicRecord) -> EffectiveConfig {
     let values = settings.iter().filter_map(|setting| {
         let source = match source(setting) {
             ValueSource::Topic if !managed.owned_keys.contains(&setting.name) => ValueSource::EngineDefault,
@@ -120,7 +120,7 @@ fn in_effect(settings: &[Setting], managed: &ManagedTopic) -> EffectiveConfig {
 }
 
 /// Overrides that the resource did not make.
-fn unmanaged(settings: &[Setting], managed: &ManagedTopic) -> Overrides {
+fn unmanaged(settings: &[Setting], managed: &TopicRecord) -> Overrides {
     let mut overrides = overrides(settings);
     overrides.retain(|key, _| !managed.owned_keys.contains(key));
     overrides

@@ -1,62 +1,179 @@
 //! The durable part of a topic's state, and the transitions of its lifecycle.
 use std::collections::BTreeSet;
-use std::fmt::Debug;
+use std::sync::Arc;
 
-use tidemark_core::contract::DesiredTopic;
 use tidemark_core::contract::{
-    DeletionPolicy, Owner, PendingChange, ReadersPolicy, SettingChange, TrimPolicy, Verdict,
+    DesiredTopic, Owner, PendingChange, ReadersPolicy, SettingChange, TopicPolicy, Verdict,
 };
 use tidemark_core::keys::effects::{LIMIT_KEYS, decide_alike, is_deciding, keeps_as_long};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
+use tidemark_core::write_intent::WriteIntent;
 
 use super::change::{Change, Wanted};
-use super::lifecycle::{DeletionCheck, Lifecycle};
 
-/// What a cluster does not store about a topic. The policies are those of its last valid Topic.
+/// Which resource a topic belongs to.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct TopicRecord {
-    pub lifecycle: Lifecycle,
-    pub change: Change,
-    pub deletion: DeletionCheck,
-    pub readers: ReadersPolicy,
-    pub trim: Option<TrimPolicy>,
-    pub max_age_ms: Option<i64>,
-    pub deletion_policy: DeletionPolicy,
-    pub deletion_delay_ms: Option<i64>,
-    pub paused: bool,
+pub(crate) enum Lifecycle {
+    /// No Topic has declared it. A KafkaTopic or a single command may, or may have.
+    #[default]
+    Unowned,
+    Owned(Owner),
+    /// Its Topic is gone, and its deletion delay ends at `due_ms`.
+    Deleting {
+        owner: Owner,
+        due_ms: i64,
+    },
+    /// Its Topic is gone, and another one has to adopt it.
+    Retained(Owner),
+}
+
+/// What the guard has last said of the deletion of a topic.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct DeletionCheck {
+    pub pending: Option<Box<PendingChange>>,
+    /// Since when it has allowed the deletion without a break, ms.
+    pub allowed_since_ms: Option<i64>,
+}
+
+/// What a cluster does not store about a topic. A record alone allows no trim and no lowering: its Topic has to be
+/// confirmed in this process too.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TopicRecord {
+    pub(crate) lifecycle: Lifecycle,
+    pub(crate) change: Change,
+    pub(crate) deletion: DeletionCheck,
+    /// That of its last valid Topic.
+    pub(crate) policy: Arc<TopicPolicy>,
+    pub(crate) paused: bool,
     /// The overrides that the resource made. What others made is left alone.
-    pub owned_keys: BTreeSet<String>,
+    pub(crate) owned_keys: BTreeSet<String>,
     /// When settings last came into force, ms.
-    pub last_applied_ms: Option<i64>,
-    pub remembered: Remembered,
+    pub(crate) last_applied_ms: Option<i64>,
+    pub(crate) remembered: Remembered,
 }
 
 impl TopicRecord {
+    /// The record of a topic on which `owner` has set these keys, and of which nothing else is known.
+    pub fn new(owner: Option<Owner>, policy: TopicPolicy, owned_keys: BTreeSet<String>) -> Self {
+        Self {
+            lifecycle: owner.map_or(Lifecycle::Unowned, Lifecycle::Owned),
+            policy: Arc::new(policy),
+            owned_keys,
+            ..Self::default()
+        }
+    }
+
+    /// The resource that declares it.
+    pub fn owner(&self) -> Option<&Owner> {
+        match &self.lifecycle {
+            Lifecycle::Owned(owner) => Some(owner),
+            _ => None,
+        }
+    }
+
+    /// The deleted resource that it is kept for.
+    pub fn former_owner(&self) -> Option<&Owner> {
+        match &self.lifecycle {
+            Lifecycle::Deleting { owner, .. } | Lifecycle::Retained(owner) => Some(owner),
+            _ => None,
+        }
+    }
+
+    /// The resource that declares it, or did last.
+    pub fn last_owner(&self) -> Option<&Owner> {
+        self.owner().or(self.former_owner())
+    }
+
+    /// The resource on whose terms it is guarded: its owner, or the one whose deletion of it is pending.
+    pub fn guarded_for(&self) -> Option<&Owner> {
+        match &self.lifecycle {
+            Lifecycle::Owned(owner) | Lifecycle::Deleting { owner, .. } => Some(owner),
+            _ => None,
+        }
+    }
+
+    /// When its deletion delay ends, ms.
+    pub fn deletion_due_ms(&self) -> Option<i64> {
+        match self.lifecycle {
+            Lifecycle::Deleting { due_ms, .. } => Some(due_ms),
+            _ => None,
+        }
+    }
+
+    pub fn policy(&self) -> &TopicPolicy {
+        &self.policy
+    }
+
+    pub fn owned_keys(&self) -> &BTreeSet<String> {
+        &self.owned_keys
+    }
+
+    pub fn remembered(&self) -> &Remembered {
+        &self.remembered
+    }
+
+    /// A write that may be in force although it was not verified.
+    pub fn intent(&self) -> Option<&WriteIntent> {
+        self.change.unverified.as_deref()
+    }
+
+    /// The limits from before the clamp that is in force.
+    pub fn clamped_from(&self) -> Option<&Overrides> {
+        self.change.clamp.as_ref().map(|clamp| &clamp.before)
+    }
+
+    /// Takes the positions of readers and the `minAge` from the `former` record of its topic.
+    pub fn inherit_readers(&mut self, former: &Self) {
+        self.remembered = Remembered {
+            min_age_ms: former.last_min_age_ms(),
+            ..Remembered::default().with_positions_of(former.remembered.clone())
+        };
+    }
+
+    /// Takes the unverified write from the `former` record of its topic, unless it has one of its own.
+    pub fn inherit_intent(&mut self, former: &Self) {
+        if self.change.unverified.is_none() {
+            self.change.unverified.clone_from(&former.change.unverified);
+        }
+    }
+
+    /// The policy that `desired` declares, which shares the memory of this record's if they are equal.
+    pub(crate) fn shared_policy(&self, desired: &DesiredTopic) -> Arc<TopicPolicy> {
+        match TopicPolicy::from(desired) {
+            same if same == *self.policy => Arc::clone(&self.policy),
+            other => Arc::new(other),
+        }
+    }
+
+    pub(crate) fn set_readers(&mut self, readers: ReadersPolicy) {
+        if self.policy.readers != readers {
+            Arc::make_mut(&mut self.policy).readers = readers;
+        }
+    }
+
     /// A Topic declares or adopts it, which ends any deletion. If the topic `exists`, its last write has been verified.
-    pub fn declare(&mut self, desired: &DesiredTopic, exists: bool) {
+    pub(crate) fn declare(&mut self, desired: &DesiredTopic, exists: bool) {
         debug_assert!(!exists || self.change.unverified.is_none(), "{self:?}");
-        if self.lifecycle.former_owner().is_some() {
+        if self.former_owner().is_some() {
             // Adopting a topic removes no setting.
             self.own(&Overrides::new());
             self.change.clamp = None;
         }
-        if !exists || self.lifecycle.guarded_for().is_none() {
+        if !exists || self.guarded_for().is_none() {
             // The defaults at its creation or adoption count.
             self.remembered.defaults.clear();
         }
         self.lifecycle = desired.owner.clone().map_or(Lifecycle::Unowned, Lifecycle::Owned);
-        self.readers = desired.readers.clone();
-        (self.trim, self.max_age_ms, self.paused) = (desired.trim, desired.max_age_ms, desired.paused);
-        (self.deletion_policy, self.deletion_delay_ms) = (desired.deletion_policy, desired.deletion_delay_ms);
+        (self.policy, self.paused) = (self.shared_policy(desired), desired.paused);
         self.deletion = DeletionCheck::default();
         self.remembered.min_age_ms = desired.readers.min_age_ms;
         self.remembered.deletion_awaits_reader = false;
     }
 
     /// It is about to be created with these settings. No change of a former topic of its name goes on.
-    pub fn create(&mut self, config: &Overrides, now_ms: i64) {
-        debug_assert!(self.lifecycle.former_owner().is_none(), "{self:?}");
+    pub(crate) fn create(&mut self, config: &Overrides, now_ms: i64) {
+        debug_assert!(self.former_owner().is_none(), "{self:?}");
         self.own(config);
         (self.remembered.was_compacted, self.remembered.declared_topic_id) = (false, None);
         (self.change, self.last_applied_ms) = (Change::default(), Some(now_ms));
@@ -64,8 +181,8 @@ impl TopicRecord {
 
     /// Its Topic is gone, and what was pending ends with it. A clamp and an unverified write are still ended.
     pub fn retain(&mut self) {
-        debug_assert!(self.lifecycle.guarded_for().is_some(), "{self:?}");
-        if let Some(owner) = self.lifecycle.guarded_for() {
+        debug_assert!(self.guarded_for().is_some(), "{self:?}");
+        if let Some(owner) = self.guarded_for() {
             self.lifecycle = Lifecycle::Retained(owner.clone());
         }
         (self.change.wanted, self.deletion) = Default::default();
@@ -82,7 +199,7 @@ impl TopicRecord {
 
     /// Its deletion waits with this verdict.
     pub(crate) fn postpone_deletion(&mut self, verdict: Verdict, allowed_since_ms: Option<i64>, now_ms: i64) {
-        debug_assert!(self.lifecycle.guarded_for().is_some(), "{self:?}");
+        debug_assert!(self.guarded_for().is_some(), "{self:?}");
         let earlier = self.deletion.pending.as_ref();
         let pending = Some(Box::new(PendingChange {
             request_id: String::new(),
@@ -99,12 +216,12 @@ impl TopicRecord {
     }
 
     /// The guard's settings for the change that is being checked.
-    pub fn policy(&self) -> ReadersPolicy {
-        self.readers.with_history(self.change.history)
+    pub(crate) fn readers_for_check(&self) -> ReadersPolicy {
+        self.policy.readers.with_history(self.change.history)
     }
 
     /// Whether the limits of these settings are pending, and were blocked for want of a reader.
-    pub fn awaits_reader(&self, declared: &Overrides) -> bool {
+    pub(crate) fn awaits_reader(&self, declared: &Overrides) -> bool {
         self.remembered.change_awaits_reader
             && self
                 .change
@@ -112,14 +229,10 @@ impl TopicRecord {
                 .is_some_and(|pending| decide_alike(&pending.config, declared))
     }
 
-    pub fn owner(&self) -> Option<&Owner> {
-        self.lifecycle.owner()
-    }
-
     /// Returns the `minAge` that a declaration is compared with, ms. After a restart or an adoption, `readers` may
     /// already have a shorter one that no apply has reported.
     pub fn last_min_age_ms(&self) -> Option<i64> {
-        self.readers.min_age_ms.max(self.remembered.min_age_ms)
+        self.policy.readers.min_age_ms.max(self.remembered.min_age_ms)
     }
 
     /// Whether a change of its settings is pending, or was interrupted.
@@ -135,7 +248,7 @@ impl TopicRecord {
     }
 
     /// These declared settings are in force.
-    pub fn own(&mut self, declared: &Overrides) {
+    pub(crate) fn own(&mut self, declared: &Overrides) {
         self.owned_keys = declared.keys().cloned().collect();
         self.remembered.applied = declared.clone();
         self.remembered.applied.retain(|key, _| is_deciding(key));
@@ -144,7 +257,7 @@ impl TopicRecord {
     /// The overrides that a topic with the `present` ones would have if nobody else had changed them.
     pub(crate) fn as_left(&self, present: &Overrides) -> Overrides {
         let mut left = present.clone();
-        if self.lifecycle.guarded_for().is_some() && !self.paused && self.change.unverified.is_none() {
+        if self.guarded_for().is_some() && !self.paused && self.change.unverified.is_none() {
             // Only a blocked change says what the limits of a clamp were, or a key that it adds.
             let blocked = self
                 .change

@@ -100,8 +100,8 @@ impl TopicState {
 
     /// What completes a poll if the topic has this record.
     pub(crate) fn noted_with(&self, record: &TopicRecord) -> NotedTopic {
-        self.with_readers(&record.remembered, &record.readers, |known| {
-            known.noted(&record.readers)
+        self.with_readers(&record.remembered, &record.policy.readers, |known| {
+            known.noted(&record.policy)
         })
     }
 

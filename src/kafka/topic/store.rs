@@ -35,8 +35,8 @@ pub trait DurableTopics: Debug + Send + Sync {
     fn store<'a>(
         &'a self,
         topic: &'a str,
-        before: Option<&'a ManagedTopic>,
-        after: Option<&'a ManagedTopic>,
+        before: Option<&'a TopicRecord>,
+        after: Option<&'a TopicRecord>,
     ) -> BoxFuture<'a, Result<(), NotDurable>>;
 }
 
@@ -85,7 +85,7 @@ impl ManagedTopics {
                     },
                 }
             })?;
-            opened.recall(&String::from_utf8_lossy(&name), topic);
+            opened.restore(&String::from_utf8_lossy(&name), topic.into());
         }
         Ok(opened)
     }
@@ -108,34 +108,19 @@ impl ManagedTopics {
         self.cluster_id.get().cloned()
     }
 
-    /// A topic; a new one where there is none of this name.
-    pub fn get(&self, topic: &str) -> ManagedTopic {
-        self.find(topic).unwrap_or_default().stored()
+    /// The record of a topic; an empty one where there is none.
+    pub fn get(&self, topic: &str) -> Arc<TopicRecord> {
+        self.find(topic).unwrap_or_default()
     }
 
-    /// Every topic by name.
-    pub fn all(&self) -> Vec<(String, ManagedTopic)> {
-        self.each().collect()
+    /// Replaces the record of a topic by one that was read from its store, in memory.
+    pub fn restore(&self, topic: &str, record: TopicRecord) {
+        self.set(topic, Some(record));
     }
 
-    /// The same, with one copy at a time.
-    pub fn each(&self) -> impl Iterator<Item = (String, ManagedTopic)> + use<> {
-        self.records()
-            .into_iter()
-            .map(|(name, record)| (name, record.stored()))
-    }
-
-    /// Stores a topic; it is durable when this returns.
-    ///
-    /// # Errors
-    /// When it cannot be stored.
-    pub async fn put(&self, topic: &str, managed: &ManagedTopic) -> Result<(), NotDurable> {
-        self.store(topic, &managed.record()).await
-    }
-
-    /// Takes a topic over from what is stored of it.
-    pub fn recall(&self, topic: &str, managed: ManagedTopic) {
-        self.replace(topic, |_| Some(managed.into()));
+    /// Forgets a topic, in memory.
+    pub fn forget(&self, topic: &str) {
+        self.set(topic, None);
     }
 
     /// Keeps a topic for its owner, which no longer exists. A pending change is dropped; one that is being
@@ -152,7 +137,7 @@ impl ManagedTopics {
     pub fn set_readers(&self, topic: &str, owner: &Owner, readers: ReadersPolicy) {
         self.edit(topic, |record| {
             if record.owner() == Some(owner) {
-                record.readers = readers;
+                record.set_readers(readers);
             }
         });
     }
@@ -167,17 +152,17 @@ impl ManagedTopics {
     /// Keeps the positions of groups in memory for the next resource of a topic that no Topic guards, with the part of
     /// `policy` by which they are read.
     pub(crate) fn keep_positions(&self, topic: &str, policy: &ReadersPolicy, positions: Remembered) {
-        self.replace(topic, |record| {
-            let mut record = record.unwrap_or_default();
-            if record.lifecycle.guarded_for().is_none() {
-                record.readers = ReadersPolicy {
-                    min_age_ms: record.readers.min_age_ms,
+        self.states.update(topic, |state| {
+            let record = state.record.get_or_insert_default();
+            if record.guarded_for().is_none() {
+                let record = Arc::make_mut(record);
+                record.set_readers(ReadersPolicy {
+                    min_age_ms: record.policy.readers.min_age_ms,
                     declared: Vec::new(),
                     ..policy.clone()
-                };
-                record.remembered = record.remembered.with_positions_of(positions);
+                });
+                record.remembered = std::mem::take(&mut record.remembered).with_positions_of(positions);
             }
-            Some(record)
         });
     }
 
@@ -188,8 +173,8 @@ impl ManagedTopics {
 
     /// Forgets a topic unless it has an owner or a pending deletion, in memory.
     pub fn forget_unowned(&self, topic: &str) {
-        self.replace(topic, |record| {
-            record.filter(|record| record.lifecycle.guarded_for().is_some())
+        self.states.update(topic, |state| {
+            state.record.take_if(|record| record.guarded_for().is_none())
         });
     }
 
@@ -201,17 +186,24 @@ impl ManagedTopics {
         self.write(topic, None).await
     }
 
-    pub(crate) async fn store(&self, topic: &str, record: &TopicRecord) -> Result<(), NotDurable> {
+    /// Stores the record of a topic; it is durable when this returns.
+    ///
+    /// # Errors
+    /// When it cannot be stored.
+    pub async fn store(&self, topic: &str, record: &TopicRecord) -> Result<(), NotDurable> {
         self.write(topic, Some(record)).await
     }
 
     async fn write(&self, topic: &str, record: Option<&TopicRecord>) -> Result<(), NotDurable> {
-        let [before, after] = [self.find(topic).as_deref(), record].map(|one| Some(Box::new(one?.stored())));
-        self.durable
-            .store(topic, before.as_deref(), after.as_deref())
-            .await?;
-        self.replace(topic, |_| after.map(|stored| (*stored).into()));
+        let before = self.find(topic);
+        self.durable.store(topic, before.as_deref(), record).await?;
+        self.set(topic, record.cloned());
         Ok(())
+    }
+
+    fn set(&self, topic: &str, record: Option<TopicRecord>) {
+        self.states
+            .update(topic, |state| state.record = record.map(Arc::new));
     }
 
     /// A copy of the record of a topic, to be changed and stored.
@@ -220,29 +212,22 @@ impl ManagedTopics {
     }
 
     fn edit(&self, topic: &str, edit: impl FnOnce(&mut TopicRecord)) {
-        self.replace(topic, |mut record| {
-            edit(record.as_mut()?);
-            record
-        });
+        self.states
+            .update(topic, |state| state.record.as_mut().map(Arc::make_mut).map(edit));
     }
 
     pub(crate) fn find(&self, topic: &str) -> Option<Arc<TopicRecord>> {
         self.states.read(topic, |state| state.record.clone())
     }
 
-    pub(crate) fn records(&self) -> BTreeMap<String, Arc<TopicRecord>> {
+    /// Every record, by topic.
+    pub fn all(&self) -> BTreeMap<String, Arc<TopicRecord>> {
         let states = self.states.lock();
         BTreeMap::from_iter(
             states
                 .iter()
                 .filter_map(|(topic, state)| Some((topic.clone(), state.record.clone()?))),
         )
-    }
-
-    fn replace(&self, topic: &str, replace: impl FnOnce(Option<TopicRecord>) -> Option<TopicRecord>) {
-        self.states.update(topic, |state| {
-            state.record = replace(state.record.take().map(Arc::unwrap_or_clone)).map(Arc::new)
-        });
     }
 }
 
@@ -256,12 +241,12 @@ impl DurableTopics for Store {
     fn store<'a>(
         &'a self,
         topic: &'a str,
-        _: Option<&'a ManagedTopic>,
-        after: Option<&'a ManagedTopic>,
+        _: Option<&'a TopicRecord>,
+        after: Option<&'a TopicRecord>,
     ) -> BoxFuture<'a, Result<(), NotDurable>> {
         let mut batch = Batch::new();
         match after {
-            Some(managed) => _ = batch.put_json(Table::Topics, topic, managed),
+            Some(record) => _ = batch.put_json(Table::Topics, topic, &ManagedTopic::from(record)),
             None => _ = batch.remove(Table::Topics, topic),
         }
         async move { Ok(self.write(batch).await?) }.boxed()
@@ -280,8 +265,8 @@ impl DurableTopics for Unstored {
     fn store<'a>(
         &'a self,
         _: &'a str,
-        _: Option<&'a ManagedTopic>,
-        _: Option<&'a ManagedTopic>,
+        _: Option<&'a TopicRecord>,
+        _: Option<&'a TopicRecord>,
     ) -> BoxFuture<'a, Result<(), NotDurable>> {
         Box::pin(async { self.0.clone() })
     }

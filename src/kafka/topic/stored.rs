@@ -1,21 +1,17 @@
-//! The form in which a topic is stored and handed to other crates. Releases have fixed its fields.
+//! The form in which a topic is stored. Releases have fixed its fields.
 use std::collections::BTreeSet;
-use std::fmt::Debug;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tidemark_core::contract::{
-    ChangeHistory, DeletionPolicy, Owner, PendingChange, ReadersPolicy, TrimPolicy,
-};
-use tidemark_core::reason::Reason;
+use tidemark_core::contract::{DeletionPolicy, Owner, PendingChange, ReadersPolicy, TopicPolicy, TrimPolicy};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
 use tidemark_core::write_intent::WriteIntent;
 
 use super::change::{Change, ClampedLimits};
-use super::lifecycle::{DeletionCheck, Lifecycle};
-use super::record::TopicRecord;
+use super::record::{DeletionCheck, Lifecycle, TopicRecord};
 
-/// A topic of a cluster as its Topic resource has it.
+/// A [`TopicRecord`] as a store reads and writes it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ManagedTopic {
@@ -53,15 +49,6 @@ pub struct ManagedTopic {
     pub last_applied_ms: Option<i64>,
     /// Since when every reader has read everything, ms, while the topic is being deleted.
     pub read_to_end_since_ms: Option<i64>,
-    /// The deletion that waits, as of its last check.
-    #[serde(skip)]
-    pub deletion: Option<PendingChange>,
-    /// Why the pending change was last reported as blocked.
-    #[serde(skip)]
-    pub reported: Option<Reason>,
-    /// The history of the change that is being checked.
-    #[serde(skip)]
-    pub history: ChangeHistory,
     /// What the cluster may forget.
     pub remembered: Remembered,
 }
@@ -80,18 +67,19 @@ impl From<ManagedTopic> for TopicRecord {
                 wanted: stored.pending.map(Into::into).unwrap_or_default(),
                 clamp: stored.clamped,
                 unverified: stored.note.map(Box::new),
-                reported: stored.reported,
-                history: stored.history,
+                ..Change::default()
             },
             deletion: DeletionCheck {
-                pending: stored.deletion.map(Box::new),
+                pending: None,
                 allowed_since_ms: stored.read_to_end_since_ms,
             },
-            readers: stored.readers,
-            trim: stored.trim,
-            max_age_ms: stored.max_age_ms,
-            deletion_policy: stored.deletion_policy,
-            deletion_delay_ms: stored.deletion_delay_ms,
+            policy: Arc::new(TopicPolicy {
+                readers: stored.readers,
+                trim: stored.trim,
+                max_age_ms: stored.max_age_ms,
+                deletion_policy: stored.deletion_policy,
+                deletion_delay_ms: stored.deletion_delay_ms,
+            }),
             paused: stored.paused,
             owned_keys: stored.owned_keys,
             last_applied_ms: stored.last_applied_ms,
@@ -100,57 +88,25 @@ impl From<ManagedTopic> for TopicRecord {
     }
 }
 
-impl TopicRecord {
-    pub fn stored(&self) -> ManagedTopic {
-        ManagedTopic {
-            owner: self.owner().cloned(),
-            retained_for: self.lifecycle.former_owner().cloned(),
-            deletion_due_ms: self.lifecycle.deletion_due_ms(),
-            pending: self.change.pending().cloned(),
-            clamped: self.change.clamp.clone(),
-            note: self.change.unverified.as_deref().cloned(),
-            reported: self.change.reported,
-            history: self.change.history,
-            deletion: self.deletion.pending.as_deref().cloned(),
-            read_to_end_since_ms: self.deletion.allowed_since_ms,
-            readers: self.readers.clone(),
-            trim: self.trim,
-            max_age_ms: self.max_age_ms,
-            deletion_policy: self.deletion_policy,
-            deletion_delay_ms: self.deletion_delay_ms,
-            paused: self.paused,
-            owned_keys: self.owned_keys.clone(),
-            last_applied_ms: self.last_applied_ms,
-            remembered: self.remembered.clone(),
+impl From<&TopicRecord> for ManagedTopic {
+    fn from(record: &TopicRecord) -> Self {
+        Self {
+            owner: record.owner().cloned(),
+            retained_for: record.former_owner().cloned(),
+            deletion_due_ms: record.deletion_due_ms(),
+            pending: record.change.pending().cloned(),
+            clamped: record.change.clamp.clone(),
+            note: record.change.unverified.as_deref().cloned(),
+            read_to_end_since_ms: record.deletion.allowed_since_ms,
+            readers: record.policy.readers.clone(),
+            trim: record.policy.trim,
+            max_age_ms: record.policy.max_age_ms,
+            deletion_policy: record.policy.deletion_policy,
+            deletion_delay_ms: record.policy.deletion_delay_ms,
+            paused: record.paused,
+            owned_keys: record.owned_keys.clone(),
+            last_applied_ms: record.last_applied_ms,
+            remembered: record.remembered.clone(),
         }
-    }
-}
-
-impl ManagedTopic {
-    pub(crate) fn record(&self) -> TopicRecord {
-        self.clone().into()
-    }
-
-    /// The resource on whose terms it is guarded: its owner, or the one whose deletion of it is pending.
-    pub fn guarded_for(&self) -> Option<&Owner> {
-        let deleting = self.deletion_due_ms.and(self.retained_for.as_ref());
-        self.owner.as_ref().or(deleting)
-    }
-
-    /// The `minAge` that a declaration is compared with, ms.
-    pub fn last_min_age_ms(&self) -> Option<i64> {
-        self.record().last_min_age_ms()
-    }
-
-    /// These declared settings are in force.
-    pub fn own(&mut self, declared: &Overrides) {
-        let mut record = self.record();
-        record.own(declared);
-        (self.owned_keys, self.remembered) = (record.owned_keys, record.remembered);
-    }
-
-    /// The overrides after an apply of `declared` to a topic that has `overrides`.
-    pub(crate) fn overrides_after(&self, overrides: &Overrides, declared: &Overrides) -> Overrides {
-        self.record().overrides_after(overrides, declared)
     }
 }

@@ -96,7 +96,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             None => Box::pin(self.first_trim(topic, &trimmed, settings.ok())).await,
         };
         let mut freed_bytes = None;
-        if exists && managed.trim != desired.trim {
+        if exists && managed.policy.trim != desired.trim {
             let below = trim.partitions.iter().map(|one| (one.partition, one.start_after));
             let mut facts = trimmed.facts(self.state, topic, &below.collect());
             facts.logs.retention_ms = retention_ms;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::{StreamExt as _, stream};
 use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_kafka::ClusterState;
-use tidemark_kafka::ManagedTopic;
+use tidemark_kafka::TopicRecord;
 use tidemark_kafka_client::OffsetAt;
 use tidemark_operator::backend::storage::Storage as _;
 
@@ -244,13 +244,8 @@ impl<'a> Histories<'a> {
             if trap == Some(Trap::ResetCountsAtOnce) {
                 wanted.readers.headroom_ms = Some(0);
             }
-            let managed = ManagedTopic {
-                owner: wanted.owner.clone(),
-                readers: wanted.readers.clone(),
-                trim: wanted.trim,
-                ..ManagedTopic::default()
-            };
-            process.storage.topics().recall(&topic.name, managed);
+            let managed = TopicRecord::new(wanted.owner.clone(), (&wanted).into(), [].into());
+            process.storage.topics().restore(&topic.name, managed);
             process
                 .storage
                 .confirm_trim(&topic.name, wanted.owner.as_ref().unwrap(), Some(&wanted));

@@ -10,7 +10,7 @@ use tidemark_core::keys::TopicKey;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
-use tidemark_kafka::ManagedTopic;
+use tidemark_kafka::TopicRecord;
 use tidemark_kafka::observe::settings::fallback::FallbackRisk;
 use tidemark_kafka::observe::settings::{describe_broker, describe_topic, overrides};
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner, is_missing, replicas};
@@ -227,11 +227,11 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
         former: &Overrides,
         desired: &DesiredTopic,
     ) -> anyhow::Result<Verdict> {
-        let unmanaged = ManagedTopic::default();
+        let unmanaged = TopicRecord::default();
         let known = KnownSpec {
             removes_others: former.keys().any(|key| !desired.config.contains_key(key)),
             trims_once: true,
-            ..KnownSpec::from_managed(&unmanaged)
+            ..KnownSpec::of(&unmanaged)
         };
         // Otherwise a setting that is left out stays, and is not judged.
         let mut desired = desired.clone();

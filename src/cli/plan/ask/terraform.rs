@@ -2,8 +2,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidemark_core::contract::Verdict;
-use tidemark_kafka::ManagedTopic;
+use tidemark_core::contract::{TopicPolicy, Verdict};
+use tidemark_kafka::TopicRecord;
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner};
 use tidemark_kafka_client::ClusterClient;
 
@@ -15,19 +15,16 @@ pub async fn declared<C: ClusterClient>(
     declared: &Declared,
     facts: &TerraformFacts,
 ) -> anyhow::Result<Verdict> {
-    let managed = ManagedTopic {
-        owner: declared.desired.owner.clone(),
-        owned_keys: match &facts.resets {
-            Resets::Keys(keys) => keys.clone(),
-            Resets::Others => BTreeSet::new(),
-        },
-        ..ManagedTopic::default()
+    let owned_keys = match &facts.resets {
+        Resets::Keys(keys) => keys.clone(),
+        Resets::Others => BTreeSet::new(),
     };
+    let managed = TopicRecord::new(declared.desired.owner.clone(), TopicPolicy::default(), owned_keys);
     let known = KnownSpec {
         has_policies: false,
         is_applied_by_others: true,
         removes_others: facts.resets == Resets::Others,
-        ..KnownSpec::from_managed(&managed)
+        ..KnownSpec::of(&managed)
     };
     let topic = Arc::from(declared.topic.topic_name());
     Ok(planner.plan(&topic, known, &declared.desired).await?)

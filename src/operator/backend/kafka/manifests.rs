@@ -2,11 +2,13 @@
 //! has stored: for `tidemark plan --kafka`, and for resources that another operator applies.
 use std::sync::Arc;
 
-use tidemark_core::contract::{DesiredTopic, Outcome, ProblemCode, ReadersPolicy, Verdict, WhenNone};
+use tidemark_core::contract::{
+    DesiredTopic, Outcome, ProblemCode, ReadersPolicy, TopicPolicy, Verdict, WhenNone,
+};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::{self, DeclaredPolicies};
-use tidemark_kafka::ManagedTopic;
 use tidemark_kafka::PlanError;
+use tidemark_kafka::TopicRecord;
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner, internal_deletion};
 use tidemark_kafka_client::ClusterClient;
 
@@ -54,20 +56,6 @@ impl ManifestVersion<'_> {
             ..self.desired.readers.clone()
         }
     }
-
-    /// What an operator would have stored after applying it.
-    fn applied(&self) -> ManagedTopic {
-        ManagedTopic {
-            owner: self.desired.owner.clone(),
-            readers: self.readers(),
-            trim: self.desired.trim,
-            max_age_ms: self.desired.max_age_ms,
-            deletion_policy: self.desired.deletion_policy,
-            deletion_delay_ms: self.desired.deletion_delay_ms,
-            owned_keys: self.desired.config.keys().cloned().collect(),
-            ..ManagedTopic::default()
-        }
-    }
 }
 
 /// The policy of a topic on a Kafka cluster that declares none.
@@ -98,20 +86,28 @@ pub async fn declared<C: ClusterClient>(
     if waiver.as_ref().is_some_and(|waiver| waiver.is_on(now.topic)) {
         Waiver::lift(&mut desired.readers);
     }
-    let (mut managed, earlier_name) = match earlier {
-        EarlierManifest::Was(earlier) => (earlier.applied(), earlier.topic.topic_name()),
-        EarlierManifest::Unknown | EarlierManifest::Absent => {
-            let managed = ManagedTopic {
-                readers: default_readers(),
-                ..ManagedTopic::default()
-            };
-            (managed, name)
-        }
+    let was = match earlier {
+        EarlierManifest::Was(was) => Some(was),
+        EarlierManifest::Unknown | EarlierManifest::Absent => None,
     };
+    let mut policy = was.map_or_else(
+        || default_readers().into(),
+        |was| TopicPolicy {
+            readers: was.readers(),
+            ..was.desired.into()
+        },
+    );
     if manifest.removes_others {
         // A KafkaTopic has no such field, so no change of it is shown.
-        managed.deletion_policy = desired.deletion_policy;
+        policy.deletion_policy = desired.deletion_policy;
     }
+    // What an operator would have stored after applying the earlier version.
+    let keys = was
+        .iter()
+        .flat_map(|was| was.desired.config.keys().cloned())
+        .collect();
+    let managed = TopicRecord::new(was.and_then(|was| was.desired.owner.clone()), policy, keys);
+    let earlier_name = was.map_or(name, |was| was.topic.topic_name());
     let known = KnownSpec {
         managed: &managed,
         has_policies: !matches!(earlier, EarlierManifest::Unknown),
@@ -123,7 +119,7 @@ pub async fn declared<C: ClusterClient>(
     let verdict = planner.plan(&Arc::from(name), known, &desired).await;
     let mut verdict = preview::if_paused(now.topic, verdict.or_else(condition)?);
     if !known.has_policies && !manifest.removes_others && !verdict.topic_id.is_empty() {
-        note_policies(&mut verdict, &managed, &desired);
+        note_policies(&mut verdict, managed.policy(), &desired);
     }
     if let Some(waiver) = waiver {
         waiver.offer(&mut verdict);
@@ -187,7 +183,7 @@ pub(crate) fn deleted_internal_kafka_topic(topic: &Topic) -> Option<Verdict> {
 }
 
 /// Names the policies that are not the defaults: the cluster does not store them, so they may be new.
-fn note_policies(verdict: &mut Verdict, defaults: &ManagedTopic, desired: &DesiredTopic) {
+fn note_policies(verdict: &mut Verdict, defaults: &TopicPolicy, desired: &DesiredTopic) {
     let defaults = DeclaredPolicies {
         readers: &defaults.readers,
         deletion_policy: defaults.deletion_policy,

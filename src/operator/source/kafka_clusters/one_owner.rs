@@ -6,7 +6,7 @@ use kube::ResourceExt as _;
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, NotApplied, Owner};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::SpecRejection;
-use tidemark_kafka::ManagedTopic;
+use tidemark_kafka::TopicRecord;
 
 use super::same_brokers::{ANSWERS_WITHIN, Route};
 use super::served_cluster::{ServedCluster, owner};
@@ -41,7 +41,7 @@ struct Precedence {
 
 impl Precedence {
     fn new(topic: &Topic, route: &Route) -> Self {
-        let claimed = known(route, topic.topic_name()).owner;
+        let claimed = known(route, topic.topic_name()).owner().cloned();
         Self {
             has_never_owned: topic_id(topic).is_none(),
             is_untrusted: !route.is_trusted,
@@ -57,11 +57,11 @@ fn topic_id(topic: &Topic) -> Option<&str> {
     topic.status.as_ref()?.topic_id.as_deref()
 }
 
-fn known(route: &Route, topic: &str) -> ManagedTopic {
+fn known(route: &Route, topic: &str) -> Arc<TopicRecord> {
     match (&route.served, &route.resource.status) {
         (Some(served), _) => served.reconciler.storage().topics().get(topic),
-        (None, Some(status)) => stored::of_cluster(status, topic),
-        (None, None) => ManagedTopic::default(),
+        (None, Some(status)) => stored::of_cluster(status, topic).into(),
+        (None, None) => Arc::default(),
     }
 }
 
@@ -163,7 +163,7 @@ impl KafkaClusters {
     pub(crate) fn kept_elsewhere(&self, cluster: &Key, topic: &str) -> Option<String> {
         let routes = self.routes();
         let ours = routes.iter().find(|route| route.key == *cluster)?;
-        let our_id = known(ours, topic).remembered.declared_topic_id;
+        let our_id = known(ours, topic).remembered().declared_topic_id.clone();
         let holder = self.holders(&routes, ours, topic).into_iter().find(|holder| {
             let ids = (holder.topic_id.as_deref(), our_id.as_deref());
             holder.topic.is_none() && holder.route.shares_topic_with(ours, ids)
@@ -178,9 +178,9 @@ impl KafkaClusters {
             .filter(|route| route.key != ours.key && id.is_some() && route.cluster_id() == id);
         let holder = |route: &'a Route| {
             let known = known(route, name);
-            let is_released = route.served.is_some() && known.owner.is_none();
+            let is_released = route.served.is_some() && known.owner().is_none();
             let min_age_ms = known.last_min_age_ms();
-            let owner = known.owner.or(known.retained_for)?;
+            let owner = known.last_owner()?.clone();
             let topic = self
                 .shared
                 .watched
@@ -197,8 +197,8 @@ impl KafkaClusters {
                 is_forbidden: self.shared.watched.is_forbidden(&owner),
                 owner,
                 topic,
-                topic_id: in_status.or(known.remembered.declared_topic_id),
-                is_deletion_pending: known.deletion_due_ms.is_some(),
+                topic_id: in_status.or_else(|| known.remembered().declared_topic_id.clone()),
+                is_deletion_pending: known.deletion_due_ms().is_some(),
                 min_age_ms,
             })
         };

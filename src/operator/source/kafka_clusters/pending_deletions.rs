@@ -8,7 +8,7 @@ use serde_json::json;
 use tidemark_core::contract::Owner;
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::remembered::Remembered;
-use tidemark_kafka::{ManagedTopic, NotDurable};
+use tidemark_kafka::{ManagedTopic, NotDurable, TopicRecord};
 
 use crate::events::TopicEvent;
 use crate::resource::kafka_cluster::{KafkaCluster, PendingDeletion};
@@ -18,10 +18,10 @@ use crate::source::publisher::deleted_topic;
 const MAX_BYTES: usize = 448 << 10;
 
 /// The record of a topic whose deletion is pending.
-pub(super) fn stored(managed: &ManagedTopic) -> Option<PendingDeletion> {
-    let due = Timestamp::from_millisecond(managed.deletion_due_ms?).ok()?;
-    let owner = managed.retained_for.as_ref()?;
-    let mut remembered = managed.remembered.clone();
+pub(super) fn stored(managed: &TopicRecord) -> Option<PendingDeletion> {
+    let due = Timestamp::from_millisecond(managed.deletion_due_ms()?).ok()?;
+    let owner = managed.former_owner()?;
+    let mut remembered = managed.remembered().clone();
     // All records share one status, and `readers` has the `minAge`.
     remembered.min_age_ms = None;
     remembered
@@ -31,27 +31,30 @@ pub(super) fn stored(managed: &ManagedTopic) -> Option<PendingDeletion> {
         owner: format!("{}/{}", owner.namespace, owner.name),
         uid: owner.uid.clone(),
         due_time: due.to_string(),
-        readers: json!(managed.readers),
+        readers: json!(managed.policy().readers),
         remembered: json!(remembered),
     })
 }
 
 /// `None` unless all of the record is understood and it names one very topic. Without it, the topic stays.
-pub(super) fn recalled(stored: &PendingDeletion) -> Option<ManagedTopic> {
+pub(super) fn recalled(stored: &PendingDeletion) -> Option<TopicRecord> {
     let (namespace, name) = stored.owner.split_once('/')?;
     let remembered: Remembered = serde_json::from_value(stored.remembered.clone()).ok()?;
     remembered.declared_topic_id.as_ref()?;
-    Some(ManagedTopic {
-        retained_for: Some(Owner {
-            uid: stored.uid.clone(),
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-        }),
-        deletion_due_ms: Some(stored.due_time.parse::<Timestamp>().ok()?.as_millisecond()),
-        readers: serde_json::from_value(stored.readers.clone()).ok()?,
-        remembered,
-        ..ManagedTopic::default()
-    })
+    Some(
+        ManagedTopic {
+            retained_for: Some(Owner {
+                uid: stored.uid.clone(),
+                namespace: namespace.to_owned(),
+                name: name.to_owned(),
+            }),
+            deletion_due_ms: Some(stored.due_time.parse::<Timestamp>().ok()?.as_millisecond()),
+            readers: serde_json::from_value(stored.readers.clone()).ok()?,
+            remembered,
+            ..ManagedTopic::default()
+        }
+        .into(),
+    )
 }
 
 /// Replaces the record of a topic; `None` is none.
@@ -89,7 +92,7 @@ pub(super) fn cancelled_with(cluster: &KafkaCluster) -> Vec<(ObjectReference, To
             cluster.qualified_name()
         );
         let event = TopicEvent::warning("DeletionCancelled", "Delete", &note);
-        let former = recalled(record).and_then(|managed| managed.retained_for);
+        let former = recalled(record).and_then(|managed| managed.former_owner().cloned());
         let resources = former
             .map(deleted_topic)
             .into_iter()
@@ -112,6 +115,7 @@ mod tests {
         };
         managed.readers.required = vec!["billing".to_owned()];
         managed.remembered.declared_topic_id = Some("id".to_owned());
+        let managed = managed.into();
         let record = stored(&managed).unwrap();
         assert_eq!(recalled(&record), Some(managed));
         record

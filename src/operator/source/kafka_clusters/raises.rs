@@ -3,8 +3,8 @@ use std::sync::Arc;
 
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
+use tidemark_kafka::ManagedTopics;
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
-use tidemark_kafka::{ManagedTopic, ManagedTopics};
 use tidemark_kafka_client::KafkaClient;
 
 use super::connection::connector;
@@ -28,7 +28,11 @@ pub(crate) fn is_managed_on(topic: &Topic, cluster: &KafkaCluster) -> bool {
             .condition(READY)
             .is_some_and(|ready| ready.reason != Reason::Conflict)
         && status
-            .and_then(|status| stored::of_cluster(status, topic.topic_name()).retained_for)
+            .and_then(|status| {
+                stored::of_cluster(status, topic.topic_name())
+                    .former_owner()
+                    .cloned()
+            })
             .is_some_and(|recorded| recorded.is_namesake_of(&owner(topic)))
 }
 
@@ -47,22 +51,7 @@ pub(crate) async fn connect(
     let client = KafkaClient::with_connector(connector(&found.cluster.spec, &found.secrets)?);
     let managed = ManagedTopics::in_memory(found.cluster.status.and_then(|status| status.cluster_id));
     for topic in topics {
-        // The rest would lead to checks, which the spec may lack fields for.
-        let ManagedTopic {
-            owner,
-            owned_keys,
-            clamped,
-            ..
-        } = stored::of_topic(topic, &owner(*topic));
-        managed.recall(
-            topic.topic_name(),
-            ManagedTopic {
-                owner,
-                owned_keys,
-                clamped,
-                ..ManagedTopic::default()
-            },
-        );
+        managed.restore(topic.topic_name(), stored::for_raises(topic, owner(*topic)));
     }
     let storage = ClusterStorage::new(client, managed, Arc::clone(&shared.clock));
     storage.declare(Declarations {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tidemark_core::contract::Owner;
 use tidemark_kafka::Leadership;
-use tidemark_kafka::{DurableTopics, ManagedTopic, NotDurable};
+use tidemark_kafka::{DurableTopics, NotDurable, TopicRecord};
 use tokio::sync::Semaphore;
 
 use super::status_writer::StatusWriter;
@@ -163,13 +163,13 @@ impl DurableTopics for StatusRecords {
     fn store<'a>(
         &'a self,
         topic: &'a str,
-        before: Option<&'a ManagedTopic>,
-        after: Option<&'a ManagedTopic>,
+        before: Option<&'a TopicRecord>,
+        after: Option<&'a TopicRecord>,
     ) -> BoxFuture<'a, Result<(), NotDurable>> {
         async move {
             let deletion = after.and_then(pending_deletions::stored);
             // A release also takes back a record whose write has failed and was made.
-            let is_retained = |managed: &ManagedTopic| managed.guarded_for().is_none();
+            let is_retained = |managed: &TopicRecord| managed.guarded_for().is_none();
             let is_release = after.is_some_and(is_retained) && !before.is_some_and(is_retained);
             if is_release || deletion != before.and_then(pending_deletions::stored) {
                 let updated = self
@@ -177,17 +177,16 @@ impl DurableTopics for StatusRecords {
                     .update(|status| pending_deletions::set(&mut status.pending_deletions, topic, deletion));
                 updated.await?;
             }
-            let Some((managed, owner)) = after.and_then(|managed| Some((managed, managed.owner.as_ref()?)))
-            else {
+            let Some((managed, owner)) = after.and_then(|managed| Some((managed, managed.owner()?))) else {
                 return Ok(());
             };
             let fields = stored::topic_fields(managed);
-            if before.is_some_and(|before| {
-                before.owner.as_ref() == Some(owner) && stored::topic_fields(before) == fields
-            }) {
+            if before
+                .is_some_and(|before| before.owner() == Some(owner) && stored::topic_fields(before) == fields)
+            {
                 return Ok(());
             }
-            if self.set::<Topic>(owner, &fields).await? || managed.note.is_none() {
+            if self.set::<Topic>(owner, &fields).await? || managed.intent().is_none() {
                 return Ok(());
             }
             Err(NotDurable(format!("the Topic of {topic} no longer exists")))

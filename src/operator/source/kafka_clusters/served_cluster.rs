@@ -8,7 +8,7 @@ use kube::ResourceExt as _;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tidemark_core::contract::Owner;
-use tidemark_kafka::ManagedTopic;
+use tidemark_kafka::TopicRecord;
 use tidemark_kafka::manage::{ClusterStorage, TopicCopy};
 use tidemark_kafka_client::KafkaClient;
 use tokio::sync::{Semaphore, watch};
@@ -104,7 +104,7 @@ impl ServedCluster {
     /// Gives each topic its owner after a start: the `recorded` one, else the oldest of its `topics`.
     pub(super) fn restore(&self, recorded: &KafkaClusterStatus, topics: Vec<Arc<Topic>>) {
         for (topic, kept) in stored::all_of_cluster(recorded) {
-            self.reconciler.storage().topics().recall(&topic, kept);
+            self.reconciler.storage().topics().restore(&topic, kept);
         }
         for topic in by_precedence(recorded, topics) {
             self.claim(&self.with_defaults(&topic), &owner(&*topic), |_| true);
@@ -124,7 +124,10 @@ impl ServedCluster {
             storage.set_readers(
                 topic.topic_name(),
                 &us,
-                stored::of_topic(&self.with_defaults(&topic), &us).readers,
+                stored::of_topic(&self.with_defaults(&topic), &us)
+                    .policy()
+                    .readers
+                    .clone(),
             );
         }
     }
@@ -137,19 +140,16 @@ impl ServedCluster {
                 owner(&*topic),
                 mirrored.entry(topic.topic_name().to_owned()).or_default(),
             );
-            if known.owner.is_none() && !needs_adoption(known, &topic, &us) {
+            if known.owner().is_none() && !needs_adoption(known, &topic, &us) {
                 *known = succeeding(known, &self.with_defaults(&topic), &us);
             }
         }
         let managed = self.reconciler.storage().topics();
-        for (name, _) in managed.each() {
-            if !mirrored.contains_key(&name) {
-                managed.recall(&name, ManagedTopic::default());
-                managed.forget_unowned(&name);
-            }
+        for name in managed.all().keys().filter(|name| !mirrored.contains_key(*name)) {
+            managed.forget(name);
         }
         for (name, topic) in mirrored {
-            managed.recall(&name, topic);
+            managed.restore(&name, topic);
         }
     }
 
@@ -157,10 +157,10 @@ impl ServedCluster {
     /// says that it is `stored`. Any pod can send a request, so nothing of it enters the memory.
     pub fn copy_for_review(&self, topic: &Topic, stored: Option<&Topic>) -> TopicCopy<KafkaClient> {
         let storage = self.reconciler.storage();
-        let mut known = storage.topics().get(topic.topic_name());
+        let mut known = Arc::unwrap_or_clone(storage.topics().get(topic.topic_name()));
         if let Some(stored) = stored.filter(|_| self.role == WorkerRole::Standby) {
             let us = owner(stored);
-            let is_ours = match &known.owner {
+            let is_ours = match known.owner() {
                 Some(owner) => owner.is_namesake_of(&us),
                 None => !needs_adoption(&known, stored, &us),
             };
@@ -173,30 +173,30 @@ impl ServedCluster {
 
     /// What [`Self::restore`] needs.
     pub(super) fn owners(&self) -> BTreeMap<String, String> {
-        let owner = |managed: ManagedTopic| Some(qualified(&managed.owner.or(managed.retained_for)?));
+        let owner = |managed: &TopicRecord| managed.last_owner().map(qualified);
         self.fitting("topicOwners", MOST_OWNER_BYTES, owner, String::len)
     }
 
     /// Returns `status.topicMinAges`.
     pub(super) fn min_ages(&self) -> BTreeMap<String, i64> {
-        let min_age = |managed: ManagedTopic| managed.last_min_age_ms();
-        self.fitting("topicMinAges", MAX_MIN_AGE_BYTES, min_age, |_| 0)
+        self.fitting(
+            "topicMinAges",
+            MAX_MIN_AGE_BYTES,
+            TopicRecord::last_min_age_ms,
+            |_| 0,
+        )
     }
 
     /// Returns `status.topicReaders`. A Topic stores its own, but may be deleted while no operator runs, so the groups
     /// that the brokers have forgotten are copied.
     pub(super) fn readers(&self) -> BTreeMap<String, Value> {
-        let readers = |ManagedTopic {
-                           owner,
-                           deletion_due_ms,
-                           remembered,
-                           ..
-                       }| {
-            let is_in_topic = owner.is_some() && remembered.declared_topic_id.is_some();
+        let readers = |managed: &TopicRecord| {
+            let remembered = managed.remembered();
+            let is_in_topic = managed.owner().is_some() && remembered.declared_topic_id.is_some();
             let is_needed = !is_in_topic || !remembered.vanished_groups().is_empty();
             let has_readers = remembered.has_positions() || !remembered.uncommitted.is_empty();
-            (is_needed && deletion_due_ms.is_none() && has_readers)
-                .then(|| json!(stored::positions(remembered)))
+            (is_needed && managed.deletion_due_ms().is_none() && has_readers)
+                .then(|| json!(stored::positions(remembered.clone())))
         };
         let size = |value: &Value| value.to_string().len();
         self.fitting("topicReaders", MAX_READER_BYTES, readers, size)
@@ -207,15 +207,15 @@ impl ServedCluster {
         &self,
         field: &'static str,
         max_bytes: usize,
-        value: fn(ManagedTopic) -> Option<T>,
+        value: fn(&TopicRecord) -> Option<T>,
         size: fn(&T) -> usize,
     ) -> BTreeMap<String, T> {
         let storage = self.reconciler.storage();
-        let topics = storage.topics().each();
+        let topics = storage.topics().all().into_iter();
         let mut entries = Vec::from_iter(topics.filter_map(|(topic, managed)| {
             Some((
-                managed.owner.is_some() || storage.is_watched(&topic),
-                (topic, value(managed)?),
+                managed.owner().is_some() || storage.is_watched(&topic),
+                (topic, value(&managed)?),
             ))
         }));
         entries.sort_by_key(|(is_owned, _)| *is_owned);
@@ -249,10 +249,10 @@ impl ServedCluster {
         if self.awaited_owner(name, us).is_some() {
             return;
         }
-        match topics.get(name).owner {
+        match topics.get(name).owner() {
             Some(owner) if owner.uid == us.uid => return,
             // One of the same name and another uid is its successor.
-            Some(owner) if owner.is_namesake_of(us) || !exists(&owner) => topics.release(name),
+            Some(owner) if owner.is_namesake_of(us) || !exists(owner) => topics.release(name),
             Some(owner)
                 if first_owners
                     .get(name)
@@ -264,21 +264,21 @@ impl ServedCluster {
         }
         let former = topics.get(name);
         let is_unreadable = stored::is_unreadable(topic);
-        if needs_adoption(&former, topic, us) || (is_unreadable && former.retained_for.as_ref() == Some(us)) {
+        if needs_adoption(&former, topic, us) || (is_unreadable && former.former_owner() == Some(us)) {
             return;
         }
-        match former.retained_for {
+        match former.former_owner() {
             Some(_) => first_owners.remove(name),
             None => first_owners.insert(name.to_owned(), created(topic)),
         };
         let mut managed = succeeding(&former, topic, us);
-        managed.note = managed.note.or(former.note);
+        managed.inherit_intent(&former);
         if is_unreadable {
             // For an owner, any write of the stored fields would replace this one, and a corrected one would not be
             // read. So the topic is only kept for the Topic until the field is corrected or removed.
-            managed.retained_for = managed.owner.take();
+            managed.retain();
         }
-        topics.recall(name, managed);
+        topics.restore(name, managed);
     }
 
     /// Returns the former owner of a topic if that Topic may still claim it: its namespace cannot be listed, or has only
@@ -286,8 +286,9 @@ impl ServedCluster {
     pub(super) fn awaited_owner(&self, name: &str, us: &Owner) -> Option<Owner> {
         let known = self.reconciler.storage().topics().get(name);
         let former = known
-            .retained_for
-            .filter(|former| known.owner.is_none() && !former.is_namesake_of(us))?;
+            .former_owner()
+            .filter(|former| !former.is_namesake_of(us))?
+            .clone();
         let is_about_to_claim = |topic: Arc<Topic>| {
             let cluster = self.resource();
             topic.topic_name() == name
@@ -315,16 +316,12 @@ impl ServedCluster {
     pub(super) fn give_up(&self, topic: &str, former: &Owner) {
         let storage = self.reconciler.storage();
         let known = storage.topics().get(topic);
-        if known
-            .owner
-            .or(known.retained_for)
-            .is_none_or(|owner| owner.uid != former.uid)
-        {
+        if known.last_owner().is_none_or(|owner| owner.uid != former.uid) {
             return;
         }
         storage.confirm_trim(topic, former, None);
         storage.topics().release(topic);
-        if known.note.is_none() && known.clamped.is_none() {
+        if known.intent().is_none() && known.clamped_from().is_none() {
             storage.topics().forget_unowned(topic);
         }
     }
@@ -332,25 +329,24 @@ impl ServedCluster {
     pub(super) fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
         let topics = self.reconciler.storage().topics();
         let mut first_owners = self.first_owners.lock();
-        for (name, managed) in topics.each() {
-            if managed.owner.is_some_and(|owner| !exists(&owner)) {
+        for (name, managed) in topics.all() {
+            if managed.owner().is_some_and(|owner| !exists(owner)) {
                 topics.release(&name);
             }
         }
-        first_owners.retain(|name, _| topics.get(name).owner.is_some());
+        first_owners.retain(|name, _| topics.get(name).owner().is_some());
     }
 }
 
 /// As [`stored::of_topic`]. A Topic that has stored nothing yet takes the positions and the `minAge` from the `former` record.
-fn succeeding(former: &ManagedTopic, topic: &Topic, us: &Owner) -> ManagedTopic {
+fn succeeding(former: &TopicRecord, topic: &Topic, us: &Owner) -> TopicRecord {
     let mut managed = stored::of_topic(topic, us);
     if topic
         .status
         .as_ref()
         .is_none_or(|status| status.remembered.is_none())
     {
-        managed.remembered = stored::positions(former.remembered.clone());
-        managed.remembered.min_age_ms = former.last_min_age_ms();
+        managed.inherit_readers(former);
     }
     managed
 }
@@ -366,8 +362,8 @@ fn by_precedence(recorded: &KafkaClusterStatus, mut topics: Vec<Arc<Topic>>) -> 
 
 /// Whether a topic was kept for another Topic, and this one does not ask to adopt it; or whether its deletion is
 /// pending, which only an apply ends, under the lock of the topic and durably.
-fn needs_adoption(kept: &ManagedTopic, topic: &Topic, us: &Owner) -> bool {
-    if kept.deletion_due_ms.is_some() {
+fn needs_adoption(kept: &TopicRecord, topic: &Topic, us: &Owner) -> bool {
+    if kept.deletion_due_ms().is_some() {
         return true;
     }
     // The record of owners may be a poll behind.
@@ -376,8 +372,7 @@ fn needs_adoption(kept: &ManagedTopic, topic: &Topic, us: &Owner) -> bool {
         .as_ref()
         .is_some_and(|status| !status.owned_keys.is_empty());
     let is_of_another = kept
-        .retained_for
-        .as_ref()
+        .former_owner()
         .is_some_and(|former| !former.is_namesake_of(us));
     is_of_another && topic.spec.adopt != Some(true) && !has_owned
 }

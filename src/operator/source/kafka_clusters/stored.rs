@@ -9,7 +9,7 @@ use tidemark_core::contract::{
 use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
-use tidemark_kafka::{ClampedLimits, ManagedTopic};
+use tidemark_kafka::{ClampedLimits, ManagedTopic, TopicRecord};
 
 use super::pending_deletions;
 use crate::resource::bounded::unreadable_status_fields;
@@ -20,22 +20,19 @@ use crate::resource::status::StatusPlan;
 use crate::resource::topic::Topic;
 
 /// The fields of its status in which a Topic stores the record of its topic.
-pub(super) fn topic_fields(managed: &ManagedTopic) -> [(&'static str, Value); 4] {
+pub(super) fn topic_fields(record: &TopicRecord) -> [(&'static str, Value); 4] {
     [
-        ("ownedKeys", json!(managed.owned_keys)),
-        (
-            "clampedFrom",
-            json!(managed.clamped.as_ref().map(|clamped| &clamped.before)),
-        ),
-        ("note", json!(managed.note)),
-        ("remembered", json!(managed.remembered)),
+        ("ownedKeys", json!(record.owned_keys())),
+        ("clampedFrom", json!(record.clamped_from())),
+        ("note", json!(record.intent())),
+        ("remembered", json!(record.remembered())),
     ]
 }
 
 /// Whether one of those fields could not be read.
 pub(super) fn is_unreadable(topic: &Topic) -> bool {
     let is_stored = |name| {
-        topic_fields(&ManagedTopic::default())
+        topic_fields(&TopicRecord::default())
             .iter()
             .any(|(field, _)| *field == name)
     };
@@ -43,7 +40,7 @@ pub(super) fn is_unreadable(topic: &Topic) -> bool {
 }
 
 /// What a cluster does not store about the topic of a Topic, from the Topic and its status.
-pub(super) fn of_topic(topic: &Topic, us: &Owner) -> ManagedTopic {
+pub(super) fn of_topic(topic: &Topic, us: &Owner) -> TopicRecord {
     let status = topic.status.clone().unwrap_or_default();
     let desired = desired::checked(topic, us.clone());
     // An invalid spec declares nothing. As a pending change, that would reset every setting.
@@ -100,6 +97,21 @@ pub(super) fn of_topic(topic: &Topic, us: &Owner) -> ManagedTopic {
         last_applied_ms: ms(status.last_applied_time.as_ref()),
         ..ManagedTopic::default()
     }
+    .into()
+}
+
+/// Only the part of that record which a raise needs. The rest would lead to checks, which the spec may lack fields for.
+pub(super) fn for_raises(topic: &Topic, us: Owner) -> TopicRecord {
+    let status = topic.status.clone().unwrap_or_default();
+    let stored = ManagedTopic {
+        owner: Some(us),
+        owned_keys: status.owned_keys,
+        clamped: status
+            .clamped_from
+            .map(|before| ClampedLimits { at_ms: 0, before }),
+        ..ManagedTopic::default()
+    };
+    stored.into()
 }
 
 /// The origin of the pending change of a Topic. With it, a raise by another client stays over a restart too.
@@ -113,7 +125,7 @@ fn origin(plan: &StatusPlan, message: &str) -> Origin {
 
 /// The topics of `status.topicOwners`, each as kept for its recorded owner, those whose deletion is pending, and
 /// those of KafkaTopics whose readers are remembered.
-pub(super) fn all_of_cluster(status: &KafkaClusterStatus) -> BTreeMap<String, ManagedTopic> {
+pub(super) fn all_of_cluster(status: &KafkaClusterStatus) -> BTreeMap<String, TopicRecord> {
     let topics = status.topic_owners.keys().chain(status.pending_deletions.keys());
     topics
         .chain(status.topic_readers.keys())
@@ -122,7 +134,7 @@ pub(super) fn all_of_cluster(status: &KafkaClusterStatus) -> BTreeMap<String, Ma
 }
 
 /// One of those.
-pub(super) fn of_cluster(status: &KafkaClusterStatus, topic: &str) -> ManagedTopic {
+pub(super) fn of_cluster(status: &KafkaClusterStatus, topic: &str) -> TopicRecord {
     let deletion = status.pending_deletions.get(topic);
     deletion.and_then(pending_deletions::recalled).unwrap_or_else(|| {
         let owner = status
@@ -148,6 +160,7 @@ pub(super) fn of_cluster(status: &KafkaClusterStatus, topic: &str) -> ManagedTop
             },
             ..ManagedTopic::default()
         }
+        .into()
     })
 }
 
@@ -191,8 +204,8 @@ mod tests {
         });
         let record = of_topic(&topic(&status), &us());
         assert_eq!(Value::from_iter(topic_fields(&record)), status);
-        assert_eq!(record.owner, Some(us()));
-        assert_eq!(record.readers.required, ["billing"]);
+        assert_eq!(record.owner(), Some(&us()));
+        assert_eq!(record.policy().readers.required, ["billing"]);
     }
 
     #[test]
@@ -220,7 +233,11 @@ mod tests {
             });
             let status = json!({"observedGeneration": 1, "plan": plan, "conditions": [condition]});
             let record = of_topic(&topic(&status), &us());
-            assert_eq!(record.pending.unwrap().origin(), origin, "{message}");
+            assert_eq!(
+                ManagedTopic::from(&record).pending.unwrap().origin(),
+                origin,
+                "{message}"
+            );
         }
     }
 
