@@ -35,7 +35,7 @@ use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::manage::Exporter;
 use tidemark_kafka::observe::settings::overrides;
 use tidemark_kafka::{ClusterState, plan};
-use tidemark_kafka::{ManagedTopics, TopicRecord};
+use tidemark_kafka::{TopicRecord, TopicRecords};
 use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, TopicPartition, Traffic};
 use tidemark_operator::backend::storage::Storage as _;
 use tidemark_operator::source::SourceReport;
@@ -165,7 +165,7 @@ async fn trim(other: &KafkaClient, client: KafkaClient, names: &[String]) {
 
     let home = TempDir::new("trimmed");
     let (topics, traffic) = (
-        ManagedTopics::open(&home.join("cluster.store")).unwrap(),
+        TopicRecords::open(&home.join("cluster.store")).unwrap(),
         client.traffic(),
     );
     let storage = ClusterStorage::new(client, topics, Arc::<ManualClock>::clone(&clock));
@@ -283,7 +283,7 @@ async fn adopt_and_lower(other: &KafkaClient, client: KafkaClient, names: &[Stri
         Arc::new(SystemClock::new()),
         CancellationToken::new(),
     );
-    let topics = ManagedTopics::open(&home.join("cluster.store")).unwrap();
+    let topics = TopicRecords::open(&home.join("cluster.store")).unwrap();
     let metrics = ClusterMetrics::new("bench", Arc::clone(&traffic));
     let storage = Arc::new(ClusterStorage::new(client, topics, clock.clone()).with_metrics(metrics));
     let mut settings = DirectorySettings::new(home.join("topics"), home.join("status"));
@@ -370,7 +370,7 @@ async fn as_the_operator(client: KafkaClient, names: &[String]) {
 }
 
 fn managing(client: KafkaClient, names: &[String], home: &TempDir) -> ClusterStorage<KafkaClient> {
-    let topics = ManagedTopics::open(&home.join("cluster.store")).unwrap();
+    let topics = TopicRecords::open(&home.join("cluster.store")).unwrap();
     for name in names {
         topics.restore(
             name,

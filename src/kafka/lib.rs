@@ -40,6 +40,6 @@ pub use observe::state::ClusterState;
 pub(crate) use observe::state::LogOffsets;
 pub use topic::change::ClampedLimits;
 pub use topic::record::TopicRecord;
-pub use topic::store::{DurableTopics, ManagedTopics, NotDurable};
-pub use topic::stored::ManagedTopic;
+pub use topic::store::{DurableTopics, NotDurable, TopicRecords};
+pub use topic::stored::StoredTopic;
 pub use write::error::{ChangeError, confirm_cluster};

@@ -32,7 +32,7 @@ use crate::{CheckedChange, ClusterState, PlanError, can_clamp};
 #[derive(Debug, Clone, Copy)]
 pub struct KnownSpec<'a> {
     /// Its owner, the keys that the owner has set, and its policies.
-    pub managed: &'a TopicRecord,
+    pub record: &'a TopicRecord,
     /// Whether those policies are the ones that were declared last, and not merely the defaults.
     pub has_policies: bool,
     /// Whether an apply removes every override that it does not name, as Strimzi's operator does.
@@ -47,9 +47,9 @@ pub struct KnownSpec<'a> {
 
 impl<'a> KnownSpec<'a> {
     /// The spec of a topic as Tidemark has stored it.
-    pub fn of(managed: &'a TopicRecord) -> Self {
+    pub fn of(record: &'a TopicRecord) -> Self {
         Self {
-            managed,
+            record,
             has_policies: true,
             removes_others: false,
             renamed_from: None,
@@ -64,19 +64,19 @@ impl<'a> KnownSpec<'a> {
     }
 
     fn facts(self, state: &ClusterState, topic: &'a str) -> SpecFacts<'a> {
-        let managed = self.managed;
+        let record = self.record;
         let current = state.metadata(topic).map(|metadata| CurrentTopic {
-            owner: managed.owner(),
-            retained_for: managed.former_owner(),
+            owner: record.owner(),
+            retained_for: record.former_owner(),
             partitions: i32::try_from(metadata.partitions.len()).unwrap_or(i32::MAX),
             replicas: replicas(metadata),
             policies: self.has_policies.then_some(DeclaredPolicies {
-                readers: &managed.policy.readers,
-                deletion_policy: managed.policy.deletion_policy,
-                deletion_delay_ms: managed.policy.deletion_delay_ms,
+                readers: &record.policy.readers,
+                deletion_policy: record.policy.deletion_policy,
+                deletion_delay_ms: record.policy.deletion_delay_ms,
                 access: &[],
-                trim: managed.policy.trim,
-                max_age_ms: managed.policy.max_age_ms,
+                trim: record.policy.trim,
+                max_age_ms: record.policy.max_age_ms,
             }),
         });
         SpecFacts {
@@ -141,10 +141,10 @@ pub fn internal_deletion(topic: &str) -> Option<Verdict> {
 pub fn review(
     state: &ClusterState,
     topic: &str,
-    managed: &TopicRecord,
+    record: &TopicRecord,
     desired: &DesiredTopic,
 ) -> Result<Review, NotApplied> {
-    Ok(KnownSpec::of(managed).facts(state, topic).review(desired)?)
+    Ok(KnownSpec::of(record).facts(state, topic).review(desired)?)
 }
 
 /// Plans on one poll of a cluster, and changes nothing.
@@ -234,20 +234,20 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let before = overrides(&settings);
         let after = if known.removes_others {
             desired.config.clone()
-        } else if known.managed.owner().is_some() {
-            known.managed.overrides_after(&before, &desired.config)
+        } else if known.record.owner().is_some() {
+            known.record.overrides_after(&before, &desired.config)
         } else {
             // Adopting a topic removes no setting.
             before.clone().into_iter().chain(desired.config.clone()).collect()
         };
         let edits = edits(&before, &after);
         let mut policy = desired.readers.clone();
-        policy.history.awaits_reader |= known.managed.awaits_reader(&desired.config);
+        policy.history.awaits_reader |= known.record.awaits_reader(&desired.config);
         let table = TableEdit {
             topic,
             before: &before,
             edits: &edits,
-            was_compacted: known.managed.remembered.was_compacted,
+            was_compacted: known.record.remembered.was_compacted,
             trims: desired.trim.is_some(),
         };
         let can_limit = table.was_compacted || table.trims;
@@ -260,7 +260,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             .and_then(|facts| facts.readers.offsets_retention_ms);
         let checked = checked.map(|mut facts| {
             facts.former_min_age_ms = known
-                .managed
+                .record
                 .policy
                 .readers
                 .min_age_ms

@@ -11,7 +11,7 @@ use tidemark_kafka::Leadership;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::observe::observer::{POLL_INTERVAL, until_next_poll};
-use tidemark_kafka::{ManagedTopic, ManagedTopics};
+use tidemark_kafka::{StoredTopic, TopicRecords};
 use tidemark_operator::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, request_due};
 use tidemark_operator::reconcile::{Existence, Finalizer, Next, Owners, Reconciler, Removal};
 use tidemark_operator::resource::reader_rules::TopicDefaults;
@@ -48,7 +48,7 @@ pub struct Manager {
 impl Manager {
     pub(crate) fn start(world: &Shared) -> Self {
         let host = Host::new(world, false);
-        let topics = ManagedTopics::new(Box::new(host.clone()), Some(CLUSTER_ID.to_owned()));
+        let topics = TopicRecords::new(Box::new(host.clone()), Some(CLUSTER_ID.to_owned()));
         let manages = {
             let mut world = world.lock();
             world.leader = host.number;
@@ -61,7 +61,7 @@ impl Manager {
                     .as_ref()
                     .map(|stored| serde_json::to_string(stored).unwrap());
                 written.inspect(|json| {
-                    topics.restore(name, serde_json::from_str::<ManagedTopic>(json).unwrap().into())
+                    topics.restore(name, serde_json::from_str::<StoredTopic>(json).unwrap().into())
                 });
             }
             !world.observes_only
@@ -288,7 +288,7 @@ struct Guarded {
 
 impl World {
     fn guarded(&self, topic: usize) -> Option<Guarded> {
-        let is_owned = |stored: &&ManagedTopic| stored.owner.is_some();
+        let is_owned = |stored: &&StoredTopic| stored.owner.is_some();
         let stored = self.stored[topic].as_ref().filter(is_owned)?;
         Some(Guarded {
             trims: stored.trim.is_some(),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tidemark_core::contract::EngineEvent;
 use tidemark_core::random::Random;
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::ManagedTopic;
+use tidemark_kafka::StoredTopic;
 use tidemark_operator::resource::topic::Topic;
 use uuid::Uuid;
 
@@ -43,7 +43,7 @@ pub struct World {
     /// These three are by topic.
     pub(crate) ledgers: [Ledger; TOPICS.len()],
     pub resources: [Option<Resource>; TOPICS.len()],
-    pub stored: [Option<ManagedTopic>; TOPICS.len()],
+    pub stored: [Option<StoredTopic>; TOPICS.len()],
     pub(crate) rule: Option<Rule>,
     /// The longest `minAge` that was ever declared.
     pub(crate) longest_min_age_days: i64,
@@ -409,7 +409,7 @@ impl World {
         facts.waiting_until_ms = facts.waiting_until_ms.max(until_ms);
     }
 
-    pub(crate) fn store(&mut self, topic: usize, managed: Option<ManagedTopic>) {
+    pub(crate) fn store(&mut self, topic: usize, managed: Option<StoredTopic>) {
         // A topic that no Topic declares is not guarded.
         if managed.as_ref().is_none_or(|managed| managed.owner.is_none()) {
             self.ledgers[topic].forgive();
@@ -428,7 +428,7 @@ impl World {
             }
             Some(_) => {}
         }
-        let min_age = |managed: &Option<ManagedTopic>| managed.as_ref().map(|one| one.readers.min_age_ms);
+        let min_age = |managed: &Option<StoredTopic>| managed.as_ref().map(|one| one.readers.min_age_ms);
         if min_age(&managed) != min_age(&self.stored[topic]) {
             self.ledgers[topic].redeclare();
         }

@@ -1,7 +1,7 @@
 //! The commands as a user types them: those of the README, plans of a pull request, and wrong addresses.
 use std::net::TcpListener;
 
-use tidemark_kafka::ManagedTopics;
+use tidemark_kafka::TopicRecords;
 
 use crate::support::ports::free_port;
 use crate::support::process::Start;
@@ -60,7 +60,7 @@ pub async fn of_the_readme(bootstrap: &str) {
 
     // With the data directory of another cluster, nothing is applied.
     std::fs::create_dir(home.join("other")).unwrap();
-    let open = || ManagedTopics::open(&home.join("other/cluster.store"));
+    let open = || TopicRecords::open(&home.join("other/cluster.store"));
     assert!(open().unwrap().is_about("another").await.unwrap());
     let elsewhere = run.clone().args(["--data", "other"]);
     until_printed(&elsewhere, 1, "belong to another cluster");

@@ -7,7 +7,7 @@ use tidemark_core::contract::{DesiredTopic, Owner, Verdict, WhenNone};
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_core::write_intent::WriteIntent;
-use tidemark_kafka::ManagedTopics;
+use tidemark_kafka::TopicRecords;
 use tidemark_kafka::edits;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::observe::settings::overrides;
@@ -106,10 +106,10 @@ impl Orders {
         ClusterStorage::new(client, self.managed(), Arc::new(SystemClock::new()))
     }
 
-    pub fn managed(&self) -> ManagedTopics {
+    pub fn managed(&self) -> TopicRecords {
         // One that is dropped closes the file a moment later.
         eventually("the file to be closed", TIMEOUT, || {
-            ManagedTopics::open(&self.home.join("cluster.store"))
+            TopicRecords::open(&self.home.join("cluster.store"))
         })
     }
 

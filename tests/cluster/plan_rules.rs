@@ -8,7 +8,7 @@ use tidemark_core::contract::{PlanQuery, WhenNone};
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::inspect::InspectStorage as _;
 use tidemark_core::telemetry::clock::SystemClock;
-use tidemark_kafka::ManagedTopics;
+use tidemark_kafka::TopicRecords;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
 use tidemark_operator::backend::storage::Storage as _;
@@ -51,7 +51,7 @@ fn every_planner_of_a_cluster_and_its_apply_agree() {
     plan_table::assert_planned("plan --kafka", &planned, StorageKind::Kafka, &[]);
     bounds_and_flags(&home, bootstrap, &planned["blocked"]);
     let (by_operator, by_console) = runtime.block_on(async {
-        let managed = ManagedTopics::open(&home.join("data/cluster.store")).unwrap();
+        let managed = TopicRecords::open(&home.join("data/cluster.store")).unwrap();
         stored_plans(&ClusterStorage::new(
             client(),
             managed,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::ManagedTopics;
+use tidemark_kafka::TopicRecords;
 use tidemark_kafka::observe::settings::overrides;
 use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
 use tidemark_log::fs::checkpoints::format_id;
@@ -132,9 +132,9 @@ impl Scene {
     }
 
     /// The store of a `run` that is not running.
-    fn store(&self) -> ManagedTopics {
+    fn store(&self) -> TopicRecords {
         eventually("the writer of a dropped store to close it", TIMEOUT, || {
-            ManagedTopics::open(&self.home.join("data/cluster.store"))
+            TopicRecords::open(&self.home.join("data/cluster.store"))
         })
     }
 
@@ -145,7 +145,7 @@ impl Scene {
         let found = self.runtime.block_on(self.client.metadata(Some(&names))).unwrap();
         let id = Some(format_id(found[name].as_ref().unwrap().id));
         let store = self.store();
-        let mut managed = tidemark_kafka::ManagedTopic::from(&*store.get(name));
+        let mut managed = tidemark_kafka::StoredTopic::from(&*store.get(name));
         managed.remembered.topic_id = managed.remembered.topic_id.and(id.clone());
         managed.remembered.declared_topic_id = managed.remembered.declared_topic_id.and(id);
         self.runtime.block_on(store.store(name, &managed.into())).unwrap();

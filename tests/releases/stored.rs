@@ -14,7 +14,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_engine::Engine;
 use tidemark_engine::config::EngineConfig;
-use tidemark_kafka::ManagedTopics;
+use tidemark_kafka::TopicRecords;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::reconcile::due_deletions::request_due;
 use tidemark_operator::resource::kafka_cluster::KafkaCluster;
@@ -412,8 +412,8 @@ fn directories_of_run_with_kafka_are_read_whole() {
         let status = serde_json::from_str(&status.run()).unwrap();
         assert_finds(&archive, home.path(), &values("", &status));
 
-        let managed = ManagedTopics::open(&home.join("data/cluster.store")).unwrap();
-        let stored = |topic: &str| tidemark_kafka::ManagedTopic::from(&*managed.get(topic));
+        let managed = TopicRecords::open(&home.join("data/cluster.store")).unwrap();
+        let stored = |topic: &str| tidemark_kafka::StoredTopic::from(&*managed.get(topic));
         assert!(stored("blocked").pending.is_some());
         assert!(stored("blocked").owned_keys.contains("retention.ms"));
         assert!(stored("clamped").clamped.is_some());

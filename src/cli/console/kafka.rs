@@ -7,7 +7,7 @@ use tidemark_console::serve::ConsoleContent;
 use tidemark_core::contract::{ReadersPolicy, WhenNone};
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_kafka::manage::ClusterStorage;
-use tidemark_kafka::{ManagedTopics, TopicRecord};
+use tidemark_kafka::{TopicRecord, TopicRecords};
 use tidemark_kafka_client::ClusterClient as _;
 use tidemark_operator::read_api;
 use tidemark_operator::resource::desired::policy_of;
@@ -67,7 +67,7 @@ pub(super) async fn serve(
 /// valid manifest stay: a typo must not make a lower value look safe.
 fn count_readers_of(
     folder: &FolderReading,
-    topics: &ManagedTopics,
+    topics: &TopicRecords,
     defaults: &ReadersPolicy,
     rules: &ReaderRules,
 ) {

@@ -14,7 +14,7 @@ use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_core::telemetry::text;
 use tidemark_engine::config::EngineConfig;
 use tidemark_engine::events::event_file::EventFile;
-use tidemark_kafka::ManagedTopics;
+use tidemark_kafka::TopicRecords;
 use tidemark_kafka::exporter::metrics::{ClusterMetrics, ClustersCollector};
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
 use tidemark_kafka::{ChangeError, confirm_cluster};
@@ -111,7 +111,7 @@ impl KafkaRun<'_> {
                 std::path::absolute(data)?.display()
             );
         }
-        let managed = ManagedTopics::open(&store)?;
+        let managed = TopicRecords::open(&store)?;
         let confirmed = confirm_cluster(&managed, &cluster.id).await;
         let is_other = matches!(confirmed, Err(ChangeError::OtherCluster(_)));
         match confirmed.with_context(|| format!("--data {}", data.display())) {

@@ -31,7 +31,7 @@ use crate::observe::settings::{SettingsByBroker, describe_topic};
 use crate::observe::state::{ClusterState, Polled};
 use crate::observe::verdict_counts::VerdictCounts;
 use crate::topic::record::TopicRecord;
-use crate::topic::store::ManagedTopics;
+use crate::topic::store::TopicRecords;
 use crate::write::error::ChangeError;
 use crate::write::permit::Permit;
 use crate::write::{Sender, WriteError};
@@ -78,7 +78,7 @@ pub struct Changing<'a, C> {
     /// The cluster.
     pub client: &'a C,
     /// Where the change is noted.
-    pub topics: &'a ManagedTopics,
+    pub topics: &'a TopicRecords,
     /// The clock of the check.
     pub clock: &'a dyn Clock,
     /// The topic.
@@ -98,15 +98,15 @@ impl<C: ClusterClient> Changing<'_, C> {
         sender: &Sender<'_, C>,
         polls: &SharedPolls,
         mut change: Apply,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
     ) -> Result<Changed, ChangeError> {
         let mut changed = Changed {
             outcome: ApplyOutcome::NotApplied,
             verdict: None,
             in_force_ms: 0,
-            logs: managed
+            logs: record
                 .change
-                .unverified
+                .intent
                 .as_ref()
                 .map(|note| note.logs.clone())
                 .unwrap_or_default(),
@@ -131,7 +131,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             if matches!(step, Step::RollBack(_) | Step::DropNote) {
                 since.get_or_insert_with(Instant::now);
             }
-            let result = match Box::pin(self.take(&mut run, &change, managed, &mut changed)).await {
+            let result = match Box::pin(self.take(&mut run, &change, record, &mut changed)).await {
                 Ok(result) => result,
                 Err(error) => match failure.insert(error) {
                     ChangeError::Cluster(error) if error.is_refusal() => StepResult::Refused,
@@ -158,7 +158,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         &self,
         run: &mut Run<'_, C>,
         change: &Apply,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         changed: &mut Changed,
     ) -> Result<StepResult, ChangeError> {
         let (polls, member) = (run.polls, &run.member);
@@ -171,7 +171,7 @@ impl<C: ClusterClient> Changing<'_, C> {
                 let (edits, checked_at) = (change.edits(), Instant::now());
                 let now_ms = || run.sender.authority.time_of_check(self.clock);
                 let (decision, state) = self
-                    .decision(polls, CheckedChange::Proposed(&edits), managed, now_ms)
+                    .decision(polls, CheckedChange::Proposed(&edits), record, now_ms)
                     .await?;
                 let verdict = verdict_on(&decision, &state);
                 changed.logs = noted_logs(&state, self.topic, &verdict);
@@ -181,8 +181,8 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             Step::Store(note) => {
                 let (at_ms, logs) = (self.clock.wall_ms(), changed.logs.clone());
-                managed.change.unverified = Some(Box::new(WriteIntent { at_ms, logs, ..note }));
-                self.topics.store(self.topic, managed).await?;
+                record.change.intent = Some(Box::new(WriteIntent { at_ms, logs, ..note }));
+                self.topics.store(self.topic, record).await?;
             }
             Step::Alter(edits) => {
                 let Some(permit) = run.permit.take() else {
@@ -199,7 +199,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             Step::Verify => {
                 return Ok(StepResult::Verified(
-                    Box::pin(self.verify(polls, member, change, managed, changed)).await,
+                    Box::pin(self.verify(polls, member, change, record, changed)).await,
                 ));
             }
             Step::RollBack(edits) => {
@@ -207,14 +207,14 @@ impl<C: ClusterClient> Changing<'_, C> {
                     return Ok(StepResult::Refused);
                 };
                 let restored = self.send(run.sender, permit).await;
-                let since_ms = managed.change.unverified.as_ref().map(|note| note.at_ms);
+                let since_ms = record.change.intent.as_ref().map(|note| note.at_ms);
                 changed.in_force_ms =
                     since_ms.map_or(0, |since_ms| self.clock.wall_ms().saturating_sub(since_ms));
                 return step_result(restored, changed);
             }
             Step::DropNote => {
-                managed.change.unverified = None;
-                self.topics.store(self.topic, managed).await?;
+                record.change.intent = None;
+                self.topics.store(self.topic, record).await?;
             }
         }
         Ok(StepResult::Done)
@@ -304,10 +304,10 @@ impl<C: ClusterClient> Changing<'_, C> {
         &self,
         polls: &SharedPolls,
         change: CheckedChange<'_>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
     ) -> Result<(Verdict, Arc<ClusterState>), PlanError> {
         let (decision, state) = self
-            .decision(polls, change, managed, || self.clock.wall_ms())
+            .decision(polls, change, record, || self.clock.wall_ms())
             .await?;
         Ok((verdict_on(&decision, &state), state))
     }
@@ -317,7 +317,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         &self,
         polls: &SharedPolls,
         change: CheckedChange<'_>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         now_ms: impl FnOnce() -> i64,
     ) -> Result<(Decision, Arc<ClusterState>), PlanError> {
         let state = polls
@@ -329,7 +329,7 @@ impl<C: ClusterClient> Changing<'_, C> {
             self.client,
             &state,
             asked,
-            &managed.readers_for_check(),
+            &record.readers_for_check(),
             now_ms,
         ))
         .await?;
@@ -355,7 +355,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         polls: &SharedPolls,
         member: &Member<'_>,
         change: &Apply,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         changed: &mut Changed,
     ) -> Verification {
         let edits = change.edits();
@@ -369,7 +369,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         let checked = match &overrides {
             Ok(_) => {
                 member.wait_for_others().await;
-                self.check(polls, CheckedChange::Made(&change.undo()), managed)
+                self.check(polls, CheckedChange::Made(&change.undo()), record)
                     .await
             }
             Err(error) => Err(error.clone().into()),
@@ -388,9 +388,9 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             Ok((_, state)) => {
                 // A reader that a pass has overtaken has nothing more to lose, so no verdict names it.
-                let lost = lost_since(&changed.logs, &state, self.topic, &managed.policy.readers);
+                let lost = lost_since(&changed.logs, &state, self.topic, &record.policy.readers);
                 let overtaken = lost.into_iter().flatten().find(|lost| lost.moved_back);
-                match overtaken.filter(|_| managed.policy.readers.on_loss != OnLoss::Allow) {
+                match overtaken.filter(|_| record.policy.readers.on_loss != OnLoss::Allow) {
                     Some(lost) => {
                         changed.cause = Some(format!("a reader moved back and lost records: {lost}"))
                     }

@@ -28,7 +28,7 @@ use crate::check::settings::SettingsChange;
 use crate::check::tightening::Tightening;
 use crate::edits::{config_edits, edits, restore};
 use crate::event_facts::{EventFacts, TopicEvent};
-use crate::topic::change::Wanted;
+use crate::topic::change::Phase;
 use crate::topic::record::TopicRecord;
 use crate::topic::state::TopicState;
 use crate::trim::compacted::{TableEdit, is_empty};
@@ -57,13 +57,13 @@ impl Cluster {
     pub(super) fn report_absent(
         &self,
         topic: &Arc<str>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         blocked: &Verdict,
         state: &ClusterState,
     ) {
-        let counted = counted_readers(state.readers(topic), &managed.policy.readers);
-        if let Some(message) = released_by_absence(topic, blocked, &counted, &managed.policy.readers) {
-            self.emit(EventKind::Released, topic, managed, message);
+        let counted = counted_readers(state.readers(topic), &record.policy.readers);
+        if let Some(message) = released_by_absence(topic, blocked, &counted, &record.policy.readers) {
+            self.emit(EventKind::Released, topic, record, message);
         }
     }
 }
@@ -81,10 +81,10 @@ impl Manager {
     /// `retried_at` is the poll that asks for it; without one, it is the edit that an apply has queued.
     pub(super) async fn resume(&self, topic: &str, retried_at: Option<&ClusterState>) {
         let _lock = self.lock_for_change(topic).await;
-        let (topic, mut managed) = (&Arc::from(topic), self.cluster.topics().record(topic));
-        let was_queued = matches!(managed.change.wanted, Wanted::Queued(_));
+        let (topic, mut record) = (&Arc::from(topic), self.cluster.topics().record(topic));
+        let was_queued = matches!(record.change.phase, Phase::Queued(_));
         let run = retried_at.map_or(LoweringRun::Now, LoweringRun::UnlessBlocked);
-        let event = match Box::pin(self.try_pending(topic, &mut managed, run)).await {
+        let event = match Box::pin(self.try_pending(topic, &mut record, run)).await {
             Ok(Some((verdict, event))) => {
                 let event = event.map(|kind| (kind, verdict.message.clone()));
                 if was_queued {
@@ -101,7 +101,7 @@ impl Manager {
                     Some(ProblemCode::Invalid) => Reason::Invalid,
                     _ => error.not_applied().reason,
                 };
-                if managed.change.pending().map(|pending| pending.verdict.reason) != Some(reason) {
+                if record.change.pending().map(|pending| pending.verdict.reason) != Some(reason) {
                     tracing::warn!(%topic, %error, "a pending change cannot be applied");
                 }
                 let verdict = Verdict::of(Outcome::Refused, reason, error.to_string());
@@ -110,23 +110,23 @@ impl Manager {
             }
         };
         match event {
-            Some((kind, message)) => self.cluster.emit(kind, topic, &managed, message),
-            None => self.cluster.wake(topic, &managed),
+            Some((kind, message)) => self.cluster.emit(kind, topic, &record, message),
+            None => self.cluster.wake(topic, &record),
         }
     }
 
     async fn try_pending(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         run: LoweringRun<'_>,
     ) -> Result<Option<(Verdict, Option<EventKind>)>, StorageError> {
-        self.finish_unverified(topic, managed).await?;
-        let Some(pending) = managed
+        self.finish_unverified(topic, record).await?;
+        let Some(pending) = record
             .change
             .pending()
             .cloned()
-            .filter(|_| managed.is_unfinished())
+            .filter(|_| record.is_unfinished())
         else {
             return Ok(None);
         };
@@ -134,17 +134,17 @@ impl Manager {
             config: &pending.config,
             request_id: &pending.request_id,
         };
-        self.change(topic, managed, declared, run).await.map(Some)
+        self.change(topic, record, declared, run).await.map(Some)
     }
 
     /// After a crash in the middle of a change: it may be in force, and its readers were not checked since.
     pub(super) async fn finish_unverified(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
     ) -> Result<(), StorageError> {
-        if let Some(intent) = managed.change.unverified.clone() {
-            let changed = self.run_change(topic, managed, &intent, Apply::resume).await?;
+        if let Some(intent) = record.change.intent.clone() {
+            let changed = self.run_change(topic, record, &intent, Apply::resume).await?;
             tracing::info!(%topic, outcome = ?changed.outcome, "finished an interrupted change");
         }
         Ok(())
@@ -155,27 +155,26 @@ impl Manager {
     pub(super) async fn change(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         declared: DeclaredSettings<'_>,
         run: LoweringRun<'_>,
     ) -> Result<(Verdict, Option<EventKind>), StorageError> {
-        self.cluster.publish_readers(topic, managed);
+        self.cluster.publish_readers(topic, record);
         let read_at = Instant::now();
-        let before = self.cluster.check_overrides(topic, managed).await?;
+        let before = self.cluster.check_overrides(topic, record).await?;
         // A single change is not about the keys that it leaves out.
-        if managed.owner().is_some() && recognise_clamp(managed, &before, declared.config) {
+        if record.owner().is_some() && recognise_clamp(record, &before, declared.config) {
             let message = format!(
                 "{topic}: retention.ms was set by onLoss: Clamp, and the record of that is lost; the limit from before \
                  is unknown, so none is assumed"
             );
             tracing::warn!("{message}");
-            self.cluster
-                .emit(EventKind::TopicChanged, topic, managed, message);
+            self.cluster.emit(EventKind::TopicChanged, topic, record, message);
         }
-        managed.change.history = history(managed, declared, &before);
+        record.change.history = history(record, declared, &before);
         let intent = WriteIntent {
             request_id: declared.request_id.to_owned(),
-            after: managed.overrides_after(&before, declared.config),
+            after: record.overrides_after(&before, declared.config),
             before,
             ..WriteIntent::default()
         };
@@ -192,45 +191,45 @@ impl Manager {
             queues: matches!(run, LoweringRun::Queued | LoweringRun::Pending(_)),
         });
         let table = match competitor {
-            None => Some(Box::pin(self.table_change(topic, managed, &intent)).await?),
+            None => Some(Box::pin(self.table_change(topic, record, &intent)).await?),
             Some(_) => None,
         };
-        if table == Some(TableChange::Uncompacted) && !managed.remembered.was_compacted {
+        if table == Some(TableChange::Uncompacted) && !record.remembered.was_compacted {
             // First: afterwards nothing shows it.
-            managed.remembered.was_compacted = true;
-            self.cluster.topics().store(topic, managed).await?;
+            record.remembered.was_compacted = true;
+            self.cluster.topics().store(topic, record).await?;
         }
         let of_table = (table == Some(TableChange::FirstLimit)).then(|| {
             let action = Action::Alter(Alteration::between(&intent.before, &intent.after));
-            let mut facts = Facts::without_readers(topic, action, &managed.policy.readers);
+            let mut facts = Facts::without_readers(topic, action, &record.policy.readers);
             facts.logs.table_loss = Some(TableLoss::AfterCompaction);
             Box::new(decide(facts))
         });
         let mut verdict = if let Some(blocked) = of_table.as_ref().filter(|decision| !decision.is_allowed()) {
             blocked.verdict()
         } else if let (ChangeAction::Alter, Some(permit)) = (action, raise) {
-            Box::pin(self.send_raise(managed, &intent, permit)).await?
+            Box::pin(self.send_raise(record, &intent, permit)).await?
         } else {
-            Box::pin(self.act(topic, managed, (&intent, read_at), action, run)).await?
+            Box::pin(self.act(topic, record, (&intent, read_at), action, run)).await?
         };
         if let Some(decision) = of_table {
             decision.add_accepted_loss_to(&mut verdict);
         }
         if let (Some(table), Outcome::Applied | Outcome::Unchanged) = (table, verdict.verdict) {
-            managed.remembered.was_compacted = table == TableChange::Uncompacted
+            record.remembered.was_compacted = table == TableChange::Uncompacted
                 && !(verdict.verdict == Outcome::Applied && Box::pin(self.is_empty_now(topic)).await);
         }
-        Box::pin(self.trim_controller().remember_blockers(topic, managed, &verdict)).await;
-        let blocked = managed.change.pending().map(|pending| pending.verdict.clone());
-        let event = settle(managed, declared, &mut verdict, self.cluster.now_ms());
-        self.cluster.topics().store(topic, managed).await?;
+        Box::pin(self.trim_controller().remember_blockers(topic, record, &verdict)).await;
+        let blocked = record.change.pending().map(|pending| pending.verdict.clone());
+        let event = settle(record, declared, &mut verdict, self.cluster.now_ms());
+        self.cluster.topics().store(topic, record).await?;
         if let (Some(EventKind::Resumed), Some(blocked)) = (event, blocked)
             && let Ok(state) = self.cluster.observer.fresh_state_with(topic).await
         {
-            self.cluster.report_absent(topic, managed, &blocked, &state);
+            self.cluster.report_absent(topic, record, &blocked, &state);
         }
         if action == ChangeAction::Queue && matches!(run, LoweringRun::Queued) {
-            self.queue.push(topic, None, managed.change.clamp.is_some());
+            self.queue.push(topic, None, record.change.clamp.is_some());
         }
         Ok((verdict, event))
     }
@@ -258,15 +257,15 @@ impl Manager {
     async fn table_change(
         &self,
         topic: &Arc<str>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         intent: &WriteIntent,
     ) -> Result<TableChange, StorageError> {
         let edit = TableEdit {
             topic,
             before: &intent.before,
             edits: &edits(&intent.before, &intent.after),
-            was_compacted: managed.remembered.was_compacted,
-            trims: managed.policy.trim.is_some(),
+            was_compacted: record.remembered.was_compacted,
+            trims: record.policy.trim.is_some(),
         };
         if !edit.may_matter() {
             return Ok(TableChange::None);
@@ -289,7 +288,7 @@ impl Manager {
     async fn act(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         (intent, read_at): (&WriteIntent, Instant),
         action: ChangeAction<'_>,
         run: LoweringRun<'_>,
@@ -311,9 +310,9 @@ impl Manager {
                         after,
                         ..intent.clone()
                     };
-                    self.send_raise(managed, &raised, permit).await?;
+                    self.send_raise(record, &raised, permit).await?;
                     // A declared value that has replaced a clamp stays when the clamp ends.
-                    if let Some(clamped) = &mut managed.change.clamp {
+                    if let Some(clamped) = &mut record.change.clamp {
                         for edit in edits(&raised.before, &raised.after) {
                             restore(&mut clamped.before, &raised.after, &edit.name);
                         }
@@ -321,7 +320,7 @@ impl Manager {
                 }
                 Ok(competitor.verdict(topic))
             }
-            (ChangeAction::CheckOnly, _) => self.would_be(topic, managed, intent).await,
+            (ChangeAction::CheckOnly, _) => self.would_be(topic, record, intent).await,
             (ChangeAction::Queue, LoweringRun::Pending(verdict)) => Ok(verdict.clone()),
             (ChangeAction::Queue, _) => {
                 let change = describe(&intent.before, &intent.after);
@@ -329,11 +328,11 @@ impl Manager {
                 Ok(Verdict::of(Outcome::Refused, Reason::Progressing, message))
             }
             (ChangeAction::Lower, LoweringRun::UnlessBlocked(state)) => {
-                self.lower_or_clamp(topic, managed, intent, Some(state)).await
+                self.lower_or_clamp(topic, record, intent, Some(state)).await
             }
             // Without the permit for a raise, nothing is altered unchecked.
             (ChangeAction::Lower | ChangeAction::Alter, _) => {
-                self.lower_or_clamp(topic, managed, intent, None).await
+                self.lower_or_clamp(topic, record, intent, None).await
             }
         }
     }
@@ -341,13 +340,13 @@ impl Manager {
     /// Applies a change that deletes nothing sooner.
     pub(super) async fn send_raise(
         &self,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         intent: &WriteIntent,
         permit: Permit,
     ) -> Result<Verdict, StorageError> {
         let (topic, mut edits) = (&Arc::clone(permit.topic()), permit.edits().to_vec());
         self.cluster.alter(permit).await?;
-        self.applied(topic, managed, intent);
+        self.applied(topic, record, intent);
         let change = describe(&intent.before, &intent.after);
         edits.retain(|edit| effect(&edit.name).is_none());
         let known = if edits.is_empty() {
@@ -361,7 +360,7 @@ impl Manager {
             let key = text::name(&unknown.name);
             verdict.add_not_checked(format!("what {key} deletes; Tidemark does not know this setting"));
         }
-        if let Some(facts) = Box::pin(self.facts_of_raise(topic, managed, intent)).await {
+        if let Some(facts) = Box::pin(self.facts_of_raise(topic, record, intent)).await {
             decide(facts).add_warnings_to(&mut verdict);
         }
         Ok(verdict)
@@ -371,7 +370,7 @@ impl Manager {
     async fn facts_of_raise(
         &self,
         topic: &Arc<str>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         intent: &WriteIntent,
     ) -> Option<Facts> {
         let before = Arc::new(intent.before.clone());
@@ -387,58 +386,54 @@ impl Manager {
         };
         let edits = decision::edits(&intent.before, &intent.after);
         let change = SettingsChange::from_edits(&settings, &config_edits(&edits)).ok()?;
-        Some(change.facts_of_raise(topic, edits, &managed.policy.readers))
+        Some(change.facts_of_raise(topic, edits, &record.policy.readers))
     }
 
     async fn lower_or_clamp(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         intent: &WriteIntent,
         state: Option<&ClusterState>,
     ) -> Result<Verdict, StorageError> {
-        let verdict = self.lower(topic, managed, intent, state).await?;
-        if !is_clamped(
-            &verdict,
-            &managed.readers_for_check(),
-            self.cluster.mode.manages(),
-        ) {
+        let verdict = self.lower(topic, record, intent, state).await?;
+        if !is_clamped(&verdict, &record.readers_for_check(), self.cluster.mode.manages()) {
             return Ok(verdict);
         }
         if state.is_none() {
             // Records and readers may have come since the last poll.
             self.cluster.observer.outdate(topic);
         }
-        Box::pin(self.clamp(topic, managed, intent, verdict)).await
+        Box::pin(self.clamp(topic, record, intent, verdict)).await
     }
 
     /// Applies a lowering unless a reader would lose records, by `state` or by a new poll.
     pub(super) async fn lower(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         intent: &WriteIntent,
         state: Option<&ClusterState>,
     ) -> Result<Verdict, StorageError> {
         if let Some(state) = state {
-            let verdict = self.check_change(topic, managed, intent, state).await?;
+            let verdict = self.check_change(topic, record, intent, state).await?;
             if verdict.verdict == Outcome::Refused {
                 return Ok(verdict);
             }
         }
-        if let Some(why) = LoweringBasis::new(&self.cluster, &self.lifetimes, managed, intent).objection() {
+        if let Some(why) = LoweringBasis::new(&self.cluster, &self.lifetimes, record, intent).objection() {
             let change = describe(&intent.before, &intent.after);
             let message = format!("{topic}: {change} blocked: {}", why.message);
             return Ok(Verdict::of(Outcome::Refused, why.reason, message));
         }
-        let changed = self.run_change(topic, managed, intent, Apply::new).await?;
+        let changed = self.run_change(topic, record, intent, Apply::new).await?;
         Ok(verdict_after(topic, changed))
     }
 
     async fn check_change(
         &self,
         topic: &Arc<str>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         intent: &WriteIntent,
         state: &ClusterState,
     ) -> Result<Verdict, StorageError> {
@@ -448,7 +443,7 @@ impl Manager {
             self.cluster.client(),
             state,
             change,
-            &managed.readers_for_check(),
+            &record.readers_for_check(),
             now_ms,
         ))
         .await?)
@@ -458,32 +453,32 @@ impl Manager {
     async fn run_change(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         intent: &WriteIntent,
         begin: fn(WriteIntent) -> Apply,
     ) -> Result<Changed, StorageError> {
         self.cluster.expect_overrides(topic, &intent.before);
         let sender = Sender {
-            authority: &LoweringBasis::new(&self.cluster, &self.lifetimes, managed, intent),
+            authority: &LoweringBasis::new(&self.cluster, &self.lifetimes, record, intent),
             ..self.cluster.sender()?
         };
         let changed = Box::pin(self.cluster.changing(topic).run(
             &sender,
             &self.cluster.checks,
             begin(intent.clone()),
-            managed,
+            record,
         ))
         .await?;
         match changed.outcome {
-            ApplyOutcome::Applied => self.applied(topic, managed, intent),
-            ApplyOutcome::RolledBack => self.report_rollback(topic, managed, intent, &changed).await,
+            ApplyOutcome::Applied => self.applied(topic, record, intent),
+            ApplyOutcome::RolledBack => self.report_rollback(topic, record, intent, &changed).await,
             ApplyOutcome::Blocked | ApplyOutcome::Rejected | ApplyOutcome::NotApplied => {}
         }
         Ok(changed)
     }
 
-    fn applied(&self, topic: &str, managed: &mut TopicRecord, intent: &WriteIntent) {
-        managed.last_applied_ms = Some(self.cluster.now_ms());
+    fn applied(&self, topic: &str, record: &mut TopicRecord, intent: &WriteIntent) {
+        record.last_applied_ms = Some(self.cluster.now_ms());
         self.cluster.expect_overrides(topic, &intent.after);
         self.cluster.states().update(topic, TopicState::outdate);
     }
@@ -492,11 +487,11 @@ impl Manager {
     async fn would_be(
         &self,
         topic: &Arc<str>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         intent: &WriteIntent,
     ) -> Result<Verdict, StorageError> {
         let state = self.cluster.observer.state_with(topic).await?;
-        let mut verdict = self.check_change(topic, managed, intent, &state).await?;
+        let mut verdict = self.check_change(topic, record, intent, &state).await?;
         if verdict.verdict != Outcome::Refused {
             let change = describe(&intent.before, &intent.after);
             let why = self.cluster.mode.why_unchanged().unwrap_or_default();
@@ -510,7 +505,7 @@ impl Manager {
     async fn report_rollback(
         &self,
         topic: &Arc<str>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         intent: &WriteIntent,
         changed: &Changed,
     ) {
@@ -522,7 +517,7 @@ impl Manager {
                 before,
                 &state,
                 topic,
-                &managed.policy.readers,
+                &record.policy.readers,
             )
         });
         self.cluster
@@ -538,7 +533,7 @@ impl Manager {
                     message: cost.clone(),
                     facts: EventFacts::Readers(lost.iter().map(|lost| lost.reader.to_string()).collect()),
                 };
-                self.cluster.report(topic, managed, event);
+                self.cluster.report(topic, record, event);
                 cost
             }
         };
@@ -548,7 +543,7 @@ impl Manager {
             about_duration_ms(changed.in_force_ms)
         );
         tracing::warn!(%topic, "{message}");
-        self.cluster.emit(EventKind::RolledBack, topic, managed, message);
+        self.cluster.emit(EventKind::RolledBack, topic, record, message);
     }
 }
 

@@ -24,18 +24,18 @@ impl Manager {
     pub(super) async fn clamp(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         change: &WriteIntent,
         blocked: Verdict,
     ) -> Result<Verdict, StorageError> {
         let now_ms = self.cluster.now_ms();
         let state = self.cluster.observer.state_with(topic).await?;
-        let earlier = managed.change.clamp.clone();
+        let earlier = record.change.clamp.clone();
         let before = earlier.as_ref().map_or(&change.before, |clamped| &clamped.before);
         let former = self.former_limits(topic, before).await?;
         let last_step_ms = earlier.as_ref().map(|clamped| clamped.at_ms);
         let (client, reserve_ms) = (self.cluster.client(), former.reserve_ms());
-        let floor = clamp_floor(client, &state, topic, &managed.policy.readers, reserve_ms, now_ms);
+        let floor = clamp_floor(client, &state, topic, &record.policy.readers, reserve_ms, now_ms);
         let floor = Box::pin(floor).await?;
         let steps = decide_clamp(ClampFacts {
             change,
@@ -45,24 +45,24 @@ impl Manager {
             least_ms: floor.least_ms,
             now_ms,
         });
-        let record = |at_ms| ClampedLimits {
+        let limits = |at_ms| ClampedLimits {
             at_ms,
             before: former.stored.clone(),
         };
         // Stored with the intent of a step: after a crash the limits on the cluster are not those from before.
-        managed.change.clamp = Some(record(last_step_ms.unwrap_or(0)));
+        record.change.clamp = Some(limits(last_step_ms.unwrap_or(0)));
         let accepted = self
-            .first_accepted(topic, managed, (change, &steps), &state)
+            .first_accepted(topic, record, (change, &steps), &state)
             .await?;
-        managed.change.clamp = earlier;
+        record.change.clamp = earlier;
         match accepted {
             None if !steps.is_empty() => return Ok(blocked),
             Some(step) if *step != change.before => {
                 let is_ours = |key: &&String| {
                     LIMIT_KEYS.contains(&key.as_str()) && step.get(*key) != former.stored.get(*key)
                 };
-                managed.owned_keys.extend(step.keys().filter(is_ours).cloned());
-                managed.change.clamp = Some(record(now_ms));
+                record.owned_keys.extend(step.keys().filter(is_ours).cloned());
+                record.change.clamp = Some(limits(now_ms));
             }
             _ => {}
         }
@@ -80,9 +80,9 @@ impl Manager {
     pub(super) async fn unclamp(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
     ) -> Result<(), StorageError> {
-        let (Some(clamped), true) = (&managed.change.clamp, self.cluster.mode.manages()) else {
+        let (Some(clamped), true) = (&record.change.clamp, self.cluster.mode.manages()) else {
             return Ok(());
         };
         let changing = self.cluster.changing(topic);
@@ -98,11 +98,10 @@ impl Manager {
                 "{topic}: {} applied: the limits set by onLoss: Clamp no longer apply",
                 describe(&change.before, &raised)
             );
-            self.cluster
-                .emit(EventKind::TopicChanged, topic, managed, message);
+            self.cluster.emit(EventKind::TopicChanged, topic, record, message);
         }
-        managed.change.clamp = None;
-        Ok(self.cluster.topics().store(topic, managed).await?)
+        record.change.clamp = None;
+        Ok(self.cluster.topics().store(topic, record).await?)
     }
 
     async fn former_limits(
@@ -118,7 +117,7 @@ impl Manager {
     async fn first_accepted<'a>(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         (change, steps): (&WriteIntent, &'a [Overrides]),
         state: &ClusterState,
     ) -> Result<Option<&'a Overrides>, StorageError> {
@@ -132,8 +131,8 @@ impl Manager {
                 return Ok(Some(after));
             }
             let verdict = match changing.permit_raise(&step, Instant::now()).await? {
-                Some(permit) => self.send_raise(managed, &step, permit).await?,
-                None => self.lower(topic, managed, &step, Some(state)).await?,
+                Some(permit) => self.send_raise(record, &step, permit).await?,
+                None => self.lower(topic, record, &step, Some(state)).await?,
             };
             if verdict.verdict != Outcome::Refused {
                 return Ok(Some(after));

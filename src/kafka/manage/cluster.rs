@@ -21,7 +21,7 @@ use crate::topic::record::TopicRecord;
 use crate::topic::reported::LifetimeReport;
 use crate::topic::settings::{CompetingWriter, SettingsHistory};
 use crate::topic::state::TopicStates;
-use crate::topic::store::ManagedTopics;
+use crate::topic::store::TopicRecords;
 use crate::write::permit::{Permit, WriteConditions};
 use crate::write::{Authority, Sender, WriteError, Writer};
 
@@ -43,7 +43,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub fn new(client: BatchingClient, topics: ManagedTopics, clock: Arc<dyn Clock>) -> Self {
+    pub fn new(client: BatchingClient, topics: TopicRecords, clock: Arc<dyn Clock>) -> Self {
         let states = topics.states.clone();
         Self {
             observer: Observer::new(client, DeclaredTopics::new(topics), states, clock),
@@ -66,8 +66,8 @@ impl Cluster {
         &self.observer.scope
     }
 
-    pub fn topics(&self) -> &ManagedTopics {
-        &self.declared().managed
+    pub fn topics(&self) -> &TopicRecords {
+        &self.declared().records
     }
 
     pub(crate) fn states(&self) -> &TopicStates {
@@ -169,14 +169,14 @@ impl Cluster {
         self.states().read(topic, |state| state.competitor(now_ms))
     }
 
-    pub fn emit(&self, kind: EventKind, topic: &str, managed: &TopicRecord, message: String) {
+    pub fn emit(&self, kind: EventKind, topic: &str, record: &TopicRecord, message: String) {
         let facts = EventFacts::Topic;
-        self.report(topic, managed, TopicEvent { kind, message, facts });
+        self.report(topic, record, TopicEvent { kind, message, facts });
     }
 
     /// Emits an event about certain readers or records.
-    pub fn report(&self, topic: &str, managed: &TopicRecord, event: TopicEvent) {
-        let emitted = self.event(event.kind, topic, managed, event.message);
+    pub fn report(&self, topic: &str, record: &TopicRecord, event: TopicEvent) {
+        let emitted = self.event(event.kind, topic, record, event.message);
         if let Some(listener) = &self.listener {
             listener.emitted(&emitted, &event.facts);
         }
@@ -184,18 +184,18 @@ impl Cluster {
     }
 
     /// Has the Topic of a topic reconciled.
-    pub fn wake(&self, topic: &str, managed: &TopicRecord) {
+    pub fn wake(&self, topic: &str, record: &TopicRecord) {
         self.events
-            .notify(self.event(EventKind::ReadersChanged, topic, managed, String::new()));
+            .notify(self.event(EventKind::ReadersChanged, topic, record, String::new()));
     }
 
-    fn event(&self, kind: EventKind, topic: &str, managed: &TopicRecord, message: String) -> EngineEvent {
+    fn event(&self, kind: EventKind, topic: &str, record: &TopicRecord, message: String) -> EngineEvent {
         EngineEvent {
             sequence: 0,
             at_ms: self.now_ms(),
             kind,
             topic: topic.to_owned(),
-            owner: managed.owner().cloned(),
+            owner: record.owner().cloned(),
             client: None,
             message,
         }

@@ -13,7 +13,7 @@ use crate::observe::declared::DeclaredByTopic;
 use crate::observe::observer::PollScope;
 use crate::observe::state::ClusterState;
 use crate::topic::record::TopicRecord;
-use crate::topic::store::ManagedTopics;
+use crate::topic::store::TopicRecords;
 use crate::write::error::confirm_cluster;
 
 /// What holds for a cluster beside the Topics that are applied to it. It is replaced as a whole.
@@ -47,14 +47,14 @@ pub struct WatchedTopics {
 
 impl WatchedTopics {
     /// Adds what the resource of a topic declares and has stored, if it has one.
-    fn complete(&self, topic: &str, managed: &mut TopicRecord) -> bool {
+    fn complete(&self, topic: &str, record: &mut TopicRecord) -> bool {
         let Some(readers) = self.readers.get(topic) else {
             return false;
         };
-        managed.set_readers(readers.clone());
-        managed.remembered = self
+        record.set_readers(readers.clone());
+        record.remembered = self
             .stored(topic)
-            .and_positions_of(std::mem::take(&mut managed.remembered));
+            .and_positions_of(std::mem::take(&mut record.remembered));
         true
     }
 
@@ -102,7 +102,7 @@ pub(super) type PolledTopics = BTreeMap<String, Arc<TopicRecord>>;
 /// The topics of one cluster, by who declares them.
 #[derive(Debug)]
 pub(super) struct DeclaredTopics {
-    pub managed: ManagedTopics,
+    pub records: TopicRecords,
     pub watched: Mutex<WatchedTopics>,
     pub undeclared: Undeclared,
     /// What is added to the readers of an undeclared topic.
@@ -110,9 +110,9 @@ pub(super) struct DeclaredTopics {
 }
 
 impl DeclaredTopics {
-    pub fn new(managed: ManagedTopics) -> Self {
+    pub fn new(records: TopicRecords) -> Self {
         Self {
-            managed,
+            records,
             watched: Mutex::default(),
             undeclared: Undeclared::Hidden,
             rules: Mutex::default(),
@@ -121,17 +121,17 @@ impl DeclaredTopics {
 
     /// What is known of a topic; of one without an owner, the readers that count on it.
     pub fn get(&self, topic: &str) -> TopicRecord {
-        let mut managed = self.managed.record(topic);
-        if managed.owner().is_some() {
-            return managed;
+        let mut record = self.records.record(topic);
+        if record.owner().is_some() {
+            return record;
         }
-        if !self.watched.lock().complete(topic, &mut managed)
+        if !self.watched.lock().complete(topic, &mut record)
             && let Undeclared::Shown(readers) | Undeclared::Watched(readers) = &self.undeclared
-            && managed == TopicRecord::default()
+            && record == TopicRecord::default()
         {
-            managed.set_readers(self.rules.lock().rules.over(topic, readers.clone()));
+            record.set_readers(self.rules.lock().rules.over(topic, readers.clone()));
         }
-        managed
+        record
     }
 
     /// Replaces the watched topics. The groups of one that has lost its resource are followed for the next.
@@ -139,8 +139,8 @@ impl DeclaredTopics {
         let mut watched = self.watched.lock();
         for (topic, policy) in &watched.readers {
             if !topics.readers.contains_key(topic) {
-                let copied = self.managed.record(topic).remembered;
-                self.managed
+                let copied = self.records.record(topic).remembered;
+                self.records
                     .keep_positions(topic, policy, watched.stored(topic).and_positions_of(copied));
             }
         }
@@ -159,12 +159,12 @@ impl DeclaredTopics {
 
     /// The managed topics, and the watched ones as topics without an owner.
     pub fn all(&self) -> PolledTopics {
-        let mut topics = self.managed.all();
+        let mut topics = self.records.all();
         let watched = self.watched.lock();
         for topic in watched.readers.keys() {
-            let managed = topics.entry(topic.clone()).or_default();
-            if managed.owner().is_none() {
-                watched.complete(topic, Arc::make_mut(managed));
+            let record = topics.entry(topic.clone()).or_default();
+            if record.owner().is_none() {
+                watched.complete(topic, Arc::make_mut(record));
             }
         }
         topics
@@ -182,13 +182,13 @@ impl DeclaredTopics {
     }
 
     /// Whether what happens to a topic is reported.
-    pub fn is_guarded(&self, topic: &str, managed: &TopicRecord) -> bool {
-        managed.guarded_for().is_some() || self.is_wide() || self.is_watched(topic)
+    pub fn is_guarded(&self, topic: &str, record: &TopicRecord) -> bool {
+        record.guarded_for().is_some() || self.is_wide() || self.is_watched(topic)
     }
 
     /// Whether the console and the API have a topic.
     pub(crate) fn is_shown(&self, topic: &str) -> bool {
-        self.shows_all() || self.managed.find(topic).is_some() || self.is_watched(topic)
+        self.shows_all() || self.records.find(topic).is_some() || self.is_watched(topic)
     }
 
     pub(crate) fn shows_all(&self) -> bool {
@@ -200,7 +200,7 @@ impl PollScope for DeclaredTopics {
     fn topics(&self) -> DeclaredByTopic {
         let topics = self.all().into_iter();
         topics
-            .map(|(topic, managed)| (topic.into(), managed.policy.readers.declared.clone()))
+            .map(|(topic, record)| (topic.into(), record.policy.readers.declared.clone()))
             .collect()
     }
 
@@ -209,7 +209,7 @@ impl PollScope for DeclaredTopics {
     }
 
     fn declared_keys(&self) -> BTreeSet<String> {
-        let records = self.managed.all();
+        let records = self.records.all();
         let keys = BTreeSet::from_iter(records.values().flat_map(|record| &record.owned_keys));
         keys.into_iter().cloned().collect()
     }
@@ -223,6 +223,6 @@ impl PollScope for DeclaredTopics {
         if self.is_wide() {
             return Ok(());
         }
-        Ok(confirm_cluster(&self.managed, id).await?)
+        Ok(confirm_cluster(&self.records, id).await?)
     }
 }

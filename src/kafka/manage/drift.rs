@@ -64,7 +64,7 @@ struct OutsideVerdict {
 
 impl Cluster {
     /// Whether a poll shows a change by others that is to be checked. Otherwise later polls are compared with it.
-    pub(crate) fn has_drift(&self, now: &Snapshot, topic: &Arc<str>, managed: &TopicRecord) -> bool {
+    pub(crate) fn has_drift(&self, now: &Snapshot, topic: &Arc<str>, record: &TopicRecord) -> bool {
         let Ok(settings) = now.settings.for_topic(topic) else {
             return false;
         };
@@ -73,16 +73,16 @@ impl Cluster {
                 state.follow_id(metadata.id);
             }
             let history = state.settings.get_or_insert_default();
-            history.learn_defaults(settings, &managed.remembered.defaults);
+            history.learn_defaults(settings, &record.remembered.defaults);
             let present = settings.overrides();
-            let expected = history.expected(managed, &present);
-            if !undo_of_drift(&expected, &present, managed).is_empty()
+            let expected = history.expected(record, &present);
+            if !undo_of_drift(&expected, &present, record).is_empty()
                 || history.lowered_defaults(settings).is_some()
             {
                 return true;
             }
             history.defaults = Some(settings.clone());
-            history.accept_log_starts(LogStarts::for_topic(&now.state, topic, &managed.policy.readers));
+            history.accept_log_starts(LogStarts::for_topic(&now.state, topic, &record.policy.readers));
             false
         })
     }
@@ -92,17 +92,15 @@ impl Cluster {
     pub(crate) async fn check_overrides(
         &self,
         topic: &Arc<str>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
     ) -> Result<Overrides, StorageError> {
         let read_at = Instant::now();
         let mut present = self.newest_overrides(topic).await?;
-        let expected = self.settings(topic, |history| {
-            history.expected(managed, &present.clone().into())
-        });
-        let undo = undo_of_drift(&expected, &present, managed);
+        let expected = self.settings(topic, |history| history.expected(record, &present.clone().into()));
+        let undo = undo_of_drift(&expected, &present, record);
         let admitted = self.declared().watched.lock().admitted.get(&**topic).cloned();
-        if let Some(admitted) = admitted.filter(|_| managed.owner().is_none() && !undo.is_empty()) {
-            if undo_of_drift(&admitted, &present, managed).is_empty() {
+        if let Some(admitted) = admitted.filter(|_| record.owner().is_none() && !undo.is_empty()) {
+            if undo_of_drift(&admitted, &present, record).is_empty() {
                 self.expect_overrides(topic, &present);
                 return Ok(present);
             }
@@ -111,7 +109,7 @@ impl Cluster {
                 return Ok(present);
             }
         }
-        let mut is_flip = undo.iter().any(|edit| managed.owned_keys.contains(&edit.name));
+        let mut is_flip = undo.iter().any(|edit| record.owned_keys.contains(&edit.name));
         if undo.iter().any(|edit| is_deciding(&edit.name)) {
             // A poll reads no other keys, so their former values may be unknown.
             let changed = |mut overrides: Overrides| {
@@ -125,7 +123,7 @@ impl Cluster {
             });
             let by_whom = if is_late {
                 ", perhaps by a request of Tidemark that arrived late"
-            } else if managed.owner().is_some() {
+            } else if record.owner().is_some() {
                 ", not by this Topic"
             } else {
                 ""
@@ -139,12 +137,12 @@ impl Cluster {
                 repair: "the retention limits were restored",
                 is_default: false,
             };
-            if let Some(restored) = Box::pin(self.check_outside(topic, managed, &change)).await? {
+            if let Some(restored) = Box::pin(self.check_outside(topic, record, &change)).await? {
                 present = restored;
                 is_flip = true;
             }
         }
-        if is_flip && self.repairs(topic, managed) {
+        if is_flip && self.repairs(topic, record) {
             let now_ms = self.now_ms();
             self.settings(topic, |history| history.flipped(now_ms));
         }
@@ -160,7 +158,7 @@ impl Cluster {
     pub(crate) async fn check_defaults(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         polled: &SettingsByBroker,
         present: &Overrides,
     ) -> Result<(), StorageError> {
@@ -182,22 +180,22 @@ impl Cluster {
             repair: "the former value is pinned on the topic until no reader loses records without it",
             is_default: true,
         };
-        let pinned = Box::pin(self.check_outside(topic, managed, &change)).await?;
+        let pinned = Box::pin(self.check_outside(topic, record, &change)).await?;
         self.settings(topic, |history| history.defaults = Some(settings));
         if let Some(pinned) = pinned {
             self.expect_overrides(topic, &pinned);
             let pins = edits(present, &pinned).into_iter().map(|edit| edit.name);
-            managed.owned_keys.extend(pins);
-            self.topics().store(topic, managed).await?;
-            self.wake(topic, managed);
+            record.owned_keys.extend(pins);
+            self.topics().store(topic, record).await?;
+            self.wake(topic, record);
         }
         Ok(())
     }
 
     /// A pin that a later process does not know as its own would stay for ever. That costs only disk space, so it is
     /// sent also if this fails.
-    async fn store_pins(&self, topic: &str, managed: &TopicRecord, pins: &[ConfigEdit]) {
-        let mut pinned = managed.clone();
+    async fn store_pins(&self, topic: &str, record: &TopicRecord, pins: &[ConfigEdit]) {
+        let mut pinned = record.clone();
         pinned.owned_keys.extend(pins.iter().map(|pin| pin.name.clone()));
         let _stored = tokio::time::timeout(REPAIR_PATIENCE, self.topics().store(topic, &pinned)).await;
     }
@@ -226,9 +224,9 @@ impl Cluster {
         }
     }
 
-    fn repairs(&self, topic: &str, managed: &TopicRecord) -> bool {
-        let is_paused = managed.paused || self.is_paused(topic);
-        self.mode.manages() && managed.guarded_for().is_some() && !is_paused
+    fn repairs(&self, topic: &str, record: &TopicRecord) -> bool {
+        let is_paused = record.paused || self.is_paused(topic);
+        self.mode.manages() && record.guarded_for().is_some() && !is_paused
     }
 
     /// Checks a change by others as if it were ours, and reports a lowering. Returns the overrides if they were
@@ -236,12 +234,12 @@ impl Cluster {
     async fn check_outside(
         &self,
         topic: &Arc<str>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         change: &OutsideChange<'_>,
     ) -> Result<Option<Overrides>, StorageError> {
         let changing = self.changing(topic);
         let present = change.present;
-        let undo = undo_of_drift(change.former, present, managed);
+        let undo = undo_of_drift(change.former, present, record);
         let settings = changing.settings().await?;
         // On a broker that lags, a raise may look like a lowering.
         let has_laggard = settings
@@ -259,24 +257,24 @@ impl Cluster {
         if let Some((_, error)) = &settings.silent
             && lowers
             && repair.is_none()
-            && self.repairs(topic, managed)
+            && self.repairs(topic, record)
         {
             // With the default of that broker, the next poll can set it back.
             return Err(error.clone().into());
         }
-        let verdict = self.outside_verdict(topic, managed, &undo).await;
-        let has_cost = lowers && verdict.losses.is_some() && managed.policy.readers.on_loss != OnLoss::Allow;
+        let verdict = self.outside_verdict(topic, record, &undo).await;
+        let has_cost = lowers && verdict.losses.is_some() && record.policy.readers.on_loss != OnLoss::Allow;
         let action = decide_repair(OutsideFacts {
             lowers,
             is_blocked: verdict.is_blocked.map(|is_blocked| is_blocked || has_cost),
             is_reversible: repair.is_some(),
-            repairs: self.repairs(topic, managed),
+            repairs: self.repairs(topic, record),
         });
         let altered = match (action, repair) {
             (RepairAction::Nothing, _) => return Ok(None),
             (RepairAction::Restore, Some((permit, restored))) => {
                 if change.is_default {
-                    self.store_pins(topic, managed, permit.edits()).await;
+                    self.store_pins(topic, record, permit.edits()).await;
                 }
                 self.alter(permit).await.map(|()| Some(restored))
             }
@@ -307,7 +305,7 @@ impl Cluster {
         }
         let is_safe = action == RepairAction::Count && verdict.losses.is_none() && verdict.doubt.is_none();
         self.metrics.count_lowering(topic, is_safe);
-        self.emit(kind, topic, managed, message);
+        self.emit(kind, topic, record, message);
         if change.is_default && kind == EventKind::LoweredBehindReader {
             self.settings(topic, |history| {
                 history.unreported_default = Some(change.description.clone())
@@ -323,12 +321,12 @@ impl Cluster {
     async fn outside_verdict(
         &self,
         topic: &Arc<str>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         undo: &[ConfigEdit],
     ) -> OutsideVerdict {
         let checks = &self.checks;
         let changing = self.changing(topic);
-        let checked = changing.check(checks, CheckedChange::MadeByOthers(undo), managed);
+        let checked = changing.check(checks, CheckedChange::MadeByOthers(undo), record);
         let held_up = async {
             loop {
                 tokio::time::sleep(REPAIR_PATIENCE).await;
@@ -346,8 +344,8 @@ impl Cluster {
             Ok((verdict, state)) => {
                 let before = self.settings(topic, |history| history.log_starts.clone());
                 let markers = self.surveyor.markers(&state, topic);
-                let lost = before.overtaken(&state, topic, &managed.policy.readers, &markers);
-                let log_starts = LogStarts::for_topic(&state, topic, &managed.policy.readers);
+                let lost = before.overtaken(&state, topic, &record.policy.readers, &markers);
+                let log_starts = LogStarts::for_topic(&state, topic, &record.policy.readers);
                 self.settings(topic, |history| history.accept_log_starts(log_starts));
                 let doubt = match before.passed(&state, topic, &markers) {
                     Some(group) => Some(format!(
@@ -400,8 +398,8 @@ fn compacts_otherwise(settings: &SettingsByBroker, undo: &[ConfigEdit]) -> bool 
 }
 
 /// The edits that take back what others changed of the keys that are declared or decide what is deleted.
-fn undo_of_drift(expected: &Overrides, present: &Overrides, managed: &TopicRecord) -> Vec<ConfigEdit> {
+fn undo_of_drift(expected: &Overrides, present: &Overrides, record: &TopicRecord) -> Vec<ConfigEdit> {
     let mut undo = edits(present, expected);
-    undo.retain(|edit| is_deciding(&edit.name) || managed.owned_keys.contains(&edit.name));
+    undo.retain(|edit| is_deciding(&edit.name) || record.owned_keys.contains(&edit.name));
     undo
 }

@@ -39,21 +39,21 @@ pub(super) struct LastSurvey(Mutex<Option<Arc<SurveyedPoll>>>);
 struct SurveyedPoll {
     /// It does not keep the state in memory after the next poll.
     state: Weak<ClusterState>,
-    managed: PolledTopics,
+    records: PolledTopics,
     cluster: Arc<ClusterSurvey>,
 }
 
 /// One topic of it.
 struct InspectedTopic<'a> {
     survey: &'a TopicSurvey,
-    managed: Option<&'a TopicRecord>,
+    record: Option<&'a TopicRecord>,
 }
 
 impl SurveyedPoll {
     fn topics(&self) -> impl Iterator<Item = InspectedTopic<'_>> {
         self.cluster.survey.topics.iter().map(|survey| InspectedTopic {
             survey,
-            managed: self.managed.get(&survey.name).map(AsRef::as_ref),
+            record: self.records.get(&survey.name).map(AsRef::as_ref),
         })
     }
 }
@@ -64,8 +64,8 @@ impl TopicFigures for InspectedTopic<'_> {
     }
 
     fn is_pending(&self) -> bool {
-        self.managed
-            .is_some_and(|managed| managed.change.pending().is_some())
+        self.record
+            .is_some_and(|record| record.change.pending().is_some())
     }
 
     fn size_bytes(&self) -> i64 {
@@ -107,9 +107,9 @@ impl Manager {
         let mut declared: BTreeMap<_, _> = watched
             .map(|topic| (topic, TopicDeclaration::default()))
             .collect();
-        for (topic, managed) in self.cluster.topics().all() {
-            if let Some(owner) = managed.owner() {
-                let (pending, deletion) = (managed.change.pending(), managed.deletion.pending.as_ref());
+        for (topic, record) in self.cluster.topics().all() {
+            if let Some(owner) = record.owner() {
+                let (pending, deletion) = (record.change.pending(), record.deletion.pending.as_ref());
                 let declaration = declared.entry(topic).or_default();
                 declaration.owner = Some(owner.clone());
                 declaration.pending = pending.map(|pending| (pending.verdict.reason, pending.config.clone()));
@@ -145,17 +145,17 @@ impl Manager {
             .surveyor
             .survey(self.cluster.client(), now, &request, policy);
         let mut survey = Box::pin(surveyed).await;
-        let managed = declared.all();
-        self.trim_controller().complete(&mut survey, &now.state, &managed);
+        let records = declared.all();
+        self.trim_controller().complete(&mut survey, &now.state, &records);
         // Trim is known only now.
         survey.diagnose(query.trim_older_than_ms);
         for topic in &mut survey.topics {
-            let managed = managed.get(&topic.name).cloned().unwrap_or_default();
+            let record = records.get(&topic.name).cloned().unwrap_or_default();
             if let Some(disk) = &mut topic.disk {
-                disk.is_declared = managed.owner().is_some();
+                disk.is_declared = record.owner().is_some();
             }
-            topic.deletion_due_ms = managed.deletion_due_ms();
-            let Some(pending) = self.shown_pending(&topic.name, &managed, managed.change.pending().cloned())
+            topic.deletion_due_ms = record.deletion_due_ms();
+            let Some(pending) = self.shown_pending(&topic.name, &record, record.change.pending().cloned())
             else {
                 continue;
             };
@@ -172,12 +172,12 @@ impl Manager {
     fn shown_pending(
         &self,
         topic: &str,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         pending: Option<PendingChange>,
     ) -> Option<PendingChange> {
         let is_withdrawn = |owner| self.lifetimes.is_withdrawn(owner);
-        let is_held_back = managed.owner().is_some_and(is_withdrawn) && !managed.paused;
-        match &managed.deletion.pending {
+        let is_held_back = record.owner().is_some_and(is_withdrawn) && !record.paused;
+        match &record.deletion.pending {
             Some(deletion) => Some(PendingChange::clone(deletion)),
             None if is_held_back => pending.map(|pending| held_back(topic, pending)),
             None => pending,
@@ -188,10 +188,10 @@ impl Manager {
         let now = self.shown().await?;
         let mut last = self.last_survey.0.lock().await;
         let state = Arc::downgrade(&now.state);
-        let managed = self.cluster.declared().all();
+        let records = self.cluster.declared().all();
         if let Some(last) = last
             .as_ref()
-            .filter(|last| last.state.ptr_eq(&state) && last.managed == managed)
+            .filter(|last| last.state.ptr_eq(&state) && last.records == records)
         {
             return Ok(Arc::clone(last));
         }
@@ -224,7 +224,7 @@ impl Manager {
         });
         Ok(Arc::clone(last.insert(Arc::new(SurveyedPoll {
             state,
-            managed,
+            records,
             cluster,
         }))))
     }
@@ -304,26 +304,26 @@ impl InspectStorage for Manager {
         Box::pin(async move {
             // Observing a name that the last poll does not have would start another poll.
             let state = self.shown().await?.state;
-            let managed = self.cluster.declared().get(topic);
+            let record = self.cluster.declared().get(topic);
             let metadata = match super::known_topic(&state, topic)? {
                 Some(metadata) if self.cluster.declared().is_shown(topic) => metadata,
                 _ => return Ok(None),
             };
-            if let Some(owner) = managed.owner() {
-                let is_withdrawn = managed.deletion.pending.is_none() && self.lifetimes.is_withdrawn(owner);
+            if let Some(owner) = record.owner() {
+                let is_withdrawn = record.deletion.pending.is_none() && self.lifetimes.is_withdrawn(owner);
                 let observed = self.observe(topic).await?;
                 return Ok(observed.map(|observed| ObservedTopic {
-                    pending: self.shown_pending(topic, &managed, observed.pending),
+                    pending: self.shown_pending(topic, &record, observed.pending),
                     paused: observed.paused || is_withdrawn,
                     ..observed
                 }));
             }
             let client = self.cluster.client();
-            let mut observed = observed(client, &state, (&Arc::from(topic), metadata), &managed).await?;
+            let mut observed = observed(client, &state, (&Arc::from(topic), metadata), &record).await?;
             self.trim_controller()
-                .add_to(&mut observed, &managed, &state)
+                .add_to(&mut observed, &record, &state)
                 .await;
-            observed.pending = managed.deletion.pending.as_deref().cloned().or(observed.pending);
+            observed.pending = record.deletion.pending.as_deref().cloned().or(observed.pending);
             Ok(Some(observed))
         })
     }

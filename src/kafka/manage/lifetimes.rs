@@ -78,11 +78,11 @@ impl LifetimeMemory {
         matches!(self.confirmed.lock().get(&owner.uid), Some(None))
     }
 
-    fn is_confirmed(&self, topic: &str, owner: &Owner, managed: &TopicRecord) -> bool {
+    fn is_confirmed(&self, topic: &str, owner: &Owner, record: &TopicRecord) -> bool {
         self.has_declared(owner, |confirmed| {
             confirmed.topic == topic
-                && confirmed.policy.trim == managed.policy.trim
-                && confirmed.policy.readers == managed.policy.readers
+                && confirmed.policy.trim == record.policy.trim
+                && confirmed.policy.readers == record.policy.readers
         })
     }
 
@@ -99,8 +99,8 @@ impl LifetimeMemory {
     }
 
     /// Whether the Topic of a topic is valid now, so that its pending change may go in.
-    pub fn is_declared(&self, managed: &TopicRecord) -> bool {
-        let owner = managed.owner();
+    pub fn is_declared(&self, record: &TopicRecord) -> bool {
+        let owner = record.owner();
         owner.is_none_or(|owner| self.has_declared(owner, |_| true))
     }
 
@@ -159,28 +159,27 @@ impl TrimController<'_> {
     }
 
     /// Whether `trim` is declared, whatever stands in its way.
-    pub(crate) fn has_trim(&self, topic: &str, managed: &TopicRecord) -> bool {
-        match managed.owner() {
-            Some(_) => managed.policy.trim.is_some(),
+    pub(crate) fn has_trim(&self, topic: &str, record: &TopicRecord) -> bool {
+        match record.owner() {
+            Some(_) => record.policy.trim.is_some(),
             None => self.cluster.declared().annotated(topic).trim.is_some(),
         }
     }
 
     /// What is to be stored of a topic now, if that differs from what is.
-    pub fn to_remember(&self, topic: &str, managed: &TopicRecord) -> Option<Remembered> {
-        let trims = self.has_trim(topic, managed);
+    pub fn to_remember(&self, topic: &str, record: &TopicRecord) -> Option<Remembered> {
+        let trims = self.has_trim(topic, record);
         let doubt = self.clock_doubted_until_ms();
-        let stored = &managed.remembered;
-        let is_declared = managed.owner().is_some()
-            && managed.deletion.pending.is_none()
-            && self.memory.is_declared(managed);
-        let (has_topic, now_ms) = (managed.guarded_for().is_some(), self.cluster.now_ms());
+        let stored = &record.remembered;
+        let is_declared =
+            record.owner().is_some() && record.deletion.pending.is_none() && self.memory.is_declared(record);
+        let (has_topic, now_ms) = (record.guarded_for().is_some(), self.cluster.now_ms());
         let (due, polled_id, accepted) = self.cluster.states().update(topic, |state| {
             let known = state.readers.as_mut().filter(|known| known.is_recalled())?;
             let id = known.topic_id().filter(|_| is_declared).map(str::to_owned);
             let accepted = state.settings.as_ref().and_then(|known| known.defaults.clone());
             Some((
-                known.due(stored, &managed.policy.readers, trims, now_ms),
+                known.due(stored, &record.policy.readers, trims, now_ms),
                 id,
                 accepted,
             ))
@@ -197,11 +196,11 @@ impl TrimController<'_> {
             defaults,
             // Only an apply shortens the `minAge` of a Topic, because its reconciliation reports that.
             min_age_ms: if has_topic {
-                managed.last_min_age_ms()
+                record.last_min_age_ms()
             } else {
-                managed.policy.readers.min_age_ms
+                record.policy.readers.min_age_ms
             },
-            clock_doubted_until_ms: doubt.filter(|_| trims || managed.deletion_due_ms().is_some()),
+            clock_doubted_until_ms: doubt.filter(|_| trims || record.deletion_due_ms().is_some()),
             declared_topic_id: polled_id.or_else(|| stored.declared_topic_id.clone()),
             ..due
         };
@@ -209,25 +208,25 @@ impl TrimController<'_> {
     }
 
     /// The same for the record of a topic. What is remembered of a watched one is stored by its resource.
-    fn to_record(&self, topic: &str, managed: &TopicRecord) -> Option<Remembered> {
-        if managed.guarded_for().is_some() {
-            return self.to_remember(topic, managed);
+    fn to_record(&self, topic: &str, record: &TopicRecord) -> Option<Remembered> {
+        if record.guarded_for().is_some() {
+            return self.to_remember(topic, record);
         }
         self.cluster.topics().find(topic)?;
         let (states, now_ms) = (self.cluster.states(), self.cluster.now_ms());
         let known = states.part(topic, |state| state.readers.as_deref_mut());
         let mut known = known.filter(|known| known.is_retained())?;
-        let due = known.due(&managed.remembered, &managed.policy.readers, false, now_ms);
-        (due != managed.remembered).then_some(due)
+        let due = known.due(&record.remembered, &record.policy.readers, false, now_ms);
+        (due != record.remembered).then_some(due)
     }
 
     /// Stores what is remembered of the topics of present and former Topics. What fails is tried again with the next poll.
     pub async fn store(&self, topics: &PolledTopics) {
         let mut stores = Vec::new();
-        for (topic, managed) in topics {
-            if managed.guarded_for().is_none() && self.cluster.declared().is_watched(topic) {
-                self.copy_gone_groups(topic, managed);
-            } else if self.to_record(topic, managed).is_some() {
+        for (topic, record) in topics {
+            if record.guarded_for().is_none() && self.cluster.declared().is_watched(topic) {
+                self.copy_gone_groups(topic, record);
+            } else if self.to_record(topic, record).is_some() {
                 stores.push(async move {
                     if let Some(_lock) = self.cluster.try_lock(topic) {
                         Box::pin(self.store_topic(topic)).await;
@@ -240,27 +239,27 @@ impl TrimController<'_> {
 
     /// Stores what is due of a topic whose lock is held.
     pub(crate) async fn store_topic(&self, topic: &str) {
-        let mut managed = self.cluster.topics().record(topic);
-        if let Some(remembered) = self.to_record(topic, &managed) {
-            managed.remembered = remembered;
-            if let Err(error) = self.cluster.topics().store(topic, &managed).await {
+        let mut record = self.cluster.topics().record(topic);
+        if let Some(remembered) = self.to_record(topic, &record) {
+            record.remembered = remembered;
+            if let Err(error) = self.cluster.topics().store(topic, &record).await {
                 tracing::warn!(topic, %error, "cannot store the positions of the readers of a topic");
             }
         }
     }
 
-    fn declared_max_age(&self, topic: &str, managed: &TopicRecord) -> Option<i64> {
-        match managed.owner() {
-            Some(_) => managed.policy.max_age_ms,
+    fn declared_max_age(&self, topic: &str, record: &TopicRecord) -> Option<i64> {
+        match record.owner() {
+            Some(_) => record.policy.max_age_ms,
             None => self.cluster.declared().annotated(topic).max_age_ms,
         }
     }
 
-    pub(crate) fn declared_trim(&self, topic: &str, managed: &TopicRecord) -> Option<TrimmedTopic> {
-        let declared = match managed.owner() {
+    pub(crate) fn declared_trim(&self, topic: &str, record: &TopicRecord) -> Option<TrimmedTopic> {
+        let declared = match record.owner() {
             Some(owner) => {
-                let declared = TrimmedTopic::new(managed.policy.trim?, managed.policy.readers.clone());
-                let obstacle = self.obstacle_of_owner(topic, owner, managed);
+                let declared = TrimmedTopic::new(record.policy.trim?, record.policy.readers.clone());
+                let obstacle = self.obstacle_of_owner(topic, owner, record);
                 TrimmedTopic { obstacle, ..declared }
             }
             None => {
@@ -281,34 +280,34 @@ impl TrimController<'_> {
         let arrived = |known: &TopicMemory| known.arrived(policy, now_ms);
         Some(TrimmedTopic {
             arrived: self.cluster.states().read(topic, |state| {
-                state.with_readers(&managed.remembered, policy, arrived)
+                state.with_readers(&record.remembered, policy, arrived)
             }),
             obstacle: observes.or(declared.obstacle),
             ..declared
         })
     }
 
-    fn obstacle_of_owner(&self, topic: &str, owner: &Owner, managed: &TopicRecord) -> Option<TrimObstacle> {
-        if managed.paused || self.cluster.is_paused(topic) {
+    fn obstacle_of_owner(&self, topic: &str, owner: &Owner, record: &TopicRecord) -> Option<TrimObstacle> {
+        if record.paused || self.cluster.is_paused(topic) {
             return Some(TrimObstacle::paused());
         }
         if let Some(competitor) = self.cluster.competitor(topic) {
             let cause = competitor.verdict(topic).message;
             return Some(TrimObstacle::new(Reason::Conflict, cause));
         }
-        if managed.remembered.was_compacted {
+        if record.remembered.was_compacted {
             let cause = "the topic was compacted, and trim would delete the latest value of old keys; only \
                          spec.readers.onLoss: Allow starts it";
             return Some(TrimObstacle::new(Reason::CompactedData, cause));
         }
         let cause = "its Topic has not been applied as it is now, or is being deleted";
-        (!self.cluster.is_read_only() && !self.memory.is_confirmed(topic, owner, managed))
+        (!self.cluster.is_read_only() && !self.memory.is_confirmed(topic, owner, record))
             .then(|| TrimObstacle::new(Reason::Progressing, cause))
     }
 
     pub(crate) fn trimmed_topics(&self, topics: &PolledTopics) -> TrimmedTopics {
-        let declared = |(topic, managed): (&String, &Arc<TopicRecord>)| {
-            Some((Arc::from(topic.as_str()), self.declared_trim(topic, managed)?))
+        let declared = |(topic, record): (&String, &Arc<TopicRecord>)| {
+            Some((Arc::from(topic.as_str()), self.declared_trim(topic, record)?))
         };
         topics.iter().filter_map(declared).collect()
     }
@@ -323,9 +322,9 @@ impl TrimController<'_> {
             }
         }
         let mut aged = BTreeMap::new();
-        for (topic, managed) in topics {
-            let has_max_age = self.declared_max_age(topic, managed).is_some();
-            if has_max_age || (self.cluster.is_measured && self.cluster.declared().is_guarded(topic, managed))
+        for (topic, record) in topics {
+            let has_max_age = self.declared_max_age(topic, record).is_some();
+            if has_max_age || (self.cluster.is_measured && self.cluster.declared().is_guarded(topic, record))
             {
                 aged.insert(Arc::from(topic.as_str()), has_max_age);
             }
@@ -335,10 +334,10 @@ impl TrimController<'_> {
         Box::pin(self.memory.trimmer.prepare(client, now, trimmed, clock)).await
     }
 
-    fn report_of(&self, topic: &Arc<str>, managed: &TopicRecord, state: &ClusterState) -> LifetimeReport {
-        let trim = self.declared_trim(topic, managed);
-        let max_age = self.declared_max_age(topic, managed).map(|max_age_ms| {
-            let pending = managed.change.pending().filter(|pending| !pending.deletion);
+    fn report_of(&self, topic: &Arc<str>, record: &TopicRecord, state: &ClusterState) -> LifetimeReport {
+        let trim = self.declared_trim(topic, record);
+        let max_age = self.declared_max_age(topic, record).map(|max_age_ms| {
+            let pending = record.change.pending().filter(|pending| !pending.deletion);
             self.memory.ages.max_age(DeclaredMaxAge {
                 topic,
                 max_age_ms,
@@ -353,13 +352,13 @@ impl TrimController<'_> {
     }
 
     /// Completes a topic that was observed by `state`.
-    pub async fn add_to(&self, observed: &mut ObservedTopic, managed: &TopicRecord, state: &ClusterState) {
+    pub async fn add_to(&self, observed: &mut ObservedTopic, record: &TopicRecord, state: &ClusterState) {
         let topic: Arc<str> = Arc::from(observed.name.as_str());
-        if self.declared_max_age(&topic, managed).is_some() {
+        if self.declared_max_age(&topic, record).is_some() {
             let (client, clock) = (self.cluster.client(), self.cluster.clock());
             Box::pin(self.memory.ages.read_if_due(client, state, &topic, clock)).await;
         }
-        let report = self.report_of(&topic, managed, state);
+        let report = self.report_of(&topic, record, state);
         let states = self.cluster.states();
         if let Some((polled, is_stale)) = states
             .part(&topic, |state| state.lifetimes.as_deref_mut())
@@ -374,14 +373,14 @@ impl TrimController<'_> {
     pub fn report(&self, topics: &PolledTopics, state: &ClusterState) {
         let (mut figures, mut reports) = (Vec::new(), BTreeMap::new());
         let (declared, states) = (self.cluster.declared(), self.cluster.states());
-        for (name, managed) in topics
+        for (name, record) in topics
             .iter()
-            .filter(|(topic, managed)| declared.is_guarded(topic, managed))
+            .filter(|(topic, record)| declared.is_guarded(topic, record))
         {
             let topic = Arc::from(name.as_str());
-            let report = self.report_of(&topic, managed, state);
+            let report = self.report_of(&topic, record, state);
             if let Some(trim) = report.trim.as_ref().filter(|_| !self.cluster.is_read_only()) {
-                self.remember_trim_blockers(&topic, managed, trim, state);
+                self.remember_trim_blockers(&topic, record, trim, state);
             }
             let report = report.brief();
             figures.push(LifetimeFigures {
@@ -389,13 +388,13 @@ impl TrimController<'_> {
                 is_overdue: report.max_age.as_ref().map(|age| age.reason == Reason::Overdue),
                 older_than_ms: report.trim.as_ref().map(|trim| trim.older_than_ms),
                 trim: self.memory.trimmer.counters(name),
-                deletion_due_ms: managed.deletion_due_ms(),
+                deletion_due_ms: record.deletion_due_ms(),
                 ..LifetimeFigures::new(&topic, &self.memory.ages)
             });
             if report != LifetimeReport::default() {
                 let now = Box::new((report.clone(), false));
                 let before = states.update(name, |state| state.lifetimes.replace(now));
-                reports.insert(name.as_str(), (managed, report, *before.unwrap_or_default()));
+                reports.insert(name.as_str(), (record, report, *before.unwrap_or_default()));
             }
         }
         self.cluster.metrics.set_lifetimes(figures);
@@ -403,7 +402,7 @@ impl TrimController<'_> {
         if self.cluster.is_read_only() {
             return;
         }
-        for (topic, (managed, report, (before, is_stale))) in reports {
+        for (topic, (record, report, (before, is_stale))) in reports {
             let conditions = report.conditions().into_iter().zip(before.conditions());
             for (kind, (now, before)) in [EventKind::TrimChanged, EventKind::MaxAgeChanged]
                 .into_iter()
@@ -413,11 +412,11 @@ impl TrimController<'_> {
                     |reason| reason != Reason::Progressing && before.is_none_or(|(was, _)| was != reason);
                 if let Some((reason, message)) = now.filter(|(reason, _)| is_new(*reason)) {
                     self.cluster
-                        .emit(kind, topic, managed, format!("{reason}: {message}"));
+                        .emit(kind, topic, record, format!("{reason}: {message}"));
                 }
             }
             if is_stale || report.differs_from(&before) {
-                self.cluster.wake(topic, managed);
+                self.cluster.wake(topic, record);
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Topics of an Apache Kafka cluster as a [`Storage`](tidemark_core::storage::Storage).
 //!
 //! The cluster is the truth about topics, settings and positions. Who declares a topic, and what is pending,
-//! is kept in [`ManagedTopics`]. As on the engine, each call observes, decides in `decide`, which is pure, and
+//! is kept in [`TopicRecords`]. As on the engine, each call observes, decides in `decide`, which is pure, and
 //! then acts: only with a permit, through `write`. A topic has one change at a time; those of different topics run side by side and share their
 //! requests.
 //!
@@ -70,7 +70,7 @@ use tidemark_kafka_client::{BatchingClient, TopicMetadata};
 
 use crate::ClusterState;
 pub use crate::topic::reported::LifetimeReport;
-use crate::topic::store::ManagedTopics;
+use crate::topic::store::TopicRecords;
 
 /// The managed topics of one cluster: what all jobs share, and what each remembers.
 #[derive(Debug)]
@@ -86,7 +86,7 @@ struct Manager {
 }
 
 impl Manager {
-    fn new(client: BatchingClient, topics: ManagedTopics, clock: Arc<dyn Clock>) -> Self {
+    fn new(client: BatchingClient, topics: TopicRecords, clock: Arc<dyn Clock>) -> Self {
         let lifetimes = LifetimeMemory::new(&topics.states);
         // So that a jump before the first round of trim is noticed too.
         lifetimes.trimmer.confirm_clock(&*clock);
@@ -100,7 +100,7 @@ impl Manager {
         }
     }
 
-    fn topics(&self) -> &ManagedTopics {
+    fn topics(&self) -> &TopicRecords {
         self.cluster.topics()
     }
 

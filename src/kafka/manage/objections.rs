@@ -26,14 +26,14 @@ impl<'a> LoweringBasis<'a> {
     pub fn new(
         cluster: &'a Cluster,
         lifetimes: &'a LifetimeMemory,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         change: &'a WriteIntent,
     ) -> Self {
         Self {
             cluster,
             lifetimes,
-            owner: managed.owner().cloned(),
-            readers: managed.policy.readers.clone(),
+            owner: record.owner().cloned(),
+            readers: record.policy.readers.clone(),
             began_in: lifetimes.trimmer.trusted_period(cluster.clock()),
             change,
         }

@@ -33,7 +33,7 @@ use crate::apply::rollback::RollbackRetry;
 use crate::edits::edits;
 use crate::observe::observer::POLL_INTERVAL;
 use crate::topic::record::TopicRecord;
-use crate::topic::store::ManagedTopics;
+use crate::topic::store::TopicRecords;
 use crate::write::error::confirm_cluster;
 
 /// The polls that a trim gives an obstacle to pass, once its safety margin is over.
@@ -149,7 +149,7 @@ impl<C: ClusterClient> OnceManager<C> {
 
     /// With `assumes_apache_kafka` it also writes to brokers of which the guard has to assume something.
     pub fn new(client: C, clock: Arc<dyn Clock>, assumes_apache_kafka: bool) -> Self {
-        let mut storage = ClusterStorage::new(client, ManagedTopics::in_memory(None), clock);
+        let mut storage = ClusterStorage::new(client, TopicRecords::in_memory(None), clock);
         let retried = RetriedRollbacks::default();
         if let Some(writer) = &mut storage.manager.cluster.writer {
             writer.rollback = RollbackRetry::InPlace(retried.clone());
@@ -342,13 +342,13 @@ impl Manager {
         let edits = change.edits();
         // One of these that is not declared is removed.
         let keys = edits.iter().map(|edit| edit.name.clone()).collect();
-        let mut managed = TopicRecord::new(None, change.desired.into(), keys);
+        let mut record = TopicRecord::new(None, change.desired.into(), keys);
         let declared = DeclaredSettings {
             config: &change.applied_to(&Overrides::new()),
             request_id: "",
         };
         let mut events = self.cluster.events.subscribe();
-        let ended = Box::pin(self.change(topic, &mut managed, declared, LoweringRun::Now)).await;
+        let ended = Box::pin(self.change(topic, &mut record, declared, LoweringRun::Now)).await;
         let has = async |expected: &Overrides| {
             let present = self.cluster.changing(topic).overrides().await;
             let is_expected = |present: &Overrides, key: &str| present.get(key) == expected.get(key);
@@ -363,10 +363,10 @@ impl Manager {
             Ok(_) => ChangeEnd::Unverified(StorageError::ClusterUnreachable(
                 "the brokers do not confirm the settings of the topic".to_owned(),
             )),
-            Err(error @ StorageError::Refused(_)) if managed.change.unverified.is_none() => {
+            Err(error @ StorageError::Refused(_)) if record.change.intent.is_none() => {
                 ChangeEnd::Failed(error)
             }
-            Err(error) if managed.change.unverified.is_none() && has(change.former).await => {
+            Err(error) if record.change.intent.is_none() && has(change.former).await => {
                 ChangeEnd::Failed(error)
             }
             Err(error) => ChangeEnd::Unverified(error),

@@ -28,8 +28,8 @@ impl Manager {
         let start = lifetimes.poll_start();
         let now = Box::pin(self.snapshot()).await?;
         let topics = self.cluster.declared().polled(&now.state);
-        for (topic, managed) in &topics {
-            self.cluster.has_drift(&now, &Arc::from(topic.as_str()), managed);
+        for (topic, record) in &topics {
+            self.cluster.has_drift(&now, &Arc::from(topic.as_str()), record);
         }
         Box::pin(lifetimes.remember(&topics, &now, &start)).await;
         Box::pin(self.polling.lock().await.measure(&lifetimes, &topics, &now)).await;
@@ -101,8 +101,8 @@ impl Manager {
         for topic in self.cluster.states().remembered() {
             topics.entry(topic).or_default();
         }
-        for (topic, managed) in &topics {
-            self.cluster.publish_readers(topic, managed);
+        for (topic, record) in &topics {
+            self.cluster.publish_readers(topic, record);
         }
         drop(topics);
         self.cluster.observer.poll().await
@@ -116,8 +116,8 @@ impl Manager {
             }
         });
         let mut repairs = Vec::new();
-        for (topic, managed) in topics {
-            if self.needs_repair(topic, managed, now) {
+        for (topic, record) in topics {
+            if self.needs_repair(topic, record, now) {
                 repairs.push(self.repair(topic, now));
             }
         }
@@ -128,31 +128,31 @@ impl Manager {
     }
 
     /// Whether others have changed a topic, our own change has yet to be read back, or a change or clamp was left half way.
-    fn needs_repair(&self, topic: &str, managed: &TopicRecord, now: &Snapshot) -> bool {
+    fn needs_repair(&self, topic: &str, record: &TopicRecord, now: &Snapshot) -> bool {
         if now.state.topics.contains_key(topic) && now.state.lacks(topic) {
             if let Some(_lock) = self.cluster.try_lock(topic) {
                 self.topics().forget_unowned(topic);
             }
             return false;
         }
-        if !self.cluster.declared().is_guarded(topic, managed) {
+        if !self.cluster.declared().is_guarded(topic, record) {
             self.cluster.states().update(topic, |state| state.settings = None);
-        } else if self.cluster.has_drift(now, &Arc::from(topic), managed)
+        } else if self.cluster.has_drift(now, &Arc::from(topic), record)
             || self
                 .cluster
                 .settings(topic, |history| history.reported.is_altered())
         {
             return true;
         }
-        managed.change.unverified.is_some() || self.has_stale_clamp(topic, managed)
+        record.change.intent.is_some() || self.has_stale_clamp(topic, record)
     }
 
-    fn has_stale_clamp(&self, topic: &str, managed: &TopicRecord) -> bool {
+    fn has_stale_clamp(&self, topic: &str, record: &TopicRecord) -> bool {
         // The pending change of a Topic that is invalid or being deleted is not tried, so its clamp follows nobody.
         let is_withdrawn =
-            |owner| self.lifetimes.is_withdrawn(owner) && !managed.paused && !self.cluster.is_paused(topic);
-        let is_abandoned = managed.change.clamp.is_some() && managed.owner().is_some_and(is_withdrawn);
-        (managed.has_stale_clamp() || is_abandoned) && !self.queue.has(topic)
+            |owner| self.lifetimes.is_withdrawn(owner) && !record.paused && !self.cluster.is_paused(topic);
+        let is_abandoned = record.change.clamp.is_some() && record.owner().is_some_and(is_withdrawn);
+        (record.has_stale_clamp() || is_abandoned) && !self.queue.has(topic)
     }
 
     async fn repair(&self, topic: &str, now: &Snapshot) {
@@ -168,18 +168,18 @@ impl Manager {
     async fn try_repair(&self, topic: &Arc<str>, now: &Snapshot) -> Result<(), StorageError> {
         self.finish_unverified(topic, &mut self.topics().record(topic))
             .await?;
-        let mut managed = self.cluster.declared().get(topic);
+        let mut record = self.cluster.declared().get(topic);
         // Before anything else is altered, which would make what others have changed the expected settings.
-        if self.cluster.declared().is_guarded(topic, &managed) {
-            let present = self.cluster.check_overrides(topic, &managed).await?;
+        if self.cluster.declared().is_guarded(topic, &record) {
+            let present = self.cluster.check_overrides(topic, &record).await?;
             if let Ok(polled) = now.settings.for_topic(topic) {
                 self.cluster
-                    .check_defaults(topic, &mut managed, polled, &present)
+                    .check_defaults(topic, &mut record, polled, &present)
                     .await?;
             }
         }
-        if self.has_stale_clamp(topic, &managed) {
-            self.unclamp(topic, &mut managed).await?;
+        if self.has_stale_clamp(topic, &record) {
+            self.unclamp(topic, &mut record).await?;
         }
         Ok(())
     }
@@ -188,30 +188,29 @@ impl Manager {
     /// whether any was tried here, for want of a queue.
     async fn resume_all(&self, topics: &PolledTopics, now: &Snapshot) -> bool {
         let mut resumed = Vec::new();
-        for (topic, managed) in topics {
+        for (topic, record) in topics {
             if self.queue.has(topic) {
                 continue;
             }
-            if managed.is_unfinished() && !self.lifetimes.is_declared(managed) {
+            if record.is_unfinished() && !self.lifetimes.is_declared(record) {
                 // The first poll after its Topic is valid again tries the change.
                 self.cluster.forget_poll(topic);
                 continue;
             }
-            let polled = self.polled_topic(topic, managed, now);
+            let polled = self.polled_topic(topic, record, now);
             let is_same = self.cluster.states().update(topic, |state| {
                 state.last_poll.replace(polled.into()) == state.last_poll
             });
             // One that became pending during this poll is not in its state.
             let is_polled = now.state.topics.contains_key(topic.as_str());
-            let is_due =
-                managed.is_unfinished() && is_polled && !(is_same && depends_on_readers_only(managed));
+            let is_due = record.is_unfinished() && is_polled && !(is_same && depends_on_readers_only(record));
             if is_due && self.queue.is_served() {
-                let has_clamp = managed.change.clamp.is_some();
+                let has_clamp = record.change.clamp.is_some();
                 self.queue.push(topic, Some(Arc::clone(&now.state)), has_clamp);
             } else if is_due {
                 resumed.push(self.resume(topic, Some(&now.state)));
             } else if !is_same {
-                self.cluster.wake(topic, managed);
+                self.cluster.wake(topic, record);
             }
         }
         self.cluster.states().update_all(|topic, state| {
@@ -224,9 +223,9 @@ impl Manager {
         has_resumed
     }
 
-    fn polled_topic(&self, topic: &str, managed: &TopicRecord, now: &Snapshot) -> PollSummary {
+    fn polled_topic(&self, topic: &str, record: &TopicRecord, now: &Snapshot) -> PollSummary {
         let (topic, state) = (&Arc::from(topic), &*now.state);
-        let readers = if managed.is_unfinished() {
+        let readers = if record.is_unfinished() {
             let period = self.cluster.now_ms() / RECHECK_INTERVAL_MS;
             PolledReaders::Checked(state.readers(topic), state.logs_of(topic), period)
         } else {
@@ -234,7 +233,7 @@ impl Manager {
                 LogMemory::of(self.cluster.client()),
                 state,
                 topic,
-                &managed.policy.readers,
+                &record.policy.readers,
             );
             PolledReaders::Reported(checked, slowest.map(|slowest| slowest.name))
         };
@@ -257,10 +256,10 @@ pub(super) async fn side_by_side(changes: Vec<impl Future<Output = ()>>, limit: 
 }
 
 /// Whether the verdict on the pending change stays the same while no position, log or setting changes.
-fn depends_on_readers_only(managed: &TopicRecord) -> bool {
-    let reason = managed.change.pending().map(|pending| pending.verdict.reason);
-    managed.change.unverified.is_none()
-        && managed.policy.readers.on_loss != OnLoss::Clamp
+fn depends_on_readers_only(record: &TopicRecord) -> bool {
+    let reason = record.change.pending().map(|pending| pending.verdict.reason);
+    record.change.intent.is_none()
+        && record.policy.readers.on_loss != OnLoss::Clamp
         && matches!(
             reason,
             Some(

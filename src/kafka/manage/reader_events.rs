@@ -84,7 +84,7 @@ impl ReaderEvents {
         }
         let guarded = topics
             .iter()
-            .filter(|(topic, managed)| cluster.declared().is_guarded(topic, managed));
+            .filter(|(topic, record)| cluster.declared().is_guarded(topic, record));
         let request = SurveyRequest {
             topics: Some(guarded.map(|(topic, _)| Arc::from(topic.as_str())).collect()),
             max_fetches: MOST_FETCHES,
@@ -94,7 +94,7 @@ impl ReaderEvents {
         let policy = |topic: &str| {
             topics
                 .get(topic)
-                .map(|managed| managed.policy.readers.clone())
+                .map(|record| record.policy.readers.clone())
                 .unwrap_or_default()
         };
         let mut survey = cluster.surveyor.survey(client, now, &request, policy).await;
@@ -134,8 +134,8 @@ impl ReaderEvents {
         survey.losses.extend(unsurveyed.with_topics);
         cluster.metrics.surveyed(survey, &unsurveyed.vanished);
         let emit = |topic: &str, kind, message, facts| {
-            if let Some(managed) = topics.get(topic) {
-                cluster.report(topic, managed, TopicEvent { kind, message, facts });
+            if let Some(record) = topics.get(topic) {
+                cluster.report(topic, record, TopicEvent { kind, message, facts });
             }
         };
         for (topic, message, losses) in loss_messages(&losses, &after_losses) {

@@ -18,7 +18,7 @@ use super::{Manager, known_topic};
 use crate::ClusterState;
 use crate::observe::observed::observed;
 use crate::planned::{KnownSpec, TopicPlanner, review};
-use crate::topic::change::Wanted;
+use crate::topic::change::Phase;
 use crate::topic::record::{Lifecycle, TopicRecord};
 use crate::topic::settings::CompetingWriter;
 
@@ -27,22 +27,22 @@ impl Manager {
     async fn take_over(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         desired: &DesiredTopic,
         exists: bool,
     ) -> Result<(), StorageError> {
         if exists {
-            self.finish_unverified(topic, managed).await?;
-            if managed.former_owner().is_some() {
-                self.unclamp(topic, managed).await?;
+            self.finish_unverified(topic, record).await?;
+            if record.former_owner().is_some() {
+                self.unclamp(topic, record).await?;
             }
         }
-        managed.declare(desired, exists);
+        record.declare(desired, exists);
         if let Some(owner) = &desired.owner {
             self.lifetimes.confirm(
                 topic,
                 owner,
-                (!desired.paused).then(|| Arc::clone(&managed.policy)),
+                (!desired.paused).then(|| Arc::clone(&record.policy)),
             );
         }
         Ok(())
@@ -58,8 +58,8 @@ impl Manager {
     pub async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
         let topic = &Arc::from(topic);
         let state = self.cluster.observer.state_with(topic).await?;
-        let managed = self.cluster.topics().record(topic);
-        let Some(mut observed) = self.observed_with(&state, topic, &managed).await? else {
+        let record = self.cluster.topics().record(topic);
+        let Some(mut observed) = self.observed_with(&state, topic, &record).await? else {
             return Ok(None);
         };
         // Readers may change back before the next poll, which must report a difference all the same.
@@ -69,13 +69,13 @@ impl Manager {
                 .take_if(|polled| polled.differs_from(&observed.readers))
         });
         self.trim_controller()
-            .add_to(&mut observed, &managed, &state)
+            .add_to(&mut observed, &record, &state)
             .await;
         if let (None, Some(competitor)) = (&observed.pending, self.cluster.competitor(topic)) {
             // Also while the settings happen to be as declared. The reconciler answers it with an apply.
             observed.pending = Some(PendingChange {
                 request_id: String::new(),
-                since_ms: managed.last_applied_ms.unwrap_or(0),
+                since_ms: record.last_applied_ms.unwrap_or(0),
                 deletion: false,
                 config: Overrides::new(),
                 partition_config: Vec::new(),
@@ -90,14 +90,14 @@ impl Manager {
         &self,
         state: &ClusterState,
         topic: &Arc<str>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
     ) -> Result<Option<ObservedTopic>, StorageError> {
         let Some(metadata) = known_topic(state, topic)? else {
             return Ok(None);
         };
         let client = self.cluster.client();
-        let mut observed = Box::pin(observed(client, state, (topic, metadata), managed)).await?;
-        observed.readers_policy.min_age_ms = managed.last_min_age_ms();
+        let mut observed = Box::pin(observed(client, state, (topic, metadata), record)).await?;
+        observed.readers_policy.min_age_ms = record.last_min_age_ms();
         Ok(Some(observed))
     }
 
@@ -123,14 +123,14 @@ impl Manager {
             state: &state,
             now_ms: self.cluster.now_ms(),
         };
-        let managed = copy.cloned().unwrap_or_else(|| self.topics().record(topic));
+        let record = copy.cloned().unwrap_or_else(|| self.topics().record(topic));
         let mut desired = desired.clone();
-        let is_undeclared = managed.owner().is_none() && desired.owner.is_none();
+        let is_undeclared = record.owner().is_none() && desired.owner.is_none();
         let rules = is_undeclared.then(|| self.cluster.declared().rules.lock().clone());
         if let Some(rules) = &rules {
             desired.readers = rules.policy(topic, desired.readers);
         }
-        let mut verdict = Box::pin(planner.plan(topic, KnownSpec::of(&managed), &desired)).await?;
+        let mut verdict = Box::pin(planner.plan(topic, KnownSpec::of(&record), &desired)).await?;
         if let Some(rules) = &rules {
             rules.block_in_doubt(topic, &mut verdict);
         }
@@ -142,36 +142,36 @@ impl Manager {
         let topic = &Arc::from(topic);
         let state = self.cluster.observer.state_with(topic).await?;
         let metadata = known_topic(&state, topic)?;
-        let mut managed = self.cluster.topics().record(topic);
-        let review = review(&state, topic, &managed, desired)?;
+        let mut record = self.cluster.topics().record(topic);
+        let review = review(&state, topic, &record, desired)?;
         self.cluster.mode.identify(self.cluster.client(), &state).await?;
         self.cluster.forget_poll(topic);
         self.cluster.take_verdict(topic);
-        let repeated = managed.change.pending().cloned().filter(|pending| {
-            pending.config == desired.config && managed.policy.readers == desired.readers && !managed.paused
+        let repeated = record.change.pending().cloned().filter(|pending| {
+            pending.config == desired.config && record.policy.readers == desired.readers && !record.paused
         });
-        Box::pin(self.take_over(topic, &mut managed, desired, metadata.is_some())).await?;
+        Box::pin(self.take_over(topic, &mut record, desired, metadata.is_some())).await?;
         let defaults = self
             .cluster
             .observer
             .settings()
             .under(&state, topic, Overrides::new());
         self.cluster.settings(topic, |history| {
-            history.learn_defaults(&defaults, &managed.remembered.defaults)
+            history.learn_defaults(&defaults, &record.remembered.defaults)
         });
         let Some(metadata) = metadata else {
-            return Box::pin(self.create(topic, &mut managed, desired)).await;
+            return Box::pin(self.create(topic, &mut record, desired)).await;
         };
         if desired.paused {
-            self.cluster.topics().store(topic, &managed).await?;
+            self.cluster.topics().store(topic, &record).await?;
             let message = format!("{topic} is paused");
             return Ok(Verdict::of(Outcome::Refused, Reason::Paused, message));
         }
-        managed.remembered.declared_topic_id = Some(format_id(metadata.id));
-        if managed.change.pending().is_some() && repeated.is_none() {
+        record.remembered.declared_topic_id = Some(format_id(metadata.id));
+        if record.change.pending().is_some() && repeated.is_none() {
             // If this apply fails, no poll may apply the change that it replaces.
-            let mut replaced = managed.clone();
-            replaced.change.wanted = Wanted::Nothing;
+            let mut replaced = record.clone();
+            replaced.change.phase = Phase::InForce;
             self.cluster.topics().store(topic, &replaced).await?;
         }
         let not_added = self.add_partitions(topic, metadata, review.partitions).await?;
@@ -186,9 +186,9 @@ impl Manager {
             config: &desired.config,
             request_id: &desired.request_id,
         };
-        let (mut verdict, event) = Box::pin(self.change(topic, &mut managed, declared, run)).await?;
+        let (mut verdict, event) = Box::pin(self.change(topic, &mut record, declared, run)).await?;
         if let Some(kind) = event {
-            self.cluster.emit(kind, topic, &managed, verdict.message.clone());
+            self.cluster.emit(kind, topic, &record, verdict.message.clone());
         }
         verdict
             .not_applied

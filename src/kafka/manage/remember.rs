@@ -32,7 +32,7 @@ pub(super) struct UnsurveyedLosses {
 impl TrimController<'_> {
     /// A topic is let go, because it is gone or has this other id now. No poll may have noticed that yet. If one
     /// has, the memory is that of the new topic, and stays.
-    pub fn end_topic(&self, topic: &str, managed: &TopicRecord, by: DeletedBy, new_id: Option<&str>) {
+    pub fn end_topic(&self, topic: &str, record: &TopicRecord, by: DeletedBy, new_id: Option<&str>) {
         let known = self.cluster.states().update(topic, |state| {
             state
                 .readers
@@ -40,24 +40,24 @@ impl TrimController<'_> {
         });
         if let Some(mut known) = known {
             let mut news = TopicNews::default();
-            known.end(topic, &managed.policy.readers, by, &mut news);
-            self.report_news(topic, managed, news);
+            known.end(topic, &record.policy.readers, by, &mut news);
+            self.report_news(topic, record, news);
         }
     }
 
-    fn report_news(&self, topic: &str, managed: &TopicRecord, news: TopicNews) {
+    fn report_news(&self, topic: &str, record: &TopicRecord, news: TopicNews) {
         let cluster = self.cluster;
         // The answer to our own deletion may have been lost.
         if news.is_deleted_outside
-            && managed.guarded_for().is_some()
-            && managed.deletion.allowed_since_ms.is_none()
+            && record.guarded_for().is_some()
+            && record.deletion.allowed_since_ms.is_none()
         {
             cluster.metrics.deleted_outside();
             let message = format!("{topic}: another client deleted the topic with all its records");
-            cluster.emit(EventKind::DeletedOutside, topic, managed, message);
+            cluster.emit(EventKind::DeletedOutside, topic, record, message);
         }
         for event in news.events {
-            cluster.report(topic, managed, event);
+            cluster.report(topic, record, event);
         }
         let mut unsurveyed = self.memory.unsurveyed.lock();
         unsurveyed.of_vanished.extend(news.of_vanished);
@@ -84,10 +84,10 @@ impl TrimController<'_> {
         unlisted.retain(|topic| declared.is_wide() && !topics.contains_key(topic));
         let deleted = confirm_missing(cluster.client(), &now.state, &unlisted).await;
         let (states, mut kept) = (cluster.states(), BTreeSet::new());
-        for (topic, managed) in topics {
-            let is_guarded = declared.is_guarded(topic, managed);
-            let has_resource = managed.guarded_for().is_some() || declared.is_watched(topic);
-            let stored = has_resource.then_some(&managed.remembered);
+        for (topic, record) in topics {
+            let is_guarded = declared.is_guarded(topic, record);
+            let has_resource = record.guarded_for().is_some() || declared.is_watched(topic);
+            let stored = has_resource.then_some(&record.remembered);
             let doubt = stored.and_then(|stored| stored.clock_doubted_until_ms);
             let is_recalled = || {
                 states.read(topic, |state| {
@@ -101,7 +101,7 @@ impl TrimController<'_> {
             let poll = PolledTopic {
                 topic: &Arc::from(topic.as_str()),
                 state: &now.state,
-                policy: &managed.policy.readers,
+                policy: &record.policy.readers,
                 stored,
                 offsets_retention_ms: settings.and_then(|settings| settings.offsets_retention_ms),
                 began_ms: start.wall_ms,
@@ -112,15 +112,15 @@ impl TrimController<'_> {
                 let known = state.readers.get_or_insert_default();
                 let news = match is_guarded {
                     true => known.observe(poll),
-                    false => known.observe_retained(poll, &managed.remembered),
+                    false => known.observe_retained(poll, &record.remembered),
                 };
                 if clock_doubt.is_none() && !now.state.groups.may_hide_groups() {
                     known.expire(poll.ended_ms);
                 }
-                state.noted = Some(known.noted(&managed.policy).into());
+                state.noted = Some(known.noted(&record.policy).into());
                 news
             });
-            self.report_news(topic, managed, news);
+            self.report_news(topic, record, news);
             kept.insert(topic.as_str());
         }
         for topic in &unlisted {
@@ -141,16 +141,16 @@ impl TrimController<'_> {
 
     /// Copies the positions on a watched topic into its record while a group is gone, because its resource may be
     /// deleted while no Tidemark runs.
-    pub(crate) fn copy_gone_groups(&self, topic: &str, managed: &TopicRecord) {
-        let due = self.to_remember(topic, managed);
-        let (due, topics) = (due.as_ref().unwrap_or(&managed.remembered), self.cluster.topics());
+    pub(crate) fn copy_gone_groups(&self, topic: &str, record: &TopicRecord) {
+        let due = self.to_remember(topic, record);
+        let (due, topics) = (due.as_ref().unwrap_or(&record.remembered), self.cluster.topics());
         if !due.vanished_groups().is_empty() {
-            topics.keep_positions(topic, &managed.policy.readers, due.clone());
+            topics.keep_positions(topic, &record.policy.readers, due.clone());
         } else if topics
             .find(topic)
             .is_some_and(|record| record.remembered.topic_id.is_some())
         {
-            topics.keep_positions(topic, &managed.policy.readers, Remembered::default());
+            topics.keep_positions(topic, &record.policy.readers, Remembered::default());
         }
     }
 
@@ -158,31 +158,31 @@ impl TrimController<'_> {
     pub fn remember_trim_blockers(
         &self,
         topic: &Arc<str>,
-        managed: &TopicRecord,
+        record: &TopicRecord,
         trim: &ObservedTrim,
         state: &ClusterState,
     ) {
-        let (policy, now_ms) = (&managed.policy.readers, self.cluster.now_ms());
+        let (policy, now_ms) = (&record.policy.readers, self.cluster.now_ms());
         let blockers = trim.readers.iter().filter(|kept| kept.bytes > 0);
         let blockers = blockers.map(|kept| (kept.kind, kept.name.as_str()));
         self.cluster.states().update(topic, |known| {
-            if let Some(readers) = known.readers_mut(&managed.remembered)
+            if let Some(readers) = known.readers_mut(&record.remembered)
                 && readers.note_blockers(blockers, policy, now_ms)
             {
                 readers.add_blockers(PolledTopic::at(topic, state, policy, now_ms));
-                known.publish_readers(managed);
+                known.publish_readers(record);
             }
         });
     }
 
     /// Remembers the readers that block a change, and puts them into `managed`. So they are stored before any status
     /// reports the block.
-    pub async fn remember_blockers(&self, topic: &Arc<str>, managed: &mut TopicRecord, verdict: &Verdict) {
+    pub async fn remember_blockers(&self, topic: &Arc<str>, record: &mut TopicRecord, verdict: &Verdict) {
         if verdict.readers.is_empty() || !matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped) {
             return;
         }
         let (cluster, began_ms) = (self.cluster, self.cluster.now_ms());
-        let (policy, stored) = (&managed.policy.readers, &managed.remembered);
+        let (policy, stored) = (&record.policy.readers, &record.remembered);
         let readers = verdict.readers.iter().map(|one| (one.kind, one.name.as_str()));
         let needs_poll = cluster.states().update(topic, |known| {
             let known = known.readers_mut(stored)?;
@@ -193,7 +193,7 @@ impl TrimController<'_> {
             Some(true) => cluster.observer.fresh_state_with(topic).await.ok(),
             _ => None,
         };
-        let (trims, ended_ms) = (self.has_trim(topic, managed), cluster.now_ms());
+        let (trims, ended_ms) = (self.has_trim(topic, record), cluster.now_ms());
         let due = cluster.states().update(topic, |known| {
             let known = known.readers_mut(stored)?;
             if let Some(state) = &state {
@@ -205,7 +205,7 @@ impl TrimController<'_> {
             Some(known.due(stored, policy, trims, ended_ms))
         });
         if let Some(due) = due {
-            managed.remembered = due;
+            record.remembered = due;
         }
     }
 }

@@ -31,7 +31,7 @@ use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
 use crate::observe::state::Polled;
 use crate::topic::reported::LifetimeReport;
-use crate::topic::store::{ManagedTopics, NotDurable, Unstored};
+use crate::topic::store::{NotDurable, TopicRecords, Unstored};
 use crate::{ClusterState, EventListener, Leadership};
 
 type Events = BoxStream<'static, Result<EngineEvent, StorageError>>;
@@ -45,7 +45,7 @@ pub struct ClusterStorage<C> {
 
 /// Calls of the manager. A future is compiled in the crate that polls it, unless a function without type parameters
 /// has boxed it.
-macro_rules! managed {
+macro_rules! boxed {
     ($($(#[$doc:meta])* $vis:vis async fn $call:ident($($argument:ident: &$type:ty),*) -> $answer:ty;)*) => {
         $($(#[$doc])* $vis async fn $call(&self, $($argument: &$type),*) -> $answer {
             #[inline(never)]
@@ -59,7 +59,7 @@ macro_rules! managed {
 
 impl<C: ClusterClient> ClusterStorage<C> {
     /// The topics of the cluster that `client` reaches, as far as `topics` knows them.
-    pub fn new(client: C, topics: ManagedTopics, clock: Arc<dyn Clock>) -> Self {
+    pub fn new(client: C, topics: TopicRecords, clock: Arc<dyn Clock>) -> Self {
         let client = Arc::new(client);
         let manager = Manager::new(BatchingClient::new(Arc::clone(&client)), topics, clock);
         Self { client, manager }
@@ -69,7 +69,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// whatever it is asked.
     pub fn read_only(client: C, cluster_id: Option<String>, clock: Arc<dyn Clock>) -> Self {
         let refusing = Unstored(Err(NotDurable("this process only reads".to_owned())));
-        let mut storage = Self::new(client, ManagedTopics::new(Box::new(refusing), cluster_id), clock);
+        let mut storage = Self::new(client, TopicRecords::new(Box::new(refusing), cluster_id), clock);
         storage.manager.cluster.writer = None;
         storage
     }
@@ -211,7 +211,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     }
 
     /// The topics, as they are stored.
-    pub fn topics(&self) -> &ManagedTopics {
+    pub fn topics(&self) -> &TopicRecords {
         self.cluster().topics()
     }
 
@@ -240,15 +240,15 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// What is to be stored of a watched topic now, if that differs from what is stored.
     pub fn to_remember(&self, topic: &str) -> Option<Remembered> {
-        let managed = self.cluster().declared().get(topic);
-        if managed.owner().is_some() {
+        let record = self.cluster().declared().get(topic);
+        if record.owner().is_some() {
             return None;
         }
         let due = self
             .manager
             .trim_controller()
-            .to_remember(topic, &managed)
-            .unwrap_or(managed.remembered);
+            .to_remember(topic, &record)
+            .unwrap_or(record.remembered);
         (due != self.cluster().declared().watched.lock().stored(topic)).then_some(due)
     }
 
@@ -300,7 +300,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         tokio::join!(self.run_lowerings(stop.clone()), polling);
     }
 
-    managed! {
+    boxed! {
         /// Takes back what others lowered behind a reader, resumes pending changes, trims, and has those Topics reconciled
         /// whose settings or readers differ from the last poll; all of them when the cluster stops or begins to
         /// answer.
@@ -334,7 +334,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
 impl<C: ClusterClient> Storage for ClusterStorage<C> {
     const NAME: &'static str = "Kafka cluster";
 
-    managed! {
+    boxed! {
         async fn observe(topic: &str) -> Result<Option<ObservedTopic>, StorageError>;
         async fn plan(topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError>;
         async fn apply(topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError>;

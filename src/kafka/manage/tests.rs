@@ -46,7 +46,7 @@ async fn world(position: i64) -> World {
     let home = tempfile::tempdir().unwrap();
     let clock = Arc::new(ManualClock::at(NOW));
     let client = FakeClient::new(vec![NOW; 3], vec![group("billing", position)]);
-    let topics = ManagedTopics::open(&home.path().join("cluster.store")).unwrap();
+    let topics = TopicRecords::open(&home.path().join("cluster.store")).unwrap();
     let storage = ClusterStorage::new(client, topics, Arc::<ManualClock>::clone(&clock));
     let verdict = storage.apply("orders", &owned_by("1")).await.unwrap();
     assert_eq!(verdict.verdict, Outcome::Unchanged);
@@ -107,10 +107,10 @@ async fn a_topic_is_deleted_when_it_has_been_read_to_its_end_for_a_minute() {
 #[tokio::test]
 async fn a_topic_that_another_client_has_created_anew_is_not_deleted() {
     let world = world(3).await;
-    let mut managed = world.storage.topics().record("orders");
-    assert!(managed.remembered.declared_topic_id.is_some());
-    managed.remembered.declared_topic_id = Some("that of an earlier topic".to_owned());
-    world.storage.topics().store("orders", &managed).await.unwrap();
+    let mut record = world.storage.topics().record("orders");
+    assert!(record.remembered.declared_topic_id.is_some());
+    record.remembered.declared_topic_id = Some("that of an earlier topic".to_owned());
+    world.storage.topics().store("orders", &record).await.unwrap();
     let verdict = world.delete(DeletionPolicy::Delete).await.unwrap();
     assert!(verdict.message.contains("created it anew"), "{}", verdict.message);
     assert_eq!((verdict.verdict, world.deletions()), (Outcome::Applied, 0));

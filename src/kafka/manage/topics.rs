@@ -29,7 +29,7 @@ impl Manager {
     pub(super) async fn create(
         &self,
         topic: &Arc<str>,
-        managed: &mut TopicRecord,
+        record: &mut TopicRecord,
         desired: &DesiredTopic,
     ) -> Result<Verdict, StorageError> {
         let permit = Permit::create(topic, new_topic(topic, desired), desired.replicas, Instant::now());
@@ -41,9 +41,9 @@ impl Manager {
             return Err(StorageError::refused_for(why.reason, why.message));
         }
         let sender = self.cluster.sender()?;
-        managed.create(&desired.config, self.cluster.now_ms());
+        record.create(&desired.config, self.cluster.now_ms());
         // First, so that a topic that is created is ours also after a crash.
-        self.topics().store(topic, managed).await?;
+        self.topics().store(topic, record).await?;
         sender.send(permit).await?;
         self.cluster.expect_overrides(topic, &desired.config);
         self.cluster.observer.outdate(topic);
@@ -51,7 +51,7 @@ impl Manager {
         let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, message);
         verdict.created = true;
         self.cluster
-            .emit(EventKind::TopicCreated, topic, managed, verdict.message.clone());
+            .emit(EventKind::TopicCreated, topic, record, verdict.message.clone());
         Ok(verdict)
     }
 
@@ -76,11 +76,11 @@ impl Manager {
             }
             return Ok(Some(why));
         }
-        let managed = self.topics().record(topic);
+        let record = self.topics().record(topic);
         self.cluster.states().update(topic, |state| {
-            if let Some(readers) = state.readers_mut(&managed.remembered) {
+            if let Some(readers) = state.readers_mut(&record.remembered) {
                 readers.note_partitions(metadata);
-                state.publish_readers(&managed);
+                state.publish_readers(&record);
             }
         });
         self.cluster.sender()?.send(permit).await?;
@@ -105,25 +105,25 @@ impl Manager {
             false => self.lock_for_change(topic).await,
         };
         let topic = &Arc::from(topic);
-        let mut managed = copy.cloned().unwrap_or_else(|| self.topics().record(topic));
+        let mut record = copy.cloned().unwrap_or_else(|| self.topics().record(topic));
         let lifetimes = self.trim_controller();
-        let is_owner = managed
+        let is_owner = record
             .guarded_for()
             .is_some_and(|owner| owner.uid == request.owner);
         if !request.dry_run && !is_owner {
             let message = format!("topic {topic} does not belong to this resource");
             return Err(StorageError::refused(ProblemCode::Conflict, message));
         }
-        let effect = request.effect(managed.policy.deletion_policy, managed.policy.deletion_delay_ms);
+        let effect = request.effect(record.policy.deletion_policy, record.policy.deletion_delay_ms);
         let effect = effect.map_err(NotApplied::from)?;
         if effect == DeletionEffect::Release {
-            return self.release(topic, managed, request, "").await;
+            return self.release(topic, record, request, "").await;
         }
         if let Some(why) = self.why_kept(topic) {
-            return self.release(topic, managed, request, &why).await;
+            return self.release(topic, record, request, &why).await;
         }
         if copy.is_none() {
-            self.cluster.publish_readers(topic, &managed);
+            self.cluster.publish_readers(topic, &record);
         }
         let checked_at = Instant::now();
         let mut state = self.cluster.observer.fresh_state_with(topic).await?;
@@ -134,46 +134,46 @@ impl Manager {
         }
         self.cluster.mode.identify(self.cluster.client(), &state).await?;
         if let Some(why) = self.why_kept(topic) {
-            return self.release(topic, managed, request, &why).await;
+            return self.release(topic, record, request, &why).await;
         }
         let Some(metadata) = known_topic(&state, topic)? else {
             if !request.dry_run {
-                let by = match managed.deletion.allowed_since_ms {
+                let by = match record.deletion.allowed_since_ms {
                     // The response to our own request may have been lost.
                     Some(_) => DeletedBy::Tidemark,
                     None => DeletedBy::Others,
                 };
-                lifetimes.end_topic(topic, &managed, by, None);
+                lifetimes.end_topic(topic, &record, by, None);
                 self.topics().remove(topic).await?;
             }
             let message = format!("there is no topic {topic}");
             return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
         };
-        if is_created_anew(&managed, metadata) {
+        if is_created_anew(&record, metadata) {
             if !request.dry_run {
                 let id = format_id(metadata.id);
-                lifetimes.end_topic(topic, &managed, DeletedBy::Others, Some(&id));
-                let is_of_new_topic = managed.remembered.topic_id == Some(id);
-                managed.remembered.retain_positions(|_| is_of_new_topic);
+                lifetimes.end_topic(topic, &record, DeletedBy::Others, Some(&id));
+                let is_of_new_topic = record.remembered.topic_id == Some(id);
+                record.remembered.retain_positions(|_| is_of_new_topic);
             }
             let why = ": another client has created it anew since it was last declared";
-            return self.release(topic, managed, request, why).await;
+            return self.release(topic, record, request, why).await;
         }
         let readers = request
             .readers
             .clone()
-            .unwrap_or_else(|| managed.policy.readers.clone());
+            .unwrap_or_else(|| record.policy.readers.clone());
         // Rules that came after the owner has gone are not stored, so that they count only while they exist.
-        if managed.owner().is_some() {
-            managed.set_readers(readers.clone());
+        if record.owner().is_some() {
+            record.set_readers(readers.clone());
         }
         if let (DeletionEffect::Delay(delay_ms), false) = (effect, request.dry_run) {
-            return self.delay((topic, metadata), managed, delay_ms).await;
+            return self.delay((topic, metadata), record, delay_ms).await;
         }
         let (change, now_ms) = ((topic, CheckedChange::Deletion), self.cluster.now_ms());
         let is_clock_trusted = lifetimes.trusts_clock(&state);
         let policy = readers.with_history(ChangeHistory {
-            awaits_reader: managed.remembered.deletion_awaits_reader,
+            awaits_reader: record.remembered.deletion_awaits_reader,
             sets_back: false,
         });
         let mut facts = Box::pin(gather(self.cluster.client(), &state, change, &policy, now_ms)).await?;
@@ -183,13 +183,13 @@ impl Manager {
         if request.dry_run {
             return Ok(verdict);
         }
-        Box::pin(lifetimes.remember_blockers(topic, &mut managed, &verdict)).await;
-        managed.remembered.deletion_awaits_reader |=
+        Box::pin(lifetimes.remember_blockers(topic, &mut record, &verdict)).await;
+        record.remembered.deletion_awaits_reader |=
             (verdict.verdict, verdict.reason) == (Outcome::Refused, Reason::NoReadersKnown);
         let evidence = DeletionEvidence {
             checked_at,
-            read_to_end_since_ms: managed.deletion.allowed_since_ms,
-            due_ms: managed.deletion_due_ms(),
+            read_to_end_since_ms: record.deletion.allowed_since_ms,
+            due_ms: record.deletion_due_ms(),
             now_ms,
             is_clock_trusted,
         };
@@ -204,10 +204,9 @@ impl Manager {
             }
             Err(DeletionObstacle::Blocked) => None,
             Err(DeletionObstacle::ReadToEndSince(since_ms)) => {
-                if let (Some(blocked), None) = (&managed.deletion.pending, managed.deletion.allowed_since_ms)
-                {
+                if let (Some(blocked), None) = (&record.deletion.pending, record.deletion.allowed_since_ms) {
                     self.cluster
-                        .report_absent(topic, &managed, &blocked.verdict, &state);
+                        .report_absent(topic, &record, &blocked.verdict, &state);
                 }
                 decision.postpone(&mut verdict);
                 Some(since_ms)
@@ -217,27 +216,27 @@ impl Manager {
                 self.cluster.states().update(topic, |state| state.settings = None);
                 self.topics().remove(topic).await?;
                 self.cluster.observer.outdate(topic);
-                lifetimes.end_topic(topic, &managed, DeletedBy::Tidemark, None);
+                lifetimes.end_topic(topic, &record, DeletedBy::Tidemark, None);
                 let counted = counted_readers(state.readers(topic), &readers);
                 let logs = state.logs_of(topic).into_iter();
                 let logs = logs.map(|(partition, log)| (partition, log.log_start..log.high_watermark));
-                let record =
+                let message =
                     record_of_deletion(topic, "with its Topic (deletionPolicy: Delete)", &counted, logs);
                 self.cluster
-                    .emit(EventKind::TopicDeleted, topic, &managed, record);
+                    .emit(EventKind::TopicDeleted, topic, &record, message);
                 if decision.reason() == Reason::LossAccepted {
                     self.cluster
-                        .emit(EventKind::DeletedBehindReader, topic, &managed, verdict.brief());
+                        .emit(EventKind::DeletedBehindReader, topic, &record, verdict.brief());
                 }
                 return Ok(verdict);
             }
         };
-        let former_reason = managed.deletion.pending.as_ref().map(|one| one.verdict.reason);
-        managed.postpone_deletion(verdict.clone(), allowed_since_ms, now_ms);
-        self.topics().store(topic, &managed).await?;
+        let former_reason = record.deletion.pending.as_ref().map(|one| one.verdict.reason);
+        record.postpone_deletion(verdict.clone(), allowed_since_ms, now_ms);
+        self.topics().store(topic, &record).await?;
         if allowed_since_ms.is_none() && former_reason != Some(verdict.reason) {
             self.cluster
-                .emit(EventKind::Refused, topic, &managed, verdict.message.clone());
+                .emit(EventKind::Refused, topic, &record, verdict.message.clone());
         }
         Ok(verdict)
     }
@@ -252,24 +251,24 @@ impl Manager {
     async fn delay(
         &self,
         (topic, metadata): (&Arc<str>, &TopicMetadata),
-        mut managed: TopicRecord,
+        mut record: TopicRecord,
         delay_ms: i64,
     ) -> Result<Verdict, StorageError> {
         let now_ms = self.cluster.now_ms();
-        if let Some(due_ms) = managed.deletion_due_ms() {
+        if let Some(due_ms) = record.deletion_due_ms() {
             let message = format!("{topic}: {}", describe_pending(due_ms, now_ms));
             return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
         }
-        managed.delay_deletion(now_ms.saturating_add(delay_ms));
+        record.delay_deletion(now_ms.saturating_add(delay_ms));
         // Trim has ended, so the groups that read on need no room in the record of the deletion.
-        if let Some(remembered) = self.trim_controller().to_remember(topic, &managed) {
-            managed.remembered = remembered;
+        if let Some(remembered) = self.trim_controller().to_remember(topic, &record) {
+            record.remembered = remembered;
         }
-        managed.remembered.declared_topic_id = Some(format_id(metadata.id));
-        self.topics().store(topic, &managed).await?;
+        record.remembered.declared_topic_id = Some(format_id(metadata.id));
+        self.topics().store(topic, &record).await?;
         let message = describe_delay(topic, delay_ms);
         self.cluster
-            .emit(EventKind::TopicChanged, topic, &managed, message.clone());
+            .emit(EventKind::TopicChanged, topic, &record, message.clone());
         Ok(Verdict::of(Outcome::Applied, Reason::Applied, message))
     }
 
@@ -307,13 +306,13 @@ impl Manager {
     async fn release(
         &self,
         topic: &Arc<str>,
-        mut managed: TopicRecord,
+        mut record: TopicRecord,
         request: &DeleteTopic,
         why: &str,
     ) -> Result<Verdict, StorageError> {
         if !request.dry_run {
-            managed.retain();
-            self.topics().store(topic, &managed).await?;
+            record.retain();
+            self.topics().store(topic, &record).await?;
         }
         let message = format!("topic {topic} stays on the cluster, without an owner{why}");
         Ok(Verdict::of(Outcome::Applied, Reason::Applied, message))
@@ -321,7 +320,7 @@ impl Manager {
 }
 
 /// Whether the topic has another id than when it was last declared.
-fn is_created_anew(managed: &TopicRecord, metadata: &TopicMetadata) -> bool {
-    let declared_id = managed.remembered.declared_topic_id.as_ref();
+fn is_created_anew(record: &TopicRecord, metadata: &TopicMetadata) -> bool {
+    let declared_id = record.remembered.declared_topic_id.as_ref();
     declared_id.is_some_and(|id| *id != format_id(metadata.id))
 }

@@ -34,7 +34,7 @@ impl TrimController<'_> {
             let Some(declared) = declared.get(&topic).filter(|_| now.state.is_recalled(&topic)) else {
                 continue;
             };
-            let managed = self.cluster.topics().record(&topic);
+            let record = self.cluster.topics().record(&topic);
             let polled_applied_ms = start.records.get(&*topic).and_then(|then| then.last_applied_ms);
             let writer = self.cluster.writer.as_ref();
             let is_altered = writer.is_some_and(|writer| writer.sent.lock().has_altered(&topic, start.at));
@@ -43,8 +43,8 @@ impl TrimController<'_> {
                 state: &now.state,
                 polled_at: start.at,
                 excludes_changes: lock.is_ok(),
-                has_polled_settings: managed.change.unverified.is_none()
-                    && managed.last_applied_ms == polled_applied_ms
+                has_polled_settings: record.change.intent.is_none()
+                    && record.last_applied_ms == polled_applied_ms
                     && !is_altered,
             };
             let mut facts = declared.facts(&now.state, &topic, &below);
@@ -74,10 +74,10 @@ impl TrimController<'_> {
             due.extend(sums.add(&topic, round).map(|former| (topic.to_string(), former)));
         }
         let now_ms = millis(self.cluster.clock().monotonic());
-        for (topic, record) in due.into_iter().chain(sums.take_due(now_ms)) {
-            let managed = self.cluster.topics().record(&topic);
+        for (topic, summary) in due.into_iter().chain(sums.take_due(now_ms)) {
+            let record = self.cluster.topics().record(&topic);
             self.cluster
-                .emit(EventKind::Trimmed, &topic, &managed, format!("{topic}: {record}"));
+                .emit(EventKind::Trimmed, &topic, &record, format!("{topic}: {summary}"));
         }
     }
 

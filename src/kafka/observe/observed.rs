@@ -26,7 +26,7 @@ pub async fn observed(
     client: &impl ClusterClient,
     state: &ClusterState,
     (topic, metadata): (&Arc<str>, &TopicMetadata),
-    managed: &TopicRecord,
+    record: &TopicRecord,
 ) -> Result<ObservedTopic, ClusterError> {
     let leader = metadata
         .partitions
@@ -76,29 +76,29 @@ pub async fn observed(
     Ok(ObservedTopic {
         name: topic.to_string(),
         id: format_id(metadata.id),
-        owner: managed.owner().cloned(),
-        retained_for: managed.former_owner().cloned(),
-        readers_policy: managed.policy.readers.clone(),
+        owner: record.owner().cloned(),
+        retained_for: record.former_owner().cloned(),
+        readers_policy: record.policy.readers.clone(),
         access: Vec::new(),
         access_enforced: false,
         accepts_unenforced_access: false,
-        deletion_policy: managed.policy.deletion_policy,
-        deletion_delay_ms: managed.policy.deletion_delay_ms,
-        deletion_due_ms: managed.deletion_due_ms(),
-        paused: managed.paused,
+        deletion_policy: record.policy.deletion_policy,
+        deletion_delay_ms: record.policy.deletion_delay_ms,
+        deletion_due_ms: record.deletion_due_ms(),
+        paused: record.paused,
         in_force: InForce {
-            config: in_effect(&settings, managed),
+            config: in_effect(&settings, record),
             partition_config: Vec::new(),
         },
-        unmanaged: unmanaged(&settings, managed),
-        pending: managed.change.pending().cloned(),
+        unmanaged: unmanaged(&settings, record),
+        pending: record.change.pending().cloned(),
         partitions: partitions.collect(),
         replicas: fewest_replicas.and_then(|count| i16::try_from(count).ok()),
-        readers: surveyed_readers(LogMemory::of(client), state, topic, &managed.policy.readers),
+        readers: surveyed_readers(LogMemory::of(client), state, topic, &record.policy.readers),
         health: Health::healthy(),
         exposed_listeners: Vec::new(),
         volume: Volume::default(),
-        last_applied_ms: managed.last_applied_ms.unwrap_or(-1),
+        last_applied_ms: record.last_applied_ms.unwrap_or(-1),
         next_pass_ms: 0,
         trim: None,
         max_age: None,
@@ -107,10 +107,10 @@ pub async fn observed(
 
 /// Values in effect. An override that the resource did not make counts as the cluster's own, so that it is
 /// left alone.
-fn in_effect(settings: &[Setting], managed: &TopicRecord) -> EffectiveConfig {
+fn in_effect(settings: &[Setting], record: &TopicRecord) -> EffectiveConfig {
     let values = settings.iter().filter_map(|setting| {
         let source = match source(setting) {
-            ValueSource::Topic if !managed.owned_keys.contains(&setting.name) => ValueSource::EngineDefault,
+            ValueSource::Topic if !record.owned_keys.contains(&setting.name) => ValueSource::EngineDefault,
             source => source,
         };
         let value = setting.value.clone()?;
@@ -120,9 +120,9 @@ fn in_effect(settings: &[Setting], managed: &TopicRecord) -> EffectiveConfig {
 }
 
 /// Overrides that the resource did not make.
-fn unmanaged(settings: &[Setting], managed: &TopicRecord) -> Overrides {
+fn unmanaged(settings: &[Setting], record: &TopicRecord) -> Overrides {
     let mut overrides = overrides(settings);
-    overrides.retain(|key, _| !managed.owned_keys.contains(key));
+    overrides.retain(|key, _| !record.owned_keys.contains(key));
     overrides
 }
 

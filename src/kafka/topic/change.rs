@@ -7,11 +7,11 @@ use tidemark_core::write_intent::WriteIntent;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Change {
-    pub wanted: Wanted,
-    /// The limits of a clamp that are in force. They outlast [`Wanted::Clamped`] until a poll has raised them.
+    pub phase: Phase,
+    /// The limits of a clamp that are in force. They outlast [`Phase::Clamped`] until a poll has raised them.
     pub clamp: Option<ClampedLimits>,
     /// A write that may be in force although it was not verified.
-    pub unverified: Option<Box<WriteIntent>>,
+    pub intent: Option<Box<WriteIntent>>,
     /// Why the pending change was last reported as blocked.
     pub reported: Option<Reason>,
     /// What makes the check that is under way stricter.
@@ -20,10 +20,10 @@ pub(crate) struct Change {
 
 /// The phase of the declared settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) enum Wanted {
+pub(crate) enum Phase {
     /// They are in force.
     #[default]
-    Nothing,
+    InForce,
     /// They wait for a check.
     Queued(Box<PendingChange>),
     Blocked(Box<PendingChange>),
@@ -31,7 +31,7 @@ pub(crate) enum Wanted {
     Clamped(Box<PendingChange>),
 }
 
-impl From<PendingChange> for Wanted {
+impl From<PendingChange> for Phase {
     /// The stored form has the phase only in its verdict.
     fn from(pending: PendingChange) -> Self {
         match pending.verdict.reason {
@@ -44,16 +44,16 @@ impl From<PendingChange> for Wanted {
 
 impl Change {
     pub fn pending(&self) -> Option<&PendingChange> {
-        match &self.wanted {
-            Wanted::Nothing => None,
-            Wanted::Queued(pending) | Wanted::Blocked(pending) | Wanted::Clamped(pending) => Some(pending),
+        match &self.phase {
+            Phase::InForce => None,
+            Phase::Queued(pending) | Phase::Blocked(pending) | Phase::Clamped(pending) => Some(pending),
         }
     }
 
     /// The pending change, if there is one, has this verdict now.
     pub(crate) fn set_verdict(&mut self, verdict: Verdict) {
         if let Some(pending) = self.pending().cloned() {
-            self.wanted = PendingChange { verdict, ..pending }.into();
+            self.phase = PendingChange { verdict, ..pending }.into();
         }
     }
 }

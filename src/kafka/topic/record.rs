@@ -10,7 +10,7 @@ use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
 use tidemark_core::write_intent::WriteIntent;
 
-use super::change::{Change, Wanted};
+use super::change::{Change, Phase};
 
 /// Which resource a topic belongs to.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -115,7 +115,7 @@ impl TopicRecord {
 
     /// A write that may be in force although it was not verified.
     pub fn intent(&self) -> Option<&WriteIntent> {
-        self.change.unverified.as_deref()
+        self.change.intent.as_deref()
     }
 
     /// The limits from before the clamp that is in force.
@@ -133,8 +133,8 @@ impl TopicRecord {
 
     /// Takes the unverified write from the `former` record of its topic, unless it has one of its own.
     pub fn inherit_intent(&mut self, former: &Self) {
-        if self.change.unverified.is_none() {
-            self.change.unverified.clone_from(&former.change.unverified);
+        if self.change.intent.is_none() {
+            self.change.intent.clone_from(&former.change.intent);
         }
     }
 
@@ -154,7 +154,7 @@ impl TopicRecord {
 
     /// A Topic declares or adopts it, which ends any deletion. If the topic `exists`, its last write has been verified.
     pub(crate) fn declare(&mut self, desired: &DesiredTopic, exists: bool) {
-        debug_assert!(!exists || self.change.unverified.is_none(), "{self:?}");
+        debug_assert!(!exists || self.change.intent.is_none(), "{self:?}");
         if self.former_owner().is_some() {
             // Adopting a topic removes no setting.
             self.own(&Overrides::new());
@@ -185,7 +185,7 @@ impl TopicRecord {
         if let Some(owner) = self.guarded_for() {
             self.lifecycle = Lifecycle::Retained(owner.clone());
         }
-        (self.change.wanted, self.deletion) = Default::default();
+        (self.change.phase, self.deletion) = Default::default();
     }
 
     /// Its Topic is gone, and its deletion delay ends at `due_ms`.
@@ -238,12 +238,12 @@ impl TopicRecord {
     /// Whether a change of its settings is pending, or was interrupted.
     pub(crate) fn is_unfinished(&self) -> bool {
         let pending = self.change.pending().is_some_and(|pending| !pending.deletion);
-        (pending && !self.paused) || self.change.unverified.is_some()
+        (pending && !self.paused) || self.change.intent.is_some()
     }
 
     /// Whether limits of a clamp are in force that nothing adjusts any more.
     pub(crate) fn has_stale_clamp(&self) -> bool {
-        let is_adjusted = matches!(self.change.wanted, Wanted::Clamped(_));
+        let is_adjusted = matches!(self.change.phase, Phase::Clamped(_));
         self.change.clamp.is_some() && !is_adjusted && !(self.paused && self.owner().is_some())
     }
 
@@ -257,7 +257,7 @@ impl TopicRecord {
     /// The overrides that a topic with the `present` ones would have if nobody else had changed them.
     pub(crate) fn as_left(&self, present: &Overrides) -> Overrides {
         let mut left = present.clone();
-        if self.guarded_for().is_some() && !self.paused && self.change.unverified.is_none() {
+        if self.guarded_for().is_some() && !self.paused && self.change.intent.is_none() {
             // Only a blocked change says what the limits of a clamp were, or a key that it adds.
             let blocked = self
                 .change

@@ -13,7 +13,7 @@ use tidemark_log::store::{Batch, Store, StoreError, Table, format};
 
 use super::record::TopicRecord;
 use super::state::TopicStates;
-use super::stored::ManagedTopic;
+use super::stored::StoredTopic;
 
 /// What must outlast the process cannot be stored, or read back.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -42,7 +42,7 @@ pub trait DurableTopics: Debug + Send + Sync {
 
 /// The managed topics of one cluster.
 #[derive(Debug)]
-pub struct ManagedTopics {
+pub struct TopicRecords {
     durable: Box<dyn DurableTopics>,
     cluster_id: OnceLock<String>,
     pub(crate) states: TopicStates,
@@ -50,7 +50,7 @@ pub struct ManagedTopics {
 
 const CLUSTER_ID: &[u8] = b"cluster-id";
 
-impl ManagedTopics {
+impl TopicRecords {
     /// Topics that are stored in `durable`, of the cluster with this id if that is known already.
     pub fn new(durable: Box<dyn DurableTopics>, cluster_id: Option<String>) -> Self {
         Self {
@@ -75,7 +75,7 @@ impl ManagedTopics {
         let known = known.map(|id| String::from_utf8_lossy(&id).into_owned());
         let opened = Self::new(Box::new(store.clone()), known);
         for (name, text) in store.scan(Table::Topics)? {
-            let topic: ManagedTopic = serde_json::from_slice(&text).map_err(|error| {
+            let topic: StoredTopic = serde_json::from_slice(&text).map_err(|error| {
                 let path = path.to_owned();
                 match format::unknown_content(&error) {
                     Some(reason) => StoreError::Newer { path, reason },
@@ -246,7 +246,7 @@ impl DurableTopics for Store {
     ) -> BoxFuture<'a, Result<(), NotDurable>> {
         let mut batch = Batch::new();
         match after {
-            Some(record) => _ = batch.put_json(Table::Topics, topic, &ManagedTopic::from(record)),
+            Some(record) => _ = batch.put_json(Table::Topics, topic, &StoredTopic::from(record)),
             None => _ = batch.remove(Table::Topics, topic),
         }
         async move { Ok(self.write(batch).await?) }.boxed()

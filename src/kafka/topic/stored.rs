@@ -5,7 +5,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{DeletionPolicy, Owner, PendingChange, ReadersPolicy, TopicPolicy, TrimPolicy};
 use tidemark_core::remembered::Remembered;
-use tidemark_core::settings::Overrides;
 use tidemark_core::write_intent::WriteIntent;
 
 use super::change::{Change, ClampedLimits};
@@ -14,7 +13,7 @@ use super::record::{DeletionCheck, Lifecycle, TopicRecord};
 /// A [`TopicRecord`] as a store reads and writes it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct ManagedTopic {
+pub struct StoredTopic {
     /// The resource that declares it.
     pub owner: Option<Owner>,
     /// The deleted resource that it was kept for.
@@ -53,8 +52,8 @@ pub struct ManagedTopic {
     pub remembered: Remembered,
 }
 
-impl From<ManagedTopic> for TopicRecord {
-    fn from(stored: ManagedTopic) -> Self {
+impl From<StoredTopic> for TopicRecord {
+    fn from(stored: StoredTopic) -> Self {
         Self {
             // No release has stored an owner beside a former one. Of two readings, this one deletes nothing.
             lifecycle: match (stored.owner, stored.retained_for, stored.deletion_due_ms) {
@@ -64,9 +63,9 @@ impl From<ManagedTopic> for TopicRecord {
                 (None, None, _) => Lifecycle::Unowned,
             },
             change: Change {
-                wanted: stored.pending.map(Into::into).unwrap_or_default(),
+                phase: stored.pending.map(Into::into).unwrap_or_default(),
                 clamp: stored.clamped,
-                unverified: stored.note.map(Box::new),
+                intent: stored.note.map(Box::new),
                 ..Change::default()
             },
             deletion: DeletionCheck {
@@ -88,7 +87,7 @@ impl From<ManagedTopic> for TopicRecord {
     }
 }
 
-impl From<&TopicRecord> for ManagedTopic {
+impl From<&TopicRecord> for StoredTopic {
     fn from(record: &TopicRecord) -> Self {
         Self {
             owner: record.owner().cloned(),
@@ -96,7 +95,7 @@ impl From<&TopicRecord> for ManagedTopic {
             deletion_due_ms: record.deletion_due_ms(),
             pending: record.change.pending().cloned(),
             clamped: record.change.clamp.clone(),
-            note: record.change.unverified.as_deref().cloned(),
+            note: record.change.intent.as_deref().cloned(),
             read_to_end_since_ms: record.deletion.allowed_since_ms,
             readers: record.policy.readers.clone(),
             trim: record.policy.trim,

@@ -30,7 +30,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         (topic, edits): (&Arc<str>, &[ConfigEdit]),
         (desired, spec): (&DesiredTopic, KnownSpec<'_>),
     ) -> Result<(), ClusterError> {
-        let managed = spec.managed;
+        let record = spec.record;
         if desired.trim.is_none() && desired.max_age_ms.is_none() {
             return Ok(());
         }
@@ -70,7 +70,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         let mut memory = TopicMemory::default();
         memory.observe(PolledTopic {
-            stored: Some(&managed.remembered),
+            stored: Some(&record.remembered),
             ..PolledTopic::at(topic, self.state, &desired.readers, self.now_ms)
         });
         let mut trimmed = TrimmedTopic::new(policy, desired.readers.clone());
@@ -96,7 +96,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             None => Box::pin(self.first_trim(topic, &trimmed, settings.ok())).await,
         };
         let mut freed_bytes = None;
-        if exists && managed.policy.trim != desired.trim {
+        if exists && record.policy.trim != desired.trim {
             let below = trim.partitions.iter().map(|one| (one.partition, one.start_after));
             let mut facts = trimmed.facts(self.state, topic, &below.collect());
             facts.logs.retention_ms = retention_ms;

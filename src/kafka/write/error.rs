@@ -3,7 +3,7 @@ use tidemark_core::telemetry::text::shortened;
 use tidemark_kafka_client::ClusterError;
 
 use crate::check::error::PlanError;
-use crate::topic::store::{ManagedTopics, NotDurable};
+use crate::topic::store::{NotDurable, TopicRecords};
 
 /// Why a change could not be ended.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -26,7 +26,7 @@ pub enum ChangeError {
 ///
 /// # Errors
 /// When they are not, or the first id cannot be stored.
-pub async fn confirm_cluster(topics: &ManagedTopics, id: &str) -> Result<(), ChangeError> {
+pub async fn confirm_cluster(topics: &TopicRecords, id: &str) -> Result<(), ChangeError> {
     match topics.is_about(id).await? {
         true => Ok(()),
         false => Err(ChangeError::OtherCluster(shortened(id))),

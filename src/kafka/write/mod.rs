@@ -32,7 +32,7 @@ use crate::apply::rollback::RollbackRetry;
 use crate::leadership::Leadership;
 use crate::memory::sent::SentWrites;
 use crate::observe::state::leader_changed;
-use crate::topic::store::ManagedTopics;
+use crate::topic::store::TopicRecords;
 
 /// How long a leader's word on a topic lasts for `DeleteRecords`, which names neither an id nor an epoch.
 const LOOKUP_LASTS: Duration = Duration::from_secs(5);
@@ -73,7 +73,7 @@ pub(crate) struct Writer {
 
 pub(crate) struct Sender<'a, C> {
     pub client: &'a C,
-    pub topics: &'a ManagedTopics,
+    pub topics: &'a TopicRecords,
     pub writer: &'a Writer,
     pub authority: &'a dyn Authority,
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tidemark_core::contract::{DesiredTopic, EventKind, Verdict};
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_core::telemetry::exposition::Exposition;
-use tidemark_kafka::ManagedTopics;
+use tidemark_kafka::TopicRecords;
 use tidemark_kafka::edits;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
@@ -143,7 +143,7 @@ struct Manager<C> {
 impl<C: ClusterClient> Manager<C> {
     fn with_client(client: C) -> Self {
         let data = TempDir::new("managing");
-        let topics = ManagedTopics::open(&data.join("cluster.store")).unwrap();
+        let topics = TopicRecords::open(&data.join("cluster.store")).unwrap();
         let clock = Arc::new(ManualClock::at(SystemClock::new().wall_ms()));
         let metrics = ClusterMetrics::new("test", Arc::default());
         let storage = ClusterStorage::new(client, topics, Arc::<ManualClock>::clone(&clock));

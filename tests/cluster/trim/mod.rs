@@ -16,7 +16,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{DesiredTopic, ObservedTrim, Owner, TrimPolicy};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::exposition::Exposition;
-use tidemark_kafka::ManagedTopics;
+use tidemark_kafka::TopicRecords;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka_client::ClusterClient;
@@ -103,7 +103,7 @@ impl<C: ClusterClient> TrimProcess<C> {
     fn start_on(data: TempDir, client: C, clock: &Arc<ManualClock>) -> Self {
         // That of an earlier process is closed by its own thread.
         let topics = eventually("the store", TIMEOUT, || {
-            ManagedTopics::open(&data.join("cluster.store"))
+            TopicRecords::open(&data.join("cluster.store"))
         });
         let metrics = ClusterMetrics::new("test", Arc::default());
         let storage = ClusterStorage::new(client, topics, Arc::<ManualClock>::clone(clock));

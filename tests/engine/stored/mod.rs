@@ -29,7 +29,7 @@ use tidemark_engine::state::producer_ids::ProducerIds;
 use tidemark_engine::state::stored::{Tombstones, VanishedReader, loss_key, loss_label};
 use tidemark_engine::topics::record::{DeletionRecord, TopicRecord};
 use tidemark_engine::upkeep::clock_guard::ClockReading;
-use tidemark_kafka::{ManagedTopic, ManagedTopics};
+use tidemark_kafka::{StoredTopic, TopicRecords};
 use tidemark_log::fs::files::DiskFiles;
 use tidemark_log::open_log::LogStarts as _;
 use tidemark_log::store::{Batch, Store, Table};
@@ -57,7 +57,7 @@ fn all_that_is_stored_is_read_back_unchanged() {
         check_events(draw, home.path());
         check_json(&draw.any::<Identity>());
         check_json(&draw.any::<ValidationError>());
-        let mut record: ManagedTopic = draw.any();
+        let mut record: StoredTopic = draw.any();
         // A topic has an owner or a former one, and is deleted only for a former one.
         record.retained_for.take_if(|_| record.owner.is_some());
         record.deletion_due_ms.take_if(|_| record.retained_for.is_none());
@@ -295,15 +295,15 @@ fn check_events(draw: &mut Generator, data: &Path) {
     assert_eq!(Vec::from_iter(EventFile::load(data).1.after(0).cloned()), events);
 }
 
-fn check_run_on_kafka(topics: &[(String, ManagedTopic)], path: &Path) {
+fn check_run_on_kafka(topics: &[(String, StoredTopic)], path: &Path) {
     let store = Store::open(path).unwrap();
-    let written = ManagedTopics::new(Box::new(store.clone()), None);
+    let written = TopicRecords::new(Box::new(store.clone()), None);
     run(written.is_about("cluster")).unwrap();
     for (name, topic) in topics {
         run(written.put(name, topic)).unwrap();
     }
     store.close();
-    let read = ManagedTopics::open(path).unwrap();
+    let read = TopicRecords::open(path).unwrap();
     assert_eq!(read.cluster_id().as_deref(), Some("cluster"));
     for (name, topic) in topics {
         assert_eq!(read.get(name), *topic);

@@ -19,12 +19,12 @@ pub async fn declared<C: ClusterClient>(
         Resets::Keys(keys) => keys.clone(),
         Resets::Others => BTreeSet::new(),
     };
-    let managed = TopicRecord::new(declared.desired.owner.clone(), TopicPolicy::default(), owned_keys);
+    let record = TopicRecord::new(declared.desired.owner.clone(), TopicPolicy::default(), owned_keys);
     let known = KnownSpec {
         has_policies: false,
         is_applied_by_others: true,
         removes_others: facts.resets == Resets::Others,
-        ..KnownSpec::of(&managed)
+        ..KnownSpec::of(&record)
     };
     let topic = Arc::from(declared.topic.topic_name());
     Ok(planner.plan(&topic, known, &declared.desired).await?)

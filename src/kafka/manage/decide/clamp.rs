@@ -20,24 +20,24 @@ const INHERITED_MS: &str = "log.retention.ms";
 /// Takes up a clamp of which only the mark on the cluster is left; returns whether there was one.
 ///
 /// The limit from before it is unknown, so none is assumed: the clamp follows its reader however far.
-pub(crate) fn recognise_clamp(managed: &mut TopicRecord, present: &Overrides, declared: &Overrides) -> bool {
+pub(crate) fn recognise_clamp(record: &mut TopicRecord, present: &Overrides, declared: &Overrides) -> bool {
     // A step that arrives after the declared limit has replaced it is drift like any other.
-    let applied = managed.remembered.applied.get(RETENTION_MS);
+    let applied = record.remembered.applied.get(RETENTION_MS);
     let is_replaced = applied.is_some()
         && applied == declared.get(RETENTION_MS)
-        && managed
+        && record
             .change
             .pending()
             .is_none_or(|pending| pending.origin().is_repair());
-    let is_lost = managed.change.clamp.is_none()
+    let is_lost = record.change.clamp.is_none()
         && !is_replaced
         && is_clamp(limit_ms(present.get(RETENTION_MS)))
         && present.get(RETENTION_MS) != declared.get(RETENTION_MS);
     if is_lost {
         let mut before = limits(present);
         before.insert(RETENTION_MS.to_owned(), "-1".to_owned());
-        managed.change.clamp = Some(ClampedLimits { at_ms: 0, before });
-        managed.owned_keys.insert(RETENTION_MS.to_owned());
+        record.change.clamp = Some(ClampedLimits { at_ms: 0, before });
+        record.owned_keys.insert(RETENTION_MS.to_owned());
     }
     is_lost
 }

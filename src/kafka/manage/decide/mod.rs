@@ -12,7 +12,7 @@ use tidemark_core::settings::Overrides;
 pub(crate) use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp};
 use crate::can_clamp;
 pub(super) use crate::edits::CLEANUP_POLICY;
-use crate::topic::change::Wanted;
+use crate::topic::change::Phase;
 use crate::topic::record::TopicRecord;
 use crate::topic::settings::CompetingWriter;
 
@@ -76,13 +76,13 @@ pub struct DeclaredSettings<'a> {
 
 /// What makes the check of declared settings stricter on a topic that has the overrides `present`. The end of a pin is
 /// drift too, but sets back nobody's raise.
-pub fn history(managed: &TopicRecord, declared: DeclaredSettings<'_>, present: &Overrides) -> ChangeHistory {
+pub fn history(record: &TopicRecord, declared: DeclaredSettings<'_>, present: &Overrides) -> ChangeHistory {
     let mut differing = declared
         .config
         .iter()
         .filter(|(key, value)| present.get(*key) != Some(value));
     ChangeHistory {
-        awaits_reader: managed.awaits_reader(declared.config),
+        awaits_reader: record.awaits_reader(declared.config),
         sets_back: Origin::of_request(declared.request_id).is_repair()
             && differing.any(|(key, _)| is_deciding(key)),
     }
@@ -91,26 +91,26 @@ pub fn history(managed: &TopicRecord, declared: DeclaredSettings<'_>, present: &
 /// Takes the verdict on a change into the record of its topic. Returns the event that reports it, unless it is
 /// no news.
 pub fn settle(
-    managed: &mut TopicRecord,
+    record: &mut TopicRecord,
     declared: DeclaredSettings<'_>,
     verdict: &mut Verdict,
     now_ms: i64,
 ) -> Option<EventKind> {
-    let earlier = managed.change.pending().cloned();
+    let earlier = record.change.pending().cloned();
     let same_change = earlier
         .as_ref()
         .filter(|earlier| earlier.config == *declared.config);
     let earlier_reason = same_change.map(|earlier| earlier.verdict.reason);
-    let was_blocked = same_change.is_some() && !matches!(managed.change.wanted, Wanted::Queued(_));
+    let was_blocked = same_change.is_some() && !matches!(record.change.phase, Phase::Queued(_));
     verdict.pending = matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped);
-    let history = std::mem::take(&mut managed.change.history);
-    managed.remembered.change_awaits_reader =
+    let history = std::mem::take(&mut record.change.history);
+    record.remembered.change_awaits_reader =
         verdict.pending && (history.awaits_reader || verdict.reason == Reason::NoReadersKnown);
     if history.sets_back && verdict.verdict == Outcome::Applied {
         verdict.add_sentence("That sets back a change by another client");
     }
     if verdict.pending {
-        managed.change.wanted = Wanted::from(PendingChange {
+        record.change.phase = Phase::from(PendingChange {
             request_id: declared.request_id.to_owned(),
             since_ms: earlier.map_or(now_ms, |earlier| earlier.since_ms),
             deletion: false,
@@ -119,8 +119,8 @@ pub fn settle(
             verdict: verdict.clone(),
         });
     } else {
-        (managed.change.wanted, managed.change.clamp) = (Wanted::Nothing, None);
-        managed.own(declared.config);
+        (record.change.phase, record.change.clamp) = (Phase::InForce, None);
+        record.own(declared.config);
     }
     // A broker that restarts is no news about a change that was blocked before.
     let is_of_broker = |reason| {
@@ -129,12 +129,12 @@ pub fn settle(
             Reason::ClusterUnreachable | Reason::ReplicaOffline | Reason::ReadersIncomplete
         )
     };
-    let reported = managed
+    let reported = record
         .change
         .reported
         .filter(|_| verdict.pending && earlier_reason.is_some());
     let is_known = reported.is_some_and(|was| was == verdict.reason || is_of_broker(verdict.reason));
-    managed.change.reported = match is_known || !verdict.pending || verdict.reason == Reason::Progressing {
+    record.change.reported = match is_known || !verdict.pending || verdict.reason == Reason::Progressing {
         true => reported,
         false => Some(verdict.reason),
     };

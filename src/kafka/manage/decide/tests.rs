@@ -103,7 +103,7 @@ fn limits_return_with_the_policy_under_which_they_act() {
 fn each_turn_of_a_change_is_one_event() {
     use Outcome::*;
     let (day, week) = (overrides(&[(AGE, DAY)]), overrides(&[(AGE, 7 * DAY)]));
-    let mut managed = TopicRecord::default();
+    let mut record = TopicRecord::default();
     for (config, outcome, reason, expected) in [
         (&day, Refused, Reason::Progressing, None),
         (&day, Refused, Reason::SlowReader, Some(EventKind::Refused)),
@@ -123,13 +123,13 @@ fn each_turn_of_a_change_is_one_event() {
             request_id: "",
         };
         assert_eq!(
-            settle(&mut managed, declared, &mut verdict, NOW),
+            settle(&mut record, declared, &mut verdict, NOW),
             expected,
             "{verdict:?}"
         );
-        assert_eq!(managed.change.pending().is_some(), verdict.pending);
+        assert_eq!(record.change.pending().is_some(), verdict.pending);
     }
-    assert!(managed.owned_keys.iter().eq([AGE]));
+    assert!(record.owned_keys.iter().eq([AGE]));
 }
 
 /// The steps when `declared` is blocked on a topic that has `before`, or else inherits a week.
@@ -254,17 +254,17 @@ fn an_inherited_limit_returns_as_an_override_once_the_default_is_lower_or_unknow
 fn a_clamp_is_recognised_by_its_mark_and_then_has_no_upper_bound() {
     let (day, clamp): (Pairs<'_>, Pairs<'_>) = (&[(AGE, DAY)], &[(AGE, 7 * DAY + MARGIN)]);
     for (present, declared) in [(&[(AGE, 7 * DAY)][..], day), (&[], day), (clamp, clamp)] {
-        let mut managed = TopicRecord::default();
+        let mut record = TopicRecord::default();
         assert!(!recognise_clamp(
-            &mut managed,
+            &mut record,
             &overrides(present),
             &overrides(declared)
         ));
-        assert_eq!(managed, TopicRecord::default());
+        assert_eq!(record, TopicRecord::default());
     }
-    let mut managed = TopicRecord::default();
-    assert!(recognise_clamp(&mut managed, &overrides(clamp), &overrides(day)));
-    let former = FormerLimits::new(&managed.change.clamp.unwrap().before, Some(7 * DAY));
+    let mut record = TopicRecord::default();
+    assert!(recognise_clamp(&mut record, &overrides(clamp), &overrides(day)));
+    let former = FormerLimits::new(&record.change.clamp.unwrap().before, Some(7 * DAY));
     let steps = next_steps(&former, (clamp, Some(0)), day, 40 * DAY);
     assert_eq!(
         steps,

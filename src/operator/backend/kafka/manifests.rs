@@ -106,10 +106,10 @@ pub async fn declared<C: ClusterClient>(
         .iter()
         .flat_map(|was| was.desired.config.keys().cloned())
         .collect();
-    let managed = TopicRecord::new(was.and_then(|was| was.desired.owner.clone()), policy, keys);
+    let record = TopicRecord::new(was.and_then(|was| was.desired.owner.clone()), policy, keys);
     let earlier_name = was.map_or(name, |was| was.topic.topic_name());
     let known = KnownSpec {
-        managed: &managed,
+        record: &record,
         has_policies: !matches!(earlier, EarlierManifest::Unknown),
         removes_others: manifest.removes_others,
         renamed_from: (earlier_name != name).then_some(earlier_name),
@@ -119,7 +119,7 @@ pub async fn declared<C: ClusterClient>(
     let verdict = planner.plan(&Arc::from(name), known, &desired).await;
     let mut verdict = preview::if_paused(now.topic, verdict.or_else(condition)?);
     if !known.has_policies && !manifest.removes_others && !verdict.topic_id.is_empty() {
-        note_policies(&mut verdict, managed.policy(), &desired);
+        note_policies(&mut verdict, record.policy(), &desired);
     }
     if let Some(waiver) = waiver {
         waiver.offer(&mut verdict);

@@ -8,7 +8,7 @@ use serde_json::json;
 use tidemark_core::contract::Owner;
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::remembered::Remembered;
-use tidemark_kafka::{ManagedTopic, NotDurable, TopicRecord};
+use tidemark_kafka::{NotDurable, StoredTopic, TopicRecord};
 
 use crate::events::TopicEvent;
 use crate::resource::kafka_cluster::{KafkaCluster, PendingDeletion};
@@ -42,7 +42,7 @@ pub(super) fn recalled(stored: &PendingDeletion) -> Option<TopicRecord> {
     let remembered: Remembered = serde_json::from_value(stored.remembered.clone()).ok()?;
     remembered.declared_topic_id.as_ref()?;
     Some(
-        ManagedTopic {
+        StoredTopic {
             retained_for: Some(Owner {
                 uid: stored.uid.clone(),
                 namespace: namespace.to_owned(),
@@ -51,7 +51,7 @@ pub(super) fn recalled(stored: &PendingDeletion) -> Option<TopicRecord> {
             deletion_due_ms: Some(stored.due_time.parse::<Timestamp>().ok()?.as_millisecond()),
             readers: serde_json::from_value(stored.readers.clone()).ok()?,
             remembered,
-            ..ManagedTopic::default()
+            ..StoredTopic::default()
         }
         .into(),
     )
@@ -107,11 +107,11 @@ mod tests {
     use super::*;
 
     fn record() -> PendingDeletion {
-        let mut managed = ManagedTopic {
+        let mut managed = StoredTopic {
             retained_for: serde_json::from_value(json!({"uid": "1", "namespace": "shop", "name": "orders"}))
                 .unwrap(),
             deletion_due_ms: Some(1_800_000_000_123),
-            ..ManagedTopic::default()
+            ..StoredTopic::default()
         };
         managed.readers.required = vec!["billing".to_owned()];
         managed.remembered.declared_topic_id = Some("id".to_owned());

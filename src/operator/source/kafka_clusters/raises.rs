@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
-use tidemark_kafka::ManagedTopics;
+use tidemark_kafka::TopicRecords;
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
 use tidemark_kafka_client::KafkaClient;
 
@@ -49,11 +49,11 @@ pub(crate) async fn connect(
     let kafka = discovery::read_kafka(shared, guards, cluster).await;
     let found = discovery::resolve(shared, cluster, kafka.as_ref()).await?;
     let client = KafkaClient::with_connector(connector(&found.cluster.spec, &found.secrets)?);
-    let managed = ManagedTopics::in_memory(found.cluster.status.and_then(|status| status.cluster_id));
+    let records = TopicRecords::in_memory(found.cluster.status.and_then(|status| status.cluster_id));
     for topic in topics {
-        managed.restore(topic.topic_name(), stored::for_raises(topic, owner(*topic)));
+        records.restore(topic.topic_name(), stored::for_raises(topic, owner(*topic)));
     }
-    let storage = ClusterStorage::new(client, managed, Arc::clone(&shared.clock));
+    let storage = ClusterStorage::new(client, records, Arc::clone(&shared.clock));
     storage.declare(Declarations {
         assumes_apache_kafka: cluster.spec.assume_apache_kafka == Some(true),
         ..Declarations::default()

@@ -169,7 +169,7 @@ impl DurableTopics for StatusRecords {
         async move {
             let deletion = after.and_then(pending_deletions::stored);
             // A release also takes back a record whose write has failed and was made.
-            let is_retained = |managed: &TopicRecord| managed.guarded_for().is_none();
+            let is_retained = |record: &TopicRecord| record.guarded_for().is_none();
             let is_release = after.is_some_and(is_retained) && !before.is_some_and(is_retained);
             if is_release || deletion != before.and_then(pending_deletions::stored) {
                 let updated = self
@@ -177,16 +177,16 @@ impl DurableTopics for StatusRecords {
                     .update(|status| pending_deletions::set(&mut status.pending_deletions, topic, deletion));
                 updated.await?;
             }
-            let Some((managed, owner)) = after.and_then(|managed| Some((managed, managed.owner()?))) else {
+            let Some((record, owner)) = after.and_then(|record| Some((record, record.owner()?))) else {
                 return Ok(());
             };
-            let fields = stored::topic_fields(managed);
+            let fields = stored::topic_fields(record);
             if before
                 .is_some_and(|before| before.owner() == Some(owner) && stored::topic_fields(before) == fields)
             {
                 return Ok(());
             }
-            if self.set::<Topic>(owner, &fields).await? || managed.intent().is_none() {
+            if self.set::<Topic>(owner, &fields).await? || record.intent().is_none() {
                 return Ok(());
             }
             Err(NotDurable(format!("the Topic of {topic} no longer exists")))

@@ -144,12 +144,12 @@ impl ServedCluster {
                 *known = succeeding(known, &self.with_defaults(&topic), &us);
             }
         }
-        let managed = self.reconciler.storage().topics();
-        for name in managed.all().keys().filter(|name| !mirrored.contains_key(*name)) {
-            managed.forget(name);
+        let records = self.reconciler.storage().topics();
+        for name in records.all().keys().filter(|name| !mirrored.contains_key(*name)) {
+            records.forget(name);
         }
         for (name, topic) in mirrored {
-            managed.restore(&name, topic);
+            records.restore(&name, topic);
         }
     }
 
@@ -173,7 +173,7 @@ impl ServedCluster {
 
     /// What [`Self::restore`] needs.
     pub(super) fn owners(&self) -> BTreeMap<String, String> {
-        let owner = |managed: &TopicRecord| managed.last_owner().map(qualified);
+        let owner = |record: &TopicRecord| record.last_owner().map(qualified);
         self.fitting("topicOwners", MOST_OWNER_BYTES, owner, String::len)
     }
 
@@ -190,12 +190,12 @@ impl ServedCluster {
     /// Returns `status.topicReaders`. A Topic stores its own, but may be deleted while no operator runs, so the groups
     /// that the brokers have forgotten are copied.
     pub(super) fn readers(&self) -> BTreeMap<String, Value> {
-        let readers = |managed: &TopicRecord| {
-            let remembered = managed.remembered();
-            let is_in_topic = managed.owner().is_some() && remembered.declared_topic_id.is_some();
+        let readers = |record: &TopicRecord| {
+            let remembered = record.remembered();
+            let is_in_topic = record.owner().is_some() && remembered.declared_topic_id.is_some();
             let is_needed = !is_in_topic || !remembered.vanished_groups().is_empty();
             let has_readers = remembered.has_positions() || !remembered.uncommitted.is_empty();
-            (is_needed && managed.deletion_due_ms().is_none() && has_readers)
+            (is_needed && record.deletion_due_ms().is_none() && has_readers)
                 .then(|| json!(stored::positions(remembered.clone())))
         };
         let size = |value: &Value| value.to_string().len();
@@ -212,10 +212,10 @@ impl ServedCluster {
     ) -> BTreeMap<String, T> {
         let storage = self.reconciler.storage();
         let topics = storage.topics().all().into_iter();
-        let mut entries = Vec::from_iter(topics.filter_map(|(topic, managed)| {
+        let mut entries = Vec::from_iter(topics.filter_map(|(topic, record)| {
             Some((
-                managed.owner().is_some() || storage.is_watched(&topic),
-                (topic, value(&managed)?),
+                record.owner().is_some() || storage.is_watched(&topic),
+                (topic, value(&record)?),
             ))
         }));
         entries.sort_by_key(|(is_owned, _)| *is_owned);
@@ -271,14 +271,14 @@ impl ServedCluster {
             Some(_) => first_owners.remove(name),
             None => first_owners.insert(name.to_owned(), created(topic)),
         };
-        let mut managed = succeeding(&former, topic, us);
-        managed.inherit_intent(&former);
+        let mut record = succeeding(&former, topic, us);
+        record.inherit_intent(&former);
         if is_unreadable {
             // For an owner, any write of the stored fields would replace this one, and a corrected one would not be
             // read. So the topic is only kept for the Topic until the field is corrected or removed.
-            managed.retain();
+            record.retain();
         }
-        topics.restore(name, managed);
+        topics.restore(name, record);
     }
 
     /// Returns the former owner of a topic if that Topic may still claim it: its namespace cannot be listed, or has only
@@ -329,8 +329,8 @@ impl ServedCluster {
     pub(super) fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
         let topics = self.reconciler.storage().topics();
         let mut first_owners = self.first_owners.lock();
-        for (name, managed) in topics.all() {
-            if managed.owner().is_some_and(|owner| !exists(owner)) {
+        for (name, record) in topics.all() {
+            if record.owner().is_some_and(|owner| !exists(owner)) {
                 topics.release(&name);
             }
         }
@@ -340,15 +340,15 @@ impl ServedCluster {
 
 /// As [`stored::of_topic`]. A Topic that has stored nothing yet takes the positions and the `minAge` from the `former` record.
 fn succeeding(former: &TopicRecord, topic: &Topic, us: &Owner) -> TopicRecord {
-    let mut managed = stored::of_topic(topic, us);
+    let mut record = stored::of_topic(topic, us);
     if topic
         .status
         .as_ref()
         .is_none_or(|status| status.remembered.is_none())
     {
-        managed.inherit_readers(former);
+        record.inherit_readers(former);
     }
-    managed
+    record
 }
 
 /// The recorded owners first, then the oldest.

@@ -9,7 +9,7 @@ use tidemark_core::contract::{
 use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
-use tidemark_kafka::{ClampedLimits, ManagedTopic, TopicRecord};
+use tidemark_kafka::{ClampedLimits, StoredTopic, TopicRecord};
 
 use super::pending_deletions;
 use crate::resource::bounded::unreadable_status_fields;
@@ -79,7 +79,7 @@ pub(super) fn of_topic(topic: &Topic, us: &Owner) -> TopicRecord {
             },
         }
     });
-    ManagedTopic {
+    StoredTopic {
         owner: Some(us.clone()),
         readers: desired.readers,
         trim: desired.trim,
@@ -95,7 +95,7 @@ pub(super) fn of_topic(topic: &Topic, us: &Owner) -> TopicRecord {
             .map(|before| ClampedLimits { at_ms: 0, before }),
         pending,
         last_applied_ms: ms(status.last_applied_time.as_ref()),
-        ..ManagedTopic::default()
+        ..StoredTopic::default()
     }
     .into()
 }
@@ -103,13 +103,13 @@ pub(super) fn of_topic(topic: &Topic, us: &Owner) -> TopicRecord {
 /// Only the part of that record which a raise needs. The rest would lead to checks, which the spec may lack fields for.
 pub(super) fn for_raises(topic: &Topic, us: Owner) -> TopicRecord {
     let status = topic.status.clone().unwrap_or_default();
-    let stored = ManagedTopic {
+    let stored = StoredTopic {
         owner: Some(us),
         owned_keys: status.owned_keys,
         clamped: status
             .clamped_from
             .map(|before| ClampedLimits { at_ms: 0, before }),
-        ..ManagedTopic::default()
+        ..StoredTopic::default()
     };
     stored.into()
 }
@@ -148,7 +148,7 @@ pub(super) fn of_cluster(status: &KafkaClusterStatus, topic: &str) -> TopicRecor
             )
             .ok()
         });
-        ManagedTopic {
+        StoredTopic {
             retained_for: owner.map(|(namespace, name)| Owner {
                 uid: String::new(),
                 namespace: namespace.to_owned(),
@@ -158,7 +158,7 @@ pub(super) fn of_cluster(status: &KafkaClusterStatus, topic: &str) -> TopicRecor
                 min_age_ms: status.topic_min_ages.get(topic).copied(),
                 ..readers.map(positions).unwrap_or_default()
             },
-            ..ManagedTopic::default()
+            ..StoredTopic::default()
         }
         .into()
     })
@@ -234,7 +234,7 @@ mod tests {
             let status = json!({"observedGeneration": 1, "plan": plan, "conditions": [condition]});
             let record = of_topic(&topic(&status), &us());
             assert_eq!(
-                ManagedTopic::from(&record).pending.unwrap().origin(),
+                StoredTopic::from(&record).pending.unwrap().origin(),
                 origin,
                 "{message}"
             );

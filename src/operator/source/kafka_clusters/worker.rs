@@ -11,7 +11,7 @@ use tidemark_core::keys::Unit;
 use tidemark_core::reason::Reason;
 use tidemark_core::trim::TrimObstacle;
 use tidemark_kafka::ClusterState;
-use tidemark_kafka::ManagedTopics;
+use tidemark_kafka::TopicRecords;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
 use tidemark_kafka::observe::observer::{POLL_INTERVAL, until_next_poll};
@@ -462,7 +462,7 @@ impl Worker {
             status: Arc::clone(&self.status),
             writes: Arc::clone(&self.shared.record_writes),
         };
-        let topics = ManagedTopics::new(Box::new(records), known);
+        let topics = TopicRecords::new(Box::new(records), known);
         let metrics = ClusterMetrics::new(&self.name(), client.traffic());
         self.shared.collector.add(&metrics);
         self.metrics = Some(Arc::clone(&metrics));
