@@ -13,8 +13,11 @@ use crate::ten_days::{MONTH, commit, fill, settle};
 async fn watch(simulation: &Simulation, annotation: Option<Remembered>) -> Option<Remembered> {
     let (storage, mut declarations) = (&simulation.manager().unwrap().storage, Declarations::default());
     if let Some(stored) = annotation {
-        declarations.watched.readers = [("orders".to_owned(), ReadersPolicy::default())].into();
-        declarations.watched.remembered = [("orders".to_owned(), stored)].into();
+        declarations
+            .watched
+            .entry("orders".to_owned())
+            .or_default()
+            .remembered = stored;
     }
     storage.declare(declarations);
     settle(simulation).await;

@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemark_core::contract::{DeclaredReader, FollowedRules, ReadersPolicy, TrimPolicy};
+use tidemark_core::contract::{DeclaredReader, FollowedRules, ReadersPolicy, TopicPolicy};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
@@ -31,51 +31,23 @@ pub struct Declarations {
     pub live_owners: Option<HashSet<String>>,
 }
 
-/// Topics that are polled although no Topic owns them. They have metrics and events, and another operator applies
-/// their settings.
+/// The topics that are polled although no Topic owns them, by name.
+pub type WatchedTopics = BTreeMap<String, WatchedTopic>;
+
+/// What the resource of another operator declares and has stored. Its topic has metrics and events, and that operator
+/// applies its settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct WatchedTopics {
-    /// Who counts as a reader of each topic.
-    pub readers: BTreeMap<String, ReadersPolicy>,
-    /// The topics with `trim` or `maxAge`.
-    pub annotated: BTreeMap<String, AnnotatedTopic>,
-    /// The settings that the other operator is to apply to each, unless it is kept from that.
-    pub admitted: BTreeMap<String, Overrides>,
-    /// What their resources have stored of them.
-    pub remembered: BTreeMap<String, Remembered>,
+pub struct WatchedTopic {
+    pub policy: TopicPolicy,
+    /// The settings that the other operator is to apply, unless it is kept from that.
+    pub admitted: Option<Overrides>,
+    pub remembered: Remembered,
+    pub trim: TrimTerms,
 }
 
-impl WatchedTopics {
-    /// Adds what the resource of a topic declares and has stored, if it has one.
-    fn complete(&self, topic: &str, record: &mut TopicRecord) -> bool {
-        let Some(readers) = self.readers.get(topic) else {
-            return false;
-        };
-        record.set_readers(readers.clone());
-        record.remembered = self
-            .stored(topic)
-            .and_positions_of(std::mem::take(&mut record.remembered));
-        true
-    }
-
-    /// What the resource of a topic has stored.
-    pub(super) fn stored(&self, topic: &str) -> Remembered {
-        self.remembered.get(topic).cloned().unwrap_or_default()
-    }
-
-    /// None of them is trimmed, for this reason.
-    pub fn doubt(&mut self, obstacle: &TrimObstacle) {
-        for annotated in self.annotated.values_mut() {
-            annotated.obstacle = Some(obstacle.clone());
-        }
-    }
-}
-
-/// What the resource of a watched topic declares; another operator applies its settings.
+/// What limits the trim of a watched topic beside its policy.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct AnnotatedTopic {
-    pub trim: Option<TrimPolicy>,
-    pub max_age_ms: Option<i64>,
+pub struct TrimTerms {
     /// Why the resource allows no trim now.
     pub obstacle: Option<TrimObstacle>,
     /// The id that the resource has recorded for its topic.
@@ -84,6 +56,17 @@ pub struct AnnotatedTopic {
     pub retention_ms: Option<i64>,
     /// By partition, the offset below which a person has agreed to a single trim.
     pub confirmed: Option<BTreeMap<i32, i64>>,
+}
+
+impl WatchedTopic {
+    /// Adds its readers, and what it has stored of them, to the record of its topic.
+    fn complete(&self, record: &mut TopicRecord) {
+        record.set_readers(self.policy.readers.clone());
+        record.remembered = self
+            .remembered
+            .clone()
+            .and_positions_of(std::mem::take(&mut record.remembered));
+    }
 }
 
 /// What becomes of the topics that nothing declares, and who counts as their reader.
@@ -125,8 +108,9 @@ impl DeclaredTopics {
         if record.owner().is_some() {
             return record;
         }
-        if !self.watched.lock().complete(topic, &mut record)
-            && let Undeclared::Shown(readers) | Undeclared::Watched(readers) = &self.undeclared
+        if let Some(watched) = self.watched.lock().get(topic) {
+            watched.complete(&mut record);
+        } else if let Undeclared::Shown(readers) | Undeclared::Watched(readers) = &self.undeclared
             && record == TopicRecord::default()
         {
             record.set_readers(self.rules.lock().rules.over(topic, readers.clone()));
@@ -137,34 +121,49 @@ impl DeclaredTopics {
     /// Replaces the watched topics. The groups of one that has lost its resource are followed for the next.
     pub fn watch(&self, topics: WatchedTopics) {
         let mut watched = self.watched.lock();
-        for (topic, policy) in &watched.readers {
-            if !topics.readers.contains_key(topic) {
-                let copied = self.records.record(topic).remembered;
-                self.records
-                    .keep_positions(topic, policy, watched.stored(topic).and_positions_of(copied));
-            }
+        for (topic, gone) in watched.extract_if(.., |topic, _| !topics.contains_key(topic)) {
+            let positions = gone
+                .remembered
+                .and_positions_of(self.records.record(&topic).remembered);
+            self.records
+                .keep_positions(&topic, &gone.policy.readers, positions);
         }
         *watched = topics;
     }
 
     pub fn is_watched(&self, topic: &str) -> bool {
-        self.watched.lock().readers.contains_key(topic)
+        self.watched.lock().contains_key(topic)
     }
 
-    /// A topic without annotations has neither `trim` nor `maxAge`.
-    pub fn annotated(&self, topic: &str) -> AnnotatedTopic {
-        let watched = self.watched.lock();
-        watched.annotated.get(topic).cloned().unwrap_or_default()
+    /// Reads the policy of whatever declares a topic: its Topic, or else the resource of another operator.
+    fn declared<T>(
+        &self,
+        topic: &str,
+        record: &TopicRecord,
+        read: fn(&TopicPolicy) -> Option<T>,
+    ) -> Option<T> {
+        match record.owner() {
+            Some(_) => read(&record.policy),
+            None => read(&self.watched.lock().get(topic)?.policy),
+        }
+    }
+
+    /// Whether `trim` is declared, whatever stands in its way.
+    pub fn has_trim(&self, topic: &str, record: &TopicRecord) -> bool {
+        self.declared(topic, record, |policy| policy.trim).is_some()
+    }
+
+    pub fn max_age_ms(&self, topic: &str, record: &TopicRecord) -> Option<i64> {
+        self.declared(topic, record, |policy| policy.max_age_ms)
     }
 
     /// The managed topics, and the watched ones as topics without an owner.
     pub fn all(&self) -> PolledTopics {
         let mut topics = self.records.all();
-        let watched = self.watched.lock();
-        for topic in watched.readers.keys() {
+        for (topic, watched) in &*self.watched.lock() {
             let record = topics.entry(topic.clone()).or_default();
             if record.owner().is_none() {
-                watched.complete(topic, Arc::make_mut(record));
+                watched.complete(Arc::make_mut(record));
             }
         }
         topics

@@ -98,7 +98,12 @@ impl Cluster {
         let mut present = self.newest_overrides(topic).await?;
         let expected = self.settings(topic, |history| history.expected(record, &present.clone().into()));
         let undo = undo_of_drift(&expected, &present, record);
-        let admitted = self.declared().watched.lock().admitted.get(&**topic).cloned();
+        let admitted = self
+            .declared()
+            .watched
+            .lock()
+            .get(&**topic)
+            .and_then(|watched| watched.admitted.clone());
         if let Some(admitted) = admitted.filter(|_| record.owner().is_none() && !undo.is_empty()) {
             if undo_of_drift(&admitted, &present, record).is_empty() {
                 self.expect_overrides(topic, &present);

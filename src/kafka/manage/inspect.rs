@@ -103,10 +103,8 @@ impl Manager {
 
     /// The topics that a Topic owns, and the watched ones.
     pub fn declared_topics(&self) -> BTreeMap<String, TopicDeclaration> {
-        let watched = self.cluster.declared().watched.lock().readers.clone().into_keys();
-        let mut declared: BTreeMap<_, _> = watched
-            .map(|topic| (topic, TopicDeclaration::default()))
-            .collect();
+        let undeclared = |topic: &String| (topic.clone(), TopicDeclaration::default());
+        let mut declared = BTreeMap::from_iter(self.cluster.declared().watched.lock().keys().map(undeclared));
         for (topic, record) in self.cluster.topics().all() {
             if let Some(owner) = record.owner() {
                 let (pending, deletion) = (record.change.pending(), record.deletion.pending.as_ref());

@@ -11,7 +11,7 @@ use tidemark_core::trim::{TrimObstacle, TrimSums};
 use tokio::time::Instant;
 
 use super::cluster::Cluster;
-use super::declarations::PolledTopics;
+use super::declarations::{PolledTopics, WatchedTopic};
 use super::poller::side_by_side;
 use super::remember::UnsurveyedLosses;
 use crate::ClusterState;
@@ -158,17 +158,9 @@ impl TrimController<'_> {
         }
     }
 
-    /// Whether `trim` is declared, whatever stands in its way.
-    pub(crate) fn has_trim(&self, topic: &str, record: &TopicRecord) -> bool {
-        match record.owner() {
-            Some(_) => record.policy.trim.is_some(),
-            None => self.cluster.declared().annotated(topic).trim.is_some(),
-        }
-    }
-
     /// What is to be stored of a topic now, if that differs from what is.
     pub fn to_remember(&self, topic: &str, record: &TopicRecord) -> Option<Remembered> {
-        let trims = self.has_trim(topic, record);
+        let trims = self.cluster.declared().has_trim(topic, record);
         let doubt = self.clock_doubted_until_ms();
         let stored = &record.remembered;
         let is_declared =
@@ -248,13 +240,6 @@ impl TrimController<'_> {
         }
     }
 
-    fn declared_max_age(&self, topic: &str, record: &TopicRecord) -> Option<i64> {
-        match record.owner() {
-            Some(_) => record.policy.max_age_ms,
-            None => self.cluster.declared().annotated(topic).max_age_ms,
-        }
-    }
-
     pub(crate) fn declared_trim(&self, topic: &str, record: &TopicRecord) -> Option<TrimmedTopic> {
         let declared = match record.owner() {
             Some(owner) => {
@@ -264,13 +249,15 @@ impl TrimController<'_> {
             }
             None => {
                 let watched = self.cluster.declared().watched.lock();
-                let annotated = watched.annotated.get(topic)?.clone();
+                let WatchedTopic { policy, trim, .. } = watched.get(topic)?;
+                let declared = TrimmedTopic::new(policy.trim?, policy.readers.clone());
+                let terms = trim.clone();
                 TrimmedTopic {
-                    obstacle: annotated.obstacle,
-                    recorded_id: annotated.topic_id,
-                    coming_retention_ms: annotated.retention_ms,
-                    confirmed: annotated.confirmed,
-                    ..TrimmedTopic::new(annotated.trim?, watched.readers.get(topic)?.clone())
+                    obstacle: terms.obstacle,
+                    recorded_id: terms.topic_id,
+                    coming_retention_ms: terms.retention_ms,
+                    confirmed: terms.confirmed,
+                    ..declared
                 }
             }
         };
@@ -323,7 +310,7 @@ impl TrimController<'_> {
         }
         let mut aged = BTreeMap::new();
         for (topic, record) in topics {
-            let has_max_age = self.declared_max_age(topic, record).is_some();
+            let has_max_age = self.cluster.declared().max_age_ms(topic, record).is_some();
             if has_max_age || (self.cluster.is_measured && self.cluster.declared().is_guarded(topic, record))
             {
                 aged.insert(Arc::from(topic.as_str()), has_max_age);
@@ -336,15 +323,19 @@ impl TrimController<'_> {
 
     fn report_of(&self, topic: &Arc<str>, record: &TopicRecord, state: &ClusterState) -> LifetimeReport {
         let trim = self.declared_trim(topic, record);
-        let max_age = self.declared_max_age(topic, record).map(|max_age_ms| {
-            let pending = record.change.pending().filter(|pending| !pending.deletion);
-            self.memory.ages.max_age(DeclaredMaxAge {
-                topic,
-                max_age_ms,
-                trim_older_than_ms: trim.as_ref().map(|trim| trim.policy.older_than_ms),
-                blocked: pending.map(|pending| (&pending.config, &pending.verdict)),
-            })
-        });
+        let max_age = self
+            .cluster
+            .declared()
+            .max_age_ms(topic, record)
+            .map(|max_age_ms| {
+                let pending = record.change.pending().filter(|pending| !pending.deletion);
+                self.memory.ages.max_age(DeclaredMaxAge {
+                    topic,
+                    max_age_ms,
+                    trim_older_than_ms: trim.as_ref().map(|trim| trim.policy.older_than_ms),
+                    blocked: pending.map(|pending| (&pending.config, &pending.verdict)),
+                })
+            });
         LifetimeReport {
             trim: trim.map(|trim| self.memory.trimmer.report(state, topic, &trim)),
             max_age,
@@ -354,7 +345,7 @@ impl TrimController<'_> {
     /// Completes a topic that was observed by `state`.
     pub async fn add_to(&self, observed: &mut ObservedTopic, record: &TopicRecord, state: &ClusterState) {
         let topic: Arc<str> = Arc::from(observed.name.as_str());
-        if self.declared_max_age(&topic, record).is_some() {
+        if self.cluster.declared().max_age_ms(&topic, record).is_some() {
             let (client, clock) = (self.cluster.client(), self.cluster.clock());
             Box::pin(self.memory.ages.read_if_due(client, state, &topic, clock)).await;
         }

@@ -58,7 +58,7 @@ use tidemark_core::telemetry::clock::Clock;
 use tidemark_protocol::error_code::ErrorCode;
 
 use self::cluster::Cluster;
-pub use self::declarations::{AnnotatedTopic, Declarations, WatchedTopics};
+pub use self::declarations::{Declarations, TrimTerms, WatchedTopic, WatchedTopics};
 pub use self::exporter::Exporter;
 use self::inspect::LastSurvey;
 use self::lifetimes::{LifetimeMemory, TrimController};

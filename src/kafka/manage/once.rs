@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemark_core::contract::{
-    DesiredTopic, EngineEvent, EventKind, ObservedTrim, Outcome, PartitionTrim, Verdict,
+    DesiredTopic, EngineEvent, EventKind, ObservedTrim, Outcome, PartitionTrim, TopicPolicy, Verdict,
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::changes::LoweringRun;
 use super::decide::DeclaredSettings;
 use super::queue::MAX_CONCURRENT_CHANGES;
-use super::{AnnotatedTopic, ClusterStorage, Manager, describe, known_topic};
+use super::{ClusterStorage, Manager, TrimTerms, WatchedTopic, describe, known_topic};
 use crate::ages::LifetimeSettings;
 pub use crate::apply::rollback::RetriedRollbacks;
 use tidemark_kafka_client::ClusterClient;
@@ -248,18 +248,26 @@ impl<C: ClusterClient> OnceManager<C> {
         let mut watched = self.storage.cluster().declared().watched.lock();
         let mut attempts = BTreeMap::new();
         for change in changes.iter().filter(|change| change.desired.trim.is_some()) {
-            let annotated = AnnotatedTopic {
-                trim: change.desired.trim,
+            let trim = TrimTerms {
                 topic_id: Some(change.topic_id.to_owned()),
                 confirmed: change
                     .confirmed
                     .map(|all| all.iter().map(|one| (one.partition, one.start_after)).collect()),
-                ..AnnotatedTopic::default()
+                ..TrimTerms::default()
             };
-            let (topic, readers) = (change.topic, change.desired.readers.clone());
-            watched.annotated.insert(topic.to_owned(), annotated);
-            watched.readers.insert(topic.to_owned(), readers);
-            attempts.insert(topic, (ATTEMPTS, Vec::new()));
+            let policy = TopicPolicy {
+                max_age_ms: None,
+                ..change.desired.into()
+            };
+            watched.insert(
+                change.topic.to_owned(),
+                WatchedTopic {
+                    policy,
+                    trim,
+                    ..WatchedTopic::default()
+                },
+            );
+            attempts.insert(change.topic, (ATTEMPTS, Vec::new()));
         }
         attempts
     }
@@ -281,10 +289,7 @@ impl<C: ClusterClient> OnceManager<C> {
 
     /// Takes a topic off the watch, so that it has no further round.
     fn end(&self, topic: &str, deleted: Vec<String>, obstacle: Option<(Reason, String)>) -> TrimEnd {
-        let mut watched = self.storage.cluster().declared().watched.lock();
-        watched.annotated.remove(topic);
-        watched.readers.remove(topic);
-        drop(watched);
+        self.storage.cluster().declared().watched.lock().remove(topic);
         let settings = LifetimeSettings::polled(&self.storage.cluster().observer.settings(), topic).ok();
         let freed_within_ms = settings
             .filter(|found| !found.assumes_interval)

@@ -193,7 +193,7 @@ impl TrimController<'_> {
             Some(true) => cluster.observer.fresh_state_with(topic).await.ok(),
             _ => None,
         };
-        let (trims, ended_ms) = (self.has_trim(topic, record), cluster.now_ms());
+        let (trims, ended_ms) = (cluster.declared().has_trim(topic, record), cluster.now_ms());
         let due = cluster.states().update(topic, |known| {
             let known = known.readers_mut(stored)?;
             if let Some(state) = &state {

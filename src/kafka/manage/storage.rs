@@ -249,7 +249,9 @@ impl<C: ClusterClient> ClusterStorage<C> {
             .trim_controller()
             .to_remember(topic, &record)
             .unwrap_or(record.remembered);
-        (due != self.cluster().declared().watched.lock().stored(topic)).then_some(due)
+        let watched = self.cluster().declared().watched.lock();
+        let stored = watched.get(topic).map(|watched| &watched.remembered);
+        (due != *stored.unwrap_or(&Remembered::default())).then_some(due)
     }
 
     /// Trusts the wall clock although it jumped. Trim goes on with the next poll.

@@ -8,7 +8,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::trim::TrimObstacle;
 
-use crate::backend::kafka::{AnnotatedTopic, LifetimeReport, WatchedTopics};
+use crate::backend::kafka::{LifetimeReport, TrimTerms, WatchedTopic};
 use crate::events::TopicEvent;
 use crate::resource::hold::Pause;
 use crate::resource::kafka_topic::StrimziTopic;
@@ -24,13 +24,14 @@ const STATUSES: [(&str, &str); 2] = [
     (MAX_AGE_STATUS_ANNOTATION, "Watch"),
 ];
 
-/// What a KafkaTopic declares; `None` if it has neither annotation. `is_shared` is whether another one names its
-/// topic too.
-pub(crate) fn declared(
+/// Gives a topic the `trim` and `maxAge` of its KafkaTopic, if that has either. `is_shared` is whether another one names
+/// the topic too.
+pub(crate) fn declare(
+    watched: &mut WatchedTopic,
     object: &DynamicObject,
     read: &StrimziTopic,
     is_shared: bool,
-) -> Option<AnnotatedTopic> {
+) {
     let (handling, desired) = (&read.handling, &read.desired);
     let obstacle = if is_shared {
         Some(TrimObstacle::new(
@@ -65,14 +66,15 @@ pub(crate) fn declared(
         .and_then(|ms| ms.trim().parse().ok());
     let topic_id = object.data.pointer("/status/topicId").and_then(|id| id.as_str());
     let is_declared = desired.trim.is_some() || desired.max_age_ms.is_some();
-    (is_declared && object.metadata.deletion_timestamp.is_none()).then(|| AnnotatedTopic {
-        confirmed: None,
-        trim: desired.trim,
-        max_age_ms: desired.max_age_ms,
-        obstacle,
-        topic_id: topic_id.map(str::to_owned),
-        retention_ms: retention_ms.filter(|_| !is_held),
-    })
+    if is_declared && object.metadata.deletion_timestamp.is_none() {
+        (watched.policy.trim, watched.policy.max_age_ms) = (desired.trim, desired.max_age_ms);
+        watched.trim = TrimTerms {
+            obstacle,
+            topic_id: topic_id.map(str::to_owned),
+            retention_ms: retention_ms.filter(|_| !is_held),
+            confirmed: None,
+        };
+    }
 }
 
 /// Whether what the operator has stored on it cannot be read. Its readers are then unknown, and the annotation stays
@@ -107,12 +109,10 @@ pub(crate) fn remembering(remembered: Remembered) -> StatusEdit {
 }
 
 /// Adds to the report on an active trim which groups nothing but the annotation remembers.
-pub(crate) fn note_memory(report: &mut LifetimeReport, topic: &str, watched: &WatchedTopics) {
-    let trim = report.trim.as_mut().filter(|trim| trim.is_active());
-    if let (Some(trim), Some(remembered), Some(readers)) =
-        (trim, watched.remembered.get(topic), watched.readers.get(topic))
-    {
-        trim.message.extend(memory_note(remembered, &readers.required));
+pub(crate) fn note_memory(report: &mut LifetimeReport, watched: &WatchedTopic) {
+    if let Some(trim) = report.trim.as_mut().filter(|trim| trim.is_active()) {
+        trim.message
+            .extend(memory_note(&watched.remembered, &watched.policy.readers.required));
     }
 }
 

@@ -1,5 +1,5 @@
 //! What one list of KafkaTopics asks of the guard. Pure.
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use kube::ResourceExt as _;
@@ -60,6 +60,7 @@ impl ListedKafkaTopics {
                 .push(object);
             listed.managed.push(Arc::clone(object));
         }
+        let mut applied = HashSet::new();
         for object in &objects {
             let read = check::read(object, cluster);
             if is_unapplied(object) {
@@ -73,21 +74,17 @@ impl ListedKafkaTopics {
             let namesakes = namesakes.get(topic.as_str()).map_or(&[][..], Vec::as_slice);
             let conflict = duplicates::verdict(object, namesakes.iter().copied());
             listed.reported.push((Arc::clone(object), Some(topic.clone())));
-            let watched = &mut listed.watched;
-            let annotated = lifetimes::declared(object, &read, namesakes.len() > 1);
-            watched
-                .annotated
-                .extend(annotated.map(|annotated| (topic.clone(), annotated)));
-            watched
-                .remembered
-                .extend(lifetimes::remembered(object).map(|stored| (topic.clone(), stored)));
+            let watched = listed.watched.entry(topic.clone()).or_default();
+            lifetimes::declare(watched, object, &read, namesakes.len() > 1);
+            if let Some(stored) = lifetimes::remembered(object) {
+                watched.remembered = stored;
+            }
             if conflict.is_none() {
                 if Pause::from_annotations(object.annotations()) == Pause::None {
-                    watched
-                        .admitted
-                        .insert(topic.clone(), read.desired.config.clone());
+                    watched.admitted = Some(read.desired.config.clone());
                 }
-                watched.readers.insert(topic, read.desired.readers.clone());
+                watched.policy.readers = read.desired.readers.clone();
+                applied.insert(topic);
             }
             let must_wait = conflict.is_some()
                 && !read.handling.is_paused
@@ -102,6 +99,8 @@ impl ListedKafkaTopics {
                 });
             }
         }
+        // A duplicate does not stand in for an invalid original.
+        listed.watched.retain(|topic, _| applied.contains(topic));
         listed
     }
 }

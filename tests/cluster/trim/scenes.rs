@@ -7,7 +7,7 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::exposition::Exposition;
-use tidemark_kafka::manage::{AnnotatedTopic, Declarations, WatchedTopics};
+use tidemark_kafka::manage::{Declarations, WatchedTopic};
 use tidemark_kafka_client::{ClusterClient as _, KafkaClient};
 use tidemark_operator::backend::storage::Storage as _;
 
@@ -309,16 +309,12 @@ pub async fn a_group_that_can_expire_is_named_and_kept_on_a_watched_topic(peers:
     peers.commit("dormant", TOPIC, 2).await;
     let wanted = desired(TOPIC, FLOOR);
     let watch = |process: &TrimProcess<KafkaClient>, remembered| {
-        let annotated = AnnotatedTopic {
-            trim: wanted.trim,
-            ..AnnotatedTopic::default()
+        let watched = WatchedTopic {
+            policy: (&wanted).into(),
+            remembered,
+            ..WatchedTopic::default()
         };
-        let watched = WatchedTopics {
-            readers: [(TOPIC.to_owned(), wanted.readers.clone())].into(),
-            annotated: [(TOPIC.to_owned(), annotated)].into(),
-            remembered: [(TOPIC.to_owned(), remembered)].into(),
-            ..WatchedTopics::default()
-        };
+        let watched = [(TOPIC.to_owned(), watched)].into();
         process.storage.declare(Declarations {
             watched,
             ..Declarations::default()

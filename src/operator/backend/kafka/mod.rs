@@ -4,7 +4,7 @@ pub mod manifests;
 // The rest of the operator names the Kafka crate only through here.
 pub(crate) use tidemark_kafka::Leadership;
 pub(crate) use tidemark_kafka::exporter::metrics::HeldTopic;
-pub(crate) use tidemark_kafka::manage::{AnnotatedTopic, LifetimeReport, WatchedTopics};
+pub(crate) use tidemark_kafka::manage::{LifetimeReport, TrimTerms, WatchedTopic, WatchedTopics};
 
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka_client::KafkaClient;

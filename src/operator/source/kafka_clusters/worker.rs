@@ -269,10 +269,12 @@ impl Worker {
     ) {
         match guarded {
             Some(guarded) => self.declarations.watched = guarded.watched.clone(),
-            None => self.declarations.watched.doubt(&TrimObstacle::new(
-                Reason::Progressing,
-                "the KafkaTopics cannot be listed",
-            )),
+            None => {
+                let obstacle = TrimObstacle::new(Reason::Progressing, "the KafkaTopics cannot be listed");
+                for watched in self.declarations.watched.values_mut() {
+                    watched.trim.obstacle = Some(obstacle.clone());
+                }
+            }
         }
         self.read_kafka_topics(cluster, storage).await;
         let confirmation = cluster.annotations().get(CLOCK_ANNOTATION);

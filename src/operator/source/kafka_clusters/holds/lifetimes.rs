@@ -36,12 +36,14 @@ impl LifetimeReporter {
         let storage = served.reconciler.storage();
         let mut writes = Vec::new();
         for (object, topic) in &listed.reported {
-            let declares = topic
+            let watched = topic
                 .as_ref()
-                .filter(|topic| listed.watched.annotated.contains_key(*topic));
-            let report = declares.map(|topic| {
+                .and_then(|topic| listed.watched.get_key_value(topic));
+            let declares = watched
+                .filter(|(_, watched)| watched.policy.trim.is_some() || watched.policy.max_age_ms.is_some());
+            let report = declares.map(|(topic, watched)| {
                 let mut report = storage.lifetime_report(topic);
-                lifetimes::note_memory(&mut report, topic, &listed.watched);
+                lifetimes::note_memory(&mut report, watched);
                 report
             });
             let mut edits = lifetimes::status_edits(object, &report.unwrap_or_default());
@@ -64,17 +66,13 @@ impl LifetimeReporter {
     /// Emits an event for each topic whose `minAge` is shorter than at the poll before, or else than is stored.
     async fn report_min_ages(&mut self, listed: &ListedKafkaTopics) {
         for (object, topic) in &listed.reported {
-            let Some((topic, policy)) = topic
+            let Some((topic, watched)) = topic
                 .as_ref()
-                .and_then(|topic| listed.watched.readers.get_key_value(topic))
+                .and_then(|topic| listed.watched.get_key_value(topic))
             else {
                 continue;
             };
-            let stored_ms = listed
-                .watched
-                .remembered
-                .get(topic)
-                .and_then(|stored| stored.min_age_ms);
+            let (policy, stored_ms) = (&watched.policy.readers, watched.remembered.min_age_ms);
             let former_ms = self.min_ages.get(topic).copied().unwrap_or(stored_ms);
             if former_ms.or(policy.min_age_ms).is_some() {
                 self.min_ages.insert(topic.clone(), policy.min_age_ms);
