@@ -11,7 +11,7 @@ use tidemark_core::positions::forgotten_by_ignoring;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::TableChange;
 use tidemark_core::settings::Overrides;
-use tidemark_core::spec_rules::{self, CurrentTopic, DeclaredPolicies, Review, SpecFacts, StorageKind};
+use tidemark_core::spec_rules::{self, CurrentTopic, Review, SpecFacts, StorageKind};
 use tidemark_kafka_client::{
     ChangeRequest, ClusterClient, ClusterError, OFFSETS_TOPIC, Setting, TopicMetadata,
 };
@@ -70,14 +70,8 @@ impl<'a> KnownSpec<'a> {
             retained_for: record.former_owner(),
             partitions: i32::try_from(metadata.partitions.len()).unwrap_or(i32::MAX),
             replicas: replicas(metadata),
-            policies: self.has_policies.then_some(DeclaredPolicies {
-                readers: &record.policy.readers,
-                deletion_policy: record.policy.deletion_policy,
-                deletion_delay_ms: record.policy.deletion_delay_ms,
-                access: &[],
-                trim: record.policy.trim,
-                max_age_ms: record.policy.max_age_ms,
-            }),
+            policy: self.has_policies.then(|| Arc::clone(&record.policy)),
+            access: &[],
         });
         SpecFacts {
             name: topic,

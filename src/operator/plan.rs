@@ -4,8 +4,8 @@
 //! unreachable engine, an owner that cannot be read or an empty list. Data is deleted only for a deletion
 //! mark on the resource that owns the topic.
 use tidemark_core::contract::{
-    DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, NotApplied, ObservedTopic, ObservedTrim,
-    Owner, PartitionConfig, Problem, SettingChange, ValueSource,
+    DeleteTopic, DeletionPolicy, DesiredTopic, EffectiveConfig, NotApplied, ObservedTopic, Owner,
+    PartitionConfig, Problem, SettingChange, TopicPolicy, ValueSource,
 };
 use tidemark_core::decision::shorter_min_age;
 use tidemark_core::keys::effects::{decide_alike, deciding_overrides};
@@ -553,13 +553,9 @@ fn needs_apply(
         || desired
             .partitions
             .is_some_and(|count| count != found.partition_count())
-        || desired.readers != found.readers_policy
-        || desired.trim != found.trim.as_ref().map(ObservedTrim::policy)
-        || desired.max_age_ms != found.max_age.as_ref().map(|age| age.max_age_ms)
+        || TopicPolicy::from(desired) != TopicPolicy::from(found)
         || desired.access != found.access
         || desired.accepts_unenforced_access != found.accepts_unenforced_access
-        || desired.deletion_policy != found.deletion_policy
-        || desired.deletion_delay_ms != found.deletion_delay_ms
         || (!settings.is_empty() && !pending)
         || (found.pending.is_some() && !pending)
 }

@@ -4,24 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::CurrentTopic;
-use crate::access::AccessRule;
-use crate::contract::{DeletionPolicy, DesiredTopic, ReadersPolicy, SettingChange, TrimPolicy};
+use crate::contract::{DesiredTopic, ReadersPolicy, SettingChange, TopicPolicy};
 use crate::max_age::show_max_age;
 use crate::telemetry::text;
 use crate::units;
 
-/// The parts of a spec that only Tidemark stores.
-#[derive(Debug, Clone, Copy)]
-pub struct DeclaredPolicies<'a> {
-    pub readers: &'a ReadersPolicy,
-    pub deletion_policy: DeletionPolicy,
-    pub deletion_delay_ms: Option<i64>,
-    pub access: &'a [AccessRule],
-    pub trim: Option<TrimPolicy>,
-    pub max_age_ms: Option<i64>,
-}
-
-/// Whether the key of a change is the path of such a part, and no setting of the topic.
+/// Whether the key of a change is the path of a policy or of `access`, and no setting of the topic.
 pub fn is_policy_field(key: &str) -> bool {
     key.starts_with("readers.")
         || matches!(
@@ -36,19 +24,16 @@ pub(super) fn setting_changes(
     desired: &DesiredTopic,
 ) -> Vec<SettingChange> {
     let mut changes = SpecChanges::default();
-    let policies = current.and_then(|current| current.policies);
+    let policy = current.and_then(|current| current.policy.as_deref());
     // Without an owner the question is about settings only.
     if let (Some(current), Some(_)) = (current, &desired.owner) {
         let declared = desired.partitions.unwrap_or(current.partitions);
         changes.value("partitions", &current.partitions, &declared);
-        if let Some(policies) = policies {
-            changes.0.extend(policy_changes(policies, desired));
+        if let Some(policy) = policy {
+            changes.0.extend(policy_changes(policy, desired));
         }
     }
-    let rules = [
-        policies.map_or(&[][..], |policies| policies.access),
-        &desired.access,
-    ];
+    let rules = [current.map_or(&[][..], |current| current.access), &desired.access];
     changes.list(
         "access",
         rules.map(|rules| rules.iter().map(ToString::to_string).collect()),
@@ -57,13 +42,13 @@ pub(super) fn setting_changes(
 }
 
 /// The changes of `deletionPolicy`, `deletionDelay`, `readers`, `trim`, `maxAge` and `minAge`.
-pub fn policy_changes(from: DeclaredPolicies<'_>, to: &DesiredTopic) -> Vec<SettingChange> {
+pub fn policy_changes(from: &TopicPolicy, to: &DesiredTopic) -> Vec<SettingChange> {
     let mut changes = SpecChanges::default();
     changes.choice("deletionPolicy", &from.deletion_policy, &to.deletion_policy);
     let [before, after] = [from.deletion_delay_ms, to.deletion_delay_ms]
         .map(|ms| ms.map_or_else(|| "none".to_owned(), units::show_duration_ms));
     changes.value("deletionDelay", &before, &after);
-    changes.readers(from.readers, &to.readers);
+    changes.readers(&from.readers, &to.readers);
     let [before, after] = [from.trim, to.trim].map(|trim| {
         trim.map_or_else(
             || "off".to_owned(),
@@ -74,7 +59,7 @@ pub fn policy_changes(from: DeclaredPolicies<'_>, to: &DesiredTopic) -> Vec<Sett
     let [before, after] =
         [from.max_age_ms, to.max_age_ms].map(|ms| ms.map_or_else(|| "none".to_owned(), show_max_age));
     changes.value("maxAge", &before, &after);
-    let [before, after] = [from.readers, &to.readers].map(|policy| {
+    let [before, after] = [&from.readers, &to.readers].map(|policy| {
         policy
             .min_age_ms
             .map_or_else(|| "none".to_owned(), units::show_duration_ms)

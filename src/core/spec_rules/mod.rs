@@ -8,14 +8,16 @@ mod streams;
 mod trim;
 mod warnings;
 
-pub use changes::{DeclaredPolicies, is_policy_field, policy_changes};
+pub use changes::{is_policy_field, policy_changes};
 pub use streams::stateful_streams_warning;
 pub use trim::{MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS, TRIM_NEEDS_DELETE, trim_conflict};
 pub(crate) use warnings::{DeclaredCeiling, UNBOUNDED_TRIM};
 pub use warnings::{broken_max_age, has_gaps, trim_summary};
 
+use std::sync::Arc;
+
 use crate::access::AccessRule;
-use crate::contract::{DesiredTopic, NotApplied, Outcome, Owner, SettingChange, Verdict};
+use crate::contract::{DesiredTopic, NotApplied, Outcome, Owner, SettingChange, TopicPolicy, Verdict};
 use crate::reason::Reason;
 use crate::state_topics::StateOwner;
 
@@ -30,7 +32,7 @@ pub enum StorageKind {
 }
 
 /// A topic that exists.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct CurrentTopic<'a> {
     /// The resource that declares it.
     pub owner: Option<&'a Owner>,
@@ -40,11 +42,12 @@ pub struct CurrentTopic<'a> {
     /// Replicas of the partition that has fewest; `None` on the engine.
     pub replicas: Option<i16>,
     /// What was declared last; `None` where that is not known.
-    pub policies: Option<DeclaredPolicies<'a>>,
+    pub policy: Option<Arc<TopicPolicy>>,
+    pub access: &'a [AccessRule],
 }
 
 /// What the rules need to know of a storage.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct SpecFacts<'a> {
     /// The topic that the desired state names.
     pub name: &'a str,
@@ -161,7 +164,7 @@ impl SpecFacts<'_> {
         if self.storage == StorageKind::Kafka {
             check_kafka_support(desired)?;
         }
-        let now = self.current.map(|current| current.partitions);
+        let now = self.current.as_ref().map(|current| current.partitions);
         let partitions = desired.partitions.max(now).unwrap_or(1);
         check_partition_config(desired, partitions)?;
         trim::check(desired)?;
@@ -169,7 +172,7 @@ impl SpecFacts<'_> {
             trim::check_new(desired)?;
         }
         crate::deletion::check_delay("deletionDelayMs", desired.deletion_delay_ms)?;
-        let not_applied = self.current.into_iter().flat_map(|current| {
+        let not_applied = self.current.iter().flat_map(|current| {
             let decrease = partition_decrease(desired.partitions, current.partitions);
             decrease
                 .into_iter()
@@ -178,7 +181,8 @@ impl SpecFacts<'_> {
         let warnings = single_copy(desired).filter(|_| self.storage == StorageKind::Engine);
         let min_age_ms = self
             .current
-            .and_then(|current| current.policies?.readers.min_age_ms);
+            .as_ref()
+            .and_then(|current| current.policy.as_ref()?.readers.min_age_ms);
         let brief_min_age = warnings::brief_min_age(min_age_ms, desired.readers.min_age_ms);
         let odd_retention = warnings::odd_retention(desired).filter(|_| self.current.is_none());
         let state = StateOwner::of_topic(self.name).and_then(|owner| {
@@ -190,7 +194,10 @@ impl SpecFacts<'_> {
         });
         let ceiling = desired.trim.map(|trim| {
             let is_known = desired.partitions.or(now).is_some() || self.storage == StorageKind::Engine;
-            let before = self.current.and_then(|current| current.policies?.trim);
+            let before = self
+                .current
+                .as_ref()
+                .and_then(|current| current.policy.as_ref()?.trim);
             DeclaredCeiling::new(desired, is_known.then_some(partitions), before == Some(trim))
         });
         Ok(Review {
@@ -222,7 +229,7 @@ impl SpecFacts<'_> {
         let mut requested = desired.clone();
         match (
             &mut requested.owner,
-            self.current.and_then(|current| current.owner),
+            self.current.as_ref().and_then(|current| current.owner),
         ) {
             (Some(asking), Some(owner)) if asking.uid.is_empty() && asking.is_namesake_of(owner) => {
                 asking.uid.clone_from(&owner.uid);
@@ -231,7 +238,7 @@ impl SpecFacts<'_> {
             _ => {}
         }
         if requested.takes_over.as_deref() == Some("") {
-            let former = self.current.and_then(|current| current.retained_for);
+            let former = self.current.as_ref().and_then(|current| current.retained_for);
             requested.takes_over = former.map(|former| former.uid.clone());
         }
         let review = Review {

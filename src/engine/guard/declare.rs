@@ -108,13 +108,9 @@ pub fn declaration(
 ) -> DeclaredTopic {
     DeclaredTopic {
         owner: desired.owner.clone(),
-        readers: desired.readers.clone(),
-        trim: desired.trim,
-        max_age_ms: desired.max_age_ms,
+        policy: desired.into(),
         access: desired.access.clone(),
         accepts_unenforced_access: desired.accepts_unenforced_access,
-        deletion_policy: desired.deletion_policy,
-        deletion_delay_ms: desired.deletion_delay_ms,
         paused: desired.paused,
         layers,
         target,

@@ -112,7 +112,7 @@ impl ProposedChange<'_> {
             Proposal::Declared(declared) => (
                 &declared.layers,
                 declared.owner.is_some(),
-                declared.trim.is_some(),
+                declared.policy.trim.is_some(),
             ),
             Proposal::DeleteRecords { .. } | Proposal::DeleteTopic => return None,
         };

@@ -227,7 +227,7 @@ impl Guard {
         at_ms: i64,
     ) -> Checked {
         let (policy, is_paused): (&ReadersPolicy, bool) = match change {
-            Change::Declare(declaration) => (&declaration.readers, declaration.paused),
+            Change::Declare(declaration) => (&declaration.policy.readers, declaration.paused),
             _ => (readers.unwrap_or(&topic.record.readers), topic.record.paused),
         };
         let pending = self.pending.get(&topic.record.name);
@@ -319,13 +319,10 @@ impl Guard {
         let declaration = declare::declaration(desired, target, layers, Vec::new());
         let mut record = self.topics.new_record(name, partitions, declaration.layers);
         record.owner = declaration.owner;
-        record.readers = declaration.readers;
         let now_ms = record.created_ms;
-        trim_spec::declare(&mut record, declaration.trim, declaration.max_age_ms, now_ms);
+        trim_spec::declare(&mut record, declaration.policy, now_ms);
         record.access = declaration.access;
         record.accepts_unenforced_access = declaration.accepts_unenforced_access;
-        record.deletion_policy = declaration.deletion_policy;
-        record.deletion_delay_ms = declaration.deletion_delay_ms;
         record.paused = declaration.paused;
         if is_dry_run {
             return Ok(declare::would_be_created(&record));

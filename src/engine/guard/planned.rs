@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 
 use tidemark_core::contract::{Owner, SafeLimit, Verdict};
 use tidemark_core::retention::Rules;
-use tidemark_core::spec_rules::{CurrentTopic, DeclaredPolicies, SpecFacts, SpecRejection, StorageKind};
+use tidemark_core::spec_rules::{CurrentTopic, SpecFacts, SpecRejection, StorageKind};
 
 use crate::refusal::Refusal;
 use crate::topics::promises;
@@ -16,14 +16,8 @@ pub(crate) fn facts<'a>(name: &'a str, record: Option<&'a TopicRecord>) -> SpecF
         retained_for: record.retained_for.as_ref(),
         partitions: record.partitions,
         replicas: None,
-        policies: Some(DeclaredPolicies {
-            readers: &record.readers,
-            deletion_policy: record.deletion_policy,
-            deletion_delay_ms: record.deletion_delay_ms,
-            access: &record.access,
-            trim: record.trim,
-            max_age_ms: record.max_age_ms,
-        }),
+        policy: Some(record.policy().into()),
+        access: &record.access,
     });
     SpecFacts {
         name,

@@ -2,9 +2,7 @@
 //! and commits the transition.
 use tidemark_core::access;
 use tidemark_core::access::AccessRule;
-use tidemark_core::contract::{
-    DeletionPolicy, EventKind, NotApplied, Outcome, Owner, ReadersPolicy, TrimPolicy, Verdict,
-};
+use tidemark_core::contract::{EventKind, NotApplied, Outcome, Owner, TopicPolicy, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::GuardVerdict;
 
@@ -42,14 +40,9 @@ pub(crate) enum Change {
 #[derive(Debug)]
 pub(crate) struct DeclaredTopic {
     pub owner: Option<Owner>,
-    pub readers: ReadersPolicy,
-    pub trim: Option<TrimPolicy>,
-    pub max_age_ms: Option<i64>,
+    pub policy: TopicPolicy,
     pub access: Vec<AccessRule>,
     pub accepts_unenforced_access: bool,
-    /// What becomes of the data when the resource is deleted.
-    pub deletion_policy: DeletionPolicy,
-    pub deletion_delay_ms: Option<i64>,
     pub paused: bool,
     /// The settings as they are declared.
     pub target: PendingTarget,
@@ -294,18 +287,11 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
         record.retained_for = None;
     }
     record.owner = declaration.owner;
-    record.readers = declaration.readers;
     record.access = declaration.access;
     record.accepts_unenforced_access = declaration.accepts_unenforced_access;
-    record.deletion_policy = declaration.deletion_policy;
-    (record.deletion_delay_ms, record.deletion_due_ms) = (declaration.deletion_delay_ms, None);
+    record.deletion_due_ms = None;
     record.paused = declaration.paused;
-    let trim_changed = trim_spec::declare(
-        &mut record,
-        declaration.trim,
-        declaration.max_age_ms,
-        facts.now_ms,
-    );
+    let trim_changed = trim_spec::declare(&mut record, declaration.policy, facts.now_ms);
     let Settled {
         mut verdict,
         is_pending,

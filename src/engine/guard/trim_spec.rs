@@ -2,7 +2,7 @@
 use std::time::Duration;
 
 use tidemark_core::contract::{
-    DesiredTopic, ObservedMaxAge, Outcome, PlanQuery, ReadersPolicy, TrimPolicy, Verdict,
+    DesiredTopic, ObservedMaxAge, Outcome, PlanQuery, ReadersPolicy, TopicPolicy, TrimPolicy, Verdict,
 };
 use tidemark_core::decision::{TrimFacts, decide};
 use tidemark_core::max_age::{BlockedSettings, MIN_MAX_AGE_MS, MaxAgeCheck};
@@ -51,13 +51,17 @@ pub(crate) fn check(desired: &DesiredTopic, layers: &Layers) -> Result<(), Refus
     Ok(())
 }
 
-/// Stores both in `record`. Answers what changed, in a sentence.
-pub(super) fn declare(
-    record: &mut TopicRecord,
-    trim: Option<TrimPolicy>,
-    max_age_ms: Option<i64>,
-    now_ms: i64,
-) -> Option<String> {
+/// Stores a policy in `record`. Returns what changed of its trim and `maxAge`, in a sentence.
+pub(super) fn declare(record: &mut TopicRecord, policy: TopicPolicy, now_ms: i64) -> Option<String> {
+    let TopicPolicy {
+        readers,
+        trim,
+        max_age_ms,
+        deletion_policy,
+        deletion_delay_ms,
+    } = policy;
+    (record.readers, record.deletion_policy, record.deletion_delay_ms) =
+        (readers, deletion_policy, deletion_delay_ms);
     let shown = |ms: Option<i64>| ms.map_or_else(|| "(none)".to_owned(), show_duration_ms);
     let floor = |trim: Option<TrimPolicy>| trim.map(|trim| trim.older_than_ms);
     let fields = [

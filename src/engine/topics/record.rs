@@ -3,7 +3,7 @@ use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 use tidemark_core::access::AccessRule;
-use tidemark_core::contract::{DeletionPolicy, Owner, ReadersPolicy, TrimPolicy, Verdict};
+use tidemark_core::contract::{DeletionPolicy, Owner, ReadersPolicy, TopicPolicy, TrimPolicy, Verdict};
 use tidemark_core::retention::Promise;
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::creator::Creator;
@@ -104,6 +104,17 @@ fn never() -> i64 {
 }
 
 impl TopicRecord {
+    /// The policy of its last Topic. The stored form has its parts as fields of its own.
+    pub(crate) fn policy(&self) -> TopicPolicy {
+        TopicPolicy {
+            readers: self.readers.clone(),
+            trim: self.trim,
+            max_age_ms: self.max_age_ms,
+            deletion_policy: self.deletion_policy,
+            deletion_delay_ms: self.deletion_delay_ms,
+        }
+    }
+
     /// A topic about to be created.
     pub fn new(name: &str, id: Uuid, partitions: i32, layers: Layers, now_ms: i64) -> Self {
         Self {

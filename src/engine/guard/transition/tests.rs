@@ -1,7 +1,7 @@
 //! Random histories of a topic with one partition, in which every caller of the guard changes it. An
 //! independent ledger of what each lowering owes to readers is compared with what passes delete.
 use proptest::prelude::*;
-use tidemark_core::contract::OnLoss;
+use tidemark_core::contract::{DeletionPolicy, OnLoss, ReadersPolicy};
 use tidemark_core::decision::{self, Alteration, Facts};
 use tidemark_core::retention::{
     CheckPeriod, Decision, PartitionView, PassView, Plan, PositionState, ProjectedPartition, Promises,
@@ -203,7 +203,7 @@ impl Model {
     /// Decides and applies; the second answer is whether the topic was deleted.
     fn change(&mut self, change: Change) -> (Transition, bool) {
         let (policy, is_paused) = match &change {
-            Change::Declare(declaration) => (declaration.readers.clone(), declaration.paused),
+            Change::Declare(declaration) => (declaration.policy.readers.clone(), declaration.paused),
             _ => (self.record.readers.clone(), self.record.paused),
         };
         let proposed = match &change {
@@ -293,17 +293,18 @@ impl Model {
         };
         Change::Declare(Box::new(DeclaredTopic {
             owner: None,
-            readers: ReadersPolicy {
-                on_loss,
-                headroom_ms: Some(10 * HOUR),
-                ..ReadersPolicy::default()
+            policy: TopicPolicy {
+                readers: ReadersPolicy {
+                    on_loss,
+                    headroom_ms: Some(10 * HOUR),
+                    ..ReadersPolicy::default()
+                },
+                deletion_policy: DeletionPolicy::Delete,
+                ..TopicPolicy::default()
             },
-            trim: None,
-            max_age_ms: None,
             access: Vec::new(),
             accepts_unenforced_access: false,
-            deletion_policy: DeletionPolicy::Delete,
-            deletion_delay_ms: None,
+
             paused,
             layers: target.layers(&self.defaults.engine_defaults),
             target,

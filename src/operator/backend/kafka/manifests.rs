@@ -6,7 +6,7 @@ use tidemark_core::contract::{
     DesiredTopic, Outcome, ProblemCode, ReadersPolicy, TopicPolicy, Verdict, WhenNone,
 };
 use tidemark_core::reason::Reason;
-use tidemark_core::spec_rules::{self, DeclaredPolicies};
+use tidemark_core::spec_rules;
 use tidemark_kafka::PlanError;
 use tidemark_kafka::TopicRecord;
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner, internal_deletion};
@@ -184,14 +184,6 @@ pub(crate) fn deleted_internal_kafka_topic(topic: &Topic) -> Option<Verdict> {
 
 /// Names the policies that are not the defaults: the cluster does not store them, so they may be new.
 fn note_policies(verdict: &mut Verdict, defaults: &TopicPolicy, desired: &DesiredTopic) {
-    let defaults = DeclaredPolicies {
-        readers: &defaults.readers,
-        deletion_policy: defaults.deletion_policy,
-        deletion_delay_ms: None,
-        access: &[],
-        trim: None,
-        max_age_ms: None,
-    };
     let changes = spec_rules::policy_changes(defaults, desired);
     let fields = changes
         .iter()
