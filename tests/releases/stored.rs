@@ -428,7 +428,7 @@ fn directories_of_run_with_kafka_are_read_whole() {
             assert_eq!(stored("ruled").readers.required, ["billing"]);
             let delayed = stored("delayed");
             assert!(delayed.deletion_due_ms.is_some() && delayed.remembered.declared_topic_id.is_some());
-            assert_eq!(delayed.guarded_for().unwrap().name, "delayed");
+            assert_eq!(managed.get("delayed").guarded_for().unwrap().name, "delayed");
             assert_eq!(delayed.readers.required, ["billing"]);
         }
         if has_bounds(home.path()) {

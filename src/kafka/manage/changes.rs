@@ -5,22 +5,24 @@ use tidemark_core::contract::{EventKind, Outcome, ProblemCode, Verdict};
 use tidemark_core::decision::{self, Action, Alteration, Facts, Fate, TableLoss, decide};
 use tidemark_core::keys::effects::{effect, only_raises};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{TableChange, counted_readers, released_by_absence};
+use tidemark_core::retention::TableChange;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
 use tidemark_core::write_intent::WriteIntent;
-use tokio::sync::OwnedMutexGuard;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
+use super::clamp::clamp;
 use super::cluster::Cluster;
 use super::decide::{
     ChangeAction, DeclaredChange, DeclaredSettings, decide_change, history, is_clamped, recognise_clamp,
     settle,
 };
 use super::objections::LoweringBasis;
-use super::{Manager, describe};
+use super::queue::LoweringQueue;
+use super::{describe, drift, history};
 use crate::apply::change::Changed;
 use crate::apply::rollback::{describe_losses, lost_by};
 use crate::apply::steps::{Apply, ApplyOutcome};
@@ -52,35 +54,27 @@ pub(super) enum LoweringRun<'a> {
     UnlessBlocked(&'a ClusterState),
 }
 
-impl Cluster {
-    /// Says so if a change or deletion goes on because a reader that had `blocked` it counts no more.
-    pub(super) fn report_absent(
-        &self,
-        topic: &Arc<str>,
-        record: &TopicRecord,
-        blocked: &Verdict,
-        state: &ClusterState,
-    ) {
-        let counted = counted_readers(state.readers(topic), &record.policy.readers);
-        if let Some(message) = released_by_absence(topic, blocked, &counted, &record.policy.readers) {
-            self.emit(EventKind::Released, topic, record, message);
-        }
-    }
+/// Makes declared settings those of their topic.
+#[derive(Clone, Copy)]
+pub(super) struct Changes<'a> {
+    pub cluster: &'a Cluster,
+    pub queue: &'a LoweringQueue,
 }
 
-impl Manager {
-    /// Takes the lock of a topic, and stores what is due of it: changes that wait for a broker can keep the lock from
-    /// every poll.
-    pub(super) async fn lock_for_change(&self, topic: &str) -> OwnedMutexGuard<()> {
-        let lock = self.cluster.lock(topic).await;
-        Box::pin(self.trim_controller().store_topic(topic)).await;
-        lock
+impl Changes<'_> {
+    /// Takes the queued lowerings to their end until `stop`; those that have begun are finished.
+    pub(super) async fn run_queue(&self, stop: &CancellationToken) {
+        let resume = |topic: String, retried_at: Option<Arc<ClusterState>>| async move {
+            self.resume(&topic, retried_at.as_deref()).await;
+            topic
+        };
+        self.queue.run(stop, resume).await;
     }
 
     /// Ends a change that was interrupted, then tries the pending one, and has the Topic reconciled.
     /// `retried_at` is the poll that asks for it; without one, it is the edit that an apply has queued.
     pub(super) async fn resume(&self, topic: &str, retried_at: Option<&ClusterState>) {
-        let _lock = self.lock_for_change(topic).await;
+        let _lock = history::lock_for_change(self.cluster, topic).await;
         let (topic, mut record) = (&Arc::from(topic), self.cluster.topics().record(topic));
         let was_queued = matches!(record.change.phase, Phase::Queued(_));
         let run = retried_at.map_or(LoweringRun::Now, LoweringRun::UnlessBlocked);
@@ -161,7 +155,7 @@ impl Manager {
     ) -> Result<(Verdict, Option<EventKind>), StorageError> {
         self.cluster.publish_readers(topic, record);
         let read_at = Instant::now();
-        let before = self.cluster.check_overrides(topic, record).await?;
+        let before = drift::check_overrides(self.cluster, topic, record).await?;
         // A single change is not about the keys that it leaves out.
         if record.owner().is_some() && recognise_clamp(record, &before, declared.config) {
             let message = format!(
@@ -219,7 +213,7 @@ impl Manager {
             record.remembered.was_compacted = table == TableChange::Uncompacted
                 && !(verdict.verdict == Outcome::Applied && Box::pin(self.is_empty_now(topic)).await);
         }
-        Box::pin(self.trim_controller().remember_blockers(topic, record, &verdict)).await;
+        Box::pin(history::remember_blockers(self.cluster, topic, record, &verdict)).await;
         let blocked = record.change.pending().map(|pending| pending.verdict.clone());
         let event = settle(record, declared, &mut verdict, self.cluster.now_ms());
         self.cluster.topics().store(topic, record).await?;
@@ -404,7 +398,7 @@ impl Manager {
             // Records and readers may have come since the last poll.
             self.cluster.observer.outdate(topic);
         }
-        Box::pin(self.clamp(topic, record, intent, verdict)).await
+        Box::pin(clamp(*self, topic, record, intent, verdict)).await
     }
 
     /// Applies a lowering unless a reader would lose records, by `state` or by a new poll.
@@ -421,7 +415,7 @@ impl Manager {
                 return Ok(verdict);
             }
         }
-        if let Some(why) = LoweringBasis::new(&self.cluster, &self.lifetimes, record, intent).objection() {
+        if let Some(why) = LoweringBasis::new(self.cluster, record, intent).objection() {
             let change = describe(&intent.before, &intent.after);
             let message = format!("{topic}: {change} blocked: {}", why.message);
             return Ok(Verdict::of(Outcome::Refused, why.reason, message));
@@ -459,7 +453,7 @@ impl Manager {
     ) -> Result<Changed, StorageError> {
         self.cluster.expect_overrides(topic, &intent.before);
         let sender = Sender {
-            authority: &LoweringBasis::new(&self.cluster, &self.lifetimes, record, intent),
+            authority: &LoweringBasis::new(self.cluster, record, intent),
             ..self.cluster.sender()?
         };
         let changed = Box::pin(self.cluster.changing(topic).run(

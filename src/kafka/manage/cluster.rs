@@ -1,17 +1,23 @@
 //! What all jobs on a cluster share.
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tidemark_core::contract::{EngineEvent, EventKind, NotApplied, Verdict};
 use tidemark_core::event_history::EventHistory;
 use tidemark_core::reason::Reason;
+use tidemark_core::retention::{counted_readers, released_by_absence};
 use tidemark_core::settings::Overrides;
+use tidemark_core::survey::ReaderLoss;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka_client::{BatchingClient, ClusterError};
 use tokio::sync::OwnedMutexGuard;
 
+use super::confirmations::Confirmations;
 use super::declarations::DeclaredTopics;
 use super::events::ClusterEvents;
 use super::mode::ManagingMode;
+use crate::ClusterState;
 use crate::apply::change::{Changing, SharedPolls, disagreement};
 use crate::event_facts::{EventFacts, EventListener, TopicEvent};
 use crate::exporter::metrics::ClusterMetrics;
@@ -22,8 +28,23 @@ use crate::topic::reported::LifetimeReport;
 use crate::topic::settings::{CompetingWriter, SettingsHistory};
 use crate::topic::state::TopicStates;
 use crate::topic::store::TopicRecords;
+use crate::trim::memory::TrimTime;
+use crate::trim::{ClockWatch, was_ahead};
 use crate::write::permit::{Permit, WriteConditions};
 use crate::write::{Authority, Sender, WriteError, Writer};
+
+/// Losses that no survey shows, because their reader or their topic is gone.
+#[derive(Debug, Default)]
+pub(super) struct UnsurveyedLosses {
+    /// The losses of groups that have vanished.
+    pub of_vanished: Vec<ReaderLoss>,
+    /// The losses that went with their topic. Their event has been emitted.
+    pub with_topics: Vec<ReaderLoss>,
+    /// By topic and name, the groups that may lose more.
+    pub vanished: BTreeSet<(String, String)>,
+    /// The topics that are gone, or are other ones.
+    pub ended: Vec<String>,
+}
 
 #[derive(Debug)]
 pub(super) struct Cluster {
@@ -33,6 +54,11 @@ pub(super) struct Cluster {
     pub checks: SharedPolls,
     pub surveyor: Surveyor,
     pub mode: ManagingMode,
+    pub confirmed: Confirmations,
+    /// Notices jumps of the wall clock, which stop trim, lowerings and deletions.
+    pub clock_watch: Arc<Mutex<ClockWatch>>,
+    /// What has gone since the last survey.
+    pub unsurveyed: Mutex<UnsurveyedLosses>,
     pub events: ClusterEvents,
     pub listener: Option<Arc<dyn EventListener>>,
     pub metrics: Arc<ClusterMetrics>,
@@ -50,6 +76,9 @@ impl Cluster {
             checks: SharedPolls::default(),
             surveyor: Surveyor::default(),
             mode: ManagingMode::default(),
+            confirmed: Confirmations::default(),
+            clock_watch: Arc::default(),
+            unsurveyed: Mutex::default(),
             events: ClusterEvents::new(EventHistory::default()),
             listener: None,
             metrics: Arc::default(),
@@ -114,6 +143,28 @@ impl Cluster {
 
     pub fn now_ms(&self) -> i64 {
         self.clock().wall_ms()
+    }
+
+    /// The watch on the wall clock, which has just seen it.
+    pub fn watched_clock(&self) -> MutexGuard<'_, ClockWatch> {
+        let mut watch = self.clock_watch.lock();
+        watch.observe(TrimTime::now(self.clock()));
+        watch
+    }
+
+    /// Until when the wall clock is in doubt as of now, if it is, ms.
+    pub fn clock_doubted_until_ms(&self) -> Option<i64> {
+        self.watched_clock().doubted_until_ms()
+    }
+
+    /// Whether the wall clock is right, and was when `state` was read. One that was ahead has declared readers too far on.
+    pub fn trusts_clock(&self, state: &ClusterState) -> bool {
+        self.clock_doubted_until_ms().is_none() && !was_ahead(state.groups.located_ms, self.now_ms())
+    }
+
+    /// Trusts the wall clock as it is now. Every topic has a round of trim with the next poll.
+    pub fn confirm_clock(&self) {
+        self.clock_watch.lock().confirm(TrimTime::now(self.clock()));
     }
 
     pub(crate) fn changing<'a>(&'a self, topic: &'a Arc<str>) -> Changing<'a, BatchingClient> {
@@ -181,6 +232,20 @@ impl Cluster {
             listener.emitted(&emitted, &event.facts);
         }
         self.events.emit(emitted);
+    }
+
+    /// Says so if a change or deletion goes on because a reader that had `blocked` it counts no more.
+    pub(super) fn report_absent(
+        &self,
+        topic: &Arc<str>,
+        record: &TopicRecord,
+        blocked: &Verdict,
+        state: &ClusterState,
+    ) {
+        let counted = counted_readers(state.readers(topic), &record.policy.readers);
+        if let Some(message) = released_by_absence(topic, blocked, &counted, &record.policy.readers) {
+            self.emit(EventKind::Released, topic, record, message);
+        }
     }
 
     /// Has the Topic of a topic reconciled.

@@ -87,184 +87,197 @@ impl TopicFigures for InspectedTopic<'_> {
     }
 }
 
-impl Manager {
-    /// The last poll that has the topics that are shown.
-    async fn shown(&self) -> Result<Snapshot, StorageError> {
-        if self.cluster.declared().shows_all() {
-            return self.cluster.observer.recent_of_all().await;
-        }
-        self.cluster.observer.recent().await
+/// The last poll that has the topics that are shown.
+async fn shown(manager: &Manager) -> Result<Snapshot, StorageError> {
+    if manager.cluster.declared().shows_all() {
+        return manager.cluster.observer.recent_of_all().await;
     }
+    manager.cluster.observer.recent().await
+}
 
-    fn shown_names<'a>(&'a self, state: &'a ClusterState) -> impl Iterator<Item = &'a Arc<str>> {
-        let names = state.topics.keys();
-        names.filter(|topic| !state.lacks(topic) && self.cluster.declared().is_shown(topic))
-    }
+fn shown_names<'a>(manager: &'a Manager, state: &'a ClusterState) -> impl Iterator<Item = &'a Arc<str>> {
+    let names = state.topics.keys();
+    names.filter(|topic| !state.lacks(topic) && manager.cluster.declared().is_shown(topic))
+}
 
-    /// The topics that a Topic owns, and the watched ones.
-    pub fn declared_topics(&self) -> BTreeMap<String, TopicDeclaration> {
-        let undeclared = |topic: &String| (topic.clone(), TopicDeclaration::default());
-        let mut declared = BTreeMap::from_iter(self.cluster.declared().watched.lock().keys().map(undeclared));
-        for (topic, record) in self.cluster.topics().all() {
-            if let Some(owner) = record.owner() {
-                let (pending, deletion) = (record.change.pending(), record.deletion.pending.as_ref());
-                let declaration = declared.entry(topic).or_default();
-                declaration.owner = Some(owner.clone());
-                declaration.pending = pending.map(|pending| (pending.verdict.reason, pending.config.clone()));
-                declaration.deletion = deletion.map(|deletion| deletion.verdict.reason);
-            }
+/// The topics that a Topic owns, and the watched ones.
+pub fn declared_topics(manager: &Manager) -> BTreeMap<String, TopicDeclaration> {
+    let undeclared = |topic: &String| (topic.clone(), TopicDeclaration::default());
+    let mut declared = BTreeMap::from_iter(manager.cluster.declared().watched.lock().keys().map(undeclared));
+    for (topic, record) in manager.cluster.topics().all() {
+        if let Some(owner) = record.owner() {
+            let (pending, deletion) = (record.change.pending(), record.deletion.pending.as_ref());
+            let declaration = declared.entry(topic).or_default();
+            declaration.owner = Some(owner.clone());
+            declaration.pending = pending.map(|pending| (pending.verdict.reason, pending.config.clone()));
+            declaration.deletion = deletion.map(|deletion| deletion.verdict.reason);
         }
-        for (topic, declaration) in &mut declared {
-            let report = self.cluster.lifetime_report(topic);
-            (declaration.trim, declaration.max_age) = (report.trim, report.max_age);
-        }
-        declared
     }
+    for (topic, declaration) in &mut declared {
+        let report = manager.cluster.lifetime_report(topic);
+        (declaration.trim, declaration.max_age) = (report.trim, report.max_age);
+    }
+    declared
+}
 
-    /// Surveys `topics` of a poll, with what trim and pending changes mean for their readers.
-    async fn survey_topics(&self, now: &Snapshot, topics: BTreeSet<Arc<str>>, query: &SurveyQuery) -> Survey {
-        let declared = self.cluster.declared();
-        let depth = if query.advice {
-            SurveyDepth::Full
-        } else {
-            SurveyDepth::Readers
+/// Surveys `topics` of a poll, with what trim and pending changes mean for their readers.
+async fn survey_topics(
+    manager: &Manager,
+    now: &Snapshot,
+    topics: BTreeSet<Arc<str>>,
+    query: &SurveyQuery,
+) -> Survey {
+    let declared = manager.cluster.declared();
+    let depth = if query.advice {
+        SurveyDepth::Full
+    } else {
+        SurveyDepth::Readers
+    };
+    let request = SurveyRequest {
+        topics: Some(topics),
+        max_fetches: SurveyPage::MAX_ENTRIES,
+        pace: SurveyPace::Request,
+        trim_floor_ms: query.trim_older_than_ms,
+        outage_ms: query.outage_ms(),
+        ..SurveyRequest::new(depth, manager.cluster.now_ms())
+    };
+    let policy = |topic: &str| query.policy(topic, declared.get(topic).policy.readers.clone());
+    let surveyed = manager
+        .cluster
+        .surveyor
+        .survey(manager.cluster.client(), now, &request, policy);
+    let mut survey = Box::pin(surveyed).await;
+    let records = declared.all();
+    manager
+        .trim_controller()
+        .complete(&mut survey, &now.state, &records);
+    // Trim is known only now.
+    survey.diagnose(query.trim_older_than_ms);
+    for topic in &mut survey.topics {
+        let record = records.get(&topic.name).cloned().unwrap_or_default();
+        if let Some(disk) = &mut topic.disk {
+            disk.is_declared = record.owner().is_some();
+        }
+        topic.deletion_due_ms = record.deletion_due_ms();
+        let Some(pending) = shown_pending(manager, &topic.name, &record, record.change.pending().cloned())
+        else {
+            continue;
         };
-        let request = SurveyRequest {
-            topics: Some(topics),
-            max_fetches: SurveyPage::MAX_ENTRIES,
-            pace: SurveyPace::Request,
-            trim_floor_ms: query.trim_older_than_ms,
-            outage_ms: query.outage_ms(),
-            ..SurveyRequest::new(depth, self.cluster.now_ms())
-        };
-        let policy = |topic: &str| query.policy(topic, declared.get(topic).policy.readers.clone());
-        let surveyed = self
-            .cluster
-            .surveyor
-            .survey(self.cluster.client(), now, &request, policy);
-        let mut survey = Box::pin(surveyed).await;
-        let records = declared.all();
-        self.trim_controller().complete(&mut survey, &now.state, &records);
-        // Trim is known only now.
-        survey.diagnose(query.trim_older_than_ms);
-        for topic in &mut survey.topics {
-            let record = records.get(&topic.name).cloned().unwrap_or_default();
-            if let Some(disk) = &mut topic.disk {
-                disk.is_declared = record.owner().is_some();
-            }
-            topic.deletion_due_ms = record.deletion_due_ms();
-            let Some(pending) = self.shown_pending(&topic.name, &record, record.change.pending().cloned())
-            else {
-                continue;
-            };
-            topic.heed(&pending.verdict);
-            for reader in &mut topic.readers {
-                let mut at_risk = pending.verdict.readers_at_risk.iter();
-                reader.at_risk |= at_risk.any(|blocking| blocking.name == reader.name);
-            }
+        topic.heed(&pending.verdict);
+        for reader in &mut topic.readers {
+            let mut at_risk = pending.verdict.readers_at_risk.iter();
+            reader.at_risk |= at_risk.any(|blocking| blocking.name == reader.name);
         }
-        survey
     }
+    survey
+}
 
-    /// The pending deletion of a topic, or else this `pending` change as it stands now.
-    fn shown_pending(
-        &self,
-        topic: &str,
-        record: &TopicRecord,
-        pending: Option<PendingChange>,
-    ) -> Option<PendingChange> {
-        let is_withdrawn = |owner| self.lifetimes.is_withdrawn(owner);
-        let is_held_back = record.owner().is_some_and(is_withdrawn) && !record.paused;
-        match &record.deletion.pending {
-            Some(deletion) => Some(PendingChange::clone(deletion)),
-            None if is_held_back => pending.map(|pending| held_back(topic, pending)),
-            None => pending,
-        }
+/// The pending deletion of a topic, or else this `pending` change as it stands now.
+fn shown_pending(
+    manager: &Manager,
+    topic: &str,
+    record: &TopicRecord,
+    pending: Option<PendingChange>,
+) -> Option<PendingChange> {
+    let is_withdrawn = |owner| manager.cluster.confirmed.is_withdrawn(owner);
+    let is_held_back = record.owner().is_some_and(is_withdrawn) && !record.paused;
+    match &record.deletion.pending {
+        Some(deletion) => Some(PendingChange::clone(deletion)),
+        None if is_held_back => pending.map(|pending| held_back(topic, pending)),
+        None => pending,
     }
+}
 
-    async fn surveyed_poll(&self) -> Result<Arc<SurveyedPoll>, StorageError> {
-        let now = self.shown().await?;
-        let mut last = self.last_survey.0.lock().await;
-        let state = Arc::downgrade(&now.state);
-        let records = self.cluster.declared().all();
-        if let Some(last) = last
-            .as_ref()
-            .filter(|last| last.state.ptr_eq(&state) && last.records == records)
-        {
-            return Ok(Arc::clone(last));
-        }
-        let query = SurveyQuery {
-            advice: true,
-            ..SurveyQuery::default()
-        };
-        let topics = self.shown_names(&now.state).cloned().collect();
-        let survey = self.survey_topics(&now, topics, &query).await;
-        // An operator shows no topic that its viewer has not been shown otherwise.
-        let lists_all = self.cluster.declared().shows_all();
-        let mut directories =
-            Box::pin(directories(self.cluster.client(), &now.state, &survey, lists_all)).await;
-        for directory in &mut directories {
-            directory.topics = directory
-                .leading_topics(MAX_TOPICS_ON_DISK)
-                .into_iter()
-                .cloned()
-                .collect();
-        }
-        let brokers = &now.state.cluster.brokers;
-        let address = brokers.first().map(|one| format!("{}:{}", one.host, one.port));
-        let cluster = Arc::new(ClusterSurvey {
-            cluster_id: now.state.cluster.id.clone(),
-            brokers: brokers.len(),
-            address: address.unwrap_or_default(),
-            survey,
-            directories,
-            declared: self.declared_topics(),
-        });
-        Ok(Arc::clone(last.insert(Arc::new(SurveyedPoll {
-            state,
-            records,
-            cluster,
-        }))))
+async fn surveyed_poll(manager: &Manager) -> Result<Arc<SurveyedPoll>, StorageError> {
+    let now = shown(manager).await?;
+    let mut last = manager.last_survey.0.lock().await;
+    let state = Arc::downgrade(&now.state);
+    let records = manager.cluster.declared().all();
+    if let Some(last) = last
+        .as_ref()
+        .filter(|last| last.state.ptr_eq(&state) && last.records == records)
+    {
+        return Ok(Arc::clone(last));
     }
+    let query = SurveyQuery {
+        advice: true,
+        ..SurveyQuery::default()
+    };
+    let topics = shown_names(manager, &now.state).cloned().collect();
+    let survey = survey_topics(manager, &now, topics, &query).await;
+    // An operator shows no topic that its viewer has not been shown otherwise.
+    let lists_all = manager.cluster.declared().shows_all();
+    let mut directories = Box::pin(directories(
+        manager.cluster.client(),
+        &now.state,
+        &survey,
+        lists_all,
+    ))
+    .await;
+    for directory in &mut directories {
+        directory.topics = directory
+            .leading_topics(MAX_TOPICS_ON_DISK)
+            .into_iter()
+            .cloned()
+            .collect();
+    }
+    let brokers = &now.state.cluster.brokers;
+    let address = brokers.first().map(|one| format!("{}:{}", one.host, one.port));
+    let cluster = Arc::new(ClusterSurvey {
+        cluster_id: now.state.cluster.id.clone(),
+        brokers: brokers.len(),
+        address: address.unwrap_or_default(),
+        survey,
+        directories,
+        declared: declared_topics(manager),
+    });
+    Ok(Arc::clone(last.insert(Arc::new(SurveyedPoll {
+        state,
+        records,
+        cluster,
+    }))))
+}
 
-    async fn page(&self, query: &SurveyQuery) -> Result<SurveyPage, StorageError> {
-        let now = self.shown().await?;
-        let state = &*now.state;
-        let is_missing = |topic: &&String| state.lacks(topic) || !self.cluster.declared().is_shown(topic);
-        if let Some(topic) = query.topics.iter().find(is_missing) {
-            return Err(not_polled(topic));
-        }
-        let mut topics = BTreeSet::new();
-        let mut entries = 0;
-        let mut more = false;
-        for topic in self.shown_names(state).filter(|topic| query.selects(topic)) {
-            if entries >= SurveyPage::MAX_ENTRIES {
-                more = true;
-                break;
-            }
-            entries += partition_count(state, topic) * (1 + state.readers(topic).len());
-            topics.insert(Arc::clone(topic));
-        }
-        let mut survey = self.survey_topics(&now, topics, query).await;
-        for reader in survey.topics.iter_mut().flat_map(|topic| &mut topic.readers) {
-            reader.state = reader.group_state();
-        }
-        Ok(SurveyPage {
-            cluster_id: Some(state.cluster.id.clone()),
-            survey,
-            more,
-        })
+async fn page(manager: &Manager, query: &SurveyQuery) -> Result<SurveyPage, StorageError> {
+    let now = shown(manager).await?;
+    let state = &*now.state;
+    let is_missing = |topic: &&String| state.lacks(topic) || !manager.cluster.declared().is_shown(topic);
+    if let Some(topic) = query.topics.iter().find(is_missing) {
+        return Err(not_polled(topic));
     }
+    let mut topics = BTreeSet::new();
+    let mut entries = 0;
+    let mut more = false;
+    for topic in shown_names(manager, state).filter(|topic| query.selects(topic)) {
+        if entries >= SurveyPage::MAX_ENTRIES {
+            more = true;
+            break;
+        }
+        entries += partition_count(state, topic) * (1 + state.readers(topic).len());
+        topics.insert(Arc::clone(topic));
+    }
+    let mut survey = survey_topics(manager, &now, topics, query).await;
+    for reader in survey.topics.iter_mut().flat_map(|topic| &mut topic.readers) {
+        reader.state = reader.group_state();
+    }
+    Ok(SurveyPage {
+        cluster_id: Some(state.cluster.id.clone()),
+        survey,
+        more,
+    })
+}
 
-    /// These topics, in their order.
-    async fn shown_topics(&self, names: Vec<String>) -> Vec<Result<Option<ObservedTopic>, StorageError>> {
-        let calls: Vec<_> = names.iter().map(|name| self.topic(name)).collect();
-        stream::iter(calls)
-            .buffered(MAX_CONCURRENT_TOPICS)
-            .boxed()
-            .collect()
-            .await
-    }
+/// These topics, in their order.
+async fn shown_topics(
+    manager: &Manager,
+    names: Vec<String>,
+) -> Vec<Result<Option<ObservedTopic>, StorageError>> {
+    let calls: Vec<_> = names.iter().map(|name| manager.topic(name)).collect();
+    stream::iter(calls)
+        .buffered(MAX_CONCURRENT_TOPICS)
+        .boxed()
+        .collect()
+        .await
 }
 
 impl InspectStorage for Manager {
@@ -274,7 +287,7 @@ impl InspectStorage for Manager {
 
     fn overview<'a>(&'a self, query: &'a TopicQuery) -> Inspected<'a, TopicOverviews> {
         Box::pin(async move {
-            let polled = self.surveyed_poll().await?;
+            let polled = surveyed_poll(self).await?;
             let (page, matching) = query.select(polled.topics());
             let mut list = TopicOverviews {
                 total: polled.cluster.survey.topics.len(),
@@ -284,7 +297,7 @@ impl InspectStorage for Manager {
                 ..TopicOverviews::default()
             };
             let names = page.iter().map(|topic| topic.survey.name.clone()).collect();
-            for (observed, topic) in self.shown_topics(names).await.into_iter().zip(&page) {
+            for (observed, topic) in shown_topics(self, names).await.into_iter().zip(&page) {
                 let name = topic.survey.name.clone();
                 match observed {
                     Ok(Some(observed)) => list.topics.push(TopicOverview::new(observed, &topic.readers())),
@@ -301,17 +314,18 @@ impl InspectStorage for Manager {
     fn topic<'a>(&'a self, topic: &'a str) -> Inspected<'a, Option<ObservedTopic>> {
         Box::pin(async move {
             // Observing a name that the last poll does not have would start another poll.
-            let state = self.shown().await?.state;
+            let state = shown(self).await?.state;
             let record = self.cluster.declared().get(topic);
             let metadata = match super::known_topic(&state, topic)? {
                 Some(metadata) if self.cluster.declared().is_shown(topic) => metadata,
                 _ => return Ok(None),
             };
             if let Some(owner) = record.owner() {
-                let is_withdrawn = record.deletion.pending.is_none() && self.lifetimes.is_withdrawn(owner);
+                let is_withdrawn =
+                    record.deletion.pending.is_none() && self.cluster.confirmed.is_withdrawn(owner);
                 let observed = self.observe(topic).await?;
                 return Ok(observed.map(|observed| ObservedTopic {
-                    pending: self.shown_pending(topic, &record, observed.pending),
+                    pending: shown_pending(self, topic, &record, observed.pending),
                     paused: observed.paused || is_withdrawn,
                     ..observed
                 }));
@@ -340,7 +354,7 @@ impl InspectStorage for Manager {
 
     fn positions<'a>(&'a self, topic: &'a str) -> Inspected<'a, ReaderList> {
         Box::pin(async move {
-            let polled = self.surveyed_poll().await?;
+            let polled = surveyed_poll(self).await?;
             let Some(survey) = polled.cluster.survey.topic(topic) else {
                 return Err(not_polled(topic));
             };
@@ -353,20 +367,20 @@ impl InspectStorage for Manager {
 
     fn all_topics(&self) -> Inspected<'_, TopicList> {
         Box::pin(async move {
-            let state = self.shown().await?.state;
-            let names = self.shown_names(&state).map(ToString::to_string).collect();
-            let observed = self.shown_topics(names).await.into_iter();
+            let state = shown(self).await?.state;
+            let names = shown_names(self, &state).map(ToString::to_string).collect();
+            let observed = shown_topics(self, names).await.into_iter();
             let topics = observed.filter_map(Result::transpose).collect::<Result<_, _>>()?;
             Ok(TopicList { topics })
         })
     }
 
     fn survey(&self) -> Inspected<'_, Option<Arc<ClusterSurvey>>> {
-        Box::pin(async move { Ok(Some(Arc::clone(&self.surveyed_poll().await?.cluster))) })
+        Box::pin(async move { Ok(Some(Arc::clone(&surveyed_poll(self).await?.cluster))) })
     }
 
     fn survey_page<'a>(&'a self, query: &'a SurveyQuery) -> Inspected<'a, Option<SurveyPage>> {
-        Box::pin(async move { self.page(query).await.map(Some) })
+        Box::pin(async move { page(self, query).await.map(Some) })
     }
 
     fn records_events(&self) -> bool {
@@ -375,7 +389,7 @@ impl InspectStorage for Manager {
 
     fn all_readers(&self, query: ReaderQuery) -> Inspected<'_, ReaderOverviews> {
         Box::pin(async move {
-            let polled = self.surveyed_poll().await?;
+            let polled = surveyed_poll(self).await?;
             let readers = polled.topics().flat_map(|topic| topic.readers());
             Ok(ReaderOverviews {
                 incomplete: polled.cluster.survey.all_problems(),
@@ -401,7 +415,7 @@ impl InspectStorage for Manager {
         Box::pin(async move {
             let (topic, now_ms) = (&Arc::from(topic), self.cluster.now_ms().max(query.at_ms));
             let client = self.cluster.client();
-            let state = &*self.shown().await?.state;
+            let state = &*shown(self).await?.state;
             let planner = TopicPlanner {
                 client,
                 state,

@@ -6,16 +6,15 @@ use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::write_intent::WriteIntent;
 
 use super::cluster::Cluster;
-use super::lifetimes::LifetimeMemory;
 use crate::topic::record::TopicRecord;
 use crate::trim::TrustedPeriod;
+use crate::trim::memory::TrimTime;
 use crate::write::Authority;
 use crate::write::permit::WriteConditions;
 
 /// What the check of one lowering goes by.
 pub(super) struct LoweringBasis<'a> {
     cluster: &'a Cluster,
-    lifetimes: &'a LifetimeMemory,
     owner: Option<Owner>,
     readers: ReadersPolicy,
     change: &'a WriteIntent,
@@ -23,18 +22,12 @@ pub(super) struct LoweringBasis<'a> {
 }
 
 impl<'a> LoweringBasis<'a> {
-    pub fn new(
-        cluster: &'a Cluster,
-        lifetimes: &'a LifetimeMemory,
-        record: &TopicRecord,
-        change: &'a WriteIntent,
-    ) -> Self {
+    pub fn new(cluster: &'a Cluster, record: &TopicRecord, change: &'a WriteIntent) -> Self {
         Self {
             cluster,
-            lifetimes,
             owner: record.owner().cloned(),
             readers: record.policy.readers.clone(),
-            began_in: lifetimes.trimmer.trusted_period(cluster.clock()),
+            began_in: cluster.watched_clock().trusted_period(),
             change,
         }
     }
@@ -45,12 +38,12 @@ impl<'a> LoweringBasis<'a> {
         if self
             .owner
             .as_ref()
-            .is_some_and(|owner| !self.lifetimes.declares(owner, &self.readers))
+            .is_some_and(|owner| !self.cluster.confirmed.declares(owner, &self.readers))
         {
             let why = "its Topic has not been applied as it is now, or is being deleted";
             doubts.push(Doubt::Because(Reason::Progressing, why.to_owned()));
         }
-        let period = self.lifetimes.trimmer.trusted_period(self.cluster.clock());
+        let period = self.cluster.watched_clock().trusted_period();
         doubts.extend((period.is_none() || period != self.began_in).then_some(Doubt::Clock));
         let action = Action::Alter(Alteration::between(&self.change.before, &self.change.after));
         let decision = decide(Facts {
@@ -72,7 +65,9 @@ impl Authority for LoweringBasis<'_> {
 
     /// A clock that is ahead for the check alone may be back before anything else looks at it.
     fn time_of_check(&self, clock: &dyn Clock) -> i64 {
-        self.lifetimes.trimmer.watched_wall_ms(clock)
+        let now = TrimTime::now(clock);
+        self.cluster.clock_watch.lock().observe(now);
+        now.wall_ms
     }
 }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tidemark_core::contract::{
     DesiredTopic, EngineEvent, EventKind, ObservedTrim, Outcome, PartitionTrim, TopicPolicy, Verdict,
 };
@@ -21,10 +22,10 @@ use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 use tokio_util::sync::CancellationToken;
 
-use super::changes::LoweringRun;
+use super::changes::{Changes, LoweringRun};
 use super::decide::DeclaredSettings;
 use super::queue::MAX_CONCURRENT_CHANGES;
-use super::{ClusterStorage, Manager, TrimTerms, WatchedTopic, describe, known_topic};
+use super::{ClusterStorage, TrimTerms, WatchedTopic, describe, known_topic};
 use crate::ages::LifetimeSettings;
 pub use crate::apply::rollback::RetriedRollbacks;
 use tidemark_kafka_client::ClusterClient;
@@ -178,7 +179,7 @@ impl<C: ClusterClient> OnceManager<C> {
 
     /// Checks the readers, alters the topic, verifies, and rolls back if a reader has moved back meanwhile.
     pub async fn change(&self, change: OneChange<'_>) -> ChangeEnd {
-        let end = self.storage.change_once(&change).await;
+        let end = change_once(self.storage.manager.changes(), &change).await;
         self.retried.end(change.topic);
         end
     }
@@ -281,7 +282,7 @@ impl<C: ClusterClient> OnceManager<C> {
                 rounds.entry(event.topic).or_default().push(words);
             }
         }
-        for (topic, record) in self.storage.manager.lifetimes.sums.lock().take_due(i64::MAX) {
+        for (topic, record) in self.storage.manager.trim.sums.lock().take_due(i64::MAX) {
             rounds.entry(topic).or_default().push(record.to_string());
         }
         rounds
@@ -299,7 +300,7 @@ impl<C: ClusterClient> OnceManager<C> {
                     brokers.map(|one| one.check_interval_ms.saturating_add(one.file_delete_delay_ms));
                 delays.max()
             });
-        let counters = self.storage.manager.lifetimes.trimmer.counters(topic);
+        let counters = self.storage.manager.trim.trimmer.counters(topic);
         TrimEnd {
             topic: topic.to_owned(),
             records: counters.map_or(0, |counters| counters.records),
@@ -310,72 +311,70 @@ impl<C: ClusterClient> OnceManager<C> {
     }
 }
 
-impl Manager {
-    pub(crate) async fn change_once(&self, change: &OneChange<'_>) -> ChangeEnd {
+/// Boxed without type parameters, so that the future is compiled in this crate.
+#[inline(never)]
+fn change_once<'a>(changes: Changes<'a>, change: &'a OneChange<'_>) -> BoxFuture<'a, ChangeEnd> {
+    Box::pin(async move {
         let topic = &Arc::from(change.topic);
-        let _lock = self.cluster.lock(topic).await;
-        let end = match Box::pin(self.outdated(topic, *change)).await {
-            Ok(None) => Box::pin(self.write(topic, *change)).await,
+        let _lock = changes.cluster.lock(topic).await;
+        let end = match Box::pin(outdated(changes, topic, *change)).await {
+            Ok(None) => Box::pin(write(changes, topic, *change)).await,
             Ok(Some(verdict)) => ChangeEnd::Decided(Box::new(verdict)),
             Err(error) => ChangeEnd::Failed(error),
         };
         // Or a poll for trim would try a blocked change again.
-        self.topics().forget_unowned(topic);
+        changes.cluster.topics().forget_unowned(topic);
         match end {
             ChangeEnd::Failed(error) => blocked_or_failed(topic, error),
             end => end,
         }
-    }
+    })
+}
 
-    async fn outdated(
-        &self,
-        topic: &Arc<str>,
-        change: OneChange<'_>,
-    ) -> Result<Option<Verdict>, StorageError> {
-        let cluster = &self.cluster;
-        let state = cluster.observer.state_with(topic).await?;
-        let missing = || StorageError::refused_for(Reason::TopicMissing, "the topic has been deleted");
-        let id = format_id(known_topic(&state, topic)?.ok_or_else(missing)?.id);
-        cluster.mode.identify(cluster.client(), &state).await?;
-        match cluster.changing(topic).overrides().await {
-            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Err(missing()),
-            present => Ok(change.outdated_by(&id, &present?)),
-        }
+async fn outdated(
+    changes: Changes<'_>,
+    topic: &Arc<str>,
+    change: OneChange<'_>,
+) -> Result<Option<Verdict>, StorageError> {
+    let cluster = changes.cluster;
+    let state = cluster.observer.state_with(topic).await?;
+    let missing = || StorageError::refused_for(Reason::TopicMissing, "the topic has been deleted");
+    let id = format_id(known_topic(&state, topic)?.ok_or_else(missing)?.id);
+    cluster.mode.identify(cluster.client(), &state).await?;
+    match cluster.changing(topic).overrides().await {
+        Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Err(missing()),
+        present => Ok(change.outdated_by(&id, &present?)),
     }
+}
 
-    async fn write(&self, topic: &Arc<str>, change: OneChange<'_>) -> ChangeEnd {
-        let edits = change.edits();
-        // One of these that is not declared is removed.
-        let keys = edits.iter().map(|edit| edit.name.clone()).collect();
-        let mut record = TopicRecord::new(None, change.desired.into(), keys);
-        let declared = DeclaredSettings {
-            config: &change.applied_to(&Overrides::new()),
-            request_id: "",
-        };
-        let mut events = self.cluster.events.subscribe();
-        let ended = Box::pin(self.change(topic, &mut record, declared, LoweringRun::Now)).await;
-        let has = async |expected: &Overrides| {
-            let present = self.cluster.changing(topic).overrides().await;
-            let is_expected = |present: &Overrides, key: &str| present.get(key) == expected.get(key);
-            present.is_ok_and(|present| edits.iter().all(|edit| is_expected(&present, &edit.name)))
-        };
-        match ended {
-            Ok((verdict, _)) if verdict.verdict == Outcome::Refused => {
-                ChangeEnd::Decided(Box::new(given_up(verdict, topic, &drain(&mut events))))
-            }
-            // A manager leaves it to its next poll to read a raise back.
-            Ok((verdict, _)) if has(&change.desired.config).await => ChangeEnd::Decided(Box::new(verdict)),
-            Ok(_) => ChangeEnd::Unverified(StorageError::ClusterUnreachable(
-                "the brokers do not confirm the settings of the topic".to_owned(),
-            )),
-            Err(error @ StorageError::Refused(_)) if record.change.intent.is_none() => {
-                ChangeEnd::Failed(error)
-            }
-            Err(error) if record.change.intent.is_none() && has(change.former).await => {
-                ChangeEnd::Failed(error)
-            }
-            Err(error) => ChangeEnd::Unverified(error),
+async fn write(changes: Changes<'_>, topic: &Arc<str>, change: OneChange<'_>) -> ChangeEnd {
+    let edits = change.edits();
+    // One of these that is not declared is removed.
+    let keys = edits.iter().map(|edit| edit.name.clone()).collect();
+    let mut record = TopicRecord::new(None, change.desired.into(), keys);
+    let declared = DeclaredSettings {
+        config: &change.applied_to(&Overrides::new()),
+        request_id: "",
+    };
+    let mut events = changes.cluster.events.subscribe();
+    let ended = Box::pin(changes.change(topic, &mut record, declared, LoweringRun::Now)).await;
+    let has = async |expected: &Overrides| {
+        let present = changes.cluster.changing(topic).overrides().await;
+        let is_expected = |present: &Overrides, key: &str| present.get(key) == expected.get(key);
+        present.is_ok_and(|present| edits.iter().all(|edit| is_expected(&present, &edit.name)))
+    };
+    match ended {
+        Ok((verdict, _)) if verdict.verdict == Outcome::Refused => {
+            ChangeEnd::Decided(Box::new(given_up(verdict, topic, &drain(&mut events))))
         }
+        // A manager leaves it to its next poll to read a raise back.
+        Ok((verdict, _)) if has(&change.desired.config).await => ChangeEnd::Decided(Box::new(verdict)),
+        Ok(_) => ChangeEnd::Unverified(StorageError::ClusterUnreachable(
+            "the brokers do not confirm the settings of the topic".to_owned(),
+        )),
+        Err(error @ StorageError::Refused(_)) if record.change.intent.is_none() => ChangeEnd::Failed(error),
+        Err(error) if record.change.intent.is_none() && has(change.former).await => ChangeEnd::Failed(error),
+        Err(error) => ChangeEnd::Unverified(error),
     }
 }
 

@@ -1,17 +1,20 @@
 //! The steps of a poll. Repairs come first, because a retention pass may begin at any moment; then positions are
 //! stored, pending changes resumed, readers measured, and topics trimmed.
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use futures::{StreamExt as _, stream};
 use tidemark_core::contract::{EventKind, OnLoss, ReadersSummary};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::StorageError;
 use tidemark_kafka_client::TopicMetadata;
 
-use super::Manager;
+use super::changes::Changes;
+use super::cluster::Cluster;
 use super::declarations::PolledTopics;
 use super::queue::MAX_CONCURRENT_CHANGES;
+use super::reader_events::ReaderEvents;
+use super::trimming::TrimController;
+use super::{clamp, deletion, drift, history, side_by_side};
 use crate::ClusterState;
 use crate::observe::memory::LogMemory;
 use crate::observe::observed::surveyed_readers;
@@ -22,37 +25,52 @@ use crate::topic::reported::{PollSummary, PolledReaders};
 /// How often a blocked change is checked although nothing moved, ms: the rate of arrivals falls with time.
 const RECHECK_INTERVAL_MS: i64 = 60_000;
 
-impl Manager {
+/// What is kept from poll to poll.
+#[derive(Debug, Default)]
+pub(super) struct PollState {
+    /// Held by the one poll that is under way.
+    pub readers: tokio::sync::Mutex<ReaderEvents>,
+    /// Whether the last poll failed.
+    pub is_unreachable: AtomicBool,
+}
+
+/// Polls a cluster, and acts on what it finds.
+pub(super) struct Poller<'a> {
+    pub cluster: &'a Cluster,
+    pub changes: Changes<'a>,
+    pub trim: TrimController<'a>,
+    pub state: &'a PollState,
+}
+
+impl Poller<'_> {
     pub async fn first_poll(&self) -> Result<Arc<ClusterState>, StorageError> {
-        let lifetimes = self.trim_controller();
-        let start = lifetimes.poll_start();
+        let start = self.trim.poll_start();
         let now = Box::pin(self.snapshot()).await?;
         let topics = self.cluster.declared().polled(&now.state);
         for (topic, record) in &topics {
-            self.cluster.has_drift(&now, &Arc::from(topic.as_str()), record);
+            drift::has_drift(self.cluster, &now, &Arc::from(topic.as_str()), record);
         }
-        Box::pin(lifetimes.remember(&topics, &now, &start)).await;
-        Box::pin(self.polling.lock().await.measure(&lifetimes, &topics, &now)).await;
+        Box::pin(history::remember(self.cluster, &topics, &now, start.wall_ms)).await;
+        Box::pin(self.state.readers.lock().await.measure(&self.trim, &topics, &now)).await;
         Ok(now.state)
     }
 
     pub async fn refresh(&self) -> Result<(), StorageError> {
         let now = self.poll_with_memory().await?;
-        let (lifetimes, topics) = (self.trim_controller(), self.cluster.declared().all());
+        let topics = self.cluster.declared().all();
         // For the figures: no round is sent.
-        let trimmed = lifetimes.trimmed_topics(&topics);
-        drop(Box::pin(lifetimes.observe(&topics, &trimmed, &now)).await);
-        lifetimes.report(&topics, &now.state);
+        let trimmed = self.trim.trimmed_topics(&topics);
+        drop(Box::pin(self.trim.observe(&topics, &trimmed, &now)).await);
+        self.trim.report(&topics, &now.state);
         Ok(())
     }
 
     pub async fn poll(&self) -> Result<Arc<ClusterState>, StorageError> {
-        let mut readers = self.polling.lock().await;
-        let lifetimes = self.trim_controller();
-        let start = lifetimes.poll_start();
+        let mut readers = self.state.readers.lock().await;
+        let start = self.trim.poll_start();
         self.cluster.metrics.poll_began();
         let polled = Box::pin(self.snapshot()).await;
-        if self.is_away.swap(polled.is_err(), Ordering::Relaxed) != polled.is_err() {
+        if self.state.is_unreachable.swap(polled.is_err(), Ordering::Relaxed) != polled.is_err() {
             let message = match &polled {
                 Ok(_) => "the Kafka cluster answers again".to_owned(),
                 Err(error) => format!("the Kafka cluster cannot be polled: {error}"),
@@ -62,10 +80,15 @@ impl Manager {
         }
         let mut now = polled.inspect_err(|_| self.cluster.metrics.poll_failed())?;
         let topics = self.cluster.declared().polled(&now.state);
-        Box::pin(self.end_needless_deletions(&topics, &now.state)).await;
+        Box::pin(deletion::end_needless_deletions(
+            self.cluster,
+            &topics,
+            &now.state,
+        ))
+        .await;
         let has_repaired = Box::pin(self.repair_all(&topics, &now)).await;
-        Box::pin(lifetimes.remember(&topics, &now, &start)).await;
-        Box::pin(lifetimes.store(&topics)).await;
+        Box::pin(history::remember(self.cluster, &topics, &now, start.wall_ms)).await;
+        Box::pin(history::store(self.cluster, &topics)).await;
         let has_resumed = Box::pin(self.resume_all(&topics, &now)).await;
         if has_repaired || has_resumed {
             match Box::pin(self.cluster.observer.with_settings(Arc::clone(&now.state))).await {
@@ -73,16 +96,16 @@ impl Manager {
                 Err(error) => {
                     self.cluster.metrics.poll_failed();
                     // What is remembered takes the losses up to the log starts of this poll as reported.
-                    Box::pin(readers.measure(&lifetimes, &topics, &now)).await;
+                    Box::pin(readers.measure(&self.trim, &topics, &now)).await;
                     return Err(error);
                 }
             }
         }
-        lifetimes.report_late_trims(&now.state);
-        Box::pin(readers.measure(&lifetimes, &topics, &now)).await;
+        self.trim.report_late_trims(&now.state);
+        Box::pin(readers.measure(&self.trim, &topics, &now)).await;
         // Last: all that comes before works with the log starts of this poll.
-        Box::pin(lifetimes.trim(&topics, &now, &start)).await;
-        lifetimes.report(&topics, &now.state);
+        Box::pin(self.trim.trim(&topics, &now, &start)).await;
+        self.trim.report(&topics, &now.state);
         Ok(now.state)
     }
 
@@ -123,7 +146,7 @@ impl Manager {
         }
         let may_alter = !repairs.is_empty() && self.cluster.mode.manages();
         side_by_side(repairs, MAX_CONCURRENT_CHANGES).await;
-        self.cluster.report_lowered_defaults();
+        drift::report_lowered_defaults(self.cluster);
         may_alter
     }
 
@@ -131,13 +154,13 @@ impl Manager {
     fn needs_repair(&self, topic: &str, record: &TopicRecord, now: &Snapshot) -> bool {
         if now.state.topics.contains_key(topic) && now.state.lacks(topic) {
             if let Some(_lock) = self.cluster.try_lock(topic) {
-                self.topics().forget_unowned(topic);
+                self.cluster.topics().forget_unowned(topic);
             }
             return false;
         }
         if !self.cluster.declared().is_guarded(topic, record) {
             self.cluster.states().update(topic, |state| state.settings = None);
-        } else if self.cluster.has_drift(now, &Arc::from(topic), record)
+        } else if drift::has_drift(self.cluster, now, &Arc::from(topic), record)
             || self
                 .cluster
                 .settings(topic, |history| history.reported.is_altered())
@@ -149,10 +172,11 @@ impl Manager {
 
     fn has_stale_clamp(&self, topic: &str, record: &TopicRecord) -> bool {
         // The pending change of a Topic that is invalid or being deleted is not tried, so its clamp follows nobody.
-        let is_withdrawn =
-            |owner| self.lifetimes.is_withdrawn(owner) && !record.paused && !self.cluster.is_paused(topic);
+        let is_withdrawn = |owner| {
+            self.cluster.confirmed.is_withdrawn(owner) && !record.paused && !self.cluster.is_paused(topic)
+        };
         let is_abandoned = record.change.clamp.is_some() && record.owner().is_some_and(is_withdrawn);
-        (record.has_stale_clamp() || is_abandoned) && !self.queue.has(topic)
+        (record.has_stale_clamp() || is_abandoned) && !self.changes.queue.has(topic)
     }
 
     async fn repair(&self, topic: &str, now: &Snapshot) {
@@ -166,20 +190,19 @@ impl Manager {
     }
 
     async fn try_repair(&self, topic: &Arc<str>, now: &Snapshot) -> Result<(), StorageError> {
-        self.finish_unverified(topic, &mut self.topics().record(topic))
+        self.changes
+            .finish_unverified(topic, &mut self.cluster.topics().record(topic))
             .await?;
         let mut record = self.cluster.declared().get(topic);
         // Before anything else is altered, which would make what others have changed the expected settings.
         if self.cluster.declared().is_guarded(topic, &record) {
-            let present = self.cluster.check_overrides(topic, &record).await?;
+            let present = drift::check_overrides(self.cluster, topic, &record).await?;
             if let Ok(polled) = now.settings.for_topic(topic) {
-                self.cluster
-                    .check_defaults(topic, &mut record, polled, &present)
-                    .await?;
+                drift::check_defaults(self.cluster, topic, &mut record, polled, &present).await?;
             }
         }
         if self.has_stale_clamp(topic, &record) {
-            self.unclamp(topic, &mut record).await?;
+            clamp::unclamp(self.cluster, topic, &mut record).await?;
         }
         Ok(())
     }
@@ -189,10 +212,10 @@ impl Manager {
     async fn resume_all(&self, topics: &PolledTopics, now: &Snapshot) -> bool {
         let mut resumed = Vec::new();
         for (topic, record) in topics {
-            if self.queue.has(topic) {
+            if self.changes.queue.has(topic) {
                 continue;
             }
-            if record.is_unfinished() && !self.lifetimes.is_declared(record) {
+            if record.is_unfinished() && !self.cluster.confirmed.is_declared(record) {
                 // The first poll after its Topic is valid again tries the change.
                 self.cluster.forget_poll(topic);
                 continue;
@@ -204,11 +227,13 @@ impl Manager {
             // One that became pending during this poll is not in its state.
             let is_polled = now.state.topics.contains_key(topic.as_str());
             let is_due = record.is_unfinished() && is_polled && !(is_same && depends_on_readers_only(record));
-            if is_due && self.queue.is_served() {
+            if is_due && self.changes.queue.is_served() {
                 let has_clamp = record.change.clamp.is_some();
-                self.queue.push(topic, Some(Arc::clone(&now.state)), has_clamp);
+                self.changes
+                    .queue
+                    .push(topic, Some(Arc::clone(&now.state)), has_clamp);
             } else if is_due {
-                resumed.push(self.resume(topic, Some(&now.state)));
+                resumed.push(self.changes.resume(topic, Some(&now.state)));
             } else if !is_same {
                 self.cluster.wake(topic, record);
             }
@@ -249,10 +274,6 @@ impl Manager {
             readers,
         }
     }
-}
-
-pub(super) async fn side_by_side(changes: Vec<impl Future<Output = ()>>, limit: usize) {
-    stream::iter(changes).buffer_unordered(limit).collect().await
 }
 
 /// Whether the verdict on the pending change stays the same while no position, log or setting changes.

@@ -6,14 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::Manager;
 use crate::ClusterState;
 
 /// Changes under way at a time. They share requests, so more of them make the time from a check to its
@@ -79,39 +78,36 @@ impl LoweringQueue {
         topics.running.insert(topic.clone());
         topics.waiting.remove_entry(&topic)
     }
-}
 
-impl Manager {
-    /// Takes the queued lowerings to their end until `stop`; those that have begun are finished.
-    pub(super) async fn run_queue(&self, stop: &CancellationToken) {
-        let queue = &self.queue;
-        queue.workers.fetch_add(1, Ordering::SeqCst);
+    /// Calls `resume`, which returns its topic, for each queued lowering until `stop`; those that have begun are finished.
+    pub(super) async fn run<F: Future<Output = String>>(
+        &self,
+        stop: &CancellationToken,
+        resume: impl Fn(String, RetriedAt) -> F,
+    ) {
+        let finish = |topic: String| _ = self.topics.lock().running.remove(&topic);
+        self.workers.fetch_add(1, Ordering::SeqCst);
         let mut running = FuturesUnordered::new();
         let mut next_wave = Instant::now();
         loop {
             let is_due = running.len() < MIN_WAVE || next_wave <= Instant::now();
             while is_due
                 && running.len() < MAX_CONCURRENT_CHANGES
-                && let Some((topic, retried_at)) = queue.start()
+                && let Some((topic, retried_at)) = self.start()
             {
-                running.push(self.run_queued(topic, retried_at));
+                running.push(resume(topic, retried_at).map(finish));
                 next_wave = Instant::now() + MAX_WAVE_WAIT;
             }
             tokio::select! {
                 biased;
                 () = stop.cancelled() => break,
                 Some(()) = running.next() => {}
-                () = queue.pushed.notified() => {}
+                () = self.pushed.notified() => {}
                 () = tokio::time::sleep_until(next_wave), if !is_due => {}
             }
         }
         while running.next().await.is_some() {}
-        queue.workers.fetch_sub(1, Ordering::SeqCst);
-    }
-
-    async fn run_queued(&self, topic: String, retried_at: RetriedAt) {
-        self.resume(&topic, retried_at.as_deref()).await;
-        self.queue.topics.lock().running.remove(&topic);
+        self.workers.fetch_sub(1, Ordering::SeqCst);
     }
 }
 

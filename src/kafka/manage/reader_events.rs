@@ -14,7 +14,8 @@ use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
 
 use super::declarations::PolledTopics;
-use super::lifetimes::TrimController;
+use super::history;
+use super::trimming::TrimController;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::exporter::metrics::MOST_FETCHES;
 use crate::memory::purges::observe_purges;
@@ -75,10 +76,10 @@ pub(super) struct ReaderEvents {
 
 impl ReaderEvents {
     /// Updates the figures of the readers that count, and reports their losses, a low headroom, and those that are gone.
-    pub async fn measure(&mut self, lifetimes: &TrimController<'_>, topics: &PolledTopics, now: &Snapshot) {
-        let cluster = lifetimes.cluster;
+    pub async fn measure(&mut self, trim: &TrimController<'_>, topics: &PolledTopics, now: &Snapshot) {
+        let cluster = trim.cluster;
         let (client, states) = (cluster.client(), cluster.states());
-        let unsurveyed = lifetimes.take_unsurveyed();
+        let unsurveyed = history::take_unsurveyed(cluster);
         if !cluster.is_measured {
             return;
         }
@@ -102,7 +103,7 @@ impl ReaderEvents {
             self.losses.forget(topic);
         }
         let after_losses = after_losses(&survey, &self.losses);
-        let cuts = self.new_cuts(lifetimes, &mut survey);
+        let cuts = self.new_cuts(trim, &mut survey);
         // A stale position would hide a loss for good, or invent one.
         let mut purges = Vec::new();
         if !now.state.groups.is_unconfirmed() {
@@ -128,7 +129,7 @@ impl ReaderEvents {
         // A poll that cannot see a danger does not end it.
         let mut reported = std::mem::take(&mut self.close);
         reported.retain(|warning| close.contains_key(warning) || warning.may_be_hidden(&survey));
-        lifetimes.complete(&mut survey, &now.state, topics);
+        trim.complete(&mut survey, &now.state, topics);
         add_remembered(&mut survey.losses, unsurveyed.of_vanished);
         let losses = survey.losses.clone();
         survey.losses.extend(unsurveyed.with_topics);
@@ -159,14 +160,14 @@ impl ReaderEvents {
     }
 
     /// Gives the topics with `minAge` the ages of their logs, and returns those whose limits have begun to cut into it.
-    fn new_cuts(&mut self, lifetimes: &TrimController<'_>, survey: &mut Survey) -> Vec<(String, MinAgeCut)> {
+    fn new_cuts(&mut self, trim: &TrimController<'_>, survey: &mut Survey) -> Vec<(String, MinAgeCut)> {
         let mut cuts = Vec::new();
         for topic in survey
             .topics
             .iter_mut()
             .filter(|topic| topic.min_age_ms.is_some())
         {
-            let first = BTreeMap::from_iter(lifetimes.memory.ages.first_records(&topic.name));
+            let first = BTreeMap::from_iter(trim.memory.ages.first_records(&topic.name));
             for one in &mut topic.partitions {
                 one.oldest_ms = first.get(&one.partition).copied();
             }

@@ -3,26 +3,82 @@ use std::sync::Arc;
 
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tidemark_core::contract::{
-    DesiredTopic, EngineEvent, ObservedTopic, Outcome, OwnedTopic, PendingChange, Verdict,
+    DeleteTopic, DesiredTopic, EngineEvent, EventKind, NotApplied, ObservedTopic, Outcome, OwnedTopic,
+    PendingChange, Verdict,
 };
 use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
+use tidemark_kafka_client::TopicMetadata;
 use tidemark_log::fs::checkpoints::format_id;
 use tokio::sync::broadcast;
+use tokio::time::Instant;
 
-use super::changes::LoweringRun;
+use super::changes::{Changes, LoweringRun};
+use super::cluster::Cluster;
 use super::decide::DeclaredSettings;
-use super::{Manager, known_topic};
+use super::inspect::LastSurvey;
+use super::poller::{PollState, Poller};
+use super::queue::LoweringQueue;
+use super::trimming::{TrimController, TrimState};
+use super::{clamp, deletion, drift, history, known_topic};
 use crate::ClusterState;
+use crate::edits::{edits, restore};
 use crate::observe::observed::observed;
-use crate::planned::{KnownSpec, TopicPlanner, review};
-use crate::topic::change::Phase;
-use crate::topic::record::{Lifecycle, TopicRecord};
+use crate::planned::{KnownSpec, TopicPlanner, new_topic, review};
+use crate::topic::change::{Phase, intent};
+use crate::topic::record::TopicRecord;
 use crate::topic::settings::CompetingWriter;
+use crate::write::Authority as _;
+use crate::write::permit::Permit;
+
+/// The parts that manage one cluster, and the calls of a reconciliation.
+#[derive(Debug)]
+pub(super) struct Manager {
+    pub cluster: Cluster,
+    queue: LoweringQueue,
+    pub trim: TrimState,
+    pub polls: PollState,
+    pub last_survey: LastSurvey,
+}
 
 impl Manager {
+    pub fn new(cluster: Cluster) -> Self {
+        // So that a jump before the first round of trim is noticed too.
+        cluster.confirm_clock();
+        Self {
+            queue: LoweringQueue::default(),
+            trim: TrimState::new(&cluster),
+            polls: PollState::default(),
+            last_survey: LastSurvey::default(),
+            cluster,
+        }
+    }
+
+    pub fn changes(&self) -> Changes<'_> {
+        Changes {
+            cluster: &self.cluster,
+            queue: &self.queue,
+        }
+    }
+
+    pub fn trim_controller(&self) -> TrimController<'_> {
+        TrimController {
+            cluster: &self.cluster,
+            memory: &self.trim,
+        }
+    }
+
+    pub fn poller(&self) -> Poller<'_> {
+        Poller {
+            cluster: &self.cluster,
+            changes: self.changes(),
+            trim: self.trim_controller(),
+            state: &self.polls,
+        }
+    }
+
     /// Makes the resource of `desired` the owner of a topic, with its policies.
     async fn take_over(
         &self,
@@ -32,14 +88,14 @@ impl Manager {
         exists: bool,
     ) -> Result<(), StorageError> {
         if exists {
-            self.finish_unverified(topic, record).await?;
+            self.changes().finish_unverified(topic, record).await?;
             if record.former_owner().is_some() {
-                self.unclamp(topic, record).await?;
+                clamp::unclamp(&self.cluster, topic, record).await?;
             }
         }
         record.declare(desired, exists);
         if let Some(owner) = &desired.owner {
-            self.lifetimes.confirm(
+            self.cluster.confirmed.confirm(
                 topic,
                 owner,
                 (!desired.paused).then(|| Arc::clone(&record.policy)),
@@ -50,9 +106,7 @@ impl Manager {
 
     pub async fn remember_blockers(&self, topic: &str, verdict: &Verdict) {
         let mut watched = self.cluster.declared().get(topic);
-        self.trim_controller()
-            .remember_blockers(&Arc::from(topic), &mut watched, verdict)
-            .await;
+        history::remember_blockers(&self.cluster, &Arc::from(topic), &mut watched, verdict).await;
     }
 
     pub async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
@@ -123,7 +177,9 @@ impl Manager {
             state: &state,
             now_ms: self.cluster.now_ms(),
         };
-        let record = copy.cloned().unwrap_or_else(|| self.topics().record(topic));
+        let record = copy
+            .cloned()
+            .unwrap_or_else(|| self.cluster.topics().record(topic));
         let mut desired = desired.clone();
         let is_undeclared = record.owner().is_none() && desired.owner.is_none();
         let rules = is_undeclared.then(|| self.cluster.declared().rules.lock().clone());
@@ -138,7 +194,7 @@ impl Manager {
     }
 
     pub async fn apply(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
-        let _lock = self.lock_for_change(topic).await;
+        let _lock = history::lock_for_change(&self.cluster, topic).await;
         let topic = &Arc::from(topic);
         let state = self.cluster.observer.state_with(topic).await?;
         let metadata = known_topic(&state, topic)?;
@@ -186,7 +242,7 @@ impl Manager {
             config: &desired.config,
             request_id: &desired.request_id,
         };
-        let (mut verdict, event) = Box::pin(self.change(topic, &mut record, declared, run)).await?;
+        let (mut verdict, event) = Box::pin(self.changes().change(topic, &mut record, declared, run)).await?;
         if let Some(kind) = event {
             self.cluster.emit(kind, topic, &record, verdict.message.clone());
         }
@@ -196,14 +252,114 @@ impl Manager {
         Ok(verdict)
     }
 
-    pub async fn due_deletions(&self) -> Result<Vec<OwnedTopic>, StorageError> {
-        let now_ms = self.trusted_now_ms();
-        let records = self.topics().all().into_iter();
-        let due = records.filter_map(|(topic, record)| match record.lifecycle.clone() {
-            Lifecycle::Deleting { owner, due_ms } if due_ms <= now_ms? => Some(OwnedTopic { topic, owner }),
-            _ => None,
+    async fn create(
+        &self,
+        topic: &Arc<str>,
+        record: &mut TopicRecord,
+        desired: &DesiredTopic,
+    ) -> Result<Verdict, StorageError> {
+        let permit = Permit::create(topic, new_topic(topic, desired), desired.replicas, Instant::now());
+        // Nothing is stored of a topic that may not be created.
+        if let Err(mut why) = permit.admit(&self.cluster.write_conditions(topic)) {
+            if why.reason == Reason::ObserveOnly {
+                why.message = format!("topic {topic} does not exist and is not created: {}", why.message);
+            }
+            return Err(StorageError::refused_for(why.reason, why.message));
+        }
+        let sender = self.cluster.sender()?;
+        record.create(&desired.config, self.cluster.now_ms());
+        // First, so that a topic that is created is ours also after a crash.
+        self.cluster.topics().store(topic, record).await?;
+        sender.send(permit).await?;
+        self.cluster.expect_overrides(topic, &desired.config);
+        self.cluster.observer.outdate(topic);
+        let message = format!("topic {topic} was created");
+        let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, message);
+        verdict.created = true;
+        self.cluster
+            .emit(EventKind::TopicCreated, topic, record, verdict.message.clone());
+        Ok(verdict)
+    }
+
+    /// Raises the number of partitions to `wanted`; returns why not.
+    async fn add_partitions(
+        &self,
+        topic: &Arc<str>,
+        metadata: &TopicMetadata,
+        wanted: i32,
+    ) -> Result<Option<NotApplied>, StorageError> {
+        let Some(permit) = Permit::add_partitions(topic, metadata, wanted, Instant::now()) else {
+            return Ok(None);
+        };
+        let count = metadata.partitions.len();
+        // The rest of the declaration is still checked.
+        if let Err(mut why) = permit.admit(&self.cluster.write_conditions(topic)) {
+            if why.reason == Reason::ObserveOnly {
+                why.message = format!(
+                    "{wanted} partitions are declared, the topic has {count}: {}",
+                    why.message
+                );
+            }
+            return Ok(Some(why));
+        }
+        let record = self.cluster.topics().record(topic);
+        self.cluster.states().update(topic, |state| {
+            if let Some(readers) = state.readers_mut(&record.remembered) {
+                readers.note_partitions(metadata);
+                state.publish_readers(&record);
+            }
         });
-        Ok(due.collect())
+        self.cluster.sender()?.send(permit).await?;
+        self.cluster.observer.outdate(topic);
+        Ok(None)
+    }
+
+    /// Ends a clamp, which cannot follow its readers now, and applies the declared limits that keep records longer.
+    /// Returns whether settings may have changed.
+    pub(super) async fn raise(&self, topic: &str, desired: &DesiredTopic) -> Result<bool, StorageError> {
+        let (_lock, topic) = (
+            history::lock_for_change(&self.cluster, topic).await,
+            &Arc::from(topic),
+        );
+        let cluster = &self.cluster;
+        let mut record = cluster.topics().record(topic);
+        let state = cluster.observer.state_with(topic).await?;
+        cluster.mode.identify(cluster.client(), &state).await?;
+        let is_ours = record.owner().is_some()
+            && record.owner() == desired.owner.as_ref()
+            && !matches!(cluster.competitor(topic), Some(CompetingWriter::KafkaTopic(_)));
+        if !is_ours || !cluster.mode.manages() || known_topic(&state, topic)?.is_none() {
+            return Ok(false);
+        }
+        self.changes().finish_unverified(topic, &mut record).await?;
+        // An alteration would make what others have changed the expected settings.
+        drift::check_overrides(cluster, topic, &record).await?;
+        let was_clamped = record.change.clamp.is_some();
+        clamp::unclamp(&self.cluster, topic, &mut record).await?;
+        let read_at = Instant::now();
+        let before = cluster.newest_overrides(topic).await?;
+        let after = record.overrides_after(&before, &desired.config);
+        let declared = intent(before, after);
+        let Some((permit, after)) = cluster.changing(topic).permit_raises(&declared, read_at).await? else {
+            return Ok(was_clamped);
+        };
+        let raised = intent(declared.before, after);
+        let verdict = self.changes().send_raise(&mut record, &raised, permit).await?;
+        for edit in edits(&raised.before, &raised.after) {
+            restore(&mut record.remembered.applied, &raised.after, &edit.name);
+            record.owned_keys.insert(edit.name);
+        }
+        cluster.topics().store(topic, &record).await?;
+        cluster.emit(EventKind::Applied, topic, &record, verdict.message);
+        Ok(true)
+    }
+
+    pub async fn delete(&self, topic: &str, request: &DeleteTopic) -> Result<Verdict, StorageError> {
+        deletion::delete(&self.cluster, topic, request, None).await
+    }
+
+    pub async fn due_deletions(&self) -> Result<Vec<OwnedTopic>, StorageError> {
+        Ok(deletion::due(&self.cluster))
     }
 
     pub async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {

@@ -22,11 +22,10 @@ use tidemark_kafka_client::{BatchingClient, ClusterClient, ClusterError};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::Manager;
 use super::cluster::Cluster;
 use super::declarations::{Declarations, Undeclared};
 use super::events::ClusterEvents;
-use super::once::{ChangeEnd, OneChange};
+use super::{Manager, history, inspect};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
 use crate::observe::state::Polled;
@@ -43,14 +42,14 @@ pub struct ClusterStorage<C> {
     pub(super) manager: Manager,
 }
 
-/// Calls of the manager. A future is compiled in the crate that polls it, unless a function without type parameters
-/// has boxed it.
+/// Calls of the manager, or of the part of it after `where`. A future is compiled in the crate that polls it, unless a
+/// function without type parameters has boxed it.
 macro_rules! boxed {
-    ($($(#[$doc:meta])* $vis:vis async fn $call:ident($($argument:ident: &$type:ty),*) -> $answer:ty;)*) => {
+    ($($(#[$doc:meta])* $vis:vis async fn $call:ident($($argument:ident: &$type:ty),*) -> $answer:ty $(where $part:ident)?;)*) => {
         $($(#[$doc])* $vis async fn $call(&self, $($argument: &$type),*) -> $answer {
             #[inline(never)]
             fn boxed<'a>(manager: &'a Manager, $($argument: &'a $type),*) -> BoxFuture<'a, $answer> {
-                Box::pin(manager.$call($($argument),*))
+                Box::pin(async move { manager$(.$part())?.$call($($argument),*).await })
             }
             boxed(&self.manager, $($argument),*).await
         })*
@@ -61,7 +60,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// The topics of the cluster that `client` reaches, as far as `topics` knows them.
     pub fn new(client: C, topics: TopicRecords, clock: Arc<dyn Clock>) -> Self {
         let client = Arc::new(client);
-        let manager = Manager::new(BatchingClient::new(Arc::clone(&client)), topics, clock);
+        let manager = Manager::new(Cluster::new(
+            BatchingClient::new(Arc::clone(&client)),
+            topics,
+            clock,
+        ));
         Self { client, manager }
     }
 
@@ -96,7 +99,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// The same, with an event about a reader that may stop for less than this; an hour by default.
     #[must_use]
     pub fn with_headroom_alert(mut self, headroom_alert: Duration) -> Self {
-        self.manager.polling.get_mut().headroom_alert = Some(headroom_alert);
+        self.manager.polls.readers.get_mut().headroom_alert = Some(headroom_alert);
         self
     }
 
@@ -140,7 +143,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// Replaces all that is declared beside the Topics.
     pub fn declare(&self, declarations: Declarations) {
         if let Some(live) = &declarations.live_owners {
-            self.manager.lifetimes.confirm_only(live);
+            self.cluster().confirmed.confirm_only(live);
         }
         self.cluster().declared().watch(declarations.watched);
         self.set_kafka_topics(declarations.kafka_topics);
@@ -167,7 +170,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// Replaces the guard's settings of a topic of this owner; the next poll checks its pending change again.
     pub fn set_readers(&self, topic: &str, owner: &Owner, readers: ReadersPolicy) {
-        self.manager.lifetimes.set_readers(owner, &readers);
+        self.cluster().confirmed.set_readers(owner, &readers);
         self.topics().set_readers(topic, owner, readers);
         self.cluster().forget_poll(topic);
     }
@@ -244,11 +247,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         if record.owner().is_some() {
             return None;
         }
-        let due = self
-            .manager
-            .trim_controller()
-            .to_remember(topic, &record)
-            .unwrap_or(record.remembered);
+        let due = history::to_remember(self.cluster(), topic, &record).unwrap_or(record.remembered);
         let watched = self.cluster().declared().watched.lock();
         let stored = watched.get(topic).map(|watched| &watched.remembered);
         (due != *stored.unwrap_or(&Remembered::default())).then_some(due)
@@ -256,23 +255,22 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// Trusts the wall clock although it jumped. Trim goes on with the next poll.
     pub fn confirm_clock(&self) {
-        let clock = self.cluster().clock();
-        self.manager.lifetimes.trimmer.confirm_clock(clock);
+        self.cluster().confirm_clock();
     }
 
     /// The records that trim has deleted of the topics that it trims now.
     pub fn trimmed_records(&self) -> u64 {
-        self.manager.lifetimes.trimmer.deleted_records()
+        self.manager.trim.trimmer.deleted_records()
     }
 
     /// Whether the last poll was answered.
     pub fn is_reachable(&self) -> bool {
-        !self.manager.is_away.load(Ordering::Relaxed)
+        !self.manager.polls.is_unreachable.load(Ordering::Relaxed)
     }
 
     /// The topics that a Topic owns, and the watched ones.
     pub fn declared_topics(&self) -> BTreeMap<String, TopicDeclaration> {
-        self.manager.declared_topics()
+        inspect::declared_topics(&self.manager)
     }
 
     /// Checks, applies and verifies lowerings side by side until `stop`; those that have begun are finished.
@@ -309,7 +307,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         ///
         /// # Errors
         /// When the cluster does not answer, or is another one than before.
-        pub async fn poll() -> Result<Arc<ClusterState>, StorageError>;
+        pub async fn poll() -> Result<Arc<ClusterState>, StorageError> where poller;
 
         /// A first poll that changes nothing and resumes nothing, for a process that has not read its manifests
         /// yet. Afterwards [`why_unchanged`](Self::why_unchanged) is known, and so are metrics and the settings
@@ -317,19 +315,18 @@ impl<C: ClusterClient> ClusterStorage<C> {
         ///
         /// # Errors
         /// As [`poll`](Self::poll).
-        pub async fn first_poll() -> Result<Arc<ClusterState>, StorageError>;
+        pub async fn first_poll() -> Result<Arc<ClusterState>, StorageError> where poller;
 
         /// Polls for the answers to questions, and acts on nothing.
         ///
         /// # Errors
         /// As [`poll`](Self::poll).
-        pub async fn refresh() -> Result<(), StorageError>;
+        pub async fn refresh() -> Result<(), StorageError> where poller;
 
         /// Remembers the readers that block a change of a watched topic.
         pub async fn remember_blockers(topic: &str, verdict: &Verdict) -> ();
 
-        pub(super) async fn change_once(change: &OneChange<'_>) -> ChangeEnd;
-        async fn run_queue(stop: &CancellationToken) -> ();
+        async fn run_queue(stop: &CancellationToken) -> () where changes;
     }
 }
 
@@ -352,7 +349,7 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
 
     fn confirm_trim(&self, topic: &str, owner: &Owner, desired: Option<&DesiredTopic>) {
         let policy = desired.map(|desired| self.topics().get(topic).shared_policy(desired));
-        self.manager.lifetimes.confirm(topic, owner, policy);
+        self.cluster().confirmed.confirm(topic, owner, policy);
     }
 
     fn take_verdict(&self, topic: &str) -> Option<Verdict> {

@@ -1,14 +1,17 @@
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use futures::StreamExt as _;
 use tidemark_core::contract::{
-    DeleteTopic, DeletionPolicy, DesiredTopic, EventKind, Outcome, Owner, ProblemCode, ReadersPolicy, Verdict,
+    DeleteTopic, DeletionPolicy, DesiredTopic, EventKind, Outcome, Owner, ProblemCode, Verdict,
 };
 use tidemark_core::storage::Storage as _;
 use tidemark_core::storage::inspect::InspectStorage as _;
 use tidemark_core::telemetry::manual_clock::ManualClock;
+use tidemark_kafka_client::BatchingClient;
 
 use super::*;
+use crate::TopicRecords;
 use crate::fake_client::{FakeClient, group};
 
 const NOW: i64 = 1_700_000_000_000;
@@ -276,7 +279,7 @@ async fn a_watched_topic_has_events_and_is_never_changed() {
     let mut world = world(0).await;
     world.delete(DeletionPolicy::Retain).await.unwrap();
     let mut declarations = Declarations::default();
-    declarations.watched.readers = [("orders".to_owned(), ReadersPolicy::default())].into();
+    declarations.watched = [("orders".to_owned(), WatchedTopic::default())].into();
     world.storage.declare(declarations);
     world.lower_between_polls().await;
     // A repair would fail on this cluster, and be tried again.

@@ -9,7 +9,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::storage::{Storage, StorageError};
 use tidemark_kafka_client::ClusterClient;
 
-use super::ClusterStorage;
+use super::{ClusterStorage, Manager, deletion};
 use crate::topic::record::TopicRecord;
 
 /// A cluster on which the topic that is asked about has this record. It answers plans and dry runs only.
@@ -27,40 +27,38 @@ impl<C> TopicCopy<C> {
 
 type Answer<'a, T> = BoxFuture<'a, Result<T, StorageError>>;
 
-/// Boxed without type parameters, so that the futures are compiled in this crate.
-impl super::Manager {
-    #[inline(never)]
-    fn observe_copy<'a>(
-        &'a self,
-        topic: &'a str,
-        record: &'a TopicRecord,
-    ) -> Answer<'a, Option<ObservedTopic>> {
-        Box::pin(async move {
-            let topic = &Arc::from(topic);
-            let state = self.cluster.observer.state_with(topic).await?;
-            self.observed_with(&state, topic, record).await
-        })
-    }
+// These are boxed without type parameters, so that the futures are compiled in this crate.
+#[inline(never)]
+fn observe_copy<'a>(
+    manager: &'a Manager,
+    topic: &'a str,
+    record: &'a TopicRecord,
+) -> Answer<'a, Option<ObservedTopic>> {
+    Box::pin(async move {
+        let topic = &Arc::from(topic);
+        let state = manager.cluster.observer.state_with(topic).await?;
+        manager.observed_with(&state, topic, record).await
+    })
+}
 
-    #[inline(never)]
-    fn plan_copy<'a>(
-        &'a self,
-        topic: &'a str,
-        desired: &'a DesiredTopic,
-        record: &'a TopicRecord,
-    ) -> Answer<'a, Verdict> {
-        Box::pin(self.plan_with(topic, desired, Some(record)))
-    }
+#[inline(never)]
+fn plan_copy<'a>(
+    manager: &'a Manager,
+    topic: &'a str,
+    desired: &'a DesiredTopic,
+    record: &'a TopicRecord,
+) -> Answer<'a, Verdict> {
+    Box::pin(manager.plan_with(topic, desired, Some(record)))
+}
 
-    #[inline(never)]
-    fn delete_copy<'a>(
-        &'a self,
-        topic: &'a str,
-        request: &'a DeleteTopic,
-        record: &'a TopicRecord,
-    ) -> Answer<'a, Verdict> {
-        Box::pin(self.delete_with(topic, request, Some(record)))
-    }
+#[inline(never)]
+fn delete_copy<'a>(
+    manager: &'a Manager,
+    topic: &'a str,
+    request: &'a DeleteTopic,
+    record: &'a TopicRecord,
+) -> Answer<'a, Verdict> {
+    Box::pin(deletion::delete(&manager.cluster, topic, request, Some(record)))
 }
 
 fn read_only() -> StorageError {
@@ -72,11 +70,11 @@ impl<C: ClusterClient> Storage for TopicCopy<C> {
 
     /// The topic without the figures of trim and `maxAge`, whose reading is remembered.
     async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
-        self.storage.manager.observe_copy(topic, &self.record).await
+        observe_copy(&self.storage.manager, topic, &self.record).await
     }
 
     async fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
-        self.storage.manager.plan_copy(topic, desired, &self.record).await
+        plan_copy(&self.storage.manager, topic, desired, &self.record).await
     }
 
     async fn apply(&self, _: &str, _: &DesiredTopic) -> Result<Verdict, StorageError> {
@@ -87,10 +85,7 @@ impl<C: ClusterClient> Storage for TopicCopy<C> {
         if !request.dry_run {
             return Err(read_only());
         }
-        self.storage
-            .manager
-            .delete_copy(topic, request, &self.record)
-            .await
+        delete_copy(&self.storage.manager, topic, request, &self.record).await
     }
 
     async fn watch(&self) -> Result<BoxStream<'static, Result<EngineEvent, StorageError>>, StorageError> {

@@ -1,24 +1,270 @@
-//! The part of a poll that trims: a round, its permits, and what came of it.
+//! Trim and `maxAge` on a cluster: who declares them, when trim may act, and what is reported.
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tidemark_core::contract::EventKind;
+use parking_lot::Mutex;
+use tidemark_core::contract::{EventKind, ObservedTopic, Owner};
 use tidemark_core::decision::{Doubt, decide};
+use tidemark_core::reason::Reason;
+use tidemark_core::survey::Survey;
 use tidemark_core::telemetry::clock::millis;
+use tidemark_core::trim::{TrimObstacle, TrimSums};
 use tokio::time::Instant;
 
-use super::declarations::PolledTopics;
-use super::lifetimes::{PollStart, TrimController};
+use super::cluster::Cluster;
+use super::declarations::{PolledTopics, WatchedTopic};
+use super::history;
 use crate::ClusterState;
+use crate::ages::{AgeWatch, DeclaredMaxAge};
 use crate::event_facts::{EventFacts, TopicEvent};
+use crate::exporter::lifetimes::LifetimeFigures;
+use crate::memory::TopicMemory;
+use crate::observe::settings::ClusterSettings;
 use crate::observe::snapshot::Snapshot;
+use crate::topic::record::TopicRecord;
+use crate::topic::reported::LifetimeReport;
+use crate::topic::state::TopicState;
+use crate::trim::{TrimRound, TrimmedTopic, TrimmedTopics, Trimmer};
 use crate::write::permit::{Permit, TrimEvidence, WriteConditions};
 use crate::write::{Authority, Trimmed};
 
 /// How long a round waits for a change of a topic to end. Otherwise the topic has its round with the next poll.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// What is kept of trim and `maxAge` from poll to poll.
+#[derive(Debug)]
+pub(super) struct TrimState {
+    pub trimmer: Trimmer,
+    pub sums: Mutex<TrimSums>,
+    pub ages: AgeWatch,
+    /// The settings that the last poll read.
+    settings: Mutex<Arc<ClusterSettings>>,
+}
+
+impl TrimState {
+    pub fn new(cluster: &Cluster) -> Self {
+        Self {
+            trimmer: Trimmer::new(cluster.states().clone(), Arc::clone(&cluster.clock_watch)),
+            sums: Mutex::default(),
+            ages: AgeWatch(cluster.states().clone()),
+            settings: Mutex::default(),
+        }
+    }
+}
+
+/// What was so when a poll began.
+#[derive(Debug)]
+pub(super) struct PollStart {
+    pub at: Instant,
+    pub wall_ms: i64,
+    /// They say when the settings of each topic last came into force.
+    pub records: PolledTopics,
+}
+
+/// Trims topics, and reports on trim and `maxAge`.
+#[derive(Clone, Copy)]
+pub(super) struct TrimController<'a> {
+    pub cluster: &'a Cluster,
+    pub memory: &'a TrimState,
+}
+
 impl TrimController<'_> {
+    /// To be taken before a poll: a topic that is changed from then on has other settings than the poll has.
+    pub(crate) fn poll_start(&self) -> PollStart {
+        PollStart {
+            at: Instant::now(),
+            wall_ms: self.cluster.now_ms(),
+            records: self.cluster.topics().all(),
+        }
+    }
+
+    /// Adds to a survey of `state` what trim changes in it.
+    pub fn complete(&self, survey: &mut Survey, state: &ClusterState, topics: &PolledTopics) {
+        self.memory
+            .trimmer
+            .complete(survey, state, &self.trimmed_topics(topics));
+        for topic in &mut survey.topics {
+            if let Some(floor_ms) = topic.trim_older_than_ms {
+                topic.trim_advice = None;
+                topic.advice = topic.advice.filter(|advice| advice.retention_ms > floor_ms);
+            }
+        }
+    }
+
+    pub(crate) fn declared_trim(&self, topic: &str, record: &TopicRecord) -> Option<TrimmedTopic> {
+        let declared = match record.owner() {
+            Some(owner) => {
+                let declared = TrimmedTopic::new(record.policy.trim?, record.policy.readers.clone());
+                let obstacle = self.obstacle_of_owner(topic, owner, record);
+                TrimmedTopic { obstacle, ..declared }
+            }
+            None => {
+                let watched = self.cluster.declared().watched.lock();
+                let WatchedTopic { policy, trim, .. } = watched.get(topic)?;
+                let declared = TrimmedTopic::new(policy.trim?, policy.readers.clone());
+                let terms = trim.clone();
+                TrimmedTopic {
+                    obstacle: terms.obstacle,
+                    recorded_id: terms.topic_id,
+                    coming_retention_ms: terms.retention_ms,
+                    confirmed: terms.confirmed,
+                    ..declared
+                }
+            }
+        };
+        let observes = self.cluster.mode.why_unchanged();
+        let observes = observes.map(|why| TrimObstacle::new(Reason::ObserveOnly, why));
+        let (policy, now_ms) = (&declared.readers, self.cluster.now_ms());
+        let arrived = |known: &TopicMemory| known.arrived(policy, now_ms);
+        Some(TrimmedTopic {
+            arrived: self.cluster.states().read(topic, |state| {
+                state.with_readers(&record.remembered, policy, arrived)
+            }),
+            obstacle: observes.or(declared.obstacle),
+            ..declared
+        })
+    }
+
+    fn obstacle_of_owner(&self, topic: &str, owner: &Owner, record: &TopicRecord) -> Option<TrimObstacle> {
+        if record.paused || self.cluster.is_paused(topic) {
+            return Some(TrimObstacle::paused());
+        }
+        if let Some(competitor) = self.cluster.competitor(topic) {
+            let cause = competitor.verdict(topic).message;
+            return Some(TrimObstacle::new(Reason::Conflict, cause));
+        }
+        if record.remembered.was_compacted {
+            let cause = "the topic was compacted, and trim would delete the latest value of old keys; only \
+                         spec.readers.onLoss: Allow starts it";
+            return Some(TrimObstacle::new(Reason::CompactedData, cause));
+        }
+        let cause = "its Topic has not been applied as it is now, or is being deleted";
+        (!self.cluster.is_read_only() && !self.cluster.confirmed.confirms_trim(topic, owner, record))
+            .then(|| TrimObstacle::new(Reason::Progressing, cause))
+    }
+
+    pub(crate) fn trimmed_topics(&self, topics: &PolledTopics) -> TrimmedTopics {
+        let declared = |(topic, record): (&String, &Arc<TopicRecord>)| {
+            Some((Arc::from(topic.as_str()), self.declared_trim(topic, record)?))
+        };
+        topics.iter().filter_map(declared).collect()
+    }
+
+    /// Reads the ages that are due, and notes the positions of a poll. Nothing is deleted yet.
+    pub async fn observe(&self, topics: &PolledTopics, trimmed: &TrimmedTopics, now: &Snapshot) -> TrimRound {
+        // Topics whose settings differ from the last poll are read again at once.
+        let before = std::mem::replace(&mut *self.memory.settings.lock(), Arc::clone(&now.settings));
+        for topic in now.state.topics.keys() {
+            if before.for_topic(topic).ok() != now.settings.for_topic(topic).ok() {
+                self.cluster.states().update(topic, TopicState::outdate);
+            }
+        }
+        let mut aged = BTreeMap::new();
+        for (topic, record) in topics {
+            let has_max_age = self.cluster.declared().max_age_ms(topic, record).is_some();
+            if has_max_age || (self.cluster.is_measured && self.cluster.declared().is_guarded(topic, record))
+            {
+                aged.insert(Arc::from(topic.as_str()), has_max_age);
+            }
+        }
+        let (client, clock) = (self.cluster.client(), self.cluster.clock());
+        Box::pin(self.memory.ages.poll(client, now, &aged, clock)).await;
+        Box::pin(self.memory.trimmer.prepare(client, now, trimmed, clock)).await
+    }
+
+    fn report_of(&self, topic: &Arc<str>, record: &TopicRecord, state: &ClusterState) -> LifetimeReport {
+        let trim = self.declared_trim(topic, record);
+        let max_age = self
+            .cluster
+            .declared()
+            .max_age_ms(topic, record)
+            .map(|max_age_ms| {
+                let pending = record.change.pending().filter(|pending| !pending.deletion);
+                self.memory.ages.max_age(DeclaredMaxAge {
+                    topic,
+                    max_age_ms,
+                    trim_older_than_ms: trim.as_ref().map(|trim| trim.policy.older_than_ms),
+                    blocked: pending.map(|pending| (&pending.config, &pending.verdict)),
+                })
+            });
+        LifetimeReport {
+            trim: trim.map(|trim| self.memory.trimmer.report(state, topic, &trim)),
+            max_age,
+        }
+    }
+
+    /// Completes a topic that was observed by `state`.
+    pub async fn add_to(&self, observed: &mut ObservedTopic, record: &TopicRecord, state: &ClusterState) {
+        let topic: Arc<str> = Arc::from(observed.name.as_str());
+        if self.cluster.declared().max_age_ms(&topic, record).is_some() {
+            let (client, clock) = (self.cluster.client(), self.cluster.clock());
+            Box::pin(self.memory.ages.read_if_due(client, state, &topic, clock)).await;
+        }
+        let report = self.report_of(&topic, record, state);
+        let states = self.cluster.states();
+        if let Some((polled, is_stale)) = states
+            .part(&topic, |state| state.lifetimes.as_deref_mut())
+            .as_deref_mut()
+        {
+            *is_stale |= report.differs_from(polled);
+        }
+        (observed.trim, observed.max_age) = (report.trim, report.max_age);
+    }
+
+    /// Sets the metrics, emits an event for each reason that has changed, and has Topics reconciled.
+    pub fn report(&self, topics: &PolledTopics, state: &ClusterState) {
+        let (mut figures, mut reports) = (Vec::new(), BTreeMap::new());
+        let (declared, states) = (self.cluster.declared(), self.cluster.states());
+        for (name, record) in topics
+            .iter()
+            .filter(|(topic, record)| declared.is_guarded(topic, record))
+        {
+            let topic = Arc::from(name.as_str());
+            let report = self.report_of(&topic, record, state);
+            if let Some(trim) = report.trim.as_ref().filter(|_| !self.cluster.is_read_only()) {
+                history::remember_trim_blockers(self.cluster, &topic, record, trim, state);
+            }
+            let report = report.brief();
+            figures.push(LifetimeFigures {
+                max_age_ms: report.max_age.as_ref().map(|age| age.max_age_ms),
+                is_overdue: report.max_age.as_ref().map(|age| age.reason == Reason::Overdue),
+                older_than_ms: report.trim.as_ref().map(|trim| trim.older_than_ms),
+                trim: self.memory.trimmer.counters(name),
+                deletion_due_ms: record.deletion_due_ms(),
+                ..LifetimeFigures::new(&topic, &self.memory.ages)
+            });
+            if report != LifetimeReport::default() {
+                let now = Box::new((report.clone(), false));
+                let before = states.update(name, |state| state.lifetimes.replace(now));
+                reports.insert(name.as_str(), (record, report, *before.unwrap_or_default()));
+            }
+        }
+        self.cluster.metrics.set_lifetimes(figures);
+        states.update_all(|topic, state| _ = state.lifetimes.take_if(|_| !reports.contains_key(topic)));
+        if self.cluster.is_read_only() {
+            return;
+        }
+        for (topic, (record, report, (before, is_stale))) in reports {
+            let conditions = report.conditions().into_iter().zip(before.conditions());
+            for (kind, (now, before)) in [EventKind::TrimChanged, EventKind::MaxAgeChanged]
+                .into_iter()
+                .zip(conditions)
+            {
+                let is_new =
+                    |reason| reason != Reason::Progressing && before.is_none_or(|(was, _)| was != reason);
+                if let Some((reason, message)) = now.filter(|(reason, _)| is_new(*reason)) {
+                    self.cluster
+                        .emit(kind, topic, record, format!("{reason}: {message}"));
+                }
+            }
+            if is_stale || report.differs_from(&before) {
+                self.cluster.wake(topic, record);
+            }
+        }
+    }
+
     pub async fn trim(&self, topics: &PolledTopics, now: &Snapshot, start: &PollStart) {
         let declared = self.trimmed_topics(topics);
         let round = self.observe(topics, &declared, now).await;
@@ -50,7 +296,7 @@ impl TrimController<'_> {
             let mut facts = declared.facts(&now.state, &topic, &below);
             facts
                 .doubts
-                .extend((!self.trusts_clock(&now.state)).then_some(Doubt::Clock));
+                .extend((!self.cluster.trusts_clock(&now.state)).then_some(Doubt::Clock));
             match Permit::trim(&decide(facts), &evidence) {
                 Ok(permit) => permits.push(permit),
                 Err(why) => tracing::debug!(%topic, why = why.message, "a round of trim is put off"),

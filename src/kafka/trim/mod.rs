@@ -24,8 +24,7 @@ use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::{TrimObstacle, TrimRecord, trim_state};
 pub(crate) use topic::TrimmedTopic;
 
-use self::clock::ClockWatch;
-pub(crate) use self::clock::{TrustedPeriod, was_ahead};
+pub(crate) use self::clock::{ClockWatch, TrustedPeriod, was_ahead};
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, TopicPartition};
 
 use self::decide::TrimStep;
@@ -125,18 +124,15 @@ impl TopicRound {
 }
 
 /// Trims the topics of one cluster.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Trimmer {
     topics: TopicStates,
-    clock: Mutex<ClockWatch>,
+    clock: Arc<Mutex<ClockWatch>>,
 }
 
 impl Trimmer {
-    pub(crate) fn new(topics: TopicStates) -> Self {
-        Self {
-            topics,
-            clock: Mutex::default(),
-        }
+    pub(crate) fn new(topics: TopicStates, clock: Arc<Mutex<ClockWatch>>) -> Self {
+        Self { topics, clock }
     }
 
     fn memory(&self, topic: &str) -> Option<MappedMutexGuard<'_, TrimMemory>> {
@@ -369,37 +365,6 @@ impl Trimmer {
             }
         }
         records
-    }
-
-    /// Until when the wall clock is in doubt as of now, if it is, ms.
-    pub(crate) fn clock_doubted_until_ms(&self, clock: &dyn Clock) -> Option<i64> {
-        let mut watch = self.clock.lock();
-        watch.observe(TrimTime::now(clock));
-        watch.doubted_until_ms()
-    }
-
-    /// `None` while the wall clock is in doubt as of now.
-    pub(crate) fn trusted_period(&self, clock: &dyn Clock) -> Option<TrustedPeriod> {
-        let mut watch = self.clock.lock();
-        watch.observe(TrimTime::now(clock));
-        watch.trusted_period()
-    }
-
-    /// The wall time, ms. If it has jumped ahead, that ends the trusted period.
-    pub(crate) fn watched_wall_ms(&self, clock: &dyn Clock) -> i64 {
-        let now = TrimTime::now(clock);
-        self.clock.lock().observe(now);
-        now.wall_ms
-    }
-
-    /// Goes on with the doubt of an earlier process about the wall clock.
-    pub(crate) fn recall_clock_doubt(&self, until_ms: i64) {
-        self.clock.lock().recall(until_ms);
-    }
-
-    /// Trusts the wall clock as it is now. Every topic has a round with the next poll.
-    pub fn confirm_clock(&self, clock: &dyn Clock) {
-        self.clock.lock().confirm(TrimTime::now(clock));
     }
 
     /// The offsets that it has deleted of the topics that it trims.

@@ -300,13 +300,13 @@ fn check_run_on_kafka(topics: &[(String, StoredTopic)], path: &Path) {
     let written = TopicRecords::new(Box::new(store.clone()), None);
     run(written.is_about("cluster")).unwrap();
     for (name, topic) in topics {
-        run(written.put(name, topic)).unwrap();
+        run(written.store(name, &topic.clone().into())).unwrap();
     }
     store.close();
     let read = TopicRecords::open(path).unwrap();
     assert_eq!(read.cluster_id().as_deref(), Some("cluster"));
     for (name, topic) in topics {
-        assert_eq!(read.get(name), *topic);
+        assert_eq!(StoredTopic::from(&*read.get(name)), *topic);
     }
 }
 

@@ -1,0 +1,292 @@
+//! Keeps the memory of the readers of each guarded or retained topic, feeds it the polls, stores it, and emits its events.
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tidemark_core::contract::{EventKind, ObservedTrim, Outcome, Verdict};
+use tidemark_core::remembered::Remembered;
+use tokio::sync::OwnedMutexGuard;
+
+use super::cluster::{Cluster, UnsurveyedLosses};
+use super::declarations::PolledTopics;
+use super::side_by_side;
+use crate::ClusterState;
+use crate::ages::LifetimeSettings;
+use crate::check::prover::RETENTION_MS;
+use crate::memory::{DeletedBy, PolledTopic, TopicNews};
+use crate::observe::agreement::confirm_missing;
+use crate::observe::observer::PollScope as _;
+use crate::observe::snapshot::Snapshot;
+use crate::outside::defaults_to_store;
+use crate::topic::record::TopicRecord;
+
+/// So few that the write intent of a change does not queue behind them.
+const MAX_CONCURRENT_STORES: usize = 8;
+
+/// A topic is let go, because it is gone or has this other id now. No poll may have noticed that yet. If one
+/// has, the memory is that of the new topic, and stays.
+pub fn end_topic(cluster: &Cluster, topic: &str, record: &TopicRecord, by: DeletedBy, new_id: Option<&str>) {
+    let known = cluster.states().update(topic, |state| {
+        state
+            .readers
+            .take_if(|known| new_id.is_none() || known.topic_id() != new_id)
+    });
+    if let Some(mut known) = known {
+        let mut news = TopicNews::default();
+        known.end(topic, &record.policy.readers, by, &mut news);
+        report_news(cluster, topic, record, news);
+    }
+}
+
+fn report_news(cluster: &Cluster, topic: &str, record: &TopicRecord, news: TopicNews) {
+    // The answer to our own deletion may have been lost.
+    if news.is_deleted_outside && record.guarded_for().is_some() && record.deletion.allowed_since_ms.is_none()
+    {
+        cluster.metrics.deleted_outside();
+        let message = format!("{topic}: another client deleted the topic with all its records");
+        cluster.emit(EventKind::DeletedOutside, topic, record, message);
+    }
+    for event in news.events {
+        cluster.report(topic, record, event);
+    }
+    let mut unsurveyed = cluster.unsurveyed.lock();
+    unsurveyed.of_vanished.extend(news.of_vanished);
+    unsurveyed.with_topics.extend(news.with_topic);
+    unsurveyed.ended.extend(news.has_ended.then(|| topic.to_owned()));
+}
+
+pub(crate) fn take_unsurveyed(cluster: &Cluster) -> UnsurveyedLosses {
+    let mut losses = std::mem::take(&mut *cluster.unsurveyed.lock());
+    for (topic, state) in &*cluster.states().lock() {
+        let gone = state.readers.iter().flat_map(|known| known.gone());
+        let gone = gone.map(|group| (topic.clone(), group.to_string()));
+        losses.vanished.extend(gone);
+    }
+    losses
+}
+
+/// Takes a poll into the memories, and emits the events of what has gone since the one before.
+pub async fn remember(cluster: &Cluster, topics: &PolledTopics, now: &Snapshot, began_ms: i64) {
+    let declared = cluster.declared();
+    // Where every topic is polled, one that the list lacks may be gone. Otherwise it is no longer declared.
+    let mut unlisted = cluster.states().remembered();
+    unlisted.retain(|topic| declared.is_wide() && !topics.contains_key(topic));
+    let deleted = confirm_missing(cluster.client(), &now.state, &unlisted).await;
+    let (states, mut kept) = (cluster.states(), BTreeSet::new());
+    for (topic, record) in topics {
+        let is_guarded = declared.is_guarded(topic, record);
+        let has_resource = record.guarded_for().is_some() || declared.is_watched(topic);
+        let stored = has_resource.then_some(&record.remembered);
+        let doubt = stored.and_then(|stored| stored.clock_doubted_until_ms);
+        let is_recalled = || {
+            states.read(topic, |state| {
+                state.readers.as_ref().is_some_and(|known| known.is_recalled())
+            })
+        };
+        if let Some(until_ms) = doubt.filter(|_| !is_recalled()) {
+            cluster.clock_watch.lock().recall(until_ms);
+        }
+        let settings = LifetimeSettings::polled(&now.settings, topic).ok();
+        let poll = PolledTopic {
+            topic: &Arc::from(topic.as_str()),
+            state: &now.state,
+            policy: &record.policy.readers,
+            stored,
+            offsets_retention_ms: settings.and_then(|settings| settings.offsets_retention_ms),
+            began_ms,
+            ended_ms: cluster.now_ms(),
+        };
+        let clock_doubt = cluster.clock_doubted_until_ms();
+        let news = states.update(topic, |state| {
+            let known = state.readers.get_or_insert_default();
+            let news = match is_guarded {
+                true => known.observe(poll),
+                false => known.observe_retained(poll, &record.remembered),
+            };
+            if clock_doubt.is_none() && !now.state.groups.may_hide_groups() {
+                known.expire(poll.ended_ms);
+            }
+            state.noted = Some(known.noted(&record.policy).into());
+            news
+        });
+        report_news(cluster, topic, record, news);
+        kept.insert(topic.as_str());
+    }
+    for topic in &unlisted {
+        if deleted.contains(topic.as_str()) {
+            end_topic(cluster, topic, &declared.get(topic), DeletedBy::Others, None);
+        } else {
+            kept.insert(topic);
+        }
+    }
+    states.update_all(|topic, state| {
+        if !kept.contains(topic) {
+            state.readers = None;
+            // A topic that was declared during this poll may be in the middle of a check.
+            state.noted.take_if(|_| state.record.is_none());
+        }
+    });
+}
+
+/// What is to be stored of a topic now, if that differs from what is.
+pub fn to_remember(cluster: &Cluster, topic: &str, record: &TopicRecord) -> Option<Remembered> {
+    let trims = cluster.declared().has_trim(topic, record);
+    let doubt = cluster.clock_doubted_until_ms();
+    let stored = &record.remembered;
+    let is_declared = record.owner().is_some()
+        && record.deletion.pending.is_none()
+        && cluster.confirmed.is_declared(record);
+    let (has_topic, now_ms) = (record.guarded_for().is_some(), cluster.now_ms());
+    let (due, polled_id, accepted) = cluster.states().update(topic, |state| {
+        let known = state.readers.as_mut().filter(|known| known.is_recalled())?;
+        let id = known.topic_id().filter(|_| is_declared).map(str::to_owned);
+        let accepted = state.settings.as_ref().and_then(|known| known.defaults.clone());
+        Some((
+            known.due(stored, &record.policy.readers, trims, now_ms),
+            id,
+            accepted,
+        ))
+    })?;
+    let defaults = match accepted {
+        None => stored.defaults.clone(),
+        // Each write of a KafkaTopic wakes Strimzi and GitOps tools, so one with its own limit gets none.
+        Some(accepted) if !has_topic && accepted.overrides().contains_key(RETENTION_MS) => BTreeMap::new(),
+        Some(accepted) => defaults_to_store(&accepted),
+    };
+    let due = Remembered {
+        defaults,
+        // Only an apply shortens the `minAge` of a Topic, because its reconciliation reports that.
+        min_age_ms: if has_topic {
+            record.last_min_age_ms()
+        } else {
+            record.policy.readers.min_age_ms
+        },
+        clock_doubted_until_ms: doubt.filter(|_| trims || record.deletion_due_ms().is_some()),
+        declared_topic_id: polled_id.or_else(|| stored.declared_topic_id.clone()),
+        ..due
+    };
+    (due != *stored).then_some(due)
+}
+
+/// The same for the record of a topic. What is remembered of a watched one is stored by its resource.
+fn to_record(cluster: &Cluster, topic: &str, record: &TopicRecord) -> Option<Remembered> {
+    if record.guarded_for().is_some() {
+        return to_remember(cluster, topic, record);
+    }
+    cluster.topics().find(topic)?;
+    let (states, now_ms) = (cluster.states(), cluster.now_ms());
+    let known = states.part(topic, |state| state.readers.as_deref_mut());
+    let mut known = known.filter(|known| known.is_retained())?;
+    let due = known.due(&record.remembered, &record.policy.readers, false, now_ms);
+    (due != record.remembered).then_some(due)
+}
+
+/// Stores what is remembered of the topics of present and former Topics. What fails is tried again with the next poll.
+pub async fn store(cluster: &Cluster, topics: &PolledTopics) {
+    let mut stores = Vec::new();
+    for (topic, record) in topics {
+        if record.guarded_for().is_none() && cluster.declared().is_watched(topic) {
+            copy_gone_groups(cluster, topic, record);
+        } else if to_record(cluster, topic, record).is_some() {
+            stores.push(async move {
+                if let Some(_lock) = cluster.try_lock(topic) {
+                    Box::pin(store_topic(cluster, topic)).await;
+                }
+            });
+        }
+    }
+    side_by_side(stores, MAX_CONCURRENT_STORES).await;
+}
+
+/// Stores what is due of a topic whose lock is held.
+pub(crate) async fn store_topic(cluster: &Cluster, topic: &str) {
+    let mut record = cluster.topics().record(topic);
+    if let Some(remembered) = to_record(cluster, topic, &record) {
+        record.remembered = remembered;
+        if let Err(error) = cluster.topics().store(topic, &record).await {
+            tracing::warn!(topic, %error, "cannot store the positions of the readers of a topic");
+        }
+    }
+}
+
+/// Takes the lock of a topic, and stores what is due of it: changes that wait for a broker can keep the lock from
+/// every poll.
+pub(super) async fn lock_for_change(cluster: &Cluster, topic: &str) -> OwnedMutexGuard<()> {
+    let lock = cluster.lock(topic).await;
+    Box::pin(store_topic(cluster, topic)).await;
+    lock
+}
+
+/// Copies the positions on a watched topic into its record while a group is gone, because its resource may be
+/// deleted while no Tidemark runs.
+pub(crate) fn copy_gone_groups(cluster: &Cluster, topic: &str, record: &TopicRecord) {
+    let due = to_remember(cluster, topic, record);
+    let (due, topics) = (due.as_ref().unwrap_or(&record.remembered), cluster.topics());
+    if !due.vanished_groups().is_empty() {
+        topics.keep_positions(topic, &record.policy.readers, due.clone());
+    } else if topics
+        .find(topic)
+        .is_some_and(|record| record.remembered.topic_id.is_some())
+    {
+        topics.keep_positions(topic, &record.policy.readers, Remembered::default());
+    }
+}
+
+/// Remembers the readers for which trim keeps old records, at their positions in `state`.
+pub fn remember_trim_blockers(
+    cluster: &Cluster,
+    topic: &Arc<str>,
+    record: &TopicRecord,
+    trim: &ObservedTrim,
+    state: &ClusterState,
+) {
+    let (policy, now_ms) = (&record.policy.readers, cluster.now_ms());
+    let blockers = trim.readers.iter().filter(|kept| kept.bytes > 0);
+    let blockers = blockers.map(|kept| (kept.kind, kept.name.as_str()));
+    cluster.states().update(topic, |known| {
+        if let Some(readers) = known.readers_mut(&record.remembered)
+            && readers.note_blockers(blockers, policy, now_ms)
+        {
+            readers.add_blockers(PolledTopic::at(topic, state, policy, now_ms));
+            known.publish_readers(record);
+        }
+    });
+}
+
+/// Remembers the readers that block a change, and puts them into `managed`. So they are stored before any status
+/// reports the block.
+pub async fn remember_blockers(
+    cluster: &Cluster,
+    topic: &Arc<str>,
+    record: &mut TopicRecord,
+    verdict: &Verdict,
+) {
+    if verdict.readers.is_empty() || !matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped) {
+        return;
+    }
+    let began_ms = cluster.now_ms();
+    let (policy, stored) = (&record.policy.readers, &record.remembered);
+    let readers = verdict.readers.iter().map(|one| (one.kind, one.name.as_str()));
+    let needs_poll = cluster.states().update(topic, |known| {
+        let known = known.readers_mut(stored)?;
+        Some(known.note_blockers(readers, policy, began_ms))
+    });
+    // If this poll fails, the next regular one has their positions.
+    let state = match needs_poll {
+        Some(true) => cluster.observer.fresh_state_with(topic).await.ok(),
+        _ => None,
+    };
+    let (trims, ended_ms) = (cluster.declared().has_trim(topic, record), cluster.now_ms());
+    let due = cluster.states().update(topic, |known| {
+        let known = known.readers_mut(stored)?;
+        if let Some(state) = &state {
+            known.add_blockers(PolledTopic {
+                began_ms,
+                ..PolledTopic::at(topic, state, policy, ended_ms)
+            });
+        }
+        Some(known.due(stored, policy, trims, ended_ms))
+    });
+    if let Some(due) = due {
+        record.remembered = due;
+    }
+}
