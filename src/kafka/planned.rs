@@ -1,5 +1,7 @@
 //! The plan of a whole desired state on a Kafka cluster: the rules of the spec, the brokers' own validation and
 //! the guard's check, as one verdict. The command line, the operator and the console all ask here.
+mod trim;
+
 use std::sync::Arc;
 
 use tidemark_core::contract::{

@@ -1,17 +1,15 @@
 //! How old the records of each topic are, and how long its settings let them stay: the facts behind `maxAge`.
-//! They are read once per check interval, in requests for each broker. Nothing here deletes.
+//! They are read in requests for each broker. Nothing here deletes.
 mod settings;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use parking_lot::MappedMutexGuard;
 pub(crate) use settings::LifetimeSettings;
 use tidemark_core::contract::{ObservedMaxAge, Verdict};
-use tidemark_core::max_age::{BlockedSettings, LongestStay, MaxAgeCheck, PartitionTimestamps};
+use tidemark_core::max_age::{BlockedSettings, MaxAgeCheck, PartitionTimestamps};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_core::telemetry::clock::{Clock, millis};
 use tidemark_core::telemetry::text;
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
@@ -20,9 +18,7 @@ use crate::check::next_batches::next_batches;
 use crate::check::unread::NextBatch;
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::settings::CHECK_INTERVAL_MS;
-use crate::observe::snapshot::Snapshot;
 use crate::observe::state::{ClusterState, leader_changed};
-use crate::topic::state::TopicStates;
 
 /// How soon a topic with `maxAge` is read again after an error, ms.
 const RETRY_INTERVAL_MS: i64 = 30_000;
@@ -37,141 +33,18 @@ pub struct DeclaredMaxAge<'a> {
     pub blocked: Option<(&'a Overrides, &'a Verdict)>,
 }
 
-/// The last reading of each topic.
-#[derive(Debug, Default)]
-pub struct AgeWatch(pub(crate) TopicStates);
-
 #[derive(Debug)]
 pub(crate) struct TopicAges {
     /// Whether the largest timestamps were read too.
-    has_max_age: bool,
+    pub has_max_age: bool,
     /// By the wall clock. Ages count from then: retention may have taken the records since.
-    read_ms: i64,
+    pub read_ms: i64,
     /// By the monotonic clock.
-    due_ms: i64,
-    settings: Result<LifetimeSettings, ClusterError>,
-    timestamps: Vec<PartitionTimestamps>,
+    pub due_ms: i64,
+    pub settings: Result<LifetimeSettings, ClusterError>,
+    pub timestamps: Vec<PartitionTimestamps>,
     /// Why a timestamp is missing.
-    failure: Option<ClusterError>,
-}
-
-impl AgeWatch {
-    /// Reads those of `topics` that are due, and forgets all others. The value is whether it has `maxAge`.
-    pub async fn poll(
-        &self,
-        client: &impl ClusterClient,
-        now: &Snapshot,
-        topics: &BTreeMap<Arc<str>, bool>,
-        clock: &dyn Clock,
-    ) {
-        self.0
-            .update_all(|topic, state| _ = state.observed.ages.take_if(|_| !topics.contains_key(topic)));
-        let mut due = topics.clone();
-        due.retain(|topic, has_max_age| self.is_due(&now.state, topic, *has_max_age, clock));
-        let settings = due
-            .keys()
-            .map(|topic| (Arc::clone(topic), LifetimeSettings::polled(&now.settings, topic)));
-        self.read(client, &now.state, &due, settings.collect(), clock)
-            .await;
-    }
-
-    /// Reads one topic with `maxAge` if it is due, between two polls.
-    pub(crate) async fn read_if_due(
-        &self,
-        client: &impl ClusterClient,
-        state: &ClusterState,
-        topic: &Arc<str>,
-        clock: &dyn Clock,
-    ) {
-        if self.is_due(state, topic, true, clock) {
-            let settings = LifetimeSettings::read(client, state, topic, &[]).await;
-            let settings = Answers::from([(Arc::clone(topic), settings)]);
-            let due = BTreeMap::from([(Arc::clone(topic), true)]);
-            self.read(client, state, &due, settings, clock).await;
-        }
-    }
-
-    fn is_due(&self, state: &ClusterState, topic: &str, has_max_age: bool, clock: &dyn Clock) -> bool {
-        let Some(metadata) = state.metadata(topic) else {
-            return false;
-        };
-        let now_ms = millis(clock.monotonic());
-        self.0.update(topic, |state| {
-            let known = state.follow_id(metadata.id).ages.as_ref();
-            known.is_none_or(|known| known.has_max_age != has_max_age || known.due_ms <= now_ms)
-        })
-    }
-
-    async fn read(
-        &self,
-        client: &impl ClusterClient,
-        state: &ClusterState,
-        due: &BTreeMap<Arc<str>, bool>,
-        settings: Answers<Arc<str>, LifetimeSettings>,
-        clock: &dyn Clock,
-    ) {
-        if due.is_empty() {
-            return;
-        }
-        let read_ms = clock.wall_ms();
-        let now_ms = millis(clock.monotonic());
-        let timestamps = read_timestamps(client, state, due).await;
-        for (topic, settings) in settings {
-            let Some(metadata) = state.metadata(&topic) else {
-                continue;
-            };
-            let mut ages = TopicAges {
-                has_max_age: due.get(&topic) == Some(&true),
-                read_ms,
-                due_ms: now_ms,
-                settings,
-                timestamps: Vec::new(),
-                failure: None,
-            };
-            for key in state.partitions_of(&topic) {
-                match timestamps.get(&key) {
-                    Some(Ok(found)) => ages.timestamps.push(*found),
-                    Some(Err(error)) => ages.failure = Some(error.clone()),
-                    None => {}
-                }
-            }
-            ages.due_ms = now_ms.saturating_add(ages.interval_ms());
-            // No age depends on them, and they would be kept for every topic.
-            ages.settings.iter_mut().for_each(|known| known.sizes.clear());
-            self.0.update(&topic, |state| {
-                state.follow_id(metadata.id).ages = Some(ages.into())
-            });
-        }
-    }
-
-    fn reading(&self, topic: &str) -> Option<MappedMutexGuard<'_, TopicAges>> {
-        self.0.part(topic, |state| state.observed.ages.as_deref_mut())
-    }
-
-    /// Each partition that has a record with a timestamp, with that of its first one, ms.
-    pub(crate) fn first_records(&self, topic: &str) -> Vec<(i32, i64)> {
-        let ages = self.reading(topic);
-        let timestamps = ages.iter().flat_map(|ages| &ages.timestamps);
-        timestamps
-            .filter_map(|found| Some((found.partition, found.first_ms?)))
-            .collect()
-    }
-
-    /// `None` unless every broker with a replica has reported its settings.
-    pub(crate) fn worst_case(&self, topic: &str) -> Option<LongestStay> {
-        let ages = self.reading(topic);
-        let settings = ages.as_ref()?.settings.as_ref().ok();
-        LongestStay::from_settings(&settings.filter(|settings| settings.silent.is_none())?.brokers)
-    }
-
-    /// The condition `MaxAgeOk` by the last reading.
-    pub fn max_age(&self, declared: DeclaredMaxAge<'_>) -> ObservedMaxAge {
-        let Some(ages) = self.reading(declared.topic).filter(|ages| ages.has_max_age) else {
-            return declared.unchecked(Reason::Progressing, "the topic has not been read yet");
-        };
-        let settings = ages.settings.as_ref();
-        declared.condition(settings, &ages.timestamps, ages.failure.as_ref(), ages.read_ms)
-    }
+    pub failure: Option<ClusterError>,
 }
 
 impl TopicAges {
@@ -179,7 +52,7 @@ impl TopicAges {
         self.due_ms = i64::MIN;
     }
 
-    fn interval_ms(&self) -> i64 {
+    pub(crate) fn interval_ms(&self) -> i64 {
         let settings = self.settings.as_ref().ok();
         let interval_ms = settings.map_or(CHECK_INTERVAL_MS, LifetimeSettings::check_interval_ms);
         let is_whole = self.failure.is_none() && settings.is_some_and(|settings| settings.silent.is_none());
@@ -240,7 +113,7 @@ impl DeclaredMaxAge<'_> {
         }
     }
 
-    fn unchecked(self, reason: Reason, cause: &str) -> ObservedMaxAge {
+    pub(crate) fn unchecked(self, reason: Reason, cause: &str) -> ObservedMaxAge {
         ObservedMaxAge {
             max_age_ms: self.max_age_ms,
             reason,
@@ -252,7 +125,7 @@ impl DeclaredMaxAge<'_> {
 }
 
 /// The first timestamp of each partition that has records, and the largest where the topic has `maxAge`.
-async fn read_timestamps(
+pub(crate) async fn read_timestamps(
     client: &impl ClusterClient,
     state: &ClusterState,
     topics: &BTreeMap<Arc<str>, bool>,

@@ -6,7 +6,6 @@ use tidemark_core::max_age::LongestStay;
 use tidemark_core::telemetry::series::Series;
 
 use super::gauges::{seconds, topic_labels};
-use crate::ages::AgeWatch;
 use crate::trim::TrimCounters;
 
 /// How long the records of one topic stay.
@@ -26,18 +25,6 @@ pub struct LifetimeFigures {
     pub trim: Option<TrimCounters>,
     /// When the `spec.deletionDelay` of its deleted Topic ends, ms.
     pub deletion_due_ms: Option<i64>,
-}
-
-impl LifetimeFigures {
-    /// The figures of a topic that declares nothing.
-    pub fn new(topic: &Arc<str>, ages: &AgeWatch) -> Self {
-        Self {
-            topic: Arc::clone(topic),
-            first_records: ages.first_records(topic),
-            worst_case: ages.worst_case(topic),
-            ..Self::default()
-        }
-    }
 }
 
 /// A figure of a topic; `None` where it is unknown, or there is none.

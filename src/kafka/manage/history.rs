@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ObservedTrim, Outcome, Verdict};
 use tidemark_core::remembered::Remembered;
+use tidemark_core::survey::{ReaderLoss, Survey};
+use tidemark_kafka_client::ClusterClient as _;
 use tokio::sync::OwnedMutexGuard;
 
 use super::cluster::{Cluster, UnsurveyedLosses};
@@ -12,6 +14,8 @@ use super::side_by_side;
 use crate::ClusterState;
 use crate::ages::LifetimeSettings;
 use crate::check::prover::RETENTION_MS;
+use crate::event_facts::TopicEvent;
+use crate::memory::purges::log_passed;
 use crate::memory::{DeletedBy, PolledTopic, TopicNews};
 use crate::observe::agreement::confirm_missing;
 use crate::observe::observer::PollScope as _;
@@ -289,4 +293,48 @@ pub async fn remember_blockers(
     if let Some(due) = due {
         record.remembered = due;
     }
+}
+
+/// Takes in the survey of a poll that all brokers have confirmed, and the offsets that readers have `passed`.
+/// Returns the events that are due, each with its topic.
+pub(crate) async fn observe_purges(
+    cluster: &Cluster,
+    state: &ClusterState,
+    survey: &Survey,
+    passed: Vec<ReaderLoss>,
+) -> Vec<(String, TopicEvent)> {
+    let (client, topics) = (cluster.client(), cluster.states());
+    let (mut events, mut wanted) = (Vec::new(), BTreeMap::new());
+    let purges = |topic: &str| {
+        topics.part(topic, |state| {
+            Some(&mut **state.readers.as_mut()?.purges.get_or_insert_default())
+        })
+    };
+    for loss in passed {
+        log_passed(&loss);
+        if let Some(mut known) = purges(&loss.topic) {
+            known.add_passed(loss);
+        }
+    }
+    for topic in &survey.topics {
+        if let Some(min_age_ms) = topic.min_age_ms
+            && let Some(mut known) = purges(&topic.name)
+        {
+            wanted.extend(known.follow_young(state, topic, min_age_ms, survey.at_ms));
+        }
+    }
+    topics.update_all(|name, topic| {
+        let known = topic.readers.iter_mut().flat_map(|known| &mut known.purges);
+        let due = known.flat_map(|known| known.take_events(name, false));
+        events.extend(due.map(|event| (name.to_owned(), event)));
+    });
+    for (key, listed) in client.list_offsets(&wanted).await {
+        if let Ok(Some(listed)) = listed
+            && let Some(timestamp_ms) = listed.timestamp_ms
+            && let Some(mut known) = purges(&key.topic)
+        {
+            known.watch_young(state, &key, listed.offset, timestamp_ms);
+        }
+    }
+    events
 }

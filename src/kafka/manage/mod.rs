@@ -13,13 +13,14 @@
 //! | changes of settings, their queue, clamps, what stops them late | `changes`, `queue`, `clamp`, `objections` |
 //! | deletion | `deletion` |
 //! | what others have changed | `drift` |
-//! | trim and `maxAge` | `trimming` |
+//! | trim and `maxAge` | `trimming`, over `trimmer` and `age_watch` |
 //! | what the cluster forgets: groups, topics, arrivals | `history` |
 //! | metrics and events of readers | `reader_events` |
 //! | the steps of a poll | `poller` |
 //! | the console and the read-only API | `inspect` |
 //! | one change or one trim, for `tidemark apply` | `once` |
 //! | questions that must leave no trace, for the webhook | `topic_copy` |
+mod age_watch;
 mod changes;
 mod clamp;
 mod cluster;
@@ -42,6 +43,7 @@ mod reader_events;
 mod reconcile;
 mod storage;
 mod topic_copy;
+mod trimmer;
 mod trimming;
 
 use std::collections::BTreeSet;

@@ -18,7 +18,6 @@ use super::history;
 use super::trimming::TrimController;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::exporter::metrics::MOST_FETCHES;
-use crate::memory::purges::observe_purges;
 use crate::observe::snapshot::Snapshot;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 
@@ -114,9 +113,8 @@ impl ReaderEvents {
             }
             let deleted = self.losses.observe(&survey);
             survey.losses = deleted.lost;
-            purges = Box::pin(observe_purges(
-                client,
-                states,
+            purges = Box::pin(history::observe_purges(
+                cluster,
                 &now.state,
                 &survey,
                 deleted.passed,

@@ -13,11 +13,13 @@ use tidemark_core::telemetry::clock::millis;
 use tidemark_core::trim::{TrimObstacle, TrimSums};
 use tokio::time::Instant;
 
+use super::age_watch::AgeWatch;
 use super::cluster::Cluster;
 use super::declarations::{PolledTopics, WatchedTopic};
 use super::history;
+use super::trimmer::{TrimRound, Trimmer};
 use crate::ClusterState;
-use crate::ages::{AgeWatch, DeclaredMaxAge};
+use crate::ages::DeclaredMaxAge;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::exporter::lifetimes::LifetimeFigures;
 use crate::memory::TopicMemory;
@@ -26,7 +28,7 @@ use crate::observe::snapshot::Snapshot;
 use crate::topic::record::TopicRecord;
 use crate::topic::reported::LifetimeReport;
 use crate::topic::state::TopicState;
-use crate::trim::{TrimRound, TrimmedTopic, TrimmedTopics, Trimmer};
+use crate::trim::{TrimmedTopic, TrimmedTopics};
 use crate::write::permit::{Permit, TrimEvidence, WriteConditions};
 use crate::write::{Authority, Trimmed};
 
@@ -233,7 +235,9 @@ impl TrimController<'_> {
                 older_than_ms: report.trim.as_ref().map(|trim| trim.older_than_ms),
                 trim: self.memory.trimmer.counters(name),
                 deletion_due_ms: record.deletion_due_ms(),
-                ..LifetimeFigures::new(&topic, &self.memory.ages)
+                first_records: self.memory.ages.first_records(name),
+                worst_case: self.memory.ages.worst_case(name),
+                topic,
             });
             if report != LifetimeReport::default() {
                 let now = Box::new((report.clone(), false));

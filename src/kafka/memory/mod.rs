@@ -77,7 +77,7 @@ pub struct TopicMemory {
     partitions: usize,
     arrivals: Arrivals,
     markers: TrailingMarkers,
-    purges: Option<Box<TopicPurges>>,
+    pub(crate) purges: Option<Box<TopicPurges>>,
     recalled: Recalled,
     /// The hash of what was last seen to be stored, and since when, ms.
     stored: Option<(u64, i64)>,

@@ -6,15 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemark_core::contract::{EventKind, ReaderKind};
-use tidemark_core::survey::{ReaderLoss, Survey, TopicSurvey};
+use tidemark_core::survey::{ReaderLoss, TopicSurvey};
 use tidemark_core::trim::{list_offsets, list_readers};
 use tidemark_core::units::{MINUTE_MS, show_duration_ms};
-use tidemark_kafka_client::{ClusterClient, OffsetAt, Term, TopicPartition};
+use tidemark_kafka_client::{OffsetAt, Term, TopicPartition};
 use tokio::time::Instant;
 
 use crate::ClusterState;
 use crate::event_facts::{EventFacts, TopicEvent};
-use crate::topic::state::TopicStates;
 
 /// Some applications delete what they have read all the time. After an event, the next purges of the topic are summed
 /// up for this long. The log has each one, since a stop loses the sum.
@@ -79,69 +78,47 @@ impl<K: Ord> Unreported<K> {
     }
 }
 
-/// Takes in the survey of a poll that all brokers have confirmed, and the offsets that readers have `passed`.
-/// Returns the events that are due, each with its topic.
-pub(crate) async fn observe_purges(
-    client: &impl ClusterClient,
-    topics: &TopicStates,
-    state: &ClusterState,
-    survey: &Survey,
-    passed: Vec<ReaderLoss>,
-) -> Vec<(String, TopicEvent)> {
-    let (mut events, mut wanted) = (Vec::new(), BTreeMap::new());
-    let purges = |topic: &str| {
-        topics.part(topic, |state| {
-            Some(&mut **state.readers.as_mut()?.purges.get_or_insert_default())
-        })
-    };
-    for loss in passed {
-        let (topic, partition, offsets) = (&loss.topic, loss.partition, &loss.offsets);
-        let reader = list_readers([(loss.kind, loss.reader.as_str())].into_iter());
-        let offsets = list_offsets(&BTreeMap::from([(partition, offsets.clone())]));
-        tracing::info!(%topic, "records were deleted that {reader} has either read or skipped: {offsets}");
-        if let Some(mut known) = purges(topic) {
-            known
-                .passed
-                .add((loss.kind, loss.reader, partition), loss.offsets);
-        }
-    }
-    for topic in &survey.topics {
-        if let Some(min_age_ms) = topic.min_age_ms
-            && let Some(mut known) = purges(&topic.name)
-        {
-            known.min_age_ms = min_age_ms;
-            wanted.extend(known.follow_young(state, topic, survey.at_ms));
-        }
-    }
-    topics.update_all(|name, topic| {
-        let known = topic.readers.iter_mut().flat_map(|known| &mut known.purges);
-        let due = known.flat_map(|known| known.take_events(name, false));
-        events.extend(due.map(|event| (name.to_owned(), event)));
-    });
-    for (key, listed) in client.list_offsets(&wanted).await {
-        if let Ok(Some(listed)) = listed
-            && let Some(timestamp_ms) = listed.timestamp_ms
-            && let Some(mut known) = purges(&key.topic)
-        {
-            let record = YoungRecord {
-                offset: listed.offset,
-                timestamp_ms,
-                term: term(state, &key.topic, key.partition),
-            };
-            known.first_young.insert(key.partition, record);
-        }
-    }
-    events
+/// Logs offsets that were deleted after a reader had moved past them.
+pub(crate) fn log_passed(loss: &ReaderLoss) {
+    let reader = list_readers([(loss.kind, loss.reader.as_str())].into_iter());
+    let offsets = list_offsets(&BTreeMap::from([(loss.partition, loss.offsets.clone())]));
+    tracing::info!(topic = %loss.topic, "records were deleted that {reader} has either read or skipped: {offsets}");
 }
 
 impl TopicPurges {
+    pub(crate) fn add_passed(&mut self, loss: ReaderLoss) {
+        self.passed
+            .add((loss.kind, loss.reader, loss.partition), loss.offsets);
+    }
+
+    /// Watches the first young record of a partition from now on.
+    pub(crate) fn watch_young(
+        &mut self,
+        state: &ClusterState,
+        key: &TopicPartition,
+        offset: i64,
+        timestamp_ms: i64,
+    ) {
+        let term = term(state, &key.topic, key.partition);
+        self.first_young.insert(
+            key.partition,
+            YoungRecord {
+                offset,
+                timestamp_ms,
+                term,
+            },
+        );
+    }
+
     /// Notes the watched records that are gone. Returns what to ask of the partitions that need another one.
-    fn follow_young(
+    pub(crate) fn follow_young(
         &mut self,
         state: &ClusterState,
         topic: &TopicSurvey,
+        min_age_ms: i64,
         now_ms: i64,
     ) -> Vec<(TopicPartition, OffsetAt)> {
+        self.min_age_ms = min_age_ms;
         let young_from_ms = now_ms.saturating_sub(self.min_age_ms);
         // A longer `minAge`, or a clock that is set back, makes earlier records young.
         let has_widened = young_from_ms < std::mem::replace(&mut self.young_from_ms, young_from_ms);
@@ -193,7 +170,7 @@ impl TopicPurges {
         wanted
     }
 
-    pub(super) fn take_events(&mut self, topic: &str, is_last: bool) -> Vec<TopicEvent> {
+    pub(crate) fn take_events(&mut self, topic: &str, is_last: bool) -> Vec<TopicEvent> {
         let passed = self
             .passed
             .take_due(is_last)

@@ -16,7 +16,6 @@ use super::decide::{TrimLimits, TrimStep};
 use super::examine::ExaminedPartition;
 use crate::ages::LifetimeSettings;
 use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
-use crate::write::permit::TrimSpec;
 
 /// The spec of a topic with `trim`, and what its manager knows of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,6 +33,17 @@ pub struct TrimmedTopic {
     /// By declared reader and partition, the offset below which records arrived before its `behindAtMost`. A plan
     /// has none, and shows what goes once that time has passed.
     pub arrived: BTreeMap<String, Vec<i64>>,
+}
+
+/// What a resource says about the trim of its topic. A round is not sent once any of it has changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TrimSpec {
+    pub policy: TrimPolicy,
+    pub readers: ReadersPolicy,
+    /// The id that the resource has recorded for its topic.
+    pub recorded_id: Option<String>,
+    /// A `retention.ms` that another operator is about to apply.
+    pub coming_retention_ms: Option<i64>,
 }
 
 impl TrimmedTopic {
@@ -121,7 +131,7 @@ impl TrimmedTopic {
         readers
     }
 
-    pub(super) fn headroom_ms(&self, settings: &LifetimeSettings) -> i64 {
+    pub(crate) fn headroom_ms(&self, settings: &LifetimeSettings) -> i64 {
         let headroom_ms = self.readers.headroom_ms.unwrap_or(settings.headroom_ms);
         if Defence::Margin.is_removed() {
             0
@@ -130,7 +140,7 @@ impl TrimmedTopic {
         }
     }
 
-    pub(super) fn limits(&self, settings: &LifetimeSettings, now_ms: i64) -> TrimLimits {
+    pub(crate) fn limits(&self, settings: &LifetimeSettings, now_ms: i64) -> TrimLimits {
         let coming = self.coming_retention_ms.filter(|ms| *ms >= 0);
         let retention_ms = settings.retention_ms().into_iter().chain(coming).min();
         let later_ms = now_ms.saturating_add(self.headroom_ms(settings));
@@ -143,7 +153,7 @@ impl TrimmedTopic {
     }
 
     /// Why these settings, or the lack of them, allow no trim.
-    pub(super) fn refused_by(
+    pub(crate) fn refused_by(
         &self,
         settings: Result<&LifetimeSettings, &ClusterError>,
     ) -> Option<TrimObstacle> {

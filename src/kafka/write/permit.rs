@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::{NotApplied, ReadersPolicy, TrimPolicy};
+use tidemark_core::contract::NotApplied;
 use tidemark_core::decision::{Action, Decision};
 use tidemark_core::keys::effects::only_raises;
 use tidemark_core::reason::Reason;
@@ -24,6 +24,7 @@ use crate::check::settings::{SettingsChange, with_raises};
 use crate::edits::{CLEANUP_POLICY, config_edits, edits, restore_policy};
 use crate::observe::settings::SettingsByBroker;
 use crate::topic::settings::CompetingWriter;
+use crate::trim::topic::TrimSpec;
 use crate::{ClusterState, PlanError};
 
 /// How long evidence counts, from when it began to be read.
@@ -79,17 +80,6 @@ pub struct WriteConditions {
     pub trim: Option<TrimSpec>,
     /// Why the check of a lowering no longer holds.
     pub against_lowering: Option<NotApplied>,
-}
-
-/// What a resource says about the trim of its topic. A round is not sent once any of it has changed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TrimSpec {
-    pub policy: TrimPolicy,
-    pub readers: ReadersPolicy,
-    /// The id that the resource has recorded for its topic.
-    pub recorded_id: Option<String>,
-    /// A `retention.ms` that another operator is about to apply.
-    pub coming_retention_ms: Option<i64>,
 }
 
 /// What a round of trim rests on, beside its decision.

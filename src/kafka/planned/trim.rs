@@ -9,13 +9,13 @@ use tidemark_core::trim::{TrimObstacle, trim_state};
 use tidemark_kafka_client::{ChangeRequest, ClusterClient, ClusterError, TopicPartition};
 use tidemark_protocol::admin::ConfigEdit;
 
-use super::examine::{TrimCandidate, examine};
-use super::memory::TrimMemory;
-use super::topic::{TrimReaders, TrimmedTopic};
+use super::{KnownSpec, TopicPlanner};
 use crate::ages::{DeclaredMaxAge, LifetimeSettings};
 use crate::memory::{PolledTopic, TopicMemory};
 use crate::observe::declared::declared_readers;
-use crate::planned::{KnownSpec, TopicPlanner};
+use crate::trim::examine::{TrimCandidate, examine};
+use crate::trim::memory::TrimMemory;
+use crate::trim::topic::{TrimReaders, TrimmedTopic};
 
 impl<C: ClusterClient> TopicPlanner<'_, C> {
     /// Adds `trim` and `maxAge` to the `verdict` on `edits` of a topic, which need not exist; a blocked change is planned on the
