@@ -149,8 +149,5 @@ impl Reconciliation {
     }
 }
 
-/// Shortest time between two writes of a status in which only positions and counts of records differ.
-pub(crate) const FIGURES_EVERY: Duration = Duration::from_secs(10);
-
 #[cfg(test)]
 mod tests;

@@ -4,6 +4,11 @@
 //! A status is computed from observed facts each time. Three things cannot be observed and are carried over:
 //! transition times, the reason of a change that was applied earlier, and the last known facts while the
 //! engine does not answer.
+mod capacity;
+pub mod storage_view;
+pub(crate) mod throttle;
+pub(crate) mod trim;
+
 use k8s_openapi::jiff::Timestamp;
 use tidemark_core::capacity::VolumeDemand;
 use tidemark_core::contract::{
@@ -17,9 +22,9 @@ use tidemark_core::telemetry::text;
 use tidemark_core::trim::list_readers;
 use tidemark_core::units;
 
+use self::capacity::{capacity, fits, number};
+use super::notes;
 use super::plan::{Observation, PAUSED_MESSAGE, ReconcilePlan, blocked_by_error, differences, is_in_force};
-use super::status_of_capacity::{capacity, fits, number};
-use super::{notes, status_of_trim};
 use crate::backend::storage::StorageError;
 use crate::resource::conditions::{
     self, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RECONCILING, RETENTION_APPLIED, STALLED,
@@ -33,7 +38,7 @@ use crate::resource::topic::Topic;
 
 /// What a status is computed from.
 #[derive(Debug)]
-pub struct Facts<'a> {
+pub(crate) struct Facts<'a> {
     /// The resource, with its present status.
     pub topic: &'a Topic,
     pub plan: &'a ReconcilePlan,
@@ -136,7 +141,7 @@ pub(crate) fn status(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> TopicSt
 }
 
 /// A time in RFC 3339, to the second, as in `metav1.Time`.
-pub fn time(ms: i64) -> String {
+pub(crate) fn time(ms: i64) -> String {
     Timestamp::from_second(ms.div_euclid(1_000)).map_or_else(|_| String::new(), |time| time.to_string())
 }
 
@@ -173,8 +178,8 @@ fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) 
         unknown: found.readers.unknown.clone(),
     });
     status.capacity = capacity(found);
-    status.trim = found.trim.as_ref().map(status_of_trim::trim);
-    status.max_age = found.max_age.as_ref().map(status_of_trim::max_age);
+    status.trim = found.trim.as_ref().map(trim::trim);
+    status.max_age = found.max_age.as_ref().map(trim::max_age);
     status.last_applied_time = Some(found.last_applied_ms).filter(|ms| *ms >= 0).map(time);
 }
 
@@ -314,11 +319,7 @@ fn findings(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> Vec<Finding> {
         }));
     }
     let not_ready = (ready.state != ConditionStatus::True).then_some(ready.reason);
-    all.extend(status_of_trim::findings(
-        facts.topic,
-        facts.own_topic(),
-        not_ready,
-    ));
+    all.extend(trim::findings(facts.topic, facts.own_topic(), not_ready));
     all.extend([with_page(ready), retention, storage]);
     all.extend(facts.own_topic().and_then(|found| fits(found, demand)));
     if facts.topic.is_paused() {
@@ -394,7 +395,7 @@ fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
         failed,
         partitions_not_applied(facts)
             .or_else(|| replicas_not_applied(facts))
-            .or_else(|| status_of_trim::below_min_age(facts.after.topic()?))
+            .or_else(|| trim::below_min_age(facts.after.topic()?))
             .or_else(|| facts.after.topic()?.unenforced_access()),
     ) {
         return Finding::new(

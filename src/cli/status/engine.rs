@@ -3,9 +3,10 @@ use tidemark_core::contract::{NotApplied, ObservedTopic, OwnedTopic, PendingChan
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text::without_topic;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::backend::{engine_survey, storage_view};
+use tidemark_operator::backend::engine_survey;
 use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
 use tidemark_operator::resource::topic::Topic;
+use tidemark_operator::status::storage_view;
 
 /// The topics of an engine, each as its Topic would show it.
 ///

@@ -8,8 +8,8 @@ use tidemark_core::telemetry::short_names::ShortNames;
 use tidemark_core::telemetry::text::{self, escaped, truncated, without_topic};
 use tidemark_core::{keys, units};
 use tidemark_operator::backend::engine::segment;
-use tidemark_operator::backend::storage_view;
 use tidemark_operator::resource::conditions::{READY, RETENTION_APPLIED, without_advice};
+use tidemark_operator::status::storage_view;
 
 use crate::address::PageAddress;
 

@@ -8,6 +8,5 @@ pub(crate) mod fake_storage;
 pub mod inspect;
 pub mod kafka;
 pub mod no_engine;
-pub mod storage_view;
 
 pub use tidemark_core::storage;

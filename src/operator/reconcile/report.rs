@@ -9,11 +9,11 @@ use super::act::Effects;
 use super::{Next, Reconciler, Reconciliation};
 use crate::backend::storage::Storage;
 use crate::events::{self, TopicEvent};
-use crate::figures::{self, StatusDifference};
 use crate::plan::{Observation, ReconcilePlan};
 use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::Topic;
+use crate::status::throttle::{self, StatusDifference};
 use crate::status::{self, Facts};
 
 /// How often a Topic in conflict, or with a blocked deletion, is reconciled: no watch reports what ends
@@ -42,7 +42,7 @@ impl<S: Storage> Reconciler<S> {
         if let Some(blocked) = &effects.deletion_event {
             report_blocked_deletion(&mut status, blocked, &facts);
         }
-        let difference = figures::compare(topic.status.as_ref(), &status);
+        let difference = throttle::compare(topic.status.as_ref(), &status);
         let defers_figures = difference == StatusDifference::Figures && !figures_after.is_zero();
         let writes_status = difference != StatusDifference::None && !defers_figures;
 

@@ -16,7 +16,7 @@ use crate::resource::lifetime_annotations::{
     MAX_AGE_STATUS_ANNOTATION, REMEMBERED_ANNOTATION, TRIM_STATUS_ANNOTATION,
 };
 use crate::resource::topic::PAUSED_ANNOTATION;
-use crate::status_of_trim::memory_note;
+use crate::status::trim::memory_note;
 
 /// The annotation of each condition of a [`LifetimeReport`], and the action of its events.
 const STATUSES: [(&str, &str); 2] = [

@@ -5,9 +5,9 @@ use std::time::Duration;
 use tidemark_core::contract::WhenNone;
 
 use crate::metrics::OperatorMetrics;
-use crate::reconcile::FIGURES_EVERY;
 use crate::resource::reader_rules::ReaderRules;
 use crate::resource::target::Target;
+use crate::status::throttle::FIGURES_EVERY;
 
 #[derive(Debug, Clone)]
 pub struct DirectorySettings {

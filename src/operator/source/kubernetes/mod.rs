@@ -58,12 +58,12 @@ use crate::api_error;
 use crate::backend::storage::{NoStorage, Storage};
 use crate::backoff::{Backoff, spread};
 use crate::events::TopicEvent;
-use crate::figures::FigureWrites;
 use crate::metrics::{OperatorMetrics, RunningReconciliation};
-use crate::reconcile::{FIGURES_EVERY, Finalizer, Next, Reconciler, Reconciliation};
+use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
 use crate::resource::bounded::Bounded;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::{DeletionPolicy, FINALIZER, Topic};
+use crate::status::throttle::{FIGURES_EVERY, FigureWrites};
 
 /// What every reconciliation shares.
 struct Context<S> {

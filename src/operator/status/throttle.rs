@@ -3,8 +3,10 @@ use std::time::{Duration, Instant};
 
 use tidemark_core::reason::Reason;
 
-use crate::reconcile::FIGURES_EVERY;
 use crate::resource::status::{StatusReaderAtRisk, TopicStatus};
+
+/// Shortest time between two writes of a status in which only positions and counts of records differ.
+pub(crate) const FIGURES_EVERY: Duration = Duration::from_secs(10);
 
 /// How two statuses differ.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,9 +4,9 @@ use tidemark_core::contract::ObservedTopic;
 use tidemark_core::reason::Reason;
 use tidemark_core::units::about_bytes;
 
+use super::only_compacts;
 use crate::resource::conditions::{CAPACITY_OK, ConditionStatus, Finding};
 use crate::resource::status::StatusCapacity;
-use crate::status::only_compacts;
 
 /// Partitions x (retention.bytes + segment.bytes): the size that the topic can reach before a retention pass.
 pub fn capacity(found: &ObservedTopic) -> Option<StatusCapacity> {
