@@ -1,12 +1,12 @@
 //! Kubernetes events about a Topic. They report changes of a verdict; states are conditions.
 use tidemark_core::contract::{EngineEvent, EventKind, Outcome, Verdict};
 use tidemark_core::reason::{Reason, Severity};
+use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text::truncated;
 
 use super::plan::ReconcilePlan;
-use crate::backend::storage::StorageError;
 use crate::resource::conditions::{
-    CAPACITY_OK, MAX_AGE_OK, READY, RETENTION_APPLIED, TRIM_ACTIVE, without_advice,
+    CAPACITY_OK, LONGEST_NOTE, MAX_AGE_OK, READY, RETENTION_APPLIED, TRIM_ACTIVE, without_advice,
 };
 use crate::resource::status::{Condition, TopicStatus};
 
@@ -22,9 +22,6 @@ pub struct TopicEvent {
     /// The message, at most 1,024 bytes.
     pub note: String,
 }
-
-/// The API server rejects an event whose note has more than 1,024 bytes.
-const LONGEST_NOTE: usize = 1_000;
 
 impl TopicEvent {
     fn new(warning: bool, reason: &'static str, action: &'static str, note: &str) -> Self {
@@ -182,14 +179,6 @@ pub(crate) fn deletion_blocked(verdict: &Verdict) -> TopicEvent {
 
 pub(crate) fn deletion_held(message: &str) -> TopicEvent {
     TopicEvent::warning("DeletionHeld", "Delete", message)
-}
-
-/// A message and a further sentence. Where both do not fit into an event, the message is cut.
-pub(crate) fn with_ending(message: &str, ending: &str) -> String {
-    let most = LONGEST_NOTE.saturating_sub(ending.len() + "…. ".len());
-    let message = message.trim_end_matches('.');
-    let fitting = message.char_indices().take_while(|(at, _)| *at < most);
-    format!("{}. {ending}", truncated(message, fitting.count()))
 }
 
 /// The topic is deleted, or released by its owner.

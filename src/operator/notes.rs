@@ -103,16 +103,6 @@ pub(crate) fn of_min_age(topic: &Topic, plan: &ReconcilePlan, message: &str) -> 
         .unwrap_or_default()
 }
 
-/// The sentence of a message of `RetentionApplied` which says that `minAge` was lowered or removed.
-pub(crate) fn weakened_min_age(message: &str) -> Option<&str> {
-    let sentences = message.split(". ");
-    let mut remarks = sentences.filter_map(|one| {
-        one.strip_prefix("Note: ")
-            .or_else(|| one.strip_prefix("Warning: "))
-    });
-    remarks.find(|remark| remark.starts_with("minAge ") && remark.contains("protect"))
-}
-
 pub(crate) fn without(message: &str) -> &str {
     message
         .find(BEGIN)

@@ -15,8 +15,6 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, SpecRejection};
 use tidemark_core::storage::blocked_by_storage;
 
-use crate::backend::storage::StorageError;
-use crate::preview;
 use crate::resource::desired::{self, Violations};
 use crate::resource::topic::{FINALIZER, Topic};
 
@@ -280,7 +278,7 @@ pub(crate) fn frozen(us: &Owner, found: &ObservedTopic) -> DesiredTopic {
     let mut frozen = DesiredTopic {
         owner: Some(us.clone()),
         paused: true,
-        ..preview::in_force(found)
+        ..found.as_desired()
     };
     if let Some(pending) = found.pending.as_ref().filter(|pending| !pending.deletion) {
         frozen.config.clone_from(&pending.config);
@@ -327,11 +325,6 @@ fn blocked_by_observation(
             .is_paused()
             .then(|| NotApplied::new(Reason::Paused, PAUSED_MESSAGE)),
     }
-}
-
-/// Why nothing can be applied after this error.
-pub(crate) fn blocked_by_error(error: &StorageError) -> NotApplied {
-    error.not_applied()
 }
 
 fn decide_deletion(

@@ -6,8 +6,8 @@ use tidemark_core::contract::{
 use tidemark_core::deletion::describe_delay;
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules;
+use tidemark_core::storage::{Storage, StorageError};
 
-use crate::backend::storage::{Storage, StorageError};
 use crate::plan::PAUSED_MESSAGE;
 use crate::resource::desired;
 use crate::resource::topic::Topic;

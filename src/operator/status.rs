@@ -18,14 +18,14 @@ use tidemark_core::contract::{
 use tidemark_core::reason::{Progress, Reason};
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::spec_rules;
+use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
 use tidemark_core::trim::list_readers;
 use tidemark_core::units;
 
 use self::capacity::{capacity, fits, number};
 use super::notes;
-use super::plan::{Observation, PAUSED_MESSAGE, ReconcilePlan, blocked_by_error, differences, is_in_force};
-use crate::backend::storage::StorageError;
+use super::plan::{Observation, PAUSED_MESSAGE, ReconcilePlan, differences, is_in_force};
 use crate::resource::conditions::{
     self, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RECONCILING, RETENTION_APPLIED, STALLED,
     STORAGE_HEALTHY,
@@ -84,7 +84,7 @@ impl Facts<'_> {
             Some(ProblemCode::NameCollision) => Reason::NameCollision,
             Some(ProblemCode::PartitionDecrease) => Reason::PartitionDecrease,
             Some(ProblemCode::Invalid) => return None,
-            _ => return Some(blocked_by_error(error)),
+            _ => return Some(error.not_applied()),
         };
         Some(NotApplied::new(reason, error.to_string()))
     }

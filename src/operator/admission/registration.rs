@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::certificate::{CertificateError, Issued, ShownCertificate};
 use crate::api_error;
 use crate::metrics::OperatorMetrics;
-use crate::source::writes::MANAGER;
+use crate::resource::MANAGER;
 
 /// Name of the webhook within its configuration.
 const WEBHOOK: &str = "topics.tidemark.dev";

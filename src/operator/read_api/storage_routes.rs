@@ -21,7 +21,6 @@ use tidemark_core::survey::{SurveyPage, SurveyQuery};
 
 use super::MAX_BODY_BYTES;
 use crate::backend::storage::{Storage, StorageError};
-use crate::plan::blocked_by_error;
 use tidemark_core::storage::inspect::InspectStorage;
 
 /// How often a stream looks for new events, and shows that it is alive.
@@ -75,7 +74,7 @@ impl From<StorageError> for ProblemResponse {
         match error {
             StorageError::Refused(problem) => Self(problem),
             error => Self(Box::new(Problem {
-                reason: Some(blocked_by_error(&error).reason),
+                reason: Some(error.not_applied().reason),
                 ..Problem::new(ProblemCode::Storage, error.to_string())
             })),
         }

@@ -11,8 +11,8 @@ use super::observe::Observed;
 use super::owners::{Owners, Removal};
 use super::{Reconciler, Reconciliation};
 use crate::backend::storage::Storage;
-use crate::events;
 use crate::plan::{self, ReconcilePlan};
+use crate::resource::conditions::with_ending;
 use crate::resource::topic::Topic;
 
 impl<S: Storage> Reconciler<S> {
@@ -135,7 +135,7 @@ fn add_how_to_keep(message: &mut String, declaration: &Declaration<'_>, owners: 
     if declaration.topic.spec.deletion_delay.is_none()
         && let Some(advice) = owners.how_to_keep(declaration.us)
     {
-        *message = events::with_ending(message, &advice);
+        *message = with_ending(message, &advice);
     }
 }
 

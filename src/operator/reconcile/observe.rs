@@ -9,7 +9,7 @@ use super::declaration::Declaration;
 use super::owners::{Existence, Owners};
 use crate::backend::storage::{Storage, StorageError};
 use crate::notes;
-use crate::plan::{self, Observation, Ownership};
+use crate::plan::{Observation, Ownership};
 use crate::resource::topic::Topic;
 
 const HIDDEN_OWNER: &str = "it may not read that namespace. To take the topic over with its records, as after a restore, \
@@ -58,7 +58,7 @@ impl<S: Storage> Reconciler<S> {
             Ok(Some(found)) => Observation::Found(Box::new(found)),
             Ok(None) => Observation::Missing,
             Err(StorageError::Refused(problem)) => Observation::Refused(problem),
-            Err(error) => Observation::Unreachable(plan::blocked_by_error(&error)),
+            Err(error) => Observation::Unreachable(error.not_applied()),
         }
     }
 }

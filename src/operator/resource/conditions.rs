@@ -118,6 +118,17 @@ pub fn conditions(before: &[Condition], findings: &[Finding], generation: i64, n
     after
 }
 
+/// The API server rejects an event whose note has more than 1,024 bytes.
+pub(crate) const LONGEST_NOTE: usize = 1_000;
+
+/// A message and a further sentence. Where both do not fit into an event, the message is cut.
+pub(crate) fn with_ending(message: &str, ending: &str) -> String {
+    let most = LONGEST_NOTE.saturating_sub(ending.len() + "…. ".len());
+    let message = message.trim_end_matches('.');
+    let fitting = message.char_indices().take_while(|(at, _)| *at < most);
+    format!("{}. {ending}", truncated(message, fitting.count()))
+}
+
 const ADVICE: &str = "What to do: tidemark explain ";
 
 /// The message, followed by where to read what to do about the reason.

@@ -31,3 +31,6 @@ mod trim_rules;
 pub(crate) mod value;
 pub mod waiver;
 pub mod weakening;
+
+/// Name of the operator as field manager and as source of events.
+pub(crate) const MANAGER: &str = "tidemark-operator";

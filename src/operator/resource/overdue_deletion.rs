@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::reason::Reason;
 
-use crate::events::with_ending;
+use super::conditions::with_ending;
 
 /// A deletion that is due, and waits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

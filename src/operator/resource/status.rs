@@ -334,7 +334,13 @@ impl TopicStatus {
 
     /// The warning that `minAge` was lowered or removed, for as long as the status has it.
     pub fn weakened_min_age(&self) -> Option<&str> {
-        crate::notes::weakened_min_age(&self.condition(RETENTION_APPLIED)?.message)
+        let message = &self.condition(RETENTION_APPLIED)?.message;
+        let sentences = message.split(". ");
+        let mut remarks = sentences.filter_map(|one| {
+            one.strip_prefix("Note: ")
+                .or_else(|| one.strip_prefix("Warning: "))
+        });
+        remarks.find(|remark| remark.starts_with("minAge ") && remark.contains("protect"))
     }
 
     /// The condition of this type.

@@ -11,11 +11,8 @@ use serde_json::{Value, json};
 
 use crate::metrics::OperatorMetrics;
 use crate::resource::bounded::{Bounded, Readable};
-use crate::resource::conditions;
 use crate::resource::topic::{Topic, TopicStatus};
-
-/// Name of the operator as field manager and as source of events.
-pub(crate) const MANAGER: &str = "tidemark-operator";
+use crate::resource::{MANAGER, conditions};
 
 /// Applies the whole status of the operator; returns the new version, `None` if the resource no longer
 /// exists. The API server ignores the uid here, so the write names the version that was read, and is repeated

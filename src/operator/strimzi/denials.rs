@@ -9,7 +9,7 @@ use tidemark_core::reason::Reason;
 
 use super::api;
 use crate::api_error;
-use crate::source::writes::MANAGER;
+use crate::resource::MANAGER;
 use crate::status::time;
 
 /// When a deletion was last denied, in RFC 3339. `NoReadersKnown` follows once one was denied for that reason.

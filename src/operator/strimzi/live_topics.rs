@@ -14,7 +14,6 @@ use tidemark_kafka_client::KafkaClient;
 use super::review;
 use crate::backend::kafka::manifests::{self, AppliedManifest, EarlierManifest, ManifestVersion};
 use crate::backend::storage::StorageError;
-use crate::plan::blocked_by_error;
 use crate::resource::kafka_topic::StrimziTopic;
 
 /// Readers and logs of some topics as they are now. A poll could be too old: there is no second check.
@@ -39,7 +38,7 @@ impl<'a> LiveTopics<'a> {
             .map(|read| Arc::from(read.topic.topic_name()))
             .collect();
         let state = storage.observe_now(&names).await;
-        let mut state = state.map_err(|error| blocked_by_error(&StorageError::from(error)))?;
+        let mut state = state.map_err(|error| StorageError::from(error).not_applied())?;
         if let Some(known) = known.filter(|known| *known != state.cluster.id) {
             let message = format!("cluster {} answers in the place of {known}", state.cluster.id);
             return Err(NotApplied::new(Reason::IdentityMismatch, message));
@@ -95,7 +94,7 @@ impl<'a> LiveTopics<'a> {
             removes_others: true,
         };
         let verdict = manifests::declared(&self.planner(), manifest).await;
-        let verdict = verdict.map_err(|error| blocked_by_error(&error))?;
+        let verdict = verdict.map_err(|error| error.not_applied())?;
         Ok(review::unless_harmless(
             verdict,
             is_missing(&self.state, read.topic.topic_name()),
@@ -105,7 +104,7 @@ impl<'a> LiveTopics<'a> {
     /// The verdict on the deletion of its topic.
     pub(crate) async fn deletion(&self, read: &StrimziTopic) -> Result<Verdict, NotApplied> {
         let verdict = manifests::deleted_kafka_topic(&self.planner(), version(read)).await;
-        verdict.map_err(|error| blocked_by_error(&error))
+        verdict.map_err(|error| error.not_applied())
     }
 }
 

@@ -13,7 +13,6 @@ use tidemark_kafka::planned::{KnownSpec, TopicPlanner, internal_deletion};
 use tidemark_kafka_client::ClusterClient;
 
 use crate::backend::storage::StorageError;
-use crate::plan::blocked_by_error;
 use crate::preview;
 use crate::resource::kafka_topic::MANAGED_ANNOTATION;
 use crate::resource::topic::Topic;
@@ -201,7 +200,7 @@ fn condition(error: PlanError) -> Result<Verdict, StorageError> {
     let error = StorageError::from(error);
     let reason = match error.code() {
         Some(ProblemCode::Invalid) => Reason::Invalid,
-        _ if blocked_by_error(&error).reason == Reason::Unsupported => Reason::Unsupported,
+        _ if error.not_applied().reason == Reason::Unsupported => Reason::Unsupported,
         // Also a missing permission: the operator has credentials of its own.
         _ => return Err(error),
     };

@@ -20,10 +20,10 @@ use super::status_writer::StatusWriter;
 use super::{pending_deletions, stored};
 use crate::api_error;
 use crate::metrics::OperatorMetrics;
+use crate::resource::MANAGER;
 use crate::resource::bounded::{Bounded, Readable};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
-use crate::source::writes::MANAGER;
 
 /// A wave of lowerings stores 200 records at once, and the renewal of the lease would wait behind them all.
 const MAX_CONCURRENT_WRITES: usize = 16;

@@ -34,7 +34,6 @@ use super::{ConnectionState, Place, Shared, WorkerRole, guarding};
 use crate::api_error;
 use crate::backend::kafka::KafkaStorage;
 use crate::backend::storage::Storage as _;
-use crate::plan::blocked_by_error;
 use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterSpec};
 use crate::resource::schema::POLL_MS;
 use crate::resource::strimzi_spec::StrimziEffect;
@@ -213,7 +212,7 @@ impl Worker {
         let served = served?;
         let storage = served.reconciler.storage();
         self.configure(cluster, guarded, storage).await;
-        let polled = storage.poll().await.map_err(|error| blocked_by_error(&error));
+        let polled = storage.poll().await.map_err(|error| error.not_applied());
         self.set_connection(ConnectionState::Serving(served));
         connected.and(polled)
     }

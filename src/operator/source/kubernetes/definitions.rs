@@ -230,7 +230,7 @@ fn describe(missing: &[String]) -> String {
 /// Counts every Topic as not ready, which raises the alert, and says why in events.
 async fn report(client: &Client, settings: &ClusterSettings, message: &str) {
     let reporter = Reporter {
-        controller: writes::MANAGER.to_owned(),
+        controller: crate::resource::MANAGER.to_owned(),
         instance: Some(settings.identity.clone()),
     };
     let publisher = EventPublisher::new(client.clone(), reporter);

@@ -101,7 +101,7 @@ impl<S: Storage> Context<S> {
     ) -> Self {
         let (client, clock) = (shared.client.clone(), Arc::clone(&shared.clock));
         let reporter = Reporter {
-            controller: writes::MANAGER.to_owned(),
+            controller: crate::resource::MANAGER.to_owned(),
             instance: Some(settings.identity.clone()),
         };
         Self {

@@ -17,6 +17,7 @@ use crate::api_error;
 use crate::backend::storage::Storage;
 use crate::plan::{DELAY_LABEL, may_be_delayed};
 use crate::reconcile::{Existence, Owners, Removal};
+use crate::resource::MANAGER;
 use crate::resource::bounded::Bounded;
 use crate::resource::conditions::READY;
 use crate::resource::kafka_cluster::KafkaCluster;
@@ -24,7 +25,6 @@ use crate::resource::topic::{API_VERSION, Topic};
 use crate::source::directory::scan::Key;
 use crate::source::kafka_clusters::Declaration;
 use crate::source::unlisted::Unlisted;
-use crate::source::writes::MANAGER;
 
 /// With more waiting Topics than a Kafka cluster lowers at a time, the source counts as backlogged.
 const MAX_BACKLOG: usize = 200;

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use crate::api_error;
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
+use crate::resource::MANAGER;
 use crate::resource::hold::{Annotations, HOLD_ANNOTATIONS};
 use crate::source::publisher::EventPublisher;
-use crate::source::writes::MANAGER;
 use crate::strimzi::api;
 use crate::strimzi::lifetimes::StatusEdit;
 
