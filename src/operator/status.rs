@@ -98,6 +98,7 @@ impl Facts<'_> {
     }
 }
 
+const ALL_IN_EFFECT: &str = "all declared settings are in effect";
 /// Settings that are listed whatever their source.
 const ALWAYS_SHOWN: &[&str] = &["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
 
@@ -395,8 +396,7 @@ fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
         failed,
         partitions_not_applied(facts)
             .or_else(|| replicas_not_applied(facts))
-            .or_else(|| trim::below_min_age(facts.after.topic()?))
-            .or_else(|| facts.after.topic()?.unenforced_access()),
+            .or_else(|| unmet_policy(facts.after.topic()?)),
     ) {
         return Finding::new(
             READY,
@@ -416,6 +416,48 @@ fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
             ..retention.clone()
         },
     }
+}
+
+/// `Ready` of a topic by its storage alone, for those who cannot read its Topic. The message has the whole verdict on a
+/// pending change, and no advice.
+pub fn readiness(found: &ObservedTopic) -> Finding {
+    let ready = |state, reason, message: &str| {
+        let message = text::truncated(message.trim_end_matches([' ', '.']), conditions::LONGEST_MESSAGE);
+        Finding::new(READY, state, reason, message)
+    };
+    let not_ready = |reason, message: &str| {
+        ready(
+            ConditionStatus::False,
+            reason,
+            text::without_topic(&found.name, message),
+        )
+    };
+    let health = health(found);
+    if let Some(PendingChange { verdict, .. }) = &found.pending {
+        not_ready(pending_reason(verdict), &verdict.message)
+    } else if health.state != ConditionStatus::True {
+        ready(health.state, health.reason, &health.message)
+    } else if let Some(unmet) = unmet_policy(found) {
+        not_ready(unmet.reason, &unmet.message)
+    } else if found.paused {
+        let message = "its Topic is paused, invalid or missing, so what it declares may not be in force; the Topic's own \
+                       status says which, as does `tidemark status --data DIR`";
+        ready(ConditionStatus::Unknown, Reason::Paused, message)
+    } else {
+        ready(ConditionStatus::True, Reason::Applied, ALL_IN_EFFECT)
+    }
+}
+
+fn pending_reason(verdict: &Verdict) -> Reason {
+    match verdict.verdict {
+        Outcome::Clamped => Reason::Clamped,
+        _ => verdict.reason,
+    }
+}
+
+/// Why a topic whose settings are in force is not ready.
+fn unmet_policy(found: &ObservedTopic) -> Option<NotApplied> {
+    trim::below_min_age(found).or_else(|| found.unenforced_access())
 }
 
 fn is_as_declared(facts: &Facts<'_>) -> bool {
@@ -490,15 +532,11 @@ fn retention_applied(facts: &Facts<'_>) -> (ConditionStatus, Reason, String) {
     match (&topic.pending, drift) {
         (Some(pending), drift) => {
             let verdict = &pending.verdict;
-            let reason = match verdict.verdict {
-                Outcome::Clamped => Reason::Clamped,
-                _ => verdict.reason,
-            };
             let message = match drift.filter(|_| pending.origin().is_repair()) {
                 Some(drift) => format!("Drift: {drift}. {}", facts.topic.without_name(&verdict.message)),
                 None => verdict.message.clone(),
             };
-            (ConditionStatus::False, reason, message)
+            (ConditionStatus::False, pending_reason(verdict), message)
         }
         (None, Some(drift)) if facts.topic.is_paused() => {
             (ConditionStatus::False, Reason::Paused, drift.to_string())
@@ -527,7 +565,7 @@ fn applied(facts: &Facts<'_>) -> (Reason, String) {
     });
     match before {
         Some(before) => (before.known_reason(), notes::without(&before.message).to_owned()),
-        None => (Reason::Applied, "all declared settings are in effect".to_owned()),
+        None => (Reason::Applied, ALL_IN_EFFECT.to_owned()),
     }
 }
 
@@ -551,9 +589,12 @@ fn storage(facts: &Facts<'_>) -> Finding {
         }) => return found(ConditionStatus::False, reason, message),
         _ => {}
     }
-    let Some(topic) = facts.after.topic() else {
-        return found(ConditionStatus::True, Reason::Healthy, String::new());
-    };
+    let healthy = || found(ConditionStatus::True, Reason::Healthy, String::new());
+    facts.after.topic().map_or_else(healthy, health)
+}
+
+fn health(topic: &ObservedTopic) -> Finding {
+    let found = |state, reason, message: String| Finding::new(STORAGE_HEALTHY, state, reason, message);
     if !topic.health.is_healthy() {
         return found(
             ConditionStatus::False,

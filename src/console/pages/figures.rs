@@ -8,8 +8,8 @@ use tidemark_core::telemetry::short_names::ShortNames;
 use tidemark_core::telemetry::text::{self, escaped, truncated, without_topic};
 use tidemark_core::{keys, units};
 use tidemark_operator::backend::engine::segment;
-use tidemark_operator::resource::conditions::{READY, RETENTION_APPLIED, without_advice};
-use tidemark_operator::status::storage_view;
+use tidemark_operator::resource::conditions::{ConditionStatus, Finding};
+use tidemark_operator::status::readiness;
 
 use crate::address::PageAddress;
 
@@ -258,25 +258,19 @@ impl Tone {
 
 /// The condition `Ready` of a topic: how good it is, its reason and its message.
 pub fn ready(topic: &ObservedTopic) -> (Tone, Reason, String) {
-    let shown = storage_view::topic(topic.clone());
-    let Some(ready) = shown.status.as_ref().and_then(|status| status.condition(READY)) else {
-        return (Tone::Partly, Reason::Unrecognized, String::new());
-    };
-    let reason = ready.known_reason();
+    let Finding {
+        state,
+        reason,
+        message,
+        ..
+    } = readiness(topic);
     let tone = match reason.progress() {
-        _ if ready.status == "True" => Tone::Good,
+        _ if state == ConditionStatus::True => Tone::Good,
         _ if reason == Reason::Paused => Tone::Partly,
         Progress::Reconciling => Tone::Partly,
         Progress::Settled | Progress::Stalled => Tone::Bad,
     };
-    // Only `RetentionApplied` has the whole verdict. The advice of `Ready` is for the command line.
-    let whole = shown
-        .status
-        .as_ref()
-        .and_then(|status| status.condition(RETENTION_APPLIED));
-    let whole = whole.filter(|whole| whole.reason == ready.reason);
-    let message = whole.map_or_else(|| without_advice(&ready.message), |whole| &whole.message);
-    (tone, reason, message.to_owned())
+    (tone, reason, message)
 }
 
 /// The mark of a topic that its deleted Topic is to take with it: after `deletionDelay`, or once its readers allow that.

@@ -92,7 +92,7 @@ impl Finding {
 }
 
 /// The longest message of a condition, in characters.
-const LONGEST_MESSAGE: usize = 2_048;
+pub(crate) const LONGEST_MESSAGE: usize = 2_048;
 
 /// The conditions after the ones in `before`: exactly the findings, in a fixed order. `now` is in RFC 3339.
 pub fn conditions(before: &[Condition], findings: &[Finding], generation: i64, now: &str) -> Vec<Condition> {

@@ -2,7 +2,6 @@
 //! resources.
 use tidemark_core::contract::{ObservedTopic, ValueSource};
 use tidemark_core::max_age::show_max_age;
-use tidemark_core::reason::Reason;
 use tidemark_core::units::show_duration_ms;
 
 use crate::plan::{Observation, ReconcilePlan};
@@ -42,7 +41,7 @@ pub fn topic(found: ObservedTopic) -> Topic {
         Some(pending) => pending.since_ms,
         None => found.last_applied_ms.max(0),
     };
-    let is_paused = found.paused;
+    let readiness = status::readiness(&found);
     let mut status = status::status(
         &Facts {
             topic: &topic,
@@ -54,12 +53,11 @@ pub fn topic(found: ObservedTopic) -> Topic {
         None,
     );
     for ready in status.conditions.iter_mut().flatten() {
-        if is_paused && ready.kind == READY && ready.status == "True" {
-            ready.status = ConditionStatus::Unknown.text().to_owned();
-            ready.reason = Reason::Paused.to_string();
-            ready.message =
-                "its Topic is paused, invalid or missing, so what it declares may not be in force; the Topic's own status \
-                 says which, as does `tidemark status --data DIR`".to_owned();
+        // Only storage knows that the topic is paused.
+        if ready.kind == READY && readiness.state == ConditionStatus::Unknown {
+            ready.status = readiness.state.text().to_owned();
+            ready.reason = readiness.reason.to_string();
+            ready.message.clone_from(&readiness.message);
         }
     }
     topic.status = Some(status);
