@@ -37,7 +37,7 @@ use tidemark_kafka::observe::settings::overrides;
 use tidemark_kafka::{ClusterState, plan};
 use tidemark_kafka::{TopicRecord, TopicRecords};
 use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, TopicPartition, Traffic};
-use tidemark_operator::backend::storage::Storage as _;
+use tidemark_operator::backend::storage::Backend as _;
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource, Reporter};
 use tidemark_protocol::admin::ConfigResource;

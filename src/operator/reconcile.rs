@@ -21,7 +21,7 @@ use tidemark_core::telemetry::failpoints::fail_point;
 
 use self::declaration::Declaration;
 pub use self::owners::{Existence, Owners, Removal};
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::events::TopicEvent;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::Topic;
@@ -33,7 +33,7 @@ pub struct Reconciler<S> {
     clock: Arc<dyn Clock>,
 }
 
-impl<S: Storage> Reconciler<S> {
+impl<S: Backend> Reconciler<S> {
     pub fn new(storage: Arc<S>, clock: Arc<dyn Clock>) -> Self {
         Self { storage, clock }
     }

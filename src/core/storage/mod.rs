@@ -1,6 +1,6 @@
 //! The interface to the storage of topics: observe, plan, apply, delete, watch.
 //!
-//! The operator knows storage only through [`Storage`]. Its `ControlClient` reaches an engine over the control API,
+//! The operator knows storage only through [`Storage`] and [`Backend`]. Its `ControlClient` reaches an engine over the control API,
 //! and `ClusterStorage` of the Kafka crate an Apache Kafka cluster.
 pub mod inspect;
 
@@ -136,22 +136,10 @@ pub trait Storage: Debug + Send + Sync + 'static {
         std::future::ready(Ok(false))
     }
 
-    /// The verdict on a change that an apply answered with `Progressing`, once, when the change has ended.
-    fn take_verdict(&self, _topic: &str) -> Option<Verdict> {
-        None
-    }
-
     /// What all its topics can take of its volume, as of the last observation of a topic with a size limit.
     fn volume_demand(&self) -> Option<VolumeDemand> {
         None
     }
-
-    /// Whether the Topic that owns the topic is paused, for a storage that repairs drift by itself.
-    fn set_paused(&self, _topic: &str, _paused: bool) {}
-
-    /// What the Topic `owner` declares now, for a storage that trims, and tries a pending change, only on behalf of a
-    /// Topic which it knows to exist; `None` where that one is invalid, paused or being deleted.
-    fn confirm_trim(&self, _topic: &str, _owner: &Owner, _desired: Option<&DesiredTopic>) {}
 
     /// Deletes or releases the topic, which the guard checks; a missing topic is success.
     fn delete(
@@ -191,6 +179,21 @@ pub trait Storage: Debug + Send + Sync + 'static {
     }
 }
 
+/// What a reconciliation needs of a storage beyond the calls that every program has.
+pub trait Backend: Storage {
+    /// The verdict on a change that an apply answered with `Progressing`, once, when the change has ended.
+    fn take_verdict(&self, _topic: &str) -> Option<Verdict> {
+        None
+    }
+
+    /// Whether the Topic that owns the topic is paused, for a storage that repairs drift by itself.
+    fn set_paused(&self, _topic: &str, _paused: bool) {}
+
+    /// What the Topic `owner` declares now, for a storage that trims, and tries a pending change, only on behalf of a
+    /// Topic which it knows to exist; `None` where that one is invalid, paused or being deleted.
+    fn confirm_trim(&self, _topic: &str, _owner: &Owner, _desired: Option<&DesiredTopic>) {}
+}
+
 /// No storage, for a reason that is known: every call fails with it.
 #[derive(Debug)]
 pub struct NoStorage(pub NotApplied);
@@ -204,6 +207,8 @@ impl NoStorage {
         StorageError::refused_for(reason, message)
     }
 }
+
+impl Backend for NoStorage {}
 
 impl Storage for NoStorage {
     async fn observe(&self, _: &str) -> Result<Option<ObservedTopic>, StorageError> {

@@ -15,7 +15,7 @@ use tidemark_core::contract::{FollowedRules, Owner, PolicyRules, ReadersPolicy, 
 use tidemark_core::event_history::EventHistory;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, TopicDeclaration};
-use tidemark_core::storage::{Storage, StorageError};
+use tidemark_core::storage::{Backend, Storage, StorageError};
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka_client::{BatchingClient, ClusterClient, ClusterError};
@@ -342,7 +342,9 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
         async fn due_deletions() -> Result<Vec<OwnedTopic>, StorageError>;
         async fn watch() -> Result<Events, StorageError>;
     }
+}
 
+impl<C: ClusterClient> Backend for ClusterStorage<C> {
     fn set_paused(&self, topic: &str, paused: bool) {
         self.cluster().settings(topic, |history| history.paused = paused);
     }

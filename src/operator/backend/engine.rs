@@ -27,7 +27,7 @@ use tokio_util::codec::{FramedRead, LinesCodec};
 use tokio_util::io::StreamReader;
 
 use super::control_token::{Bearer, ControlToken};
-use super::storage::{Storage, StorageError};
+use super::storage::{Backend, Storage, StorageError};
 
 /// The longest that a call may take.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(10);
@@ -431,6 +431,8 @@ fn refusal(status: StatusCode, body: &[u8]) -> StorageError {
 pub fn segment(topic: &str) -> PercentEncode<'_> {
     utf8_percent_encode(topic, SEGMENT)
 }
+
+impl Backend for ControlClient {}
 
 impl Storage for ControlClient {
     async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {

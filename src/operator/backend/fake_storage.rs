@@ -12,7 +12,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings;
 use tidemark_core::settings::{Overrides, ValueSource};
 
-use super::storage::{Storage, StorageError};
+use super::storage::{Backend, Storage, StorageError};
 
 /// How the storage behaves.
 #[derive(Debug, Default)]
@@ -157,6 +157,12 @@ impl FakeStorage {
     }
 }
 
+impl Backend for FakeStorage {
+    fn confirm_trim(&self, topic: &str, _: &Owner, desired: Option<&DesiredTopic>) {
+        self.confirmed.lock().insert(topic.to_owned(), desired.is_some());
+    }
+}
+
 impl Storage for FakeStorage {
     async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
         self.present()?;
@@ -165,10 +171,6 @@ impl Storage for FakeStorage {
             topic.volume.total_bytes = bytes;
         }
         Ok(found)
-    }
-
-    fn confirm_trim(&self, topic: &str, _: &Owner, desired: Option<&DesiredTopic>) {
-        self.confirmed.lock().insert(topic.to_owned(), desired.is_some());
     }
 
     async fn plan(&self, _: &str, _: &DesiredTopic) -> Result<Verdict, StorageError> {

@@ -5,7 +5,7 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::Reason;
 
-use super::storage::{Storage, StorageError};
+use super::storage::{Backend, Storage, StorageError};
 
 const MESSAGE: &str = "spec.clusterRef is missing, and this operator runs without an engine (--control off): \
      create the Topic anew with spec.clusterRef.name of a KafkaCluster, since the field cannot be added later";
@@ -20,6 +20,8 @@ fn error() -> StorageError {
         ..Problem::new(ProblemCode::Policy, MESSAGE)
     }))
 }
+
+impl Backend for NoEngine {}
 
 impl Storage for NoEngine {
     async fn observe(&self, _: &str) -> Result<Option<ObservedTopic>, StorageError> {

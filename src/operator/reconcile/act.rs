@@ -8,7 +8,7 @@ use tracing::debug;
 use super::declaration::Declaration;
 use super::observe::Observed;
 use super::{Finalizer, Reconciler, suspension};
-use crate::backend::storage::{Storage, StorageError};
+use crate::backend::storage::{Backend, StorageError};
 use crate::events::{self, TopicEvent};
 use crate::notes;
 use crate::plan::{self, Observation, PlannedAction, ReconcilePlan};
@@ -58,7 +58,7 @@ impl Effects {
     }
 }
 
-impl<S: Storage> Reconciler<S> {
+impl<S: Backend> Reconciler<S> {
     /// Carries out the plan, and protects the records of a topic whose declaration cannot be applied.
     pub(super) async fn act(
         &self,

@@ -2,7 +2,7 @@
 use tidemark_core::contract::{NotApplied, Owner};
 
 use super::owners::Owners;
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::plan::{self, Observation, Ownership, ReconcilePlan};
 use crate::resource::desired;
 use crate::resource::topic::Topic;
@@ -41,7 +41,7 @@ impl<'a> Declaration<'a> {
     }
 
     /// Lets storage go on with trim only if the Topic is valid, up to date and not paused.
-    pub fn confirm_trim(&self, storage: &impl Storage) {
+    pub fn confirm_trim(&self, storage: &impl Backend) {
         let Self { topic, us, .. } = *self;
         let is_active = !topic.is_paused() && self.doubt.is_none();
         let desired = is_active

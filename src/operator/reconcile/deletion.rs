@@ -10,12 +10,12 @@ use super::declaration::Declaration;
 use super::observe::Observed;
 use super::owners::{Owners, Removal};
 use super::{Reconciler, Reconciliation};
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::plan::{self, ReconcilePlan};
 use crate::resource::conditions::with_ending;
 use crate::resource::topic::Topic;
 
-impl<S: Storage> Reconciler<S> {
+impl<S: Backend> Reconciler<S> {
     pub(super) async fn reconcile_deletion(
         &self,
         topic: &Topic,

@@ -7,7 +7,7 @@ use tracing::warn;
 use super::Reconciler;
 use super::declaration::Declaration;
 use super::owners::{Existence, Owners};
-use crate::backend::storage::{Storage, StorageError};
+use crate::backend::storage::{Backend, StorageError};
 use crate::notes;
 use crate::plan::{Observation, Ownership};
 use crate::resource::topic::Topic;
@@ -27,7 +27,7 @@ impl Observed {
     }
 }
 
-impl<S: Storage> Reconciler<S> {
+impl<S: Backend> Reconciler<S> {
     /// Observes the topic. As soon as the Topic is known to own it, storage learns whether the Topic is paused.
     pub(super) async fn observe(&self, declaration: &Declaration<'_>, owners: &impl Owners) -> Observed {
         let Declaration { topic, us, .. } = *declaration;

@@ -7,7 +7,7 @@ use tracing::warn;
 
 use super::act::Effects;
 use super::{Next, Reconciler, Reconciliation};
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::events::{self, TopicEvent};
 use crate::plan::{Observation, ReconcilePlan};
 use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};
@@ -22,7 +22,7 @@ pub(super) const CONFLICT_EVERY: Duration = Duration::from_secs(15);
 /// How long the status reports a missing topic before it is created again.
 const MISSING_AFTER: Duration = Duration::from_secs(1);
 
-impl<S: Storage> Reconciler<S> {
+impl<S: Backend> Reconciler<S> {
     pub(super) fn report(
         &self,
         topic: &Topic,

@@ -2,11 +2,11 @@
 //!
 //! The topic is paused and not released: it keeps its readers and access rules, and the next apply goes on. A
 //! Kafka cluster needs none of this, because it trims, and tries a pending change, only for a Topic that
-//! `Storage::confirm_trim` has named.
+//! `Backend::confirm_trim` has named.
 use tidemark_core::contract::{DesiredTopic, Owner, ProblemCode};
 use tidemark_core::spec_rules::StorageKind;
 
-use crate::backend::storage::{Storage, StorageError};
+use crate::backend::storage::{Backend, Storage, StorageError};
 use crate::notes;
 use crate::plan::frozen;
 use crate::resource::desired;
@@ -31,7 +31,7 @@ pub(crate) async fn raise(storage: &impl Storage, topic: &Topic, us: &Owner) -> 
 
 /// Pauses trim and a pending change of settings, and adds what the spec says to protect records: Kafka clients are held
 /// to that too. `false` where the resource `uid` owns no topic of the engine.
-pub(crate) async fn suspend(storage: &impl Storage, topic: &Topic, uid: &str) -> Result<bool, StorageError> {
+pub(crate) async fn suspend(storage: &impl Backend, topic: &Topic, uid: &str) -> Result<bool, StorageError> {
     let name = owned_name(topic);
     let Some(found) = storage.observe(name).await? else {
         return Ok(false);

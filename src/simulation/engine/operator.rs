@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{from_value, json};
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Owner, ReadersPolicy};
 use tidemark_core::spec_rules::UNENFORCED_ACCESS_ANNOTATION;
-use tidemark_core::storage::Storage;
+use tidemark_core::storage::{Backend, Storage};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_operator::reconcile::due_deletions::{DeletionObjection, request_due};
 use tidemark_operator::reconcile::{Existence, Finalizer, Owners, Reconciler, Reconciliation, Removal};
@@ -67,7 +67,7 @@ impl Resource {
         !(self.is_deleted() || self.manifest.is_paused || self.manifest.has_typo)
     }
 
-    pub async fn reconcile(&self, storage: Arc<impl Storage>, clock: Arc<dyn Clock>) -> Reconciliation {
+    pub async fn reconcile(&self, storage: Arc<impl Backend>, clock: Arc<dyn Clock>) -> Reconciliation {
         let reconciler = Reconciler::new(storage, clock);
         reconciler
             .reconcile(&self.topic, &self.owner, self, Duration::ZERO)

@@ -6,12 +6,12 @@ use tokio::time::Instant;
 
 use super::reading::DirectoryReading;
 use super::{DirectorySource, presence, shown};
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, report_fates, request_due};
 use crate::resource::topic::{Topic, TopicSpec};
 use crate::source::SourceReport;
 
-impl<S: Storage> DirectorySource<S> {
+impl<S: Backend> DirectorySource<S> {
     pub(super) async fn delete_due(&mut self, reading: &DirectoryReading) {
         // An engine that hangs would hold every reading up.
         if self.reachable == Some(false) {

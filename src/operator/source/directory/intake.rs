@@ -16,7 +16,7 @@ use super::scan::{self, Key, Scan};
 use super::scheduled::ScheduledTopic;
 use super::status_files::MANIFEST_ANNOTATION;
 use super::{DirectorySettings, DirectorySource, contest, keep, shown};
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::reconcile::suspension::owned_name;
 use crate::resource::manifest::ValidationError;
 use crate::resource::target::Target;
@@ -53,7 +53,7 @@ fn with_defaults(manifest: &Topic, rules: &RulesInForce, settings: &DirectorySet
     topic
 }
 
-impl<S: Storage> DirectorySource<S> {
+impl<S: Backend> DirectorySource<S> {
     /// The declarations of Topics that this run has not taken up.
     pub(super) fn first_seen<'a>(
         &self,

@@ -49,7 +49,7 @@ pub use self::settings::DirectorySettings;
 use self::status_files::{MANIFEST_ANNOTATION, StatusFiles};
 use self::undeclared::UndeclaredTopics;
 use super::{RESTARTS_WITHIN, SourceReport};
-use crate::backend::storage::{Storage, StorageError};
+use crate::backend::storage::{Backend, StorageError};
 use crate::backoff::{Backoff, spread};
 use crate::events;
 use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
@@ -118,7 +118,7 @@ fn shown(key: &Key) -> String {
     format!("{}/{}", key.0, key.1)
 }
 
-impl<S: Storage> DirectorySource<S> {
+impl<S: Backend> DirectorySource<S> {
     /// The rules in force, which follow their file.
     pub fn rules(&self) -> tokio::sync::watch::Receiver<tidemark_core::contract::FollowedRules> {
         self.rules.subscribe()

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::declared::owner;
 use super::scan::Key;
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::events::TopicEvent;
 use crate::reconcile::suspension::{owned_name, suspend};
 use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED, TRIM_ACTIVE};
@@ -43,7 +43,7 @@ impl UndeclaredTopics {
     }
 
     /// Returns the Topics that are paused now, with a status that says so.
-    pub(crate) async fn pause_if_due(&mut self, storage: &impl Storage, now_ms: i64) -> Vec<(Key, Topic)> {
+    pub(crate) async fn pause_if_due(&mut self, storage: &impl Backend, now_ms: i64) -> Vec<(Key, Topic)> {
         let mut paused = Vec::new();
         if self.due.is_none_or(|due| due > Instant::now()) {
             return paused;

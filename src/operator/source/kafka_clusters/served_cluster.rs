@@ -14,7 +14,7 @@ use tidemark_kafka_client::KafkaClient;
 use tokio::sync::{Semaphore, watch};
 
 use super::{Shared, WatchedResources, WorkerRole, stored};
-use crate::backend::storage::Storage as _;
+use crate::backend::storage::Backend as _;
 use crate::reconcile::Reconciler;
 use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
 use crate::resource::overdue_deletion::OverdueDeletion;

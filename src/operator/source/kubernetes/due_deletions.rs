@@ -7,7 +7,7 @@ use tidemark_core::contract::{OwnedTopic, ReadersPolicy};
 use super::Context;
 use super::owners::Successor;
 use crate::api_error;
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, report_fates, request_due};
 use crate::resource::overdue_deletion::OverdueDeletion;
 use crate::source::directory::scan::Key;
@@ -19,7 +19,7 @@ use crate::source::unlisted::Unlisted;
 type Cluster<'a> = Option<(&'a Key, &'a ServedCluster)>;
 
 /// Runs for ever, from when the Topics have been listed.
-pub(super) async fn keep_deleting<S: Storage>(context: &Context<S>) {
+pub(super) async fn keep_deleting<S: Backend>(context: &Context<S>) {
     let overdue_on_engine = Mutex::default();
     loop {
         tokio::time::sleep(DUE_DELETIONS_INTERVAL).await;
@@ -40,7 +40,7 @@ pub(super) async fn keep_deleting<S: Storage>(context: &Context<S>) {
 }
 
 /// The events are about the deleted Topic, and about the KafkaCluster, whose namespace may outlast that one's.
-async fn delete_on<S: Storage, T: Storage>(
+async fn delete_on<S: Backend, T: Backend>(
     context: &Context<S>,
     storage: &T,
     cluster: Cluster<'_>,
@@ -65,7 +65,7 @@ async fn delete_on<S: Storage, T: Storage>(
 }
 
 /// The Topic that a revert brings back is read from the API server, because the watch may be cut off from it.
-async fn check_undeclared<S: Storage>(
+async fn check_undeclared<S: Backend>(
     context: &Context<S>,
     cluster: Cluster<'_>,
     OwnedTopic { topic, owner }: OwnedTopic,

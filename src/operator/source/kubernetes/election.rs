@@ -12,13 +12,13 @@ use super::definitions::{unready_until_current, while_current};
 use super::raises::keep_raising;
 use super::{ClusterSettings, lead, standby};
 use crate::backend::no_engine::NoEngine;
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::lease::{Elector, LeaseRole};
 use crate::probes::Readiness;
 use crate::source::kafka_clusters::WorkerRole;
 
 /// Runs the operator until `stop`. It reconciles only while it holds the lease.
-pub async fn run<S: Storage>(
+pub async fn run<S: Backend>(
     client: Client,
     storage: Arc<S>,
     clock: Arc<dyn Clock>,
@@ -51,7 +51,7 @@ pub async fn run_without_engine(
 }
 
 /// `stand_by` starts what runs while another process leads.
-async fn elect<S: Storage>(
+async fn elect<S: Backend>(
     client: Client,
     storage: Arc<S>,
     clock: Arc<dyn Clock>,

@@ -8,7 +8,7 @@ use kube::runtime::reflector::{ObjectRef, Store};
 use tidemark_core::contract::{EngineEvent, EventKind};
 
 use super::Context;
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::events;
 use crate::resource::topic::Topic;
 use crate::source::RESTARTS_WITHIN;
@@ -26,7 +26,7 @@ pub(super) fn wake_blocked<S>(context: &Context<S>, store: &Store<Topic>) {
 
 /// Reconciles the Topics that events of the engine name; all of them after a reconnection, and while the
 /// engine does not answer. The `stores` must be ready, or the events of the engine's start would find no Topic.
-pub(super) async fn listen<S: Storage>(context: Arc<Context<S>>, stores: Vec<Store<Topic>>) {
+pub(super) async fn listen<S: Backend>(context: Arc<Context<S>>, stores: Vec<Store<Topic>>) {
     let mut lost = Instant::now();
     let mut wake_at = lost + RESTARTS_WITHIN;
     loop {
@@ -55,7 +55,7 @@ pub(super) async fn listen<S: Storage>(context: Arc<Context<S>>, stores: Vec<Sto
 }
 
 /// Reconciles the Topics that events of Kafka clusters name.
-pub(super) async fn listen_to_clusters<S: Storage>(
+pub(super) async fn listen_to_clusters<S: Backend>(
     context: Arc<Context<S>>,
     stores: Vec<Store<Topic>>,
     mut events: UnboundedReceiver<ClusterEvent>,
@@ -66,7 +66,7 @@ pub(super) async fn listen_to_clusters<S: Storage>(
 }
 
 /// Handles an event of the engine, or of this cluster.
-async fn handle<S: Storage>(
+async fn handle<S: Backend>(
     context: &Context<S>,
     stores: &[Store<Topic>],
     (cluster, event): (Option<&Key>, &EngineEvent),

@@ -55,7 +55,7 @@ use super::publisher::EventPublisher;
 use super::unlisted::UnlistedNamespaces;
 use super::writes;
 use crate::api_error;
-use crate::backend::storage::{NoStorage, Storage};
+use crate::backend::storage::{Backend, NoStorage};
 use crate::backoff::{Backoff, spread};
 use crate::events::TopicEvent;
 use crate::metrics::{OperatorMetrics, RunningReconciliation};
@@ -91,7 +91,7 @@ struct Context<S> {
     figure_writes: Mutex<FigureWrites>,
 }
 
-impl<S: Storage> Context<S> {
+impl<S: Backend> Context<S> {
     fn new(
         storage: Arc<S>,
         shared: Shared,
@@ -175,7 +175,7 @@ impl<S> Context<S> {
 }
 
 /// Reconciles Topics until `stop`.
-async fn lead<S: Storage>(
+async fn lead<S: Backend>(
     (client, check): (Client, DefinitionCheck),
     (storage, clock): (Arc<S>, Arc<dyn Clock>),
     settings: ClusterSettings,
@@ -215,7 +215,7 @@ async fn lead<S: Storage>(
 }
 
 /// Watches the Topics of one namespace, or of all. The stream fills the store, and names the Topics to reconcile.
-fn watch<S: Storage>(
+fn watch<S: Backend>(
     namespace: Option<String>,
     check: &DefinitionCheck,
     context: &Arc<Context<S>>,
@@ -281,7 +281,7 @@ fn vanished_groups(topic: &Topic) -> Option<u64> {
 
 /// Reconciles a Topic with the storage that has its topic. Returns `None` if the Topic is gone or has been edited
 /// meanwhile, or if the operator stops.
-async fn reconcile<S: Storage>(reference: &ObjectRef<Topic>, context: &Context<S>) -> Option<Requeue> {
+async fn reconcile<S: Backend>(reference: &ObjectRef<Topic>, context: &Context<S>) -> Option<Requeue> {
     let topic = context.watched(reference)?;
     let (place, us) = (context.clusters.place(&topic), owner(&topic));
     let latest = || {
@@ -310,7 +310,7 @@ async fn reconcile<S: Storage>(reference: &ObjectRef<Topic>, context: &Context<S
     })
 }
 
-async fn reconcile_on<S: Storage>(
+async fn reconcile_on<S: Backend>(
     cluster: &ServedCluster,
     mut latest: Box<LatestTopic>,
     context: &Context<S>,
@@ -339,7 +339,7 @@ async fn reconcile_on<S: Storage>(
     reconcile_now(latest, context, &cluster.reconciler).await
 }
 
-async fn reconcile_nowhere<S: Storage>(
+async fn reconcile_nowhere<S: Backend>(
     blocked: NotApplied,
     latest: Box<LatestTopic>,
     context: &Context<S>,
@@ -348,7 +348,7 @@ async fn reconcile_nowhere<S: Storage>(
     reconcile_now(latest, context, &nowhere).await
 }
 
-async fn reconcile_now<S: Storage, T: Storage>(
+async fn reconcile_now<S: Backend, T: Backend>(
     mut latest: Box<LatestTopic>,
     context: &Context<S>,
     reconciler: &Reconciler<T>,
@@ -399,7 +399,7 @@ fn owner(topic: &Topic) -> Owner {
 }
 
 /// Reconciles a Topic, and writes the result to the API server: the finalizer, then the status, then the events.
-async fn reconcile_topic<S: Storage, T: Storage>(
+async fn reconcile_topic<S: Backend, T: Backend>(
     latest: &mut LatestTopic,
     context: &Context<S>,
     reconciler: &Reconciler<T>,
@@ -452,7 +452,7 @@ async fn reconcile_topic<S: Storage, T: Storage>(
     Ok(reconciliation)
 }
 
-async fn write_status<S: Storage>(
+async fn write_status<S: Backend>(
     api: &Api<Bounded<Topic>>,
     latest: &mut LatestTopic,
     status: TopicStatus,
@@ -470,7 +470,7 @@ async fn write_status<S: Storage>(
     Ok(())
 }
 
-async fn publish<S: Storage>(context: &Context<S>, topic: &Topic, events: &[TopicEvent]) {
+async fn publish<S: Backend>(context: &Context<S>, topic: &Topic, events: &[TopicEvent]) {
     for event in events {
         let event = crate::events::beside(topic.status.as_ref(), event);
         context.events.publish(topic, &event, &context.metrics).await;
@@ -480,7 +480,7 @@ async fn publish<S: Storage>(context: &Context<S>, topic: &Topic, events: &[Topi
 
 /// Counts Topics by state and drops what is kept of deleted ones: a watch that was interrupted may have
 /// missed their deletion.
-async fn count<S: Storage>(stores: &[Store<Topic>], context: &Context<S>, stop: CancellationToken) {
+async fn count<S: Backend>(stores: &[Store<Topic>], context: &Context<S>, stop: CancellationToken) {
     loop {
         count_once(stores, context);
         tokio::select! {

@@ -10,7 +10,7 @@ use kube::runtime::watcher::Event;
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, OwnedTopic, Owner};
 
 use super::Context;
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::backoff::doubling;
 use crate::reconcile::{Existence, Owners as _};
 use crate::resource::topic::Topic;
@@ -29,7 +29,7 @@ pub(super) fn on_deletions<S>(context: Arc<Context<S>>) -> impl Fn(&Event<Topic>
 }
 
 /// Runs for ever, whenever a Topic may have been deleted.
-pub(super) async fn release_after_deletions<S: Storage>(context: &Context<S>) {
+pub(super) async fn release_after_deletions<S: Backend>(context: &Context<S>) {
     loop {
         context.deleted.notified().await;
         // Jitter halves a delay at most, so none is shorter than the pause.
@@ -46,7 +46,7 @@ pub(super) async fn release_after_deletions<S: Storage>(context: &Context<S>) {
 }
 
 /// Returns whether no deleted Topic owns a topic any more.
-async fn release_orphans<S: Storage>(context: &Context<S>) -> bool {
+async fn release_orphans<S: Backend>(context: &Context<S>) -> bool {
     // Every Topic reports an engine that does not answer.
     let Ok(owned) = context.reconciler.storage().owned_topics().await else {
         return false;
@@ -72,7 +72,7 @@ async fn release_orphans<S: Storage>(context: &Context<S>) -> bool {
 }
 
 /// Takes owner and access off the topic if the API server confirms that the owner is gone. Deletes no data.
-async fn release<S: Storage>(context: &Context<S>, topic: &str, owner: Owner) -> Result<(), String> {
+async fn release<S: Backend>(context: &Context<S>, topic: &str, owner: Owner) -> Result<(), String> {
     match context.exists(&owner).await {
         Existence::Exists => return Ok(()),
         Existence::Unknown(error) => return Err(error),

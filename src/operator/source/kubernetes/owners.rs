@@ -14,7 +14,7 @@ use tidemark_core::reason::Reason;
 use super::Context;
 use super::work_queue::Lane;
 use crate::api_error;
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::plan::{DELAY_LABEL, may_be_delayed};
 use crate::reconcile::{Existence, Owners, Removal};
 use crate::resource::MANAGER;
@@ -29,7 +29,7 @@ use crate::source::unlisted::Unlisted;
 /// With more waiting Topics than a Kafka cluster lowers at a time, the source counts as backlogged.
 const MAX_BACKLOG: usize = 200;
 
-impl<S: Storage> Owners for Context<S> {
+impl<S: Backend> Owners for Context<S> {
     fn is_backlogged(&self, topic: &Topic) -> bool {
         let lane = topic.cluster().map_or(Lane::Default, Lane::Cluster);
         self.queue.lock().backlog(&lane) > MAX_BACKLOG
@@ -124,7 +124,7 @@ enum SuccessorError {
     Api(Box<kube::Error>),
 }
 
-impl<S: Storage> Context<S> {
+impl<S: Backend> Context<S> {
     /// Reads the Topic with the namespace and name of `owner` from the API server.
     pub(super) async fn namesake(&self, owner: &Owner) -> Result<Option<Topic>, kube::Error> {
         let api: Api<Bounded<Topic>> = Api::namespaced(self.client.clone(), &owner.namespace);

@@ -11,14 +11,14 @@ use tracing::Instrument as _;
 
 use super::work_queue::{Lane, Priority};
 use super::{Context, owner, reconcile};
-use crate::backend::storage::Storage;
+use crate::backend::storage::Backend;
 use crate::resource::desired;
 use crate::resource::topic::Topic;
 use crate::source::kafka_clusters::Place;
 
 /// Reconciles the Topics that are `woken` or due, until the context stops. Reconciliations that have begun are then
 /// finished; they are aborted if this future is dropped.
-pub(super) async fn run<S: Storage>(
+pub(super) async fn run<S: Backend>(
     mut woken: impl Stream<Item = ObjectRef<Topic>> + Unpin,
     context: &Arc<Context<S>>,
 ) {

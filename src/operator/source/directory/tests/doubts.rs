@@ -2,6 +2,7 @@
 use tidemark_core::contract::WhenNone;
 
 use super::*;
+use crate::backend::storage::Storage as _;
 
 fn deleting() -> String {
     ORDERS.replace("spec: {", "spec: {deletionPolicy: Delete, ")
