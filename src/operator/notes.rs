@@ -51,15 +51,6 @@ pub(crate) fn of_trim(found: &ObservedTopic, desired: &DesiredTopic) -> String {
     notes.map(|note| format!("{BEGIN}{note}")).collect()
 }
 
-/// What stores the topic of a Topic. Only a topic that is `found` tells whether a directory of manifests is
-/// applied to a Kafka cluster.
-pub(crate) fn storage_of(topic: &Topic, found: Option<&ObservedTopic>) -> StorageKind {
-    if topic.cluster().is_some() || found.is_some_and(|found| found.replicas.is_some()) {
-        return StorageKind::Kafka;
-    }
-    StorageKind::Engine
-}
-
 /// The notes on a Topic that asks for `desired`.
 pub fn for_topic(storage: StorageKind, desired: &DesiredTopic) -> Vec<String> {
     let mut notes = Vec::new();

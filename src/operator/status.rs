@@ -17,7 +17,7 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::{Progress, Reason};
 use tidemark_core::settings::CleanupPolicy;
-use tidemark_core::spec_rules;
+use tidemark_core::spec_rules::{self, StorageKind};
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
 use tidemark_core::trim::list_readers;
@@ -42,6 +42,7 @@ pub(crate) struct Facts<'a> {
     /// The resource, with its present status.
     pub topic: &'a Topic,
     pub plan: &'a ReconcilePlan,
+    pub storage: StorageKind,
     /// The state of storage after it.
     pub after: &'a Observation,
     /// The engine's answer to an apply or a deletion, where there was one.
@@ -497,10 +498,7 @@ fn retention(facts: &Facts<'_>) -> Finding {
     {
         message.push_str(&notes::of_min_age(facts.topic, facts.plan, &message));
         message.push_str(&notes::of_trim(found, desired));
-        message.push_str(&notes::appended(
-            notes::storage_of(facts.topic, Some(found)),
-            desired,
-        ));
+        message.push_str(&notes::appended(facts.storage, desired));
     }
     Finding::new(RETENTION_APPLIED, state, reason, message)
 }

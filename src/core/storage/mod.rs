@@ -15,6 +15,7 @@ use crate::contract::{
     ProblemCode, Verdict,
 };
 use crate::reason::Reason;
+use crate::spec_rules::StorageKind;
 
 /// The query of `GET /v1/events` for [`Storage::watch_unreported`].
 pub const UNREPORTED_EVENTS: &str = "unreported";
@@ -181,6 +182,16 @@ pub trait Storage: Debug + Send + Sync + 'static {
 
 /// What a reconciliation needs of a storage beyond the calls that every program has.
 pub trait Backend: Storage {
+    fn kind(&self) -> StorageKind {
+        StorageKind::Engine
+    }
+
+    /// As [`Storage::observe`], but the sizes of partitions may be missing. No plan and no status needs them, and a
+    /// Kafka broker visits all its logs to report one.
+    fn state(&self, topic: &str) -> impl Future<Output = Result<Option<ObservedTopic>, StorageError>> + Send {
+        self.observe(topic)
+    }
+
     /// The verdict on a change that an apply answered with `Progressing`, once, when the change has ended.
     fn take_verdict(&self, _topic: &str) -> Option<Verdict> {
         None

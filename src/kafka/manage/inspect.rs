@@ -17,7 +17,7 @@ use tokio::sync::Mutex;
 use super::Manager;
 use super::declarations::PolledTopics;
 use super::objections::held_back;
-use crate::observe::observed::observed;
+use crate::observe::observed::{Sizes, observed};
 use crate::observe::snapshot::Snapshot;
 use crate::planned::{KnownSpec, TopicPlanner, partition_count};
 use crate::survey::disks::directories;
@@ -331,7 +331,14 @@ impl InspectStorage for Manager {
                 }));
             }
             let client = self.cluster.client();
-            let mut observed = observed(client, &state, (&Arc::from(topic), metadata), &record).await?;
+            let mut observed = observed(
+                client,
+                &state,
+                (&Arc::from(topic), metadata),
+                &record,
+                Sizes::Read,
+            )
+            .await?;
             self.trim_controller()
                 .add_to(&mut observed, &record, &state)
                 .await;

@@ -25,7 +25,7 @@ use super::trimming::{TrimController, TrimState};
 use super::{clamp, deletion, drift, history, known_topic};
 use crate::ClusterState;
 use crate::edits::{edits, restore};
-use crate::observe::observed::observed;
+use crate::observe::observed::{Sizes, observed};
 use crate::planned::{KnownSpec, TopicPlanner, new_topic, review};
 use crate::topic::change::{Phase, intent};
 use crate::topic::record::TopicRecord;
@@ -110,10 +110,18 @@ impl Manager {
     }
 
     pub async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
+        self.observe_with(topic, Sizes::Read).await
+    }
+
+    pub async fn state(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
+        self.observe_with(topic, Sizes::Omitted).await
+    }
+
+    async fn observe_with(&self, topic: &str, sizes: Sizes) -> Result<Option<ObservedTopic>, StorageError> {
         let topic = &Arc::from(topic);
         let state = self.cluster.observer.state_with(topic).await?;
         let record = self.cluster.topics().record(topic);
-        let Some(mut observed) = self.observed_with(&state, topic, &record).await? else {
+        let Some(mut observed) = self.observed_with(&state, topic, &record, sizes).await? else {
             return Ok(None);
         };
         // Readers may change back before the next poll, which must report a difference all the same.
@@ -145,12 +153,13 @@ impl Manager {
         state: &ClusterState,
         topic: &Arc<str>,
         record: &TopicRecord,
+        sizes: Sizes,
     ) -> Result<Option<ObservedTopic>, StorageError> {
         let Some(metadata) = known_topic(state, topic)? else {
             return Ok(None);
         };
         let client = self.cluster.client();
-        let mut observed = Box::pin(observed(client, state, (topic, metadata), record)).await?;
+        let mut observed = Box::pin(observed(client, state, (topic, metadata), record, sizes)).await?;
         observed.readers_policy.min_age_ms = record.last_min_age_ms();
         Ok(Some(observed))
     }

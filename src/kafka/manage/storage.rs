@@ -14,6 +14,7 @@ use tidemark_core::contract::{
 use tidemark_core::contract::{FollowedRules, Owner, PolicyRules, ReadersPolicy, Verdict, WhenNone};
 use tidemark_core::event_history::EventHistory;
 use tidemark_core::remembered::Remembered;
+use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, TopicDeclaration};
 use tidemark_core::storage::{Backend, Storage, StorageError};
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
@@ -345,6 +346,14 @@ impl<C: ClusterClient> Storage for ClusterStorage<C> {
 }
 
 impl<C: ClusterClient> Backend for ClusterStorage<C> {
+    boxed! {
+        async fn state(topic: &str) -> Result<Option<ObservedTopic>, StorageError>;
+    }
+
+    fn kind(&self) -> StorageKind {
+        StorageKind::Kafka
+    }
+
     fn set_paused(&self, topic: &str, paused: bool) {
         self.cluster().settings(topic, |history| history.paused = paused);
     }

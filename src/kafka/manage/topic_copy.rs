@@ -10,6 +10,7 @@ use tidemark_core::storage::{Storage, StorageError};
 use tidemark_kafka_client::ClusterClient;
 
 use super::{ClusterStorage, Manager, deletion};
+use crate::observe::observed::Sizes;
 use crate::topic::record::TopicRecord;
 
 /// A cluster on which the topic that is asked about has this record. It answers plans and dry runs only.
@@ -37,7 +38,7 @@ fn observe_copy<'a>(
     Box::pin(async move {
         let topic = &Arc::from(topic);
         let state = manager.cluster.observer.state_with(topic).await?;
-        manager.observed_with(&state, topic, record).await
+        manager.observed_with(&state, topic, record, Sizes::Omitted).await
     })
 }
 
@@ -68,7 +69,7 @@ fn read_only() -> StorageError {
 impl<C: ClusterClient> Storage for TopicCopy<C> {
     const NAME: &'static str = <ClusterStorage<C> as Storage>::NAME;
 
-    /// The topic without the figures of trim and `maxAge`, whose reading is remembered.
+    /// The topic without sizes, and without the figures of trim and `maxAge`, whose reading is remembered.
     async fn observe(&self, topic: &str) -> Result<Option<ObservedTopic>, StorageError> {
         observe_copy(&self.storage.manager, topic, &self.record).await
     }

@@ -18,6 +18,14 @@ use super::state::ClusterState;
 use crate::survey::{add_next_records, positions};
 use crate::topic::record::TopicRecord;
 
+/// Whether an observation has the sizes of the partitions, which cost a `DescribeLogDirs`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sizes {
+    Read,
+    /// Each is given as 0.
+    Omitted,
+}
+
 /// The topic with the settings in effect, read now, and readers as of `state`.
 ///
 /// # Errors
@@ -27,6 +35,7 @@ pub async fn observed(
     state: &ClusterState,
     (topic, metadata): (&Arc<str>, &TopicMetadata),
     record: &TopicRecord,
+    sizes: Sizes,
 ) -> Result<ObservedTopic, ClusterError> {
     let leader = metadata
         .partitions
@@ -36,10 +45,13 @@ pub async fn observed(
     let any_broker = state.cluster.brokers.first().map(|broker| &broker.id);
     let broker = Vec::from_iter(leader.or(any_broker).copied());
     let only = [(topic, metadata)];
-    let (settings, sizes) = futures::join!(
-        describe_topic(client, &broker, topic, &[]),
-        PartitionSizes::read(client, &only, Replicas::Leaders)
-    );
+    let read_sizes = async {
+        match sizes {
+            Sizes::Read => PartitionSizes::read(client, &only, Replicas::Leaders).await,
+            Sizes::Omitted => PartitionSizes::default(),
+        }
+    };
+    let (settings, sizes) = futures::join!(describe_topic(client, &broker, topic, &[]), read_sizes);
     let settings = settings?;
     let partitions = metadata.partitions.iter().map(|(partition, replicas)| {
         let key = TopicPartition::new(topic, *partition);

@@ -17,6 +17,7 @@ use kube::core::admission::{
 use serde::Deserialize;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
+use tidemark_core::spec_rules::StorageKind;
 use tidemark_net::accept::accept;
 use tidemark_net::http;
 use tokio::net::{TcpListener, TcpStream};
@@ -160,7 +161,10 @@ impl<S: Storage> Webhook<S> {
         };
         match change {
             ManifestChange::Declared(topic, desired) => {
-                answer.with_notes(&notes::for_topic(notes::storage_of(topic, None), desired))
+                let storage = topic
+                    .cluster()
+                    .map_or(StorageKind::Engine, |_| StorageKind::Kafka);
+                answer.with_notes(&notes::for_topic(storage, desired))
             }
             ManifestChange::Deleted(_) => answer,
         }

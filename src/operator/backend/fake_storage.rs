@@ -11,12 +11,15 @@ use tidemark_core::contract::{
 use tidemark_core::reason::Reason;
 use tidemark_core::settings;
 use tidemark_core::settings::{Overrides, ValueSource};
+use tidemark_core::spec_rules::StorageKind;
 
 use super::storage::{Backend, Storage, StorageError};
 
 /// How the storage behaves.
 #[derive(Debug, Default)]
 pub struct Behaviour {
+    /// It stands for a Kafka cluster.
+    pub is_kafka: bool,
     /// The engine is unreachable.
     pub away: bool,
     /// Changes are made, but the reply is lost.
@@ -158,6 +161,13 @@ impl FakeStorage {
 }
 
 impl Backend for FakeStorage {
+    fn kind(&self) -> StorageKind {
+        match self.behaviour.lock().is_kafka {
+            true => StorageKind::Kafka,
+            false => StorageKind::Engine,
+        }
+    }
+
     fn confirm_trim(&self, topic: &str, _: &Owner, desired: Option<&DesiredTopic>) {
         self.confirmed.lock().insert(topic.to_owned(), desired.is_some());
     }

@@ -10,7 +10,6 @@ use super::observe::Observed;
 use super::{Finalizer, Reconciler, suspension};
 use crate::backend::storage::{Backend, StorageError};
 use crate::events::{self, TopicEvent};
-use crate::notes;
 use crate::plan::{self, Observation, PlannedAction, ReconcilePlan};
 use crate::resource::topic::Topic;
 
@@ -118,7 +117,7 @@ impl<S: Backend> Reconciler<S> {
     ) -> Result<bool, StorageError> {
         let Declaration { topic, us, .. } = *declaration;
         let storage = self.storage.as_ref();
-        let is_engine = notes::storage_of(topic, observed.state.topic()) == StorageKind::Engine;
+        let is_engine = storage.kind() == StorageKind::Engine;
         // An engine that does not answer has all Topics reconciled when it is back.
         let has_answered = matches!(observed.state, Observation::Missing | Observation::Found(_));
         let is_paused = is_engine && has_answered && suspension::suspend(storage, topic, &us.uid).await?;

@@ -8,7 +8,6 @@ use super::Reconciler;
 use super::declaration::Declaration;
 use super::owners::{Existence, Owners};
 use crate::backend::storage::{Backend, StorageError};
-use crate::notes;
 use crate::plan::{Observation, Ownership};
 use crate::resource::topic::Topic;
 
@@ -33,7 +32,7 @@ impl<S: Backend> Reconciler<S> {
         let Declaration { topic, us, .. } = *declaration;
         let state = self.state_of(topic.topic_name()).await;
         fail_point("reconcile::observed");
-        let ownership = ownership(&state, topic, us, owners).await;
+        let ownership = ownership(&state, self.storage.kind(), topic, us, owners).await;
         if ownership == Ownership::Ours {
             self.storage.set_paused(topic.topic_name(), topic.is_paused());
         }
@@ -54,7 +53,7 @@ impl<S: Backend> Reconciler<S> {
     }
 
     async fn state_of(&self, name: &str) -> Observation {
-        match self.storage.observe(name).await {
+        match self.storage.state(name).await {
             Ok(Some(found)) => Observation::Found(Box::new(found)),
             Ok(None) => Observation::Missing,
             Err(StorageError::Refused(problem)) => Observation::Refused(problem),
@@ -65,6 +64,7 @@ impl<S: Backend> Reconciler<S> {
 
 async fn ownership(
     observation: &Observation,
+    storage: StorageKind,
     resource: &Topic,
     us: &Owner,
     owners: &impl Owners,
@@ -89,8 +89,7 @@ async fn ownership(
         Existence::Moved => Ownership::Moved(owner),
         Existence::Unknown(error) => {
             // An engine has one operator. The brokers of a Kafka cluster also serve tenants that are hidden on purpose.
-            let is_engine = notes::storage_of(resource, Some(topic)) == StorageKind::Engine;
-            if is_engine && owners.is_hidden(&owner).await {
+            if storage == StorageKind::Engine && owners.is_hidden(&owner).await {
                 return match resource.spec.adopt {
                     Some(true) => Ownership::Orphaned(owner),
                     _ => Ownership::Unverified(owner, HIDDEN_OWNER.to_owned()),

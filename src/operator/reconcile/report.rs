@@ -34,6 +34,7 @@ impl<S: Backend> Reconciler<S> {
         let facts = Facts {
             topic,
             plan,
+            storage: self.storage.kind(),
             after,
             answer: effects.answer.as_ref(),
             now_ms: self.clock.wall_ms(),

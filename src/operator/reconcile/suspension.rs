@@ -7,7 +7,6 @@ use tidemark_core::contract::{DesiredTopic, Owner, ProblemCode};
 use tidemark_core::spec_rules::StorageKind;
 
 use crate::backend::storage::{Backend, Storage, StorageError};
-use crate::notes;
 use crate::plan::frozen;
 use crate::resource::desired;
 use crate::resource::topic::Topic;
@@ -33,13 +32,13 @@ pub(crate) async fn raise(storage: &impl Storage, topic: &Topic, us: &Owner) -> 
 /// to that too. `false` where the resource `uid` owns no topic of the engine.
 pub(crate) async fn suspend(storage: &impl Backend, topic: &Topic, uid: &str) -> Result<bool, StorageError> {
     let name = owned_name(topic);
-    let Some(found) = storage.observe(name).await? else {
+    let Some(found) = storage.state(name).await? else {
         return Ok(false);
     };
     let Some(owner) = found.owner.as_ref().filter(|owner| owner.uid == uid) else {
         return Ok(false);
     };
-    if notes::storage_of(topic, Some(&found)) == StorageKind::Kafka {
+    if storage.kind() == StorageKind::Kafka {
         return Ok(false);
     }
     let applied = &found.readers_policy;

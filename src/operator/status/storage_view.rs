@@ -2,6 +2,7 @@
 //! resources.
 use tidemark_core::contract::{ObservedTopic, ValueSource};
 use tidemark_core::max_age::show_max_age;
+use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::units::show_duration_ms;
 
 use crate::plan::{Observation, ReconcilePlan};
@@ -46,6 +47,8 @@ pub fn topic(found: ObservedTopic) -> Topic {
         &Facts {
             topic: &topic,
             plan: &ReconcilePlan::default(),
+            // Only the notes on a desired state depend on it.
+            storage: StorageKind::Engine,
             after: &Observation::Found(Box::new(found)),
             answer: None,
             now_ms: changed_ms,

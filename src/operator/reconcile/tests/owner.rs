@@ -84,6 +84,7 @@ async fn only_a_hidden_owner_on_the_engine_gives_way_to_adoption() {
         let mut scene = Scene::new("{}");
         scene.settle().await;
         scene.edit(spec);
+        scene.storage().behaviour.lock().is_kafka = scene.topic.cluster().is_some();
         scene.topic.status = None;
         let us = Owner {
             uid: "u2".to_owned(),
