@@ -36,7 +36,8 @@ pub(super) fn cluster_spec(fields: &[MapEntry], line: usize, violations: &mut Vi
     object(
         fields,
         line,
-        (&CLUSTER_SPEC, None),
+        &CLUSTER_SPEC,
+        None,
         &Path::of(&["spec"]),
         violations,
     )
@@ -64,7 +65,7 @@ pub(crate) fn part_of_spec(node: &Node, fields: &[&str], violations: &mut Violat
         violations.add(|| Violation::of(path, "must be a map of fields"));
         return Json::Object(Map::new());
     }
-    object(node.fields(), node.line, (&SPEC, Some(fields)), &path, violations)
+    object(node.fields(), node.line, &SPEC, Some(fields), &path, violations)
 }
 
 /// A map of text, as labels and annotations are.
@@ -110,7 +111,7 @@ fn value(node: &Node, schema: &JSONSchemaProps, path: &Path, violations: &mut Vi
     }
     match (schema.type_.as_deref(), &node.value) {
         (Some("object"), Value::Map(fields)) => {
-            Some(object(fields, node.line, (schema, None), path, violations))
+            Some(object(fields, node.line, schema, None, path, violations))
         }
         (Some("object"), Value::Scalar { .. }) if schema.required.is_some() => {
             let fields = schema
@@ -203,7 +204,8 @@ fn wrong_text(text: &str, schema: &JSONSchemaProps) -> Option<String> {
 fn object(
     fields: &[MapEntry],
     line: usize,
-    (schema, only): (&JSONSchemaProps, Option<&[&str]>),
+    schema: &JSONSchemaProps,
+    only: Option<&[&str]>,
     path: &Path,
     violations: &mut Violations,
 ) -> Json {

@@ -50,7 +50,8 @@ impl FinalizerState {
 pub(super) async fn write<K>(
     api: &Api<Bounded<K>>,
     resource: &K,
-    (finalizer, change): (&str, Finalizer),
+    finalizer: &str,
+    change: Finalizer,
     metrics: &OperatorMetrics,
 ) -> Result<Option<ObjectMeta>, kube::Error>
 where

@@ -33,7 +33,8 @@ impl FigureWrites {
     /// what people watch, and never do. Nor do those of so few Topics that [`FIGURES_EVERY`] keeps the limit.
     pub fn delay(
         &mut self,
-        (before, status): (Option<&TopicStatus>, &TopicStatus),
+        before: Option<&TopicStatus>,
+        status: &TopicStatus,
         topics: usize,
         now: Instant,
     ) -> Option<Duration> {
@@ -128,8 +129,8 @@ mod tests {
         let (mut writes, began, mut written) = (FigureWrites::default(), Instant::now(), 0);
         // Each of them every ten seconds.
         for now in (0..12_000).map(|number| began + Duration::from_millis(5 * number)) {
-            written += usize::from(writes.delay((Some(&before), &turned), 2_000, now).is_none());
-            assert_eq!(writes.delay((Some(&before), &failed), 2_000, now), None);
+            written += usize::from(writes.delay(Some(&before), &turned, 2_000, now).is_none());
+            assert_eq!(writes.delay(Some(&before), &failed, 2_000, now), None);
         }
         assert_eq!(written, 60);
     }

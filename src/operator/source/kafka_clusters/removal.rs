@@ -91,7 +91,7 @@ impl ClusterFinalizer {
 
 async fn write(shared: &Shared, cluster: &KafkaCluster, change: Finalizer) -> Result<(), kube::Error> {
     let api = Api::namespaced(shared.client.clone(), &cluster.namespace().unwrap_or_default());
-    finalizers::write(&api, cluster, (GUARD_FINALIZER, change), &shared.metrics).await?;
+    finalizers::write(&api, cluster, GUARD_FINALIZER, change, &shared.metrics).await?;
     Ok(())
 }
 

@@ -166,7 +166,8 @@ pub(super) fn unready_until_current(client: &Client, settings: &ClusterSettings)
 pub(super) async fn while_current<'a, F: Future<Output = ()>>(
     client: &Client,
     settings: &ClusterSettings,
-    (role, stop): (WorkerRole, &CancellationToken),
+    role: WorkerRole,
+    stop: &CancellationToken,
     mut term: impl FnMut(DefinitionCheck, CancellationToken) -> F,
     meanwhile: impl Fn() -> BoxFuture<'a, ()>,
 ) {

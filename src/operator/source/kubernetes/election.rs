@@ -93,14 +93,14 @@ async fn elect<S: Backend>(
         settings.leading.send_replace(true);
         let lost = stop.child_token();
         let term = |check, ended| {
-            let shared = (Arc::clone(&storage), Arc::clone(&clock));
-            lead((client.clone(), check), shared, settings.clone(), ended)
+            let (storage, clock) = (Arc::clone(&storage), Arc::clone(&clock));
+            lead(client.clone(), check, storage, clock, settings.clone(), ended)
         };
         let raising = || {
             let shared = settings.shared(&client, Arc::clone(&clock), WorkerRole::Leader);
             keep_raising(&*storage, shared, &settings).boxed()
         };
-        let work = while_current(&client, &settings, (WorkerRole::Leader, &lost), term, raising);
+        let work = while_current(&client, &settings, WorkerRole::Leader, &lost, term, raising);
         // Without the lease the work ends where it stands, as by a kill: the next leader goes on with it.
         tokio::select! {
             biased;

@@ -35,7 +35,7 @@ pub(super) async fn listen<S: Backend>(context: Arc<Context<S>>, stores: Vec<Sto
                 wake(&context, all(&stores), |topic| topic.spec.cluster_ref.is_none());
                 while let Some(Ok(event)) = events.next().await {
                     context.metrics.engine_events.inc();
-                    handle(&context, &stores, (None, &event)).await;
+                    handle(&context, &stores, None, &event).await;
                 }
                 lost = Instant::now();
                 wake_at = lost + RESTARTS_WITHIN;
@@ -61,7 +61,7 @@ pub(super) async fn listen_to_clusters<S: Backend>(
     mut events: UnboundedReceiver<ClusterEvent>,
 ) {
     while let Some((cluster, event)) = events.next().await {
-        handle(&context, &stores, (Some(&cluster), &event)).await;
+        handle(&context, &stores, Some(&cluster), &event).await;
     }
 }
 
@@ -69,7 +69,8 @@ pub(super) async fn listen_to_clusters<S: Backend>(
 async fn handle<S: Backend>(
     context: &Context<S>,
     stores: &[Store<Topic>],
-    (cluster, event): (Option<&Key>, &EngineEvent),
+    cluster: Option<&Key>,
+    event: &EngineEvent,
 ) {
     let is_there = |topic: &Topic| topic.cluster().as_ref() == cluster;
     let named = match event.topic.as_str() {

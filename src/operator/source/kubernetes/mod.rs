@@ -48,6 +48,7 @@ use self::last_writes::{LastWrites, LatestTopic};
 use self::listen::{listen, listen_to_clusters, wake_blocked};
 pub use self::settings::ClusterSettings;
 use self::topic_index::TopicIndex;
+use self::watches::Watches;
 use self::work_queue::{Requeue, WorkQueue};
 use super::finalizers::{self, FinalizerState};
 use super::kafka_clusters::{Claim, KafkaClusters, Place, RecordWrites, ServedCluster, Shared, WorkerRole};
@@ -154,8 +155,12 @@ impl<S> Context<S> {
             return;
         };
         let topics = self.topics.get().into_iter().flatten().map(Store::len).sum();
-        let change = (topic.status.as_ref(), status);
-        if let Some(wait) = self.figure_writes.lock().delay(change, topics, Instant::now()) {
+        let before = topic.status.as_ref();
+        if let Some(wait) = self
+            .figure_writes
+            .lock()
+            .delay(before, status, topics, Instant::now())
+        {
             reconciliation.status = None;
             if reconciliation.next == Next::Settled {
                 reconciliation.next = Next::After(wait);
@@ -176,8 +181,10 @@ impl<S> Context<S> {
 
 /// Reconciles Topics until `stop`.
 async fn lead<S: Backend>(
-    (client, check): (Client, DefinitionCheck),
-    (storage, clock): (Arc<S>, Arc<dyn Clock>),
+    client: Client,
+    check: DefinitionCheck,
+    storage: Arc<S>,
+    clock: Arc<dyn Clock>,
     settings: ClusterSettings,
     stop: CancellationToken,
 ) {
@@ -188,9 +195,15 @@ async fn lead<S: Backend>(
         ..settings.shared(&client, clock, WorkerRole::Leader)
     };
     let context = Arc::new(Context::new(storage, shared, &settings, wake, stop.clone()));
+    let watches = Watches {
+        client: &client,
+        settings: &settings,
+        check: &check,
+        unlisted: &context.unlisted,
+    };
     let namespaces = settings.watched_namespaces().into_iter();
     let (stores, edits): (Vec<_>, Vec<_>) = namespaces
-        .map(|namespace| watch(namespace, &check, &context))
+        .map(|namespace| watch(namespace, &watches, &context))
         .unzip();
     let _first = context.topics.set(stores.clone());
     let listed = async {
@@ -201,7 +214,7 @@ async fn lead<S: Backend>(
             orphans::release_after_deletions(&context),
             due_deletions::keep_deleting(&context),
             count(&stores, &context, stop.clone()),
-            watches::keep_clusters(&client, &settings, (&context.clusters, &check), &stores),
+            watches.keep_clusters(&context.clusters, &stores),
         )
         .await;
     };
@@ -217,43 +230,41 @@ async fn lead<S: Backend>(
 /// Watches the Topics of one namespace, or of all. The stream fills the store, and names the Topics to reconcile.
 fn watch<S: Backend>(
     namespace: Option<String>,
-    check: &DefinitionCheck,
+    watches: &Watches<'_>,
     context: &Arc<Context<S>>,
 ) -> (Store<Topic>, BoxStream<'static, ObjectRef<Topic>>) {
     let (store, writer) = reflector::store();
     let shared = Arc::clone(context);
     let (known, listed) = (store.clone(), store.clone());
-    let changes = watches::topics(
-        (&context.client, namespace),
-        (&context.settings, &context.unlisted),
-        check,
-        writer,
-    )
-    .inspect_ok(move |event| match event {
-        watcher::Event::Init => {
-            shared.metrics.relists.inc();
-            shared.metrics.request("list", true);
-        }
-        watcher::Event::Delete(_) => wake_blocked(&shared, &known),
-        watcher::Event::Apply(topic) => {
-            shared.last_writes.watched(topic);
-            shared.index.update(event, &known);
-        }
-        _ => shared.index.update(event, &known),
-    })
-    .inspect_ok(orphans::on_deletions(Arc::clone(context)))
-    .map_ok(move |event| stream::iter(stored_by(event, &listed)).map(|topic| Ok(Arc::unwrap_or_clone(topic))))
-    .try_flatten()
-    // The status that a reconciliation writes changes none of these.
-    .predicate_filter(
-        kube::runtime::utils::Predicate::combine(
-            kube::runtime::utils::Predicate::combine(predicates::generation, predicates::annotations),
-            kube::runtime::utils::Predicate::combine(predicates::finalizers, vanished_groups),
-        ),
-        kube::runtime::utils::PredicateConfig::default(),
-    )
-    // The watch logs its errors.
-    .filter_map(|change| future::ready(change.ok().map(|topic| ObjectRef::from_obj(&topic))));
+    let changes = watches
+        .topics(namespace, writer)
+        .inspect_ok(move |event| match event {
+            watcher::Event::Init => {
+                shared.metrics.relists.inc();
+                shared.metrics.request("list", true);
+            }
+            watcher::Event::Delete(_) => wake_blocked(&shared, &known),
+            watcher::Event::Apply(topic) => {
+                shared.last_writes.watched(topic);
+                shared.index.update(event, &known);
+            }
+            _ => shared.index.update(event, &known),
+        })
+        .inspect_ok(orphans::on_deletions(Arc::clone(context)))
+        .map_ok(move |event| {
+            stream::iter(stored_by(event, &listed)).map(|topic| Ok(Arc::unwrap_or_clone(topic)))
+        })
+        .try_flatten()
+        // The status that a reconciliation writes changes none of these.
+        .predicate_filter(
+            kube::runtime::utils::Predicate::combine(
+                kube::runtime::utils::Predicate::combine(predicates::generation, predicates::annotations),
+                kube::runtime::utils::Predicate::combine(predicates::finalizers, vanished_groups),
+            ),
+            kube::runtime::utils::PredicateConfig::default(),
+        )
+        // The watch logs its errors.
+        .filter_map(|change| future::ready(change.ok().map(|topic| ObjectRef::from_obj(&topic))));
     (store, changes.boxed())
 }
 
@@ -418,7 +429,7 @@ async fn reconcile_topic<S: Backend, T: Backend>(
         .then_some(Finalizer::Add);
     if let Some(finalizer) = reconciliation.finalizer.or(again) {
         let topic = &mut latest.topic;
-        let changed = finalizers::write(&api, topic, (FINALIZER, finalizer), &context.metrics).await?;
+        let changed = finalizers::write(&api, topic, FINALIZER, finalizer, &context.metrics).await?;
         fail_point("reconcile::finalizer-changed");
         let leaves = finalizer == Finalizer::Remove && topic.metadata.deletion_timestamp.is_some();
         let Some(changed) = changed.filter(|_| !leaves) else {

@@ -9,8 +9,9 @@ use tidemark_core::telemetry::clock::Clock;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::ClusterSettings;
 use super::definitions::{DefinitionCheck, while_current};
-use super::{ClusterSettings, watches};
+use super::watches::Watches;
 use crate::source::kafka_clusters::WorkerRole;
 
 /// Follows until the handle is dropped. The process is not ready before it can answer.
@@ -36,7 +37,8 @@ pub(super) fn follow(
         while_current(
             &client,
             &settings,
-            (WorkerRole::Standby, &CancellationToken::new()),
+            WorkerRole::Standby,
+            &CancellationToken::new(),
             term,
             || future::pending().boxed(),
         )
@@ -53,16 +55,22 @@ async fn stand_by(
     let shared = settings.shared(client, clock, WorkerRole::Standby);
     let unlisted = shared.watched.unlisted.clone();
     let clusters = settings.clusters.begin(shared);
+    let watches = Watches {
+        client,
+        settings,
+        check: &check,
+        unlisted: &unlisted,
+    };
     let (mut stores, mut watching) = (Vec::new(), Vec::new());
     for namespace in settings.watched_namespaces() {
         let (store, writer) = reflector::store();
         stores.push(store);
-        let changes = watches::topics((client, namespace), (settings, &unlisted), &check, writer);
+        let changes = watches.topics(namespace, writer);
         watching.push(changes.for_each(|_| future::ready(())));
     }
     let following = async {
         future::join_all(stores.iter().map(Store::wait_until_ready)).await;
-        watches::keep_clusters(client, settings, (&clusters, &check), &stores).await;
+        watches.keep_clusters(&clusters, &stores).await;
     };
     future::join(future::join_all(watching), following).await;
 }

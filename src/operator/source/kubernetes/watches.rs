@@ -18,33 +18,71 @@ use crate::source::kafka_clusters::KafkaClusters;
 use crate::source::unlisted::UnlistedNamespaces;
 use crate::source::watch_backoff::WatchBackoff;
 
-/// Changes of the Topics of a namespace, or of all, each after the store of `writer` has it. Errors are logged.
-pub(super) fn topics(
-    (client, namespace): (&Client, Option<String>),
-    (settings, unlisted): (&ClusterSettings, &UnlistedNamespaces),
-    check: &DefinitionCheck,
-    writer: Writer<Topic>,
-) -> impl Stream<Item = Result<watcher::Event<Topic>, watcher::Error>> + Send + use<> {
-    let is_namespaced = namespace.is_some();
-    let changes = match namespace {
-        Some(namespace) => namespace_watch::changes(client, settings, namespace, unlisted).boxed(),
-        None => watcher(Api::<Bounded<Topic>>::all(client.clone()), settings.watched()).boxed(),
-    };
-    let changes = changes
-        .map_ok(unwrapped)
-        .backoff(WatchBackoff::default())
-        .inspect_err(move |error| {
-            // The watch of a namespace logs that once, with the cure.
-            if !(is_namespaced && namespace_watch::is_watch_forbidden(error)) {
-                log_failed_watch(error);
-            }
-        })
-        .modify(|topic| {
-            topic
-                .annotations_mut()
-                .remove("kubectl.kubernetes.io/last-applied-configuration");
-        });
-    unpruned(changes, check, writer.as_reader()).reflect(writer)
+pub(super) struct Watches<'a> {
+    pub client: &'a Client,
+    pub settings: &'a ClusterSettings,
+    pub check: &'a DefinitionCheck,
+    pub unlisted: &'a UnlistedNamespaces,
+}
+
+impl Watches<'_> {
+    /// Changes of the Topics of a namespace, or of all, each after the store of `writer` has it. Errors are logged.
+    pub fn topics(
+        &self,
+        namespace: Option<String>,
+        writer: Writer<Topic>,
+    ) -> impl Stream<Item = Result<watcher::Event<Topic>, watcher::Error>> + Send + use<> {
+        let Self {
+            client,
+            settings,
+            check,
+            unlisted,
+        } = *self;
+        let is_namespaced = namespace.is_some();
+        let changes = match namespace {
+            Some(namespace) => namespace_watch::changes(client, settings, namespace, unlisted).boxed(),
+            None => watcher(Api::<Bounded<Topic>>::all(client.clone()), settings.watched()).boxed(),
+        };
+        let changes = changes
+            .map_ok(unwrapped)
+            .backoff(WatchBackoff::default())
+            .inspect_err(move |error| {
+                // The watch of a namespace logs that once, with the cure.
+                if !(is_namespaced && namespace_watch::is_watch_forbidden(error)) {
+                    log_failed_watch(error);
+                }
+            })
+            .modify(|topic| {
+                topic
+                    .annotations_mut()
+                    .remove("kubectl.kubernetes.io/last-applied-configuration");
+            });
+        unpruned(changes, check, writer.as_reader()).reflect(writer)
+    }
+
+    /// Serves the KafkaClusters of the same namespaces and labels as the `topics`, which have been listed.
+    pub async fn keep_clusters(&self, served: &KafkaClusters, topics: &[Store<Topic>]) {
+        let Self {
+            client,
+            settings,
+            check,
+            ..
+        } = *self;
+        let mut clusters: Vec<Store<KafkaCluster>> = Vec::new();
+        let mut changes = Vec::new();
+        for api in settings.apis::<Bounded<KafkaCluster>>(client) {
+            let (store, writer) = reflector::store();
+            clusters.push(store.clone());
+            let watched = watcher(api, settings.watched())
+                .map_ok(unwrapped)
+                .backoff(WatchBackoff::default());
+            changes.push(unpruned(watched, check, store).reflect(writer).boxed());
+        }
+        let mut changes = once_all_are_listed(changes);
+        while changes.next().await.is_some() {
+            served.keep(clusters.iter().flat_map(Store::state).collect(), topics);
+        }
+    }
 }
 
 /// Lets a change through once it is certain that no old CRD has cut fields off it. `store` has what came before.
@@ -102,29 +140,6 @@ fn log_failed_watch(error: &watcher::Error) {
             );
         }
         _ => tracing::warn!(error = api_error::describe(error), "watch on Topics failed"),
-    }
-}
-
-/// Serves the KafkaClusters of the same namespaces and labels as the `topics`, which have been listed.
-pub(super) async fn keep_clusters(
-    client: &Client,
-    settings: &ClusterSettings,
-    (served, check): (&KafkaClusters, &DefinitionCheck),
-    topics: &[Store<Topic>],
-) {
-    let mut clusters: Vec<Store<KafkaCluster>> = Vec::new();
-    let mut changes = Vec::new();
-    for api in settings.apis::<Bounded<KafkaCluster>>(client) {
-        let (store, writer) = reflector::store();
-        clusters.push(store.clone());
-        let watched = watcher(api, settings.watched())
-            .map_ok(unwrapped)
-            .backoff(WatchBackoff::default());
-        changes.push(unpruned(watched, check, store).reflect(writer).boxed());
-    }
-    let mut changes = once_all_are_listed(changes);
-    while changes.next().await.is_some() {
-        served.keep(clusters.iter().flat_map(Store::state).collect(), topics);
     }
 }
 
