@@ -11,7 +11,7 @@ use tidemark_core::contract::Owner;
 use tidemark_kafka::TopicRecord;
 use tidemark_kafka::manage::{ClusterStorage, TopicCopy};
 use tidemark_kafka_client::KafkaClient;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{RwLock, watch};
 
 use super::{Shared, WatchedResources, WorkerRole, stored};
 use crate::backend::storage::Backend as _;
@@ -20,9 +20,6 @@ use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
 use crate::resource::overdue_deletion::OverdueDeletion;
 use crate::resource::reader_rules::TopicDefaults;
 use crate::resource::topic::Topic;
-
-/// Topics of one cluster that are reconciled at a time.
-const AT_ONCE: usize = 32;
 
 /// Bytes of names in `status.topicOwners` at most; a whole resource may have 1.5 MiB.
 const MOST_OWNER_BYTES: usize = 512 << 10;
@@ -35,8 +32,8 @@ const MAX_READER_BYTES: usize = 256 << 10;
 pub struct ServedCluster {
     /// Reconciles its Topics.
     pub reconciler: Reconciler<ClusterStorage<KafkaClient>>,
-    /// Bounds how many at a time.
-    pub permits: Semaphore,
+    /// Each reconciliation holds it for reading, so that new defaults can wait for those that have begun.
+    pub reconciling: RwLock<()>,
     /// By topic, when its first owner was created. Only from that one can an older Topic take it.
     first_owners: Mutex<BTreeMap<String, Option<Timestamp>>>,
     /// The fields of the status that have no room for all topics, so that each is logged once.
@@ -57,7 +54,7 @@ impl ServedCluster {
     ) -> Self {
         Self {
             reconciler: Reconciler::new(Arc::new(storage), Arc::clone(&shared.clock)),
-            permits: Semaphore::new(AT_ONCE),
+            reconciling: RwLock::default(),
             first_owners: Mutex::default(),
             full_fields: Mutex::default(),
             resource,
@@ -114,10 +111,7 @@ impl ServedCluster {
     /// Puts the present defaults into the readers of the topics that `topics` own, after the reconciliations that
     /// began under the former ones.
     pub(super) async fn renew_defaults(&self, topics: impl FnOnce() -> Vec<Arc<Topic>>) {
-        let _all = self
-            .permits
-            .acquire_many(u32::try_from(AT_ONCE).unwrap_or(1))
-            .await;
+        let _alone = self.reconciling.write().await;
         let storage = self.reconciler.storage();
         for topic in topics() {
             let us = owner(&*topic);

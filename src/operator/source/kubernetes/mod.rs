@@ -308,9 +308,9 @@ async fn reconcile<S: Backend>(reference: &ObjectRef<Topic>, context: &Context<S
     };
     Some(match &place {
         Place::Cluster(cluster) => {
-            let _permit = context
+            let _shared = context
                 .stop
-                .run_until_cancelled(cluster.permits.acquire())
+                .run_until_cancelled(cluster.reconciling.read())
                 .await?;
             Box::pin(reconcile_on(cluster, latest()?, context)).await
         }
