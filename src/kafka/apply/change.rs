@@ -213,7 +213,8 @@ impl<C: ClusterClient> Changing<'_, C> {
                 return step_result(restored, changed);
             }
             Step::DropNote => {
-                record.change.intent = None;
+                let end = change.clone().report(&StepResult::Done).next();
+                record.clear_intent(end == Step::Finish(ApplyOutcome::Applied));
                 self.topics.store(self.topic, record).await?;
             }
         }

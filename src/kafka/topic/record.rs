@@ -247,6 +247,18 @@ impl TopicRecord {
         self.change.clamp.is_some() && !is_adjusted && !(self.paused && self.owner().is_some())
     }
 
+    /// The write of the intent has ended. If it `is_applied` and was the whole of a queued edit, those settings are owned
+    /// at once, so that one write stores both.
+    pub(crate) fn clear_intent(&mut self, is_applied: bool) {
+        if let Some(intent) = self.change.intent.take().filter(|_| is_applied)
+            && let Phase::Queued(edit) = &self.change.phase
+            && edit.request_id == intent.request_id
+            && self.overrides_after(&intent.before, &edit.config) == intent.after
+        {
+            self.own(&edit.config.clone());
+        }
+    }
+
     /// These declared settings are in force.
     pub(crate) fn own(&mut self, declared: &Overrides) {
         self.owned_keys = declared.keys().cloned().collect();
