@@ -6,7 +6,7 @@ use tidemark_core::telemetry::text::truncated;
 
 use super::plan::ReconcilePlan;
 use crate::resource::conditions::{
-    CAPACITY_OK, LONGEST_NOTE, MAX_AGE_OK, READY, RETENTION_APPLIED, TRIM_ACTIVE, without_advice,
+    CAPACITY_OK, MAX_AGE_OK, MAX_NOTE_BYTES, READY, RETENTION_APPLIED, TRIM_ACTIVE, without_advice,
 };
 use crate::resource::status::{Condition, TopicStatus};
 
@@ -25,7 +25,7 @@ pub struct TopicEvent {
 
 impl TopicEvent {
     fn new(warning: bool, reason: &'static str, action: &'static str, note: &str) -> Self {
-        let fitting = note.char_indices().take_while(|(at, _)| *at < LONGEST_NOTE);
+        let fitting = note.char_indices().take_while(|(at, _)| *at < MAX_NOTE_BYTES);
         Self {
             warning,
             reason,
@@ -219,6 +219,6 @@ mod tests {
     #[test]
     fn a_note_is_cut_by_its_bytes() {
         let event = TopicEvent::normal("Created", "Apply", &"語".repeat(900));
-        assert!((LONGEST_NOTE..=1_024).contains(&event.note.len()));
+        assert!((MAX_NOTE_BYTES..=1_024).contains(&event.note.len()));
     }
 }

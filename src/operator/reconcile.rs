@@ -42,17 +42,17 @@ impl<S: Backend> Reconciler<S> {
         &self.storage
     }
 
-    /// Reconciles a Topic, which `us` identifies as an owner. For `figures_after` from now the status is not
-    /// written for positions and counts alone, see `FIGURES_EVERY`.
+    /// Reconciles a Topic, which `us` identifies as an owner. For `stats_after` from now the status is not
+    /// written for positions and counts alone, see `STATS_INTERVAL`.
     pub async fn reconcile(
         &self,
         topic: &Topic,
         us: &Owner,
         owners: &impl Owners,
-        figures_after: Duration,
+        stats_after: Duration,
     ) -> Reconciliation {
         if topic.metadata.deletion_timestamp.is_some() {
-            return Box::pin(self.reconcile_deletion(topic, us, owners, figures_after)).await;
+            return Box::pin(self.reconcile_deletion(topic, us, owners, stats_after)).await;
         }
         let declaration = Declaration::read(topic, us, owners);
         declaration.confirm_trim(self.storage.as_ref());
@@ -74,7 +74,7 @@ impl<S: Backend> Reconciler<S> {
         let after = self
             .observe_again(topic, observed, effects.may_have_changed_topic())
             .await;
-        self.report(topic, &plan, effects, &after, figures_after)
+        self.report(topic, &plan, effects, &after, stats_after)
     }
 }
 

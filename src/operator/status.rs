@@ -31,7 +31,7 @@ use crate::resource::conditions::{
     STORAGE_HEALTHY,
 };
 use crate::resource::status::{
-    MOST_LISTED, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition, StatusReaderAtRisk,
+    MAX_LISTED, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition, StatusReaderAtRisk,
     StatusReaders, TopicStatus,
 };
 use crate::resource::topic::Topic;
@@ -232,7 +232,7 @@ fn in_force(in_force: &InForce) -> StatusInForce {
         .config
         .iter()
         .filter(|(key, value)| value.source != ValueSource::Default || ALWAYS_SHOWN.contains(&key.as_str()));
-    let partitions = in_force.partition_config.iter().take(MOST_LISTED);
+    let partitions = in_force.partition_config.iter().take(MAX_LISTED);
     let partitions = partitions.map(|entry| StatusPartitionValues {
         partition: entry.partition,
         config: entry
@@ -249,7 +249,7 @@ fn in_force(in_force: &InForce) -> StatusInForce {
 }
 
 fn omitted(count: usize) -> i32 {
-    i32::try_from(count.saturating_sub(MOST_LISTED)).unwrap_or(i32::MAX)
+    i32::try_from(count.saturating_sub(MAX_LISTED)).unwrap_or(i32::MAX)
 }
 
 fn pending_change(pending: &PendingChange, found: &ObservedTopic, facts: &Facts<'_>) -> StatusPlan {
@@ -264,20 +264,20 @@ fn pending_change(pending: &PendingChange, found: &ObservedTopic, facts: &Facts<
         differences(&declared, found)
     };
     let changes_omitted = omitted(changes.len());
-    changes.truncate(MOST_LISTED);
+    changes.truncate(MAX_LISTED);
     let verdict = &pending.verdict;
     let moved = || {
         let partitions = verdict.partitions.iter();
         partitions.filter(|entry| entry.would_be_start > entry.would_be_start_in_force)
     };
-    let partitions = moved().take(MOST_LISTED).map(|entry| StatusPlanPartition {
+    let partitions = moved().take(MAX_LISTED).map(|entry| StatusPlanPartition {
         partition: entry.partition,
         log_start: entry.log_start,
         would_be_start: entry.would_be_start,
         would_be_start_at_least: entry.would_be_start_at_least,
         bytes_freed: entry.bytes_freed,
     });
-    let readers = verdict.readers_at_risk.iter().take(MOST_LISTED);
+    let readers = verdict.readers_at_risk.iter().take(MAX_LISTED);
     let readers = readers.map(|reader| StatusReaderAtRisk {
         kind: reader.kind,
         name: text::name(&reader.name),
@@ -423,7 +423,10 @@ fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
 /// pending change, and no advice.
 pub fn readiness(found: &ObservedTopic) -> Finding {
     let ready = |state, reason, message: &str| {
-        let message = text::truncated(message.trim_end_matches([' ', '.']), conditions::LONGEST_MESSAGE);
+        let message = text::truncated(
+            message.trim_end_matches([' ', '.']),
+            conditions::MAX_MESSAGE_CHARS,
+        );
         Finding::new(READY, state, reason, message)
     };
     let not_ready = |reason, message: &str| {

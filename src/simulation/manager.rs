@@ -12,7 +12,7 @@ use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::observe::observer::{POLL_INTERVAL, until_next_poll};
 use tidemark_kafka::{StoredTopic, TopicRecords};
-use tidemark_operator::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, request_due};
+use tidemark_operator::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionBlocker, request_due};
 use tidemark_operator::reconcile::{Existence, Finalizer, Next, Owners, Reconciler, Removal};
 use tidemark_operator::resource::reader_rules::TopicDefaults;
 use tidemark_operator::resource::topic::FINALIZER;
@@ -180,9 +180,7 @@ impl Host {
             let check_undeclared = |due: OwnedTopic| {
                 let (topic, world) = (topic_named(&due.topic).unwrap(), &mut *self.world.lock());
                 if world.resources[topic].is_some() {
-                    return ready(Err(DeletionObjection::Unknown(
-                        "a Topic may declare it".to_owned(),
-                    )));
+                    return ready(Err(DeletionBlocker::Unknown("a Topic may declare it".to_owned())));
                 }
                 world.ledgers[topic].rules_of_deletion = Some(Spec::days(0).under(world.rule, topic));
                 let rules = Vec::from_iter(world.rule.map(Rule::written));

@@ -308,7 +308,7 @@ async fn play(seed: u64) {
     let mut scene = Scene::new().await;
     let mut settings = DirectorySettings::new(topics.clone(), home.path().join("status"));
     settings.quiet = Duration::from_millis(10);
-    settings.figures_every = Duration::ZERO;
+    settings.stats_interval = Duration::ZERO;
     let clock: Arc<dyn Clock> = scene.clock.clone();
     let storage = Arc::new(scene.control.clone());
     let source = DirectorySource::new(settings, storage, clock, Arc::new(|_| {}));

@@ -18,7 +18,7 @@ const LONGEST: usize = 256;
 /// What is left of a name where the change needs the room.
 const SHORTEST_NAME: usize = 12;
 /// The most lines after the first.
-const MOST_LINES: usize = 5;
+const MAX_LINES: usize = 5;
 
 /// What a check of a change found.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -71,7 +71,7 @@ impl Answer {
             violations.first().map_or("", String::as_str),
             Reason::Invalid,
         );
-        let others = violations.iter().skip(1).take(MOST_LINES);
+        let others = violations.iter().skip(1).take(MAX_LINES);
         warnings.extend(others.map(|violation| fit(violation, LONGEST)));
         Self {
             check: Check::Blocked,
@@ -129,9 +129,9 @@ impl Answer {
             Some(reader) => vec![first_of_reader(lead, reader, verdict.reason)],
             None => first(lead, &verdict.parts().finding, verdict.reason),
         };
-        let readers = verdict.readers_at_risk.iter().take(MOST_LINES);
+        let readers = verdict.readers_at_risk.iter().take(MAX_LINES);
         warnings.extend(readers.map(|reader| of_reader(reader, verdict)));
-        let listed = verdict.readers_at_risk.len().min(MOST_LINES);
+        let listed = verdict.readers_at_risk.len().min(MAX_LINES);
         let more = verdict.readers_at_risk.len() - listed;
         let more = more.saturating_add(usize::try_from(verdict.more_readers_at_risk).unwrap_or(usize::MAX));
         if let (Some(last), true) = (warnings.last_mut(), more > 0) {
@@ -212,7 +212,7 @@ fn of_totals(lead: &str, verdict: &Verdict) -> Vec<String> {
     let listed = verdict
         .readers
         .iter()
-        .take(MOST_LINES)
+        .take(MAX_LINES)
         .enumerate()
         .map(|(index, reader)| {
             let behind = reader
@@ -226,7 +226,7 @@ fn of_totals(lead: &str, verdict: &Verdict) -> Vec<String> {
             };
             fit(&reader.name, LONGEST.saturating_sub(rest.len())) + &rest
         });
-    let more = match verdict.readers.len().saturating_sub(MOST_LINES) + verdict.more_readers as usize {
+    let more = match verdict.readers.len().saturating_sub(MAX_LINES) + verdict.more_readers as usize {
         0 => String::new(),
         more => format!("{more} more readers are at risk; "),
     };

@@ -36,7 +36,7 @@ use super::source::kafka_clusters::ClusterLookup;
 use crate::backend::storage::Storage;
 
 /// How often a certificate in files is read again.
-const LOADED_EVERY: Duration = Duration::from_secs(60);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 
 /// How the webhook is set up.
 #[derive(Debug, Clone)]
@@ -147,7 +147,7 @@ pub fn start<S: Storage>(
 async fn load(shown: ShownCertificate, directory: PathBuf, stop: CancellationToken) {
     loop {
         shown.load(&directory);
-        let waited = stop.run_until_cancelled(tokio::time::sleep(LOADED_EVERY));
+        let waited = stop.run_until_cancelled(tokio::time::sleep(RELOAD_INTERVAL));
         if waited.await.is_none() {
             return;
         }

@@ -45,7 +45,7 @@ pub(crate) const SILENCE: Duration = Duration::from_secs(5);
 /// The largest answer that is read.
 const MOST_BYTES: usize = 64 << 20;
 /// The longest line of the event stream.
-const LONGEST_LINE: usize = 1 << 20;
+const MAX_LINE_BYTES: usize = 1 << 20;
 /// What to do about a route that the server lacks.
 const UPGRADE: &str = "the server is older than this program, so upgrade the server";
 /// What is escaped in a path segment; `.` too, because `..` would be another path.
@@ -207,7 +207,7 @@ impl ControlClient {
 
     async fn refusal_of_stream(&self, response: http::Response<Incoming>) -> StorageError {
         let status = response.status();
-        let body = Limited::new(response.into_body(), LONGEST_LINE).collect();
+        let body = Limited::new(response.into_body(), MAX_LINE_BYTES).collect();
         let body = tokio::time::timeout(self.listened_within, body).await;
         let body = body.ok().and_then(Result::ok).map(|body| body.to_bytes());
         self.refusal(status, &body.unwrap_or_default())
@@ -528,7 +528,7 @@ impl Storage for ControlClient {
 /// skipped. An error ends the stream.
 fn events(body: Incoming) -> impl Stream<Item = Result<EngineEvent, StorageError>> + Send + 'static {
     let bytes = StreamReader::new(body.into_data_stream().map_err(io::Error::other));
-    let lines = FramedRead::new(bytes, LinesCodec::new_with_max_length(LONGEST_LINE));
+    let lines = FramedRead::new(bytes, LinesCodec::new_with_max_length(MAX_LINE_BYTES));
     stream::try_unfold(lines, |mut lines| async move {
         loop {
             let line = tokio::time::timeout(SILENCE, lines.next())

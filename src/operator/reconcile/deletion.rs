@@ -21,7 +21,7 @@ impl<S: Backend> Reconciler<S> {
         topic: &Topic,
         us: &Owner,
         owners: &impl Owners,
-        figures_after: Duration,
+        stats_after: Duration,
     ) -> Reconciliation {
         self.storage.confirm_trim(topic.topic_name(), us, None);
         if !plan::has_finalizer(topic) {
@@ -54,7 +54,7 @@ impl<S: Backend> Reconciler<S> {
         let after = self
             .observe_again(topic, observed, effects.may_have_changed_topic())
             .await;
-        self.report(topic, &plan, effects, &after, figures_after)
+        self.report(topic, &plan, effects, &after, stats_after)
     }
 }
 

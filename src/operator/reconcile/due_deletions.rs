@@ -20,7 +20,7 @@ const MAX_CONCURRENT_DELETIONS: usize = 32;
 
 /// Why a topic stays although its delay is over.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum DeletionObjection {
+pub enum DeletionBlocker {
     /// That ends the deletion, also where this Topic does not get the topic: its own removal must not delete it.
     #[error("Topic {0} declares it")]
     Declared(String),
@@ -31,7 +31,7 @@ pub enum DeletionObjection {
 
 /// What has become of a deletion that was due.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum DeletionFate {
+pub enum DeletionOutcome {
     /// The topic is deleted, or stays for good.
     Ended(String),
     /// Nothing is in its way.
@@ -40,13 +40,13 @@ pub enum DeletionFate {
 }
 
 /// Requests each deletion that is due, once `check_undeclared` has found that no Topic declares its topic, and has
-/// returned what the rules give that topic now. The guard decides. Returns the fate of each.
+/// returned what the rules give that topic now. The guard decides. Returns the outcome of each.
 pub async fn request_due<F>(
     storage: &impl Storage,
     check_undeclared: impl Fn(OwnedTopic) -> F,
-) -> Vec<(OwnedTopic, DeletionFate)>
+) -> Vec<(OwnedTopic, DeletionOutcome)>
 where
-    F: Future<Output = Result<ReadersPolicy, DeletionObjection>>,
+    F: Future<Output = Result<ReadersPolicy, DeletionBlocker>>,
 {
     // Every Topic reports a storage that does not answer.
     let due = storage.due_deletions().await.unwrap_or_default();
@@ -54,23 +54,23 @@ where
     for due in &due {
         deletions.push(delete(storage, check_undeclared(due.clone()), due.clone()));
     }
-    let fates = futures::stream::iter(deletions).buffered(MAX_CONCURRENT_DELETIONS);
-    due.into_iter().zip(fates.collect::<Vec<_>>().await).collect()
+    let outcomes = futures::stream::iter(deletions).buffered(MAX_CONCURRENT_DELETIONS);
+    due.into_iter().zip(outcomes.collect::<Vec<_>>().await).collect()
 }
 
 /// Replaces the deletions that are `overdue` after a round of requests. Returns an event for each that has ended, or waits
 /// for another reason.
-pub(crate) fn report_fates(
-    fates: Vec<(OwnedTopic, DeletionFate)>,
+pub(crate) fn report_outcomes(
+    outcomes: Vec<(OwnedTopic, DeletionOutcome)>,
     overdue: &mut Vec<OverdueDeletion>,
 ) -> Vec<(Owner, TopicEvent)> {
     let before: HashMap<_, _> = overdue.drain(..).map(|one| (one.topic, one.reason)).collect();
     let mut events = Vec::new();
-    for (OwnedTopic { topic, owner }, fate) in fates {
-        match fate {
-            DeletionFate::Ended(message) => events.push((owner, events::deleted(&message))),
-            DeletionFate::AwaitsSecondCheck => {}
-            DeletionFate::Waits(why) => {
+    for (OwnedTopic { topic, owner }, outcome) in outcomes {
+        match outcome {
+            DeletionOutcome::Ended(message) => events.push((owner, events::deleted(&message))),
+            DeletionOutcome::AwaitsSecondCheck => {}
+            DeletionOutcome::Waits(why) => {
                 let waiting = OverdueDeletion::new(&topic, &owner, &why);
                 if before.get(&topic) != Some(&waiting.reason) {
                     events.push((owner, events::deletion_held(&waiting.message)));
@@ -84,19 +84,19 @@ pub(crate) fn report_fates(
 
 async fn delete(
     storage: &impl Storage,
-    is_undeclared: impl Future<Output = Result<ReadersPolicy, DeletionObjection>>,
+    is_undeclared: impl Future<Output = Result<ReadersPolicy, DeletionBlocker>>,
     OwnedTopic { topic, owner }: OwnedTopic,
-) -> DeletionFate {
+) -> DeletionOutcome {
     let readers = match is_undeclared.await {
         Ok(rules) => under_rules(storage, &topic, &rules).await,
-        Err(objection) => Err(objection),
+        Err(blocker) => Err(blocker),
     };
     let policy = match &readers {
         Ok(_) => DeletionPolicy::Delete,
-        Err(DeletionObjection::Unknown(why)) => {
-            return DeletionFate::Waits(NotApplied::new(Reason::DeletionUnconfirmed, why));
+        Err(DeletionBlocker::Unknown(why)) => {
+            return DeletionOutcome::Waits(NotApplied::new(Reason::DeletionUnconfirmed, why));
         }
-        Err(DeletionObjection::Declared(_)) => DeletionPolicy::Retain,
+        Err(DeletionBlocker::Declared(_)) => DeletionPolicy::Retain,
     };
     let request = DeleteTopic {
         owner: owner.uid,
@@ -107,13 +107,13 @@ async fn delete(
     };
     let verdict = match storage.delete(&topic, &request).await {
         Ok(verdict) => verdict,
-        Err(error) => return DeletionFate::Waits(error.not_applied()),
+        Err(error) => return DeletionOutcome::Waits(error.not_applied()),
     };
     if (verdict.verdict, verdict.reason) == (Outcome::Refused, Reason::DeletionUnconfirmed) {
-        return DeletionFate::AwaitsSecondCheck;
+        return DeletionOutcome::AwaitsSecondCheck;
     }
     if verdict.verdict == Outcome::Refused {
-        return DeletionFate::Waits(NotApplied::new(
+        return DeletionOutcome::Waits(NotApplied::new(
             verdict.reason,
             without_topic(&topic, &verdict.brief()),
         ));
@@ -123,7 +123,7 @@ async fn delete(
         Ok(_) => verdict.message,
     };
     info!(topic, verdict = message, "pending deletion ends");
-    DeletionFate::Ended(format!("deletionDelay is over: {message}"))
+    DeletionOutcome::Ended(format!("deletionDelay is over: {message}"))
 }
 
 /// What the Topic had declared, with the protection that `rules` add; `None` without any rule.
@@ -131,12 +131,12 @@ async fn under_rules(
     storage: &impl Storage,
     topic: &str,
     rules: &ReadersPolicy,
-) -> Result<Option<ReadersPolicy>, DeletionObjection> {
+) -> Result<Option<ReadersPolicy>, DeletionBlocker> {
     if *rules == ReadersPolicy::default() {
         return Ok(None);
     }
     let found = storage.observe(topic).await;
-    let found = found.map_err(|error| DeletionObjection::Unknown(error.to_string()))?;
+    let found = found.map_err(|error| DeletionBlocker::Unknown(error.to_string()))?;
     let declared = found.map(|found| found.readers_policy).unwrap_or_default();
     Ok(Some(with_rules(declared, rules)))
 }

@@ -18,7 +18,7 @@ use crate::status::{self, Facts};
 
 /// How often a Topic in conflict, or with a blocked deletion, is reconciled: no watch reports what ends
 /// either.
-pub(super) const CONFLICT_EVERY: Duration = Duration::from_secs(15);
+pub(super) const CONFLICT_INTERVAL: Duration = Duration::from_secs(15);
 /// How long the status reports a missing topic before it is created again.
 const MISSING_AFTER: Duration = Duration::from_secs(1);
 
@@ -29,7 +29,7 @@ impl<S: Backend> Reconciler<S> {
         plan: &ReconcilePlan,
         effects: Effects,
         after: &Observation,
-        figures_after: Duration,
+        stats_after: Duration,
     ) -> Reconciliation {
         let facts = Facts {
             topic,
@@ -44,8 +44,8 @@ impl<S: Backend> Reconciler<S> {
             report_blocked_deletion(&mut status, blocked, &facts);
         }
         let difference = throttle::compare(topic.status.as_ref(), &status);
-        let defers_figures = difference == StatusDifference::Figures && !figures_after.is_zero();
-        let writes_status = difference != StatusDifference::None && !defers_figures;
+        let defers_stats = difference == StatusDifference::Stats && !stats_after.is_zero();
+        let writes_status = difference != StatusDifference::None && !defers_stats;
 
         let mut events = events::events(plan, facts.answer, topic.status.as_ref(), &status);
         if difference == StatusDifference::Facts {
@@ -53,8 +53,8 @@ impl<S: Backend> Reconciler<S> {
         }
 
         let mut next = match next(&facts, &status) {
-            Next::Settled if topic.metadata.deletion_timestamp.is_some() => Next::After(CONFLICT_EVERY),
-            Next::Settled if defers_figures => Next::After(figures_after),
+            Next::Settled if topic.metadata.deletion_timestamp.is_some() => Next::After(CONFLICT_INTERVAL),
+            Next::Settled if defers_stats => Next::After(stats_after),
             next => next,
         };
         if let Some(Err(error)) = effects.protection {
@@ -100,7 +100,7 @@ fn report_blocked_deletion(status: &mut TopicStatus, blocked: &TopicEvent, facts
 fn next(facts: &Facts<'_>, status: &TopicStatus) -> Next {
     if let Some(Err(error)) = facts.answer {
         return match error.code() {
-            Some(ProblemCode::Conflict | ProblemCode::NameCollision) => Next::After(CONFLICT_EVERY),
+            Some(ProblemCode::Conflict | ProblemCode::NameCollision) => Next::After(CONFLICT_INTERVAL),
             _ => Next::Retry,
         };
     }
@@ -108,7 +108,7 @@ fn next(facts: &Facts<'_>, status: &TopicStatus) -> Next {
         .condition(conditions::RETENTION_APPLIED)
         .is_some_and(|condition| condition.reason == Reason::Drift);
     match facts.plan.blocked.as_ref().map(|blocked| blocked.reason) {
-        Some(Reason::Conflict | Reason::NameCollision) => Next::After(CONFLICT_EVERY),
+        Some(Reason::Conflict | Reason::NameCollision) => Next::After(CONFLICT_INTERVAL),
         Some(Reason::TopicMissing) => Next::After(MISSING_AFTER),
         Some(Reason::Invalid | Reason::Immutable | Reason::Paused) => Next::Settled,
         Some(_) => Next::Retry,

@@ -18,7 +18,7 @@ use serde_json::value::RawValue;
 use tidemark_core::telemetry::text;
 use tidemark_core::telemetry::text::shortened;
 
-use super::document::{DEEPEST, MOST_NODES};
+use super::document::{DEEPEST, MAX_NODES};
 use super::kafka_cluster::KafkaCluster;
 use super::topic::Topic;
 
@@ -138,7 +138,7 @@ fn read<K: Readable>(text: &str) -> serde_json::Result<K> {
         check_size(value, K::MAX_SPEC_VALUES)
     });
     if let Some(status) = &mut parts.status {
-        keep("status", status, &|_, value| check_size(value, MOST_NODES));
+        keep("status", status, &|_, value| check_size(value, MAX_NODES));
     }
     let mut object: K = parts.parse().or_else(|_| {
         let alone = |section: &str, name: &str, value: &RawValue| {

@@ -92,7 +92,7 @@ impl Finding {
 }
 
 /// The longest message of a condition, in characters.
-pub(crate) const LONGEST_MESSAGE: usize = 2_048;
+pub(crate) const MAX_MESSAGE_CHARS: usize = 2_048;
 
 /// The conditions after the ones in `before`: exactly the findings, in a fixed order. `now` is in RFC 3339.
 pub fn conditions(before: &[Condition], findings: &[Finding], generation: i64, now: &str) -> Vec<Condition> {
@@ -110,7 +110,7 @@ pub fn conditions(before: &[Condition], findings: &[Finding], generation: i64, n
                 last_transition_time: unchanged
                     .map_or_else(|| now.to_owned(), |old| old.last_transition_time.clone()),
                 reason: finding.reason.to_string(),
-                message: truncated(&finding.message, LONGEST_MESSAGE),
+                message: truncated(&finding.message, MAX_MESSAGE_CHARS),
             }
         })
         .collect();
@@ -119,11 +119,11 @@ pub fn conditions(before: &[Condition], findings: &[Finding], generation: i64, n
 }
 
 /// The API server rejects an event whose note has more than 1,024 bytes.
-pub(crate) const LONGEST_NOTE: usize = 1_000;
+pub(crate) const MAX_NOTE_BYTES: usize = 1_000;
 
 /// A message and a further sentence. Where both do not fit into an event, the message is cut.
 pub(crate) fn with_ending(message: &str, ending: &str) -> String {
-    let most = LONGEST_NOTE.saturating_sub(ending.len() + "…. ".len());
+    let most = MAX_NOTE_BYTES.saturating_sub(ending.len() + "…. ".len());
     let message = message.trim_end_matches('.');
     let fitting = message.char_indices().take_while(|(at, _)| *at < most);
     format!("{}. {ending}", truncated(message, fitting.count()))

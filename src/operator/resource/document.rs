@@ -19,7 +19,7 @@ mod pieces;
 mod scalar;
 
 /// The most values that one file may hold, aliases expanded. An ordinary Topic has about twenty.
-pub(crate) const MOST_NODES: usize = 250_000;
+pub(crate) const MAX_NODES: usize = 250_000;
 /// The deepest nesting.
 pub(super) const DEEPEST: usize = 64;
 
@@ -235,7 +235,7 @@ pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
         let document = reader.read().map_err(|invalid| InvalidDocument {
             // What follows the limit is not read, so an edit of it is one of this document.
             fingerprint: fingerprint((
-                if reader.nodes > MOST_NODES {
+                if reader.nodes > MAX_NODES {
                     text
                 } else {
                     piece.text
@@ -246,7 +246,7 @@ pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
         });
         nodes = reader.nodes;
         documents.extend(document.transpose());
-        if nodes > MOST_NODES {
+        if nodes > MAX_NODES {
             break;
         }
     }
@@ -437,11 +437,11 @@ impl<'a> DocumentReader<'a> {
 
     fn spend(&mut self, nodes: usize, line: usize) -> Result<(), InvalidDocument> {
         self.nodes = self.nodes.saturating_add(nodes);
-        if self.nodes <= MOST_NODES {
+        if self.nodes <= MAX_NODES {
             return Ok(());
         }
         let message =
-            format!("the file holds more than {MOST_NODES} values, aliases (*name) expanded; split it");
+            format!("the file holds more than {MAX_NODES} values, aliases (*name) expanded; split it");
         Err(InvalidDocument::new(line, message))
     }
 }

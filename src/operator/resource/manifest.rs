@@ -99,7 +99,7 @@ pub struct Manifests {
 /// The largest manifest file that is read, bytes.
 pub const MOST_BYTES: u64 = 4 << 20;
 /// The most errors of one file.
-const MOST_ERRORS: usize = 200;
+const MAX_ERRORS: usize = 200;
 
 /// Reads the Topics of a file, those in a `List` (as `kubectl get -o yaml` prints one) too. Resources of
 /// other kinds pass by; Topics without a namespace get `namespace`.
@@ -140,10 +140,10 @@ impl Manifests {
 
     fn error(&mut self, error: &ValidationError) {
         match self.errors.len() {
-            MOST_ERRORS => self.errors.push(ValidationError::of_file(
+            MAX_ERRORS => self.errors.push(ValidationError::of_file(
                 "has more validation errors than are listed here",
             )),
-            count if count < MOST_ERRORS => self.errors.push(error.clone()),
+            count if count < MAX_ERRORS => self.errors.push(error.clone()),
             _ => {}
         }
     }

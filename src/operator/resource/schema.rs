@@ -22,15 +22,15 @@ use super::{engine_rules, key_rules};
 /// The most partitions that a Topic can ask for.
 pub const MOST_PARTITIONS: i64 = 100_000;
 /// The most partitions with settings of their own.
-pub(crate) const MOST_OVERRIDES: usize = 1_000;
+pub(crate) const MAX_OVERRIDES: usize = 1_000;
 /// The most groups in `required` and in `ignored`.
 pub(crate) const MOST_GROUPS: usize = 256;
 /// The most readers in `declared`.
-pub(crate) const MOST_DECLARED: usize = 16;
+pub(crate) const MAX_DECLARED: usize = 16;
 /// How often a cluster can be polled, ms.
 pub(crate) const POLL_MS: (i64, i64) = (1_000, 3_600_000);
 /// The longest group name.
-pub(crate) const LONGEST_GROUP: usize = 255;
+pub(crate) const MAX_GROUP_LENGTH: usize = 255;
 
 /// The range of `behindAtMost`, ms, except 0.
 pub(crate) const BEHIND_AT_MOST: (i64, i64) = (-1, i64::MAX);
@@ -93,7 +93,7 @@ pub(crate) fn partition_config(_: &mut SchemaGenerator) -> Schema {
     let config = config_schema(false, &[key_rules::of_partition()]);
     json_schema!({
         "type": "array",
-        "maxItems": MOST_OVERRIDES,
+        "maxItems": MAX_OVERRIDES,
         "x-kubernetes-list-type": "map",
         "x-kubernetes-list-map-keys": ["partition"],
         "items": {
@@ -207,7 +207,7 @@ pub(crate) fn required_readers(_: &mut SchemaGenerator) -> Schema {
         "type": "array",
         "maxItems": MOST_GROUPS,
         "x-kubernetes-list-type": "set",
-        "items": {"type": "string", "minLength": 1, "maxLength": LONGEST_GROUP},
+        "items": {"type": "string", "minLength": 1, "maxLength": MAX_GROUP_LENGTH},
     })
 }
 
@@ -223,7 +223,7 @@ pub(crate) fn ignored_readers(_: &mut SchemaGenerator) -> Schema {
             "required": ["group"],
             "properties": {
                 "group": {
-                    "type": "string", "minLength": 1, "maxLength": LONGEST_GROUP,
+                    "type": "string", "minLength": 1, "maxLength": MAX_GROUP_LENGTH,
                     "description": "Name of a consumer group; * stands for any characters.",
                 },
                 "reason": {
@@ -250,7 +250,7 @@ pub fn declared_readers(_: &mut SchemaGenerator) -> Schema {
     );
     json_schema!({
         "type": "array",
-        "maxItems": MOST_DECLARED,
+        "maxItems": MAX_DECLARED,
         "x-kubernetes-list-type": "map",
         "x-kubernetes-list-map-keys": ["name"],
         "items": {
@@ -258,7 +258,7 @@ pub fn declared_readers(_: &mut SchemaGenerator) -> Schema {
             "required": ["name", "behindAtMost"],
             "properties": {
                 "name": {
-                    "type": "string", "minLength": 1, "maxLength": LONGEST_GROUP,
+                    "type": "string", "minLength": 1, "maxLength": MAX_GROUP_LENGTH,
                     "description": "Name of the reader in messages.",
                 },
                 "behindAtMost": behind_at_most,
@@ -425,7 +425,7 @@ pub(super) fn whole_number(unit: Unit, (min, max): (i64, i64)) -> Map<String, Va
     if max < i64::MAX {
         schema.insert("maximum".to_owned(), json!(max));
     }
-    schema.insert("maxLength".to_owned(), json!(LONGEST_NUMBER));
+    schema.insert("maxLength".to_owned(), json!(MAX_NUMBER_LENGTH));
     schema.insert(
         "x-kubernetes-validations".to_owned(),
         json!([{
@@ -439,7 +439,7 @@ pub(super) fn whole_number(unit: Unit, (min, max): (i64, i64)) -> Map<String, Va
 }
 
 /// The longest text of a number with its unit.
-const LONGEST_NUMBER: usize = 24;
+const MAX_NUMBER_LENGTH: usize = 24;
 
 /// That the text is digits without a leading zero and at most one unit; or, where negative numbers mean
 /// something, a minus and digits.
@@ -452,7 +452,7 @@ fn form_rule(units: &[(&str, i64)], min: i64) -> String {
         (!ends.is_empty()).then(|| format!("{} ? {length} : ", ends.join(" || ")))
     };
     let unit = format!("{}{}0", ends(2).unwrap_or_default(), ends(1).unwrap_or_default());
-    let places: Vec<String> = (0..LONGEST_NUMBER).map(|place| place.to_string()).collect();
+    let places: Vec<String> = (0..MAX_NUMBER_LENGTH).map(|place| place.to_string()).collect();
     let sign = if min < 0 {
         "self.startsWith('-') ? 1 : 0"
     } else {

@@ -1,6 +1,6 @@
 //! The status of a Topic.
 //!
-//! Its size is bounded for any number of partitions and readers: each list has at most `MOST_LISTED`
+//! Its size is bounded for any number of partitions and readers: each list has at most `MAX_LISTED`
 //! entries and a count of the others.
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use super::conditions::{READY, RETENTION_APPLIED, with_advice};
 use super::schema;
 
 /// The most readers, partitions and overrides that a status lists.
-pub(crate) const MOST_LISTED: usize = 10;
+pub(crate) const MAX_LISTED: usize = 10;
 
 /// Settings in force and the pending change, as observed in the engine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

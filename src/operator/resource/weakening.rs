@@ -82,9 +82,9 @@ fn weaker(was: &ReadersPolicy, is: &ReadersPolicy) -> Vec<String> {
         clauses.push(format!("group {} is no longer required", name(group)));
     }
     for reader in &was.declared {
-        let namesake = is.declared.iter().find(|other| other.name == reader.name);
+        let same_name = is.declared.iter().find(|other| other.name == reader.name);
         let shown = name(&reader.name);
-        match namesake {
+        match same_name {
             None => clauses.push(format!("reader {shown} is no longer declared")),
             Some(other) if other.unread_since_ms(i64::MAX) > reader.unread_since_ms(i64::MAX) => {
                 let [from, to] = [reader, other].map(|one| show_duration_ms(one.behind_at_most_ms));

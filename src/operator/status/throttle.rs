@@ -6,7 +6,7 @@ use tidemark_core::reason::Reason;
 use crate::resource::status::{StatusReaderAtRisk, TopicStatus};
 
 /// Shortest time between two writes of a status in which only positions and counts of records differ.
-pub(crate) const FIGURES_EVERY: Duration = Duration::from_secs(10);
+pub(crate) const STATS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How two statuses differ.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,23 +14,23 @@ pub enum StatusDifference {
     /// Not at all.
     None,
     /// Only in positions and counts of readers, which are reported at a limited rate.
-    Figures,
+    Stats,
     /// In anything else.
     Facts,
 }
 
-/// The least time between two writes for figures alone, of all Topics together.
-const FIGURE_WRITES_INTERVAL: Duration = Duration::from_secs(1);
+/// The least time between two writes for stats alone, of all Topics together.
+const STATS_WRITES_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Limits the writes of statuses for their figures alone, however many Topics an API server has.
+/// Limits the writes of statuses for their stats alone, however many Topics an API server has.
 #[derive(Debug, Default)]
-pub struct FigureWrites {
+pub struct StatsWrites {
     last: Option<Instant>,
 }
 
-impl FigureWrites {
-    /// When to try again, if this write of one of so many `topics` has to wait. The figures of a pending change are
-    /// what people watch, and never do. Nor do those of so few Topics that [`FIGURES_EVERY`] keeps the limit.
+impl StatsWrites {
+    /// When to try again, if this write of one of so many `topics` has to wait. The stats of a pending change are
+    /// what people watch, and never do. Nor do those of so few Topics that [`STATS_INTERVAL`] keeps the limit.
     pub fn delay(
         &mut self,
         before: Option<&TopicStatus>,
@@ -38,16 +38,16 @@ impl FigureWrites {
         topics: usize,
         now: Instant,
     ) -> Option<Duration> {
-        let round = FIGURE_WRITES_INTERVAL.saturating_mul(u32::try_from(topics).unwrap_or(u32::MAX));
-        if round <= FIGURES_EVERY
+        let round = STATS_WRITES_INTERVAL.saturating_mul(u32::try_from(topics).unwrap_or(u32::MAX));
+        if round <= STATS_INTERVAL
             || status.plan.is_some()
-            || compare(before, status) != StatusDifference::Figures
+            || compare(before, status) != StatusDifference::Stats
         {
             return None;
         }
-        if self.last.is_some_and(|last| now < last + FIGURE_WRITES_INTERVAL) {
-            // Topics whose figures change together are retried one by one.
-            return Some(FIGURE_WRITES_INTERVAL + round.mul_f64(fastrand::f64()));
+        if self.last.is_some_and(|last| now < last + STATS_WRITES_INTERVAL) {
+            // Topics whose stats change together are retried one by one.
+            return Some(STATS_WRITES_INTERVAL + round.mul_f64(fastrand::f64()));
         }
         self.last = Some(now);
         None
@@ -60,15 +60,15 @@ pub fn compare(before: Option<&TopicStatus>, status: &TopicStatus) -> StatusDiff
     };
     if before == status {
         StatusDifference::None
-    } else if without_figures(before) == without_figures(status) {
-        StatusDifference::Figures
+    } else if without_stats(before) == without_stats(status) {
+        StatusDifference::Stats
     } else {
         StatusDifference::Facts
     }
 }
 
 /// A status without what changes with every commit of a reader.
-fn without_figures(status: &TopicStatus) -> TopicStatus {
+fn without_stats(status: &TopicStatus) -> TopicStatus {
     let mut status = status.clone();
     status.readers = None;
     if let Some(trim) = &mut status.trim {
@@ -126,7 +126,7 @@ mod tests {
             conditions: Some(Vec::new()),
             ..turned.clone()
         };
-        let (mut writes, began, mut written) = (FigureWrites::default(), Instant::now(), 0);
+        let (mut writes, began, mut written) = (StatsWrites::default(), Instant::now(), 0);
         // Each of them every ten seconds.
         for now in (0..12_000).map(|number| began + Duration::from_millis(5 * number)) {
             written += usize::from(writes.delay(Some(&before), &turned, 2_000, now).is_none());

@@ -9,13 +9,13 @@ use tidemark_core::telemetry::text;
 use tidemark_core::units::show_duration_ms;
 
 use crate::resource::conditions::{ConditionStatus, Finding, MAX_AGE_OK, TRIM_ACTIVE};
-use crate::resource::status::{MOST_LISTED, StatusKeptBytes, StatusMaxAge, StatusTrim};
+use crate::resource::status::{MAX_LISTED, StatusKeptBytes, StatusMaxAge, StatusTrim};
 use crate::resource::topic::Topic;
 
 pub(crate) fn trim(found: &ObservedTrim) -> StatusTrim {
     let behind = || found.readers.iter().filter(|reader| reader.bytes > 0);
     let bytes = |bytes: i64| if found.sizes_unknown { 0 } else { bytes };
-    let kept_for = behind().take(MOST_LISTED).map(|reader| StatusKeptBytes {
+    let kept_for = behind().take(MAX_LISTED).map(|reader| StatusKeptBytes {
         kind: reader.kind,
         name: text::name(&reader.name),
         bytes: bytes(reader.bytes),
@@ -25,7 +25,7 @@ pub(crate) fn trim(found: &ObservedTrim) -> StatusTrim {
         kept_bytes: bytes(found.kept_bytes),
         estimated: !found.exact,
         kept_for: kept_for.collect(),
-        kept_for_omitted: i32::try_from(behind().skip(MOST_LISTED).count()).unwrap_or(i32::MAX),
+        kept_for_omitted: i32::try_from(behind().skip(MAX_LISTED).count()).unwrap_or(i32::MAX),
     }
 }
 

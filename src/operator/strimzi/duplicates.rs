@@ -24,8 +24,10 @@ pub(crate) fn verdict<'a>(
     others: impl IntoIterator<Item = &'a DynamicObject>,
 ) -> Option<Verdict> {
     let topic = topic_name(object);
-    let namesakes = others.into_iter().filter(|other| is_namesake(object, other));
-    let first = namesakes.min_by_key(|other| precedence(other))?;
+    let same_topic = others
+        .into_iter()
+        .filter(|other| declares_same_topic(object, other));
+    let first = same_topic.min_by_key(|other| precedence(other))?;
     let name = first.name_any();
     let message = format!(
         "{topic}: KafkaTopic {name} declares this topic too, and Strimzi applies only that one; this one is checked \
@@ -41,7 +43,7 @@ pub(crate) fn deletion_verdict<'a>(
     others: impl IntoIterator<Item = &'a DynamicObject>,
 ) -> Option<Verdict> {
     let mut others = others.into_iter();
-    let other = others.find(|other| is_namesake(object, other) && review::deletes_topic(other))?;
+    let other = others.find(|other| declares_same_topic(object, other) && review::deletes_topic(other))?;
     let message = format!(
         "{}: deletion blocked: KafkaTopic {} declares this topic too, and Strimzi would delete it with all its \
          records. To keep the topic, first annotate {} with {MANAGED_ANNOTATION}: \"false\"",
@@ -52,7 +54,7 @@ pub(crate) fn deletion_verdict<'a>(
     Some(Verdict::of(Outcome::Refused, Reason::Conflict, message))
 }
 
-fn is_namesake(object: &DynamicObject, other: &DynamicObject) -> bool {
+fn declares_same_topic(object: &DynamicObject, other: &DynamicObject) -> bool {
     topic_name(other) == topic_name(object)
         && other.metadata.name != object.metadata.name
         && is_managed(&other.metadata)

@@ -52,9 +52,9 @@ impl ListedKafkaTopics {
         // Strimzi applies the oldest of duplicate KafkaTopics.
         objects.sort_by_key(|object| std::cmp::Reverse(object.creation_timestamp()));
         let mut listed = Self::default();
-        let mut namesakes: HashMap<&str, Vec<&DynamicObject>> = HashMap::new();
+        let mut same_topic: HashMap<&str, Vec<&DynamicObject>> = HashMap::new();
         for object in objects.iter().filter(|object| is_managed(&object.metadata)) {
-            namesakes
+            same_topic
                 .entry(duplicates::topic_name(object))
                 .or_default()
                 .push(object);
@@ -71,11 +71,11 @@ impl ListedKafkaTopics {
                 continue;
             };
             let topic = read.handling.topic_name.clone();
-            let namesakes = namesakes.get(topic.as_str()).map_or(&[][..], Vec::as_slice);
-            let conflict = duplicates::verdict(object, namesakes.iter().copied());
+            let same_topic = same_topic.get(topic.as_str()).map_or(&[][..], Vec::as_slice);
+            let conflict = duplicates::verdict(object, same_topic.iter().copied());
             listed.reported.push((Arc::clone(object), Some(topic.clone())));
             let watched = listed.watched.entry(topic.clone()).or_default();
-            lifetimes::declare(watched, object, &read, namesakes.len() > 1);
+            lifetimes::declare(watched, object, &read, same_topic.len() > 1);
             if let Some(stored) = lifetimes::remembered(object) {
                 watched.remembered = stored;
             }

@@ -8,7 +8,7 @@ use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Owner, ReadersPolicy}
 use tidemark_core::spec_rules::UNENFORCED_ACCESS_ANNOTATION;
 use tidemark_core::storage::{Backend, Storage};
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_operator::reconcile::due_deletions::{DeletionObjection, request_due};
+use tidemark_operator::reconcile::due_deletions::{DeletionBlocker, request_due};
 use tidemark_operator::reconcile::{Existence, Finalizer, Owners, Reconciler, Reconciliation, Removal};
 use tidemark_operator::resource::topic::{FINALIZER, PAUSED_ANNOTATION, Topic};
 
@@ -107,7 +107,7 @@ pub(super) async fn release(storage: &impl Storage, owner: &Owner) {
 /// Requests a deletion whose delay is over.
 pub(super) async fn delete_if_due(storage: &impl Storage, resource: Option<&Resource>) {
     let rules = match resource {
-        Some(resource) => Err(DeletionObjection::Declared(resource.owner.name.clone())),
+        Some(resource) => Err(DeletionBlocker::Declared(resource.owner.name.clone())),
         None => Ok(ReadersPolicy::default()),
     };
     request_due(storage, |_| ready(rules.clone())).await;

@@ -50,7 +50,7 @@ async fn a_reader_behind_holds_the_deletion_and_retain_is_the_way_out() {
         let reconciliation = scene.reconcile().await;
         assert_eq!(
             (reconciliation.finalizer, reconciliation.next),
-            (None, Next::After(CONFLICT_EVERY))
+            (None, Next::After(CONFLICT_INTERVAL))
         );
     }
     assert_eq!(scene.condition("Ready"), "False/SlowReader");

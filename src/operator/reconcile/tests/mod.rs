@@ -3,7 +3,7 @@
 use tidemark_core::contract::{DeletionPolicy, Health, OnLoss};
 use tidemark_core::telemetry::manual_clock::ManualClock;
 
-use super::report::CONFLICT_EVERY;
+use super::report::CONFLICT_INTERVAL;
 use super::*;
 use crate::backend::fake_storage::FakeStorage;
 use crate::plan;
@@ -17,7 +17,7 @@ struct Scene {
     events: Vec<&'static str>,
     status_writes: usize,
     other_owner: Existence,
-    figures_after: Duration,
+    stats_after: Duration,
     removal: Removal,
     is_backlogged: bool,
 }
@@ -61,7 +61,7 @@ impl Scene {
             events: Vec::new(),
             status_writes: 0,
             other_owner: Existence::Exists,
-            figures_after: Duration::ZERO,
+            stats_after: Duration::ZERO,
             removal: Removal::Requested,
             is_backlogged: false,
         }
@@ -86,7 +86,7 @@ impl Scene {
         };
         let reconciliation = self
             .reconciler
-            .reconcile(&self.topic, &us, &owners, self.figures_after)
+            .reconcile(&self.topic, &us, &owners, self.stats_after)
             .await;
         match reconciliation.finalizer {
             Some(Finalizer::Add) => self.topic.metadata.finalizers = Some(vec![FINALIZER.to_owned()]),
@@ -508,7 +508,7 @@ async fn a_name_collision_heals_without_an_edit() {
     let mut scene = Scene::new("{}");
     scene.storage().behaviour.lock().collides = true;
     let reconciliation = scene.reconcile().await;
-    assert_eq!(reconciliation.next, Next::After(CONFLICT_EVERY));
+    assert_eq!(reconciliation.next, Next::After(CONFLICT_INTERVAL));
     assert_eq!(scene.condition("Ready"), "False/NameCollision");
     scene.storage().behaviour.lock().collides = false;
     scene.settle().await;

@@ -65,12 +65,12 @@ async fn a_blocked_change_follows_its_readers_and_figures_wait_for_their_turn() 
         verdict.readers_at_risk[0].name = name.to_owned();
         verdict.readers_at_risk[0].position = Some(position);
     };
-    scene.figures_after = Duration::from_secs(7);
+    scene.stats_after = Duration::from_secs(7);
     change(&scene, "billing", 50);
     let reconciliation = scene.reconcile().await;
     assert_eq!(
         (reconciliation.status, reconciliation.next),
-        (None, Next::After(scene.figures_after))
+        (None, Next::After(scene.stats_after))
     );
     assert_eq!(readers(&scene), [("billing".to_owned(), Some(40))]);
     change(&scene, "audit", 60);
@@ -79,7 +79,7 @@ async fn a_blocked_change_follows_its_readers_and_figures_wait_for_their_turn() 
     let status = scene.topic.status.as_ref().expect("a status");
     let message = &status.condition("RetentionApplied").expect("a condition").message;
     assert_eq!(message, "audit is at 60");
-    scene.figures_after = Duration::ZERO;
+    scene.stats_after = Duration::ZERO;
     change(&scene, "audit", 70);
     scene.reconcile().await;
     assert_eq!(readers(&scene), [("audit".to_owned(), Some(70))]);

@@ -7,7 +7,9 @@ use tokio::time::Instant;
 use super::reading::DirectoryReading;
 use super::{DirectorySource, presence, shown};
 use crate::backend::storage::Backend;
-use crate::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, report_fates, request_due};
+use crate::reconcile::due_deletions::{
+    DUE_DELETIONS_INTERVAL, DeletionBlocker, report_outcomes, request_due,
+};
 use crate::resource::topic::{Topic, TopicSpec};
 use crate::source::SourceReport;
 
@@ -28,14 +30,14 @@ impl<S: Backend> DirectorySource<S> {
             let rules = self
                 .rules
                 .policy_for(&due.topic)
-                .map_err(|why| DeletionObjection::Unknown(why.to_string()));
+                .map_err(|why| DeletionBlocker::Unknown(why.to_string()));
             ready(check_undeclared(reading, due).and(rules))
         };
-        let fates = request_due(storage, check).await;
-        self.deletions_at = (!fates.is_empty()).then(|| Instant::now() + DUE_DELETIONS_INTERVAL);
+        let outcomes = request_due(storage, check).await;
+        self.deletions_at = (!outcomes.is_empty()).then(|| Instant::now() + DUE_DELETIONS_INTERVAL);
         let before = self.overdue.clone();
         let overdue = self.overdue.get_or_insert_default();
-        for (owner, event) in report_fates(fates, overdue) {
+        for (owner, event) in report_outcomes(outcomes, overdue) {
             let topic = shown(&(owner.namespace, owner.name));
             (self.report)(SourceReport::TopicEvent { topic, event });
         }
@@ -51,10 +53,10 @@ impl<S: Backend> DirectorySource<S> {
 pub(super) fn check_undeclared(
     reading: &DirectoryReading,
     OwnedTopic { topic, owner }: OwnedTopic,
-) -> Result<(), DeletionObjection> {
+) -> Result<(), DeletionBlocker> {
     let DirectoryReading { scan, unapplied, .. } = reading;
     if scan.declared.is_empty() {
-        return Err(DeletionObjection::Unknown(
+        return Err(DeletionBlocker::Unknown(
             "nothing is deleted for an emptied directory".to_owned(),
         ));
     }
@@ -66,7 +68,7 @@ pub(super) fn check_undeclared(
         })
     });
     if let Some((key, _)) = declaring {
-        return Err(DeletionObjection::Declared(shown(key)));
+        return Err(DeletionBlocker::Declared(shown(key)));
     }
     let spec = TopicSpec {
         topic_name: Some(topic),
@@ -74,5 +76,5 @@ pub(super) fn check_undeclared(
         ..TopicSpec::default()
     };
     let doubt = presence::may_be_meant(&Topic::new(&former.1, spec), scan, unapplied);
-    doubt.map_or(Ok(()), |why| Err(DeletionObjection::Unknown(why)))
+    doubt.map_or(Ok(()), |why| Err(DeletionBlocker::Unknown(why)))
 }

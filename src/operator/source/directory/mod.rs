@@ -382,8 +382,8 @@ impl<S: Backend> DirectorySource<S> {
     async fn reconcile(&self, key: &Key) -> Option<Reconciliation> {
         let listed = self.listed?;
         let entry = self.topics.get(key)?;
-        let figures_after = entry.figures.map_or(Duration::ZERO, |at| {
-            self.settings.figures_every.saturating_sub(at.elapsed())
+        let stats_after = entry.status_written_at.map_or(Duration::ZERO, |at| {
+            self.settings.stats_interval.saturating_sub(at.elapsed())
         });
         let us = owner(key);
         let owners = DeclaredTopics {
@@ -396,7 +396,7 @@ impl<S: Backend> DirectorySource<S> {
         metrics.reconcile_began();
         let reconciliation = self
             .reconciler
-            .reconcile(&entry.topic, &us, &owners, figures_after)
+            .reconcile(&entry.topic, &us, &owners, stats_after)
             .await;
         metrics.reconcile_ended(reconciliation.result, began.elapsed());
         Some(reconciliation)
@@ -450,7 +450,7 @@ impl<S: Backend> DirectorySource<S> {
             self.queue.edited(key);
         }
         if let Some(status) = reconciliation.status {
-            entry.figures = Some(Instant::now());
+            entry.status_written_at = Some(Instant::now());
             entry.topic.status = Some(status.clone());
             (self.report)(SourceReport::Status {
                 topic: shown(key),

@@ -23,7 +23,7 @@ use crate::resource::topic::Topic;
 pub type DirectoryId = (u64, u64);
 
 /// The most files and folders that are listed.
-const MOST_ENTRIES: usize = 100_000;
+const MAX_ENTRIES: usize = 100_000;
 /// The deepest folder in a folder that is listed.
 const DEEPEST: usize = 16;
 
@@ -130,9 +130,9 @@ impl Listing {
             let path = entry?.path();
             let name = path.file_name().map(shown).unwrap_or_default();
             self.entries += 1;
-            if self.entries > MOST_ENTRIES {
+            if self.entries > MAX_ENTRIES {
                 return Err(io::Error::other(format!(
-                    "there are more than {MOST_ENTRIES} files"
+                    "there are more than {MAX_ENTRIES} files"
                 )));
             }
             let is_hidden = name.starts_with('.');

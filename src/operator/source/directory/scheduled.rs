@@ -11,7 +11,7 @@ use crate::resource::topic::{FINALIZER, Topic};
 #[derive(Debug)]
 pub struct ScheduledTopic {
     pub topic: Topic,
-    pub figures: Option<Instant>,
+    pub status_written_at: Option<Instant>,
     /// Where its manifest is; `None` before it was found in this run.
     pub presence: Option<Presence>,
     /// Why no valid manifest declares it now. Nothing is applied, trimmed or deleted meanwhile.
@@ -24,7 +24,7 @@ impl ScheduledTopic {
     pub fn new(topic: Topic) -> Self {
         Self {
             topic,
-            figures: None,
+            status_written_at: None,
             presence: None,
             doubt: None,
             is_moved: false,

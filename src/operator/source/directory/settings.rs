@@ -7,7 +7,7 @@ use tidemark_core::contract::WhenNone;
 use crate::metrics::OperatorMetrics;
 use crate::resource::reader_rules::ReaderRules;
 use crate::resource::target::Target;
-use crate::status::throttle::FIGURES_EVERY;
+use crate::status::throttle::STATS_INTERVAL;
 
 #[derive(Debug, Clone)]
 pub struct DirectorySettings {
@@ -32,8 +32,8 @@ pub struct DirectorySettings {
     pub removal_after: Duration,
     /// How often each Topic is reconciled without an event.
     pub resync: Duration,
-    /// How often a status is written for live figures alone, at most.
-    pub figures_every: Duration,
+    /// How often a status is written for positions and counts alone, at most.
+    pub stats_interval: Duration,
     /// What counts the reconciliations.
     pub metrics: OperatorMetrics,
 }
@@ -52,7 +52,7 @@ impl DirectorySettings {
             quiet: Duration::from_millis(150),
             removal_after: Duration::from_secs(30),
             resync: Duration::from_secs(300),
-            figures_every: FIGURES_EVERY,
+            stats_interval: STATS_INTERVAL,
             metrics: OperatorMetrics::new(),
         }
     }

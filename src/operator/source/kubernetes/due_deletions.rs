@@ -8,7 +8,9 @@ use super::Context;
 use super::owners::Successor;
 use crate::api_error;
 use crate::backend::storage::Backend;
-use crate::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionObjection, report_fates, request_due};
+use crate::reconcile::due_deletions::{
+    DUE_DELETIONS_INTERVAL, DeletionBlocker, report_outcomes, request_due,
+};
 use crate::resource::overdue_deletion::OverdueDeletion;
 use crate::source::directory::scan::Key;
 use crate::source::kafka_clusters::ServedCluster;
@@ -47,9 +49,9 @@ async fn delete_on<S: Backend, T: Backend>(
     overdue: &Mutex<Vec<OverdueDeletion>>,
 ) {
     // With its type erased, or a program that spawns the operator needs a higher `recursion_limit`.
-    let fates = request_due(storage, |due| check_undeclared(context, cluster, due)).boxed();
-    let fates = fates.await;
-    let events = report_fates(fates, &mut overdue.lock());
+    let outcomes = request_due(storage, |due| check_undeclared(context, cluster, due)).boxed();
+    let outcomes = outcomes.await;
+    let events = report_outcomes(outcomes, &mut overdue.lock());
     for (owner, event) in events {
         if event.warning {
             tracing::warn!("{}", event.note);
@@ -69,8 +71,8 @@ async fn check_undeclared<S: Backend>(
     context: &Context<S>,
     cluster: Cluster<'_>,
     OwnedTopic { topic, owner }: OwnedTopic,
-) -> Result<ReadersPolicy, DeletionObjection> {
-    use DeletionObjection::{Declared, Unknown};
+) -> Result<ReadersPolicy, DeletionBlocker> {
+    use DeletionBlocker::{Declared, Unknown};
     if !context.settings.watches(&owner.namespace) {
         return Err(Unknown(format!(
             "this operator does not watch namespace {}",
@@ -81,8 +83,8 @@ async fn check_undeclared<S: Backend>(
     if let Some(namespace) = context.unlisted.first_forbidden() {
         return Err(Unknown(Unlisted::Forbidden.describe(&namespace)));
     }
-    let namesake = context.namesake(&owner).await;
-    let namesake = namesake.map_err(|error| {
+    let same_name = context.by_name(&owner).await;
+    let same_name = same_name.map_err(|error| {
         Unknown(format!(
             "cannot check whether its Topic is back: {}",
             api_error::describe(&error)
@@ -91,7 +93,7 @@ async fn check_undeclared<S: Backend>(
     let stores = context.topics.get();
     let stores = stores.ok_or_else(|| Unknown("the Topics have not been listed".to_owned()))?;
     let mut others = context.index.declaring(&topic, stores);
-    others.extend(namesake.map(Into::into));
+    others.extend(same_name.map(Into::into));
     others.retain(|other| other.topic_name() == topic);
     match context
         .successor(&others, cluster.map(|(key, _)| key), &owner)

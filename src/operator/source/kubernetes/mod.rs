@@ -64,7 +64,7 @@ use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
 use crate::resource::bounded::Bounded;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::{DeletionPolicy, FINALIZER, Topic};
-use crate::status::throttle::{FIGURES_EVERY, FigureWrites};
+use crate::status::throttle::{STATS_INTERVAL, StatsWrites};
 
 /// What every reconciliation shares.
 struct Context<S> {
@@ -89,7 +89,7 @@ struct Context<S> {
     wake: UnboundedSender<ObjectRef<Topic>>,
     /// A Topic may have been deleted.
     deleted: Notify,
-    figure_writes: Mutex<FigureWrites>,
+    stats_writes: Mutex<StatsWrites>,
 }
 
 impl<S: Backend> Context<S> {
@@ -124,7 +124,7 @@ impl<S: Backend> Context<S> {
             settings: settings.clone(),
             wake,
             deleted: Notify::new(),
-            figure_writes: Mutex::default(),
+            stats_writes: Mutex::default(),
         }
     }
 }
@@ -149,15 +149,15 @@ impl<S> Context<S> {
         state != FinalizerState::Present && with_finalizer.contains(uid) && !topic.is_paused()
     }
 
-    /// Takes the status out of a reconciliation if it differs only in figures, and those of others were just written.
-    fn limit_figures(&self, topic: &Topic, reconciliation: &mut Reconciliation) {
+    /// Takes the status out of a reconciliation if it differs only in stats, and those of others were just written.
+    fn limit_stats(&self, topic: &Topic, reconciliation: &mut Reconciliation) {
         let Some(status) = &reconciliation.status else {
             return;
         };
         let topics = self.topics.get().into_iter().flatten().map(Store::len).sum();
         let before = topic.status.as_ref();
         if let Some(wait) = self
-            .figure_writes
+            .stats_writes
             .lock()
             .delay(before, status, topics, Instant::now())
         {
@@ -416,12 +416,12 @@ async fn reconcile_topic<S: Backend, T: Backend>(
     reconciler: &Reconciler<T>,
 ) -> Result<Reconciliation, kube::Error> {
     let us = owner(&latest.topic);
-    let figures_after = latest
+    let stats_after = latest
         .written_at
-        .map_or(Duration::ZERO, |at| FIGURES_EVERY.saturating_sub(at.elapsed()));
+        .map_or(Duration::ZERO, |at| STATS_INTERVAL.saturating_sub(at.elapsed()));
     fail_point("reconcile::began");
     let mut reconciliation = reconciler
-        .reconcile(&latest.topic, &us, context, figures_after)
+        .reconcile(&latest.topic, &us, context, stats_after)
         .await;
     let api = Api::namespaced(context.client.clone(), &us.namespace);
     let again = context
@@ -447,11 +447,11 @@ async fn reconcile_topic<S: Backend, T: Backend>(
         if reconciliation.finalizer == Some(Finalizer::Add) {
             // The watch may be late: continue with the answer of the API server.
             reconciliation = reconciler
-                .reconcile(&latest.topic, &us, context, figures_after)
+                .reconcile(&latest.topic, &us, context, stats_after)
                 .await;
         }
     }
-    context.limit_figures(&latest.topic, &mut reconciliation);
+    context.limit_stats(&latest.topic, &mut reconciliation);
     if let Some(status) = reconciliation.status.take() {
         write_status(&api, latest, status, context).await?;
     }

@@ -17,7 +17,7 @@ use crate::resource::topic::Topic;
 
 /// Between two lists, so that many deletions share one.
 const PAUSE: Duration = Duration::from_millis(500);
-const LONGEST_BACKOFF: Duration = Duration::from_secs(30);
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
 /// Wakes [`release_after_deletions`] on the events of a watch whose cache shows them already.
 pub(super) fn on_deletions<S>(context: Arc<Context<S>>) -> impl Fn(&Event<Topic>) {
@@ -33,11 +33,11 @@ pub(super) async fn release_after_deletions<S: Backend>(context: &Context<S>) {
     loop {
         context.deleted.notified().await;
         // Jitter halves a delay at most, so none is shorter than the pause.
-        let mut delays = doubling(PAUSE * 2, LONGEST_BACKOFF).build();
-        let mut backoff = delays.next().unwrap_or(LONGEST_BACKOFF);
+        let mut delays = doubling(PAUSE * 2, MAX_BACKOFF).build();
+        let mut backoff = delays.next().unwrap_or(MAX_BACKOFF);
         while !release_orphans(context).await {
             tokio::select! {
-                () = tokio::time::sleep(backoff) => backoff = delays.next().unwrap_or(LONGEST_BACKOFF),
+                () = tokio::time::sleep(backoff) => backoff = delays.next().unwrap_or(MAX_BACKOFF),
                 () = context.deleted.notified() => tokio::time::sleep(PAUSE).await,
             }
         }

@@ -36,7 +36,7 @@ impl<S: Backend> Owners for Context<S> {
     }
 
     async fn exists(&self, owner: &Owner) -> Existence {
-        match self.namesake(owner).await {
+        match self.by_name(owner).await {
             Ok(Some(found)) if found.metadata.uid.as_ref() == Some(&owner.uid) => Existence::Exists,
             Ok(_) => Existence::Gone,
             Err(error) => Existence::Unknown(api_error::describe(&error)),
@@ -47,7 +47,7 @@ impl<S: Backend> Owners for Context<S> {
         // In a watched namespace a missing right is an outage, which a Topic outlasts.
         !self.settings.watches(&owner.namespace)
             && self
-                .namesake(owner)
+                .by_name(owner)
                 .await
                 .is_err_and(|error| api_error::is_forbidden(&error))
     }
@@ -126,7 +126,7 @@ enum SuccessorError {
 
 impl<S: Backend> Context<S> {
     /// Reads the Topic with the namespace and name of `owner` from the API server.
-    pub(super) async fn namesake(&self, owner: &Owner) -> Result<Option<Topic>, kube::Error> {
+    pub(super) async fn by_name(&self, owner: &Owner) -> Result<Option<Topic>, kube::Error> {
         let api: Api<Bounded<Topic>> = Api::namespaced(self.client.clone(), &owner.namespace);
         let found = api.get_opt(&owner.name).await;
         self.metrics.request("owner", found.is_ok());
