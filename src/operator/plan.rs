@@ -318,7 +318,7 @@ fn blocked_by_observation(
             Some(NotApplied::new(Reason::Conflict, message))
         }
         // Only a resource of the same name gets the data of its predecessor without `spec.adopt`.
-        Ownership::Orphaned(owner) if !owner.is_namesake_of(us) && topic.spec.adopt != Some(true) => {
+        Ownership::Orphaned(owner) if !owner.has_name_of(us) && topic.spec.adopt != Some(true) => {
             Some(SpecRejection::Retained { name, owner }.into())
         }
         Ownership::Unowned | Ownership::Ours | Ownership::Orphaned(_) | Ownership::Moved(_) => topic

@@ -22,7 +22,7 @@ pub struct Owner {
 
 impl Owner {
     /// Whether both have the same name: only one can exist, so this is a successor of the other.
-    pub fn is_namesake_of(&self, other: &Self) -> bool {
+    pub fn has_name_of(&self, other: &Self) -> bool {
         self.namespace == other.namespace && self.name == other.name
     }
 }

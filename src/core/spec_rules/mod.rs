@@ -231,7 +231,7 @@ impl SpecFacts<'_> {
             &mut requested.owner,
             self.current.as_ref().and_then(|current| current.owner),
         ) {
-            (Some(asking), Some(owner)) if asking.uid.is_empty() && asking.is_namesake_of(owner) => {
+            (Some(asking), Some(owner)) if asking.uid.is_empty() && asking.has_name_of(owner) => {
                 asking.uid.clone_from(&owner.uid);
             }
             (None, Some(owner)) => requested.owner = Some(owner.clone()),
@@ -261,7 +261,7 @@ impl CurrentTopic<'_> {
                 name: name.to_owned(),
                 owner: owner.clone(),
             }),
-            (None, Some(former), Some(asking)) if !asking.is_namesake_of(former) && !takes_over(former) => {
+            (None, Some(former), Some(asking)) if !asking.has_name_of(former) && !takes_over(former) => {
                 Err(SpecRejection::Retained {
                     name: name.to_owned(),
                     owner: former.clone(),

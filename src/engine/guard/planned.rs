@@ -39,7 +39,7 @@ pub(crate) fn owned_instead<'a>(
         record
             .owner
             .as_ref()
-            .is_some_and(|owner| owner.is_namesake_of(asking))
+            .is_some_and(|owner| owner.has_name_of(asking))
     };
     if named.is_some_and(owns) {
         return None;

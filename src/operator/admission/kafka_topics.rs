@@ -217,9 +217,9 @@ impl KafkaTopicWebhook {
         if let Some(verdict) = duplicates::verdict(write.new, others.iter().map(AsRef::as_ref)) {
             return Reviewed::with_verdict(write.outcome_of(&verdict, cluster.strimzi_effect()), verdict);
         }
-        let place = self.clusters.cluster(&key(cluster));
+        let backend = self.clusters.cluster(&key(cluster));
         let checked = self.in_time(async {
-            let live = place.live_topics([&read].into_iter(), &*self.clock).await?;
+            let live = backend.live_topics([&read].into_iter(), &*self.clock).await?;
             live.change(&read).await
         });
         let mut verdict = checked.await.unwrap_or_else(|why| {
@@ -285,9 +285,9 @@ impl KafkaTopicWebhook {
         if all.is_empty() {
             return Reviewed::ALLOWED;
         }
-        let place = self.clusters.cluster(&key(cluster));
+        let backend = self.clusters.cluster(&key(cluster));
         let checked = self.in_time(async {
-            let live = place.live_topics(all.iter(), &*self.clock).await?;
+            let live = backend.live_topics(all.iter(), &*self.clock).await?;
             let checks: Vec<_> = all.iter().map(|read| live.deletion(read)).collect();
             let mut verdicts = futures::stream::iter(checks).buffered(MAX_CHECKS);
             let (mut last, mut topics) = (None, all.iter());

@@ -37,7 +37,7 @@ use crate::resource::desired;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
 use crate::resource::weakening::weakened;
-use crate::source::kafka_clusters::{ClusterLookup, Place};
+use crate::source::kafka_clusters::{ClusterLookup, TopicBackend};
 use crate::{notes, preview};
 
 /// Connections at one time. An API server keeps some open and asks again over them.
@@ -130,9 +130,9 @@ impl<S: Storage> Webhook<S> {
             // No data is deleted: the operator never adopted this Topic, or the finalizer was removed.
             return Answer::default();
         }
-        let place = self.clusters.place(topic);
-        let topic = &*match &place {
-            Place::Cluster(cluster) => cluster.with_defaults(topic),
+        let backend = self.clusters.backend_of(topic);
+        let topic = &*match &backend {
+            TopicBackend::Cluster(cluster) => cluster.with_defaults(topic),
             _ => Cow::Borrowed(topic),
         };
         let desired;
@@ -145,19 +145,19 @@ impl<S: Storage> Webhook<S> {
             };
             ManifestChange::Declared(topic, &desired)
         };
-        let conflict = match (&place, is_deletion) {
-            (Place::Cluster(_), false) => self.clusters.conflict(topic).await,
+        let conflict = match (&backend, is_deletion) {
+            (TopicBackend::Cluster(_), false) => self.clusters.conflict(topic).await,
             _ => None,
         };
-        let answer = match conflict.map_or(place, Place::Nowhere) {
-            Place::Engine => ask(&*self.storage, change, &self.namespaces).await,
-            Place::Cluster(cluster) => {
+        let answer = match conflict.map_or(backend, TopicBackend::Unavailable) {
+            TopicBackend::Engine => ask(&*self.storage, change, &self.namespaces).await,
+            TopicBackend::Cluster(cluster) => {
                 let copy = cluster.copy_for_review(topic, request.old_object.as_deref());
                 // On a Kafka cluster, an owner that the operator does not watch keeps its topic.
                 ask(&copy, change, &[]).await
             }
-            Place::Nowhere(blocked) => Answer::unchecked(&blocked.message),
-            Place::Unknown => Answer::unchecked("this process is not connected to the Kafka cluster"),
+            TopicBackend::Unavailable(blocked) => Answer::unchecked(&blocked.message),
+            TopicBackend::Unknown => Answer::unchecked("this process is not connected to the Kafka cluster"),
         };
         match change {
             ManifestChange::Declared(topic, desired) => {

@@ -15,7 +15,7 @@ use crate::backend::storage::StorageError;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::reader_rules::TopicRule;
 use crate::resource::topic::Readers;
-use crate::source::kafka_clusters::{ClusterLookup, Place};
+use crate::source::kafka_clusters::{ClusterLookup, TopicBackend};
 use crate::source::kubernetes::ClusterSettings;
 
 const CONNECTING: &str = "the operator is still connecting to the cluster; try again";
@@ -95,9 +95,11 @@ pub fn routes(settings: &ClusterSettings, has_engine: bool) -> Router {
     let find = move |parameters: &HashMap<String, String>| {
         let parameter = |name| parameters.get(name).cloned().unwrap_or_default();
         match lookup.cluster(&(parameter("namespace"), parameter("name"))) {
-            Place::Cluster(cluster) => Ok(Arc::clone(cluster.reconciler.storage())),
-            Place::Nowhere(blocked) => Err(StorageError::ClusterUnreachable(blocked.message)),
-            Place::Engine | Place::Unknown => Err(StorageError::ClusterUnreachable(CONNECTING.to_owned())),
+            TopicBackend::Cluster(cluster) => Ok(Arc::clone(cluster.reconciler.storage())),
+            TopicBackend::Unavailable(blocked) => Err(StorageError::ClusterUnreachable(blocked.message)),
+            TopicBackend::Engine | TopicBackend::Unknown => {
+                Err(StorageError::ClusterUnreachable(CONNECTING.to_owned()))
+            }
         }
     };
     Router::new().route("/api/v1/storages", get(index)).nest(
@@ -109,7 +111,7 @@ pub fn routes(settings: &ClusterSettings, has_engine: bool) -> Router {
 fn indexed(lookup: &ClusterLookup, cluster: &KafkaCluster) -> IndexedCluster {
     let key = (cluster.namespace().unwrap_or_default(), cluster.name_any());
     let (topics, problem) = match lookup.cluster(&key) {
-        Place::Cluster(served) => (
+        TopicBackend::Cluster(served) => (
             served
                 .reconciler
                 .storage()
@@ -118,8 +120,8 @@ fn indexed(lookup: &ClusterLookup, cluster: &KafkaCluster) -> IndexedCluster {
                 .collect(),
             None,
         ),
-        Place::Nowhere(blocked) => (Vec::new(), Some(blocked.message)),
-        Place::Engine | Place::Unknown => (Vec::new(), Some(CONNECTING.to_owned())),
+        TopicBackend::Unavailable(blocked) => (Vec::new(), Some(blocked.message)),
+        TopicBackend::Engine | TopicBackend::Unknown => (Vec::new(), Some(CONNECTING.to_owned())),
     };
     IndexedCluster {
         namespace: key.0,

@@ -79,7 +79,7 @@ async fn ownership(
     if owner.uid == us.uid {
         return Ownership::Ours;
     }
-    if owner.is_namesake_of(us) {
+    if owner.has_name_of(us) {
         // Only one resource can have a name at a time, and that is this one.
         return Ownership::Orphaned(owner);
     }

@@ -9,7 +9,7 @@ use tidemark_kafka::Leadership;
 use tidemark_kafka::exporter::metrics::ClustersCollector;
 use tokio::sync::watch;
 
-use super::{KafkaClusters, Place, Shared, WorkerRole};
+use super::{KafkaClusters, Shared, TopicBackend, WorkerRole};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
 use crate::source::directory::scan::Key;
@@ -60,17 +60,17 @@ impl ClusterLookup {
         roles.filter_map(|role| self.in_role(role))
     }
 
-    fn first_known(&self, place: impl Fn(&KafkaClusters) -> Place) -> Place {
-        let mut places = self.terms().map(|clusters| place(&clusters));
-        let known = places.find(|place| !matches!(place, Place::Unknown));
-        known.unwrap_or(Place::Unknown)
+    fn first_known(&self, backend: impl Fn(&KafkaClusters) -> TopicBackend) -> TopicBackend {
+        let mut backends = self.terms().map(|clusters| backend(&clusters));
+        let known = backends.find(|backend| !matches!(backend, TopicBackend::Unknown));
+        known.unwrap_or(TopicBackend::Unknown)
     }
 
     /// Where the topic of `topic` is.
-    pub(crate) fn place(&self, topic: &Topic) -> Place {
+    pub(crate) fn backend_of(&self, topic: &Topic) -> TopicBackend {
         match topic.cluster() {
-            Some(_) => self.first_known(|clusters| clusters.place(topic)),
-            None => Place::Engine,
+            Some(_) => self.first_known(|clusters| clusters.backend_of(topic)),
+            None => TopicBackend::Engine,
         }
     }
 
@@ -80,8 +80,8 @@ impl ClusterLookup {
         clusters.conflict(topic).await
     }
 
-    /// The cluster of this namespace and name; never [`Place::Engine`].
-    pub(crate) fn cluster(&self, key: &Key) -> Place {
+    /// The cluster of this namespace and name; never [`TopicBackend::Engine`].
+    pub(crate) fn cluster(&self, key: &Key) -> TopicBackend {
         self.first_known(|clusters| clusters.find(key, None))
     }
 

@@ -142,18 +142,18 @@ enum ConnectionState {
 }
 
 /// Where the topic of a Topic is.
-pub enum Place {
+pub enum TopicBackend {
     /// In the engine.
     Engine,
     /// On this cluster.
     Cluster(Arc<ServedCluster>),
     /// On a cluster that cannot be reached for this reason.
-    Nowhere(NotApplied),
+    Unavailable(NotApplied),
     /// Not known yet.
     Unknown,
 }
 
-impl Place {
+impl TopicBackend {
     /// Readers and logs of the topics of these KafkaTopics, read now.
     ///
     /// # Errors
@@ -165,7 +165,7 @@ impl Place {
     ) -> Result<LiveTopics<'a>, NotApplied> {
         let served = match self {
             Self::Cluster(served) => served,
-            Self::Nowhere(blocked) => return Err(blocked.clone()),
+            Self::Unavailable(blocked) => return Err(blocked.clone()),
             Self::Engine | Self::Unknown => {
                 let message = "the operator is still connecting to the cluster";
                 return Err(NotApplied::new(Reason::ClusterUnreachable, message));
@@ -182,31 +182,31 @@ impl Place {
 
 impl KafkaClusters {
     /// Where the topic of `topic` is.
-    pub fn place(&self, topic: &Topic) -> Place {
+    pub fn backend_of(&self, topic: &Topic) -> TopicBackend {
         match topic.cluster() {
             Some(key) => self.find(&key, Some(topic)),
-            None => Place::Engine,
+            None => TopicBackend::Engine,
         }
     }
 
     /// The cluster of this name, if it allows this Topic.
-    fn find(&self, key: &Key, topic: Option<&Topic>) -> Place {
+    fn find(&self, key: &Key, topic: Option<&Topic>) -> TopicBackend {
         let (namespace, name) = key;
         let clusters = self.clusters.lock();
         let Some(clusters) = &*clusters else {
-            return Place::Unknown;
+            return TopicBackend::Unknown;
         };
         let Some(run) = clusters.get(key).filter(|run| !run.stop.is_cancelled()) else {
             let message = format!("there is no KafkaCluster {name} in namespace {namespace}");
-            return Place::Nowhere(NotApplied::new(Reason::ClusterUnreachable, message));
+            return TopicBackend::Unavailable(NotApplied::new(Reason::ClusterUnreachable, message));
         };
         if let Some(Err(refused)) = topic.map(|topic| run.resource.borrow().check_allowed(topic)) {
-            return Place::Nowhere(refused);
+            return TopicBackend::Unavailable(refused);
         }
         match &*run.connection.lock() {
-            ConnectionState::Starting => Place::Unknown,
-            ConnectionState::Blocked(blocked) => Place::Nowhere(blocked.clone()),
-            ConnectionState::Serving(served) => Place::Cluster(Arc::clone(served)),
+            ConnectionState::Starting => TopicBackend::Unknown,
+            ConnectionState::Blocked(blocked) => TopicBackend::Unavailable(blocked.clone()),
+            ConnectionState::Serving(served) => TopicBackend::Cluster(Arc::clone(served)),
         }
     }
 

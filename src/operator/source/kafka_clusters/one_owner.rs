@@ -219,7 +219,7 @@ fn conflict(
             None if holder.is_forbidden => true,
             None => {
                 our_id.is_some()
-                    && !holder.owner.is_namesake_of(&us)
+                    && !holder.owner.has_name_of(&us)
                     && topic.spec.adopt != Some(true)
                     && topic_id(topic).is_none()
             }

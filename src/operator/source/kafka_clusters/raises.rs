@@ -33,7 +33,7 @@ pub(crate) fn is_managed_on(topic: &Topic, cluster: &KafkaCluster) -> bool {
                     .former_owner()
                     .cloned()
             })
-            .is_some_and(|recorded| recorded.is_namesake_of(&owner(topic)))
+            .is_some_and(|recorded| recorded.has_name_of(&owner(topic)))
 }
 
 /// Returns a storage in which these `topics` own their topics. It stores nothing, and nothing polls it.

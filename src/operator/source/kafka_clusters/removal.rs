@@ -10,7 +10,7 @@ use kube::api::{Api, DynamicObject};
 use tidemark_core::contract::{NotApplied, Verdict};
 use tidemark_core::reason::Reason;
 
-use super::{Place, Shared};
+use super::{Shared, TopicBackend};
 use crate::api_error;
 use crate::plan::has_finalizer;
 use crate::reconcile::Finalizer;
@@ -101,7 +101,7 @@ pub(super) async fn finish(
     shared: &Shared,
     cluster: &KafkaCluster,
     protected: Result<Option<&ListedKafkaTopics>, NotApplied>,
-    place: &Place,
+    backend: &TopicBackend,
     topics: impl FnOnce() -> Vec<Arc<Topic>>,
 ) -> Option<NotApplied> {
     let deleted_ms = cluster.metadata.deletion_timestamp.as_ref()?.0.as_millisecond();
@@ -119,7 +119,7 @@ pub(super) async fn finish(
         Ok(Some(listed)) if !listed.managed.is_empty() => {
             let until_ms = deleted_ms + GUARDS_FOR_MS;
             remaining.until_ms = (shared.clock.wall_ms() < until_ms).then_some(until_ms);
-            remaining.denied = still_denied(shared, cluster, &listed.managed, deleted_ms, place).await;
+            remaining.denied = still_denied(shared, cluster, &listed.managed, deleted_ms, backend).await;
         }
         Ok(_) => {}
         Err(why) => remaining.unknown = Some(why),
@@ -141,7 +141,7 @@ async fn still_denied(
     cluster: &KafkaCluster,
     managed: &[Arc<DynamicObject>],
     deleted_ms: i64,
-    place: &Place,
+    backend: &TopicBackend,
 ) -> Vec<(String, Reason)> {
     let (mut denied, mut to_check) = (Vec::new(), Vec::new());
     for object in managed {
@@ -163,7 +163,7 @@ async fn still_denied(
     }
     if !to_check.is_empty() {
         let reads: Vec<_> = to_check.iter().map(|(_, read)| read).collect();
-        let verdicts: Vec<Verdict> = match place.live_topics(reads.iter().copied(), &*shared.clock).await {
+        let verdicts: Vec<Verdict> = match backend.live_topics(reads.iter().copied(), &*shared.clock).await {
             Ok(live) => {
                 let checks: Vec<_> = reads.iter().map(|read| live.deletion(read)).collect();
                 let checked: Vec<_> = futures::stream::iter(checks)

@@ -155,7 +155,7 @@ impl ServedCluster {
         if let Some(stored) = stored.filter(|_| self.role == WorkerRole::Standby) {
             let us = owner(stored);
             let is_ours = match known.owner() {
-                Some(owner) => owner.is_namesake_of(&us),
+                Some(owner) => owner.has_name_of(&us),
                 None => !needs_adoption(&known, stored, &us),
             };
             if is_ours && stored.topic_name() == topic.topic_name() {
@@ -246,7 +246,7 @@ impl ServedCluster {
         match topics.get(name).owner() {
             Some(owner) if owner.uid == us.uid => return,
             // One of the same name and another uid is its successor.
-            Some(owner) if owner.is_namesake_of(us) || !exists(owner) => topics.release(name),
+            Some(owner) if owner.has_name_of(us) || !exists(owner) => topics.release(name),
             Some(owner)
                 if first_owners
                     .get(name)
@@ -281,7 +281,7 @@ impl ServedCluster {
         let known = self.reconciler.storage().topics().get(name);
         let former = known
             .former_owner()
-            .filter(|former| !former.is_namesake_of(us))?
+            .filter(|former| !former.has_name_of(us))?
             .clone();
         let is_about_to_claim = |topic: Arc<Topic>| {
             let cluster = self.resource();
@@ -365,9 +365,7 @@ fn needs_adoption(kept: &TopicRecord, topic: &Topic, us: &Owner) -> bool {
         .status
         .as_ref()
         .is_some_and(|status| !status.owned_keys.is_empty());
-    let is_of_another = kept
-        .former_owner()
-        .is_some_and(|former| !former.is_namesake_of(us));
+    let is_of_another = kept.former_owner().is_some_and(|former| !former.has_name_of(us));
     is_of_another && topic.spec.adopt != Some(true) && !has_owned
 }
 

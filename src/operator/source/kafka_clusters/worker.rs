@@ -30,7 +30,7 @@ use super::removal::{self, ClusterFinalizer};
 use super::served_cluster::{ServedCluster, owner};
 use super::status::{Guarding, status};
 use super::status_writer::StatusWriter;
-use super::{ConnectionState, Place, Shared, WorkerRole, guarding};
+use super::{ConnectionState, Shared, TopicBackend, WorkerRole, guarding};
 use crate::api_error;
 use crate::backend::kafka::KafkaStorage;
 use crate::backend::storage::Storage as _;
@@ -149,11 +149,11 @@ impl Worker {
                     let protects = removal::protects(&cluster, claimed.as_ref());
                     self.finalizer.keep(&self.shared, &cluster, &protects).await;
                     let polled = self.poll(&cluster, guarded, &stop).await;
-                    let place = self.place(polled.as_ref().err());
+                    let backend = self.backend(polled.as_ref().err());
                     if let Some(guarded) = guarded {
                         let effect = cluster.strimzi_effect();
-                        self.strimzi.holds.release(guarded, effect, &place).await;
-                        self.strimzi.lifetimes.report(guarded, &place).await;
+                        self.strimzi.holds.release(guarded, effect, &backend).await;
+                        self.strimzi.lifetimes.report(guarded, &backend).await;
                         self.metrics
                             .as_ref()
                             .unwrap_or(&unconnected)
@@ -164,7 +164,7 @@ impl Worker {
                         false => Ok(None),
                     });
                     let topics = || self.own_topics(&cluster);
-                    let stays = removal::finish(&self.shared, &cluster, protected, &place, topics).await;
+                    let stays = removal::finish(&self.shared, &cluster, protected, &backend, topics).await;
                     let (client, kafka) = (&self.shared.client, self.kafka.as_ref());
                     let guarding = match claimed {
                         Some(scope) => Some(guarding::check(client, &cluster, kafka, scope, listed).await),
@@ -188,10 +188,13 @@ impl Worker {
     }
 
     /// The cluster, unless something has `blocked` the way to it.
-    fn place(&self, blocked: Option<&NotApplied>) -> Place {
+    fn backend(&self, blocked: Option<&NotApplied>) -> TopicBackend {
         match blocked {
-            Some(blocked) => Place::Nowhere(blocked.clone()),
-            None => self.served.clone().map_or(Place::Unknown, Place::Cluster),
+            Some(blocked) => TopicBackend::Unavailable(blocked.clone()),
+            None => self
+                .served
+                .clone()
+                .map_or(TopicBackend::Unknown, TopicBackend::Cluster),
         }
     }
 
@@ -206,8 +209,8 @@ impl Worker {
         let served = self.served_or_blocked(&connected);
         // Before all else, because Strimzi may apply them at any moment.
         if let Some(guarded) = guarded.filter(|_| cluster.strimzi_effect() != StrimziEffect::Warn) {
-            let place = self.place(served.as_ref().err());
-            self.strimzi.unapplied.hold_unsafe(guarded, &place).await;
+            let backend = self.backend(served.as_ref().err());
+            self.strimzi.unapplied.hold_unsafe(guarded, &backend).await;
         }
         let served = served?;
         let storage = served.reconciler.storage();

@@ -51,7 +51,9 @@ use self::topic_index::TopicIndex;
 use self::watches::Watches;
 use self::work_queue::{Requeue, WorkQueue};
 use super::finalizers::{self, FinalizerState};
-use super::kafka_clusters::{Claim, KafkaClusters, Place, RecordWrites, ServedCluster, Shared, WorkerRole};
+use super::kafka_clusters::{
+    Claim, KafkaClusters, RecordWrites, ServedCluster, Shared, TopicBackend, WorkerRole,
+};
 use super::publisher::EventPublisher;
 use super::unlisted::UnlistedNamespaces;
 use super::writes;
@@ -294,7 +296,7 @@ fn vanished_groups(topic: &Topic) -> Option<u64> {
 /// meanwhile, or if the operator stops.
 async fn reconcile<S: Backend>(reference: &ObjectRef<Topic>, context: &Context<S>) -> Option<Requeue> {
     let topic = context.watched(reference)?;
-    let (place, us) = (context.clusters.place(&topic), owner(&topic));
+    let (backend, us) = (context.clusters.backend_of(&topic), owner(&topic));
     let latest = || {
         let watched = || {
             context
@@ -306,18 +308,20 @@ async fn reconcile<S: Backend>(reference: &ObjectRef<Topic>, context: &Context<S
             .latest(|| watched().map(Arc::unwrap_or_clone))
             .map(Box::new)
     };
-    Some(match &place {
-        Place::Cluster(cluster) => {
+    Some(match &backend {
+        TopicBackend::Cluster(cluster) => {
             let _shared = context
                 .stop
                 .run_until_cancelled(cluster.reconciling.read())
                 .await?;
             Box::pin(reconcile_on(cluster, latest()?, context)).await
         }
-        Place::Nowhere(blocked) => Box::pin(reconcile_nowhere(blocked.clone(), latest()?, context)).await,
-        Place::Engine => Box::pin(reconcile_now(latest()?, context, &context.reconciler)).await,
-        // The Topic is woken when its place is known.
-        Place::Unknown => Requeue::after(Duration::from_secs(5)),
+        TopicBackend::Unavailable(blocked) => {
+            Box::pin(reconcile_unavailable(blocked.clone(), latest()?, context)).await
+        }
+        TopicBackend::Engine => Box::pin(reconcile_now(latest()?, context, &context.reconciler)).await,
+        // The Topic is woken when its backend is known.
+        TopicBackend::Unknown => Requeue::after(Duration::from_secs(5)),
     })
 }
 
@@ -344,19 +348,19 @@ async fn reconcile_on<S: Backend>(
         // It owns nothing, so it goes and deletes nothing.
         Claim::Refused(refused)
             if refused.reason == Reason::Conflict && latest.topic.metadata.deletion_timestamp.is_some() => {}
-        Claim::Refused(refused) => return Box::pin(reconcile_nowhere(refused, latest, context)).await,
+        Claim::Refused(refused) => return Box::pin(reconcile_unavailable(refused, latest, context)).await,
         Claim::Undecided => return Requeue::after(Duration::from_secs(1)),
     }
     reconcile_now(latest, context, &cluster.reconciler).await
 }
 
-async fn reconcile_nowhere<S: Backend>(
+async fn reconcile_unavailable<S: Backend>(
     blocked: NotApplied,
     latest: Box<LatestTopic>,
     context: &Context<S>,
 ) -> Requeue {
-    let nowhere = Reconciler::new(Arc::new(NoStorage(blocked)), Arc::clone(&context.clock));
-    reconcile_now(latest, context, &nowhere).await
+    let reconciler = Reconciler::new(Arc::new(NoStorage(blocked)), Arc::clone(&context.clock));
+    reconcile_now(latest, context, &reconciler).await
 }
 
 async fn reconcile_now<S: Backend, T: Backend>(

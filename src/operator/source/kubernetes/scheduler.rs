@@ -14,7 +14,7 @@ use super::{Context, owner, reconcile};
 use crate::backend::storage::Backend;
 use crate::resource::desired;
 use crate::resource::topic::Topic;
-use crate::source::kafka_clusters::Place;
+use crate::source::kafka_clusters::TopicBackend;
 
 /// Reconciles the Topics that are `woken` or due, until the context stops. Reconciliations that have begun are then
 /// finished; they are aborted if this future is dropped.
@@ -60,9 +60,9 @@ fn enqueue<S>(context: &Context<S>, reference: ObjectRef<Topic>, priority: fn(&T
     let Some(topic) = context.watched(&reference) else {
         return;
     };
-    let (lane, priority) = match (context.clusters.place(&topic), topic.cluster()) {
-        (Place::Cluster(_), Some(cluster)) => (Lane::Cluster(cluster), priority(&topic)),
-        (Place::Engine, _) => (Lane::Default, priority(&topic)),
+    let (lane, priority) = match (context.clusters.backend_of(&topic), topic.cluster()) {
+        (TopicBackend::Cluster(_), Some(cluster)) => (Lane::Cluster(cluster), priority(&topic)),
+        (TopicBackend::Engine, _) => (Lane::Default, priority(&topic)),
         _ => (Lane::Default, Priority::Routine),
     };
     context.queue.lock().push(reference, lane, priority);

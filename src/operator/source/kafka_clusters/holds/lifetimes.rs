@@ -10,7 +10,7 @@ use tidemark_core::remembered::Remembered;
 use super::writer::{KafkaTopicWriter, concurrently};
 use crate::events;
 use crate::resource::strimzi::is_managed;
-use crate::source::kafka_clusters::Place;
+use crate::source::kafka_clusters::TopicBackend;
 use crate::strimzi::lifetimes;
 use crate::strimzi::listed::ListedKafkaTopics;
 
@@ -30,8 +30,10 @@ impl LifetimeReporter {
 
     /// Writes the state of trim and `maxAge` on each KafkaTopic where it differs, with an event for a new reason, and
     /// what is remembered of its topic.
-    pub(crate) async fn report(&mut self, listed: &ListedKafkaTopics, place: &Place) {
-        let Place::Cluster(served) = place else { return };
+    pub(crate) async fn report(&mut self, listed: &ListedKafkaTopics, backend: &TopicBackend) {
+        let TopicBackend::Cluster(served) = backend else {
+            return;
+        };
         self.report_min_ages(listed).await;
         let storage = served.reconciler.storage();
         let mut writes = Vec::new();

@@ -14,7 +14,7 @@ use crate::events::TopicEvent;
 use crate::resource::hold::{self, HELD, VERDICT};
 use crate::resource::kafka_topic::StrimziTopic;
 use crate::resource::strimzi_spec::StrimziEffect;
-use crate::source::kafka_clusters::Place;
+use crate::source::kafka_clusters::TopicBackend;
 use crate::strimzi::listed::{ListedKafkaTopics, is_held};
 use crate::strimzi::live_topics::LiveTopics;
 use crate::strimzi::{check, review};
@@ -50,7 +50,12 @@ impl HoldReleaser {
     }
 
     /// Reports new holds, holds duplicates, and ends the holds that no reader would pay for.
-    pub(crate) async fn release(&self, listed: &ListedKafkaTopics, effect: StrimziEffect, place: &Place) {
+    pub(crate) async fn release(
+        &self,
+        listed: &ListedKafkaTopics,
+        effect: StrimziEffect,
+        backend: &TopicBackend,
+    ) {
         self.writer.forget_old_events();
         let uids: HashSet<_> = listed.held.iter().filter_map(|hold| hold.object.uid()).collect();
         self.reported.lock().retain(|uid, _| uids.contains(uid));
@@ -78,7 +83,7 @@ impl HoldReleaser {
             return;
         }
         // The status of the KafkaCluster says why it cannot be asked.
-        let Ok(live) = place
+        let Ok(live) = backend
             .live_topics(waiting.iter().map(|hold| &hold.read), &*self.clock)
             .await
         else {

@@ -13,7 +13,7 @@ use tidemark_core::telemetry::clock::Clock;
 use super::writer::{KafkaTopicWriter, concurrently};
 use crate::resource::hold;
 use crate::resource::kafka_topic::StrimziTopic;
-use crate::source::kafka_clusters::Place;
+use crate::source::kafka_clusters::TopicBackend;
 use crate::strimzi::listed::{ListedKafkaTopics, observed_generation};
 use crate::strimzi::live_topics::LiveTopics;
 use crate::strimzi::{check, review};
@@ -39,7 +39,7 @@ impl UnappliedSpecs {
 
     /// Checks each spec once that Strimzi has not applied yet, and holds it if it is blocked. It may have been stored
     /// while nothing guarded it, as in a restore. Strimzi does not wait for this.
-    pub(crate) async fn hold_unsafe(&mut self, listed: &ListedKafkaTopics, place: &Place) {
+    pub(crate) async fn hold_unsafe(&mut self, listed: &ListedKafkaTopics, backend: &TopicBackend) {
         let uids: HashSet<_> = listed
             .unapplied
             .iter()
@@ -64,7 +64,7 @@ impl UnappliedSpecs {
         let valid: Vec<_> = due.iter().filter_map(|(_, read)| read.as_ref().ok()).collect();
         let live = tokio::time::timeout(
             OBSERVE_TIMEOUT,
-            place.live_topics(valid.into_iter(), &*self.clock),
+            backend.live_topics(valid.into_iter(), &*self.clock),
         );
         let live = live.await.unwrap_or_else(|_| {
             Err(NotApplied::new(
