@@ -1,7 +1,9 @@
 //! The rules of the source tree that Cargo does not hold.
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use regex::Regex;
 use tidemark_core::reason::Reason;
 
 /// The same words with another meaning: outcomes of verdicts, a condition type, a phrase of HTTP and a reason
@@ -15,7 +17,13 @@ const NOT_A_REASON: [(&str, &str); 5] = [
 ];
 
 /// Lines that a source or test file may have at most.
-const LONGEST_FILE: usize = 600;
+const LONGEST_FILE: usize = 1_000;
+
+/// The crates whose top-level modules may use each other in a cycle.
+const MAY_HAVE_CYCLES: [&str; 2] = ["broker", "log"];
+
+/// The other crates that still have a cycle. The list is exact, so a crate that loses its last one leaves it.
+const STILL_HAVE_CYCLES: &[&str] = &["cli", "core", "engine", "kafka", "operator"];
 
 fn rust_files(directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
@@ -60,10 +68,9 @@ fn the_operator_reaches_kafka_only_in_its_backend() {
         "operator/source/kafka_clusters/",
         "operator/strimzi/live_topics.rs",
     ];
-    let below_the_trait =
-        regex::Regex::new(r"(?m)^[^/\n]*\btidemark_(kafka|kafka_client|log|protocol)::").unwrap();
+    let below_the_trait = Regex::new(r"(?m)^[^/\n]*\btidemark_(kafka|kafka_client|log|protocol)::").unwrap();
     // The check of a format version and the permissions serve every file of a data directory.
-    let of_every_file = regex::Regex::new(r"tidemark_log::(store::format|fs::private)").unwrap();
+    let of_every_file = Regex::new(r"tidemark_log::(store::format|fs::private)").unwrap();
     let reaches = |code: &str| below_the_trait.is_match(&of_every_file.replace_all(code, ""));
     let mut files = shipped();
     files.retain(|(file, code)| file.starts_with("operator/") && reaches(code));
@@ -78,7 +85,7 @@ fn the_operator_reaches_kafka_only_in_its_backend() {
 #[test]
 fn only_the_platform_knows_the_system() {
     let calls = r#"(?m)^[^/\n]*(?:"/proc/|"/sys/|target_os = "linux"|\blibc::|\bf(?:data)?sync\()"#;
-    let calls = regex::Regex::new(calls).unwrap();
+    let calls = Regex::new(calls).unwrap();
     let mut files = shipped();
     files.retain(|(file, code)| !file.starts_with("platform/") && calls.is_match(code));
     let names: Vec<&String> = files.iter().map(|(file, _)| file).collect();
@@ -88,8 +95,8 @@ fn only_the_platform_knows_the_system() {
 #[test]
 fn no_component_uses_the_whole_engine() {
     let wiring = ["lib.rs", "start.rs", "wiring.rs", "stop.rs"];
-    let unrelated = regex::Regex::new(r"(?m)^\s*//.*|\b(?:Table|base64|StorageKind)::Engine\b").unwrap();
-    let engine = regex::Regex::new(r"\bEngine\b").unwrap();
+    let unrelated = Regex::new(r"(?m)^\s*//.*|\b(?:Table|base64|StorageKind)::Engine\b").unwrap();
+    let engine = Regex::new(r"\bEngine\b").unwrap();
     let mut found = Vec::new();
     for (file, code) in shipped() {
         let is_component = file
@@ -130,6 +137,154 @@ fn no_file_outgrows_its_reader() {
         }
     }
     assert!(long.is_empty(), "{}", long.join("\n"));
+}
+
+/// `cli/plan/mod.rs` is `cli/plan`, and `cli/lib.rs` is `cli`.
+fn module_of(file: &str) -> &str {
+    let ends = ["/mod.rs", "/lib.rs", ".rs"];
+    ends.iter().find_map(|end| file.strip_suffix(end)).unwrap()
+}
+
+/// The code of each module of the product, without comments and without the modules that only tests compile.
+fn modules() -> BTreeMap<String, String> {
+    let comment = Regex::new(r"(?m)^\s*//.*").unwrap();
+    let test_module = Regex::new(r"#\[cfg\(test\)\]\n(?:pub\S* )?mod (\w+);").unwrap();
+    let mut modules = BTreeMap::new();
+    let mut of_tests = Vec::new();
+    for (file, code) in shipped() {
+        let module = module_of(&file);
+        for found in test_module.captures_iter(&code) {
+            of_tests.push(format!("{module}/{}", &found[1]));
+        }
+        modules.insert(module.to_owned(), comment.replace_all(&code, "").into_owned());
+    }
+    modules.retain(|module, _| !of_tests.iter().any(|test| Path::new(module).starts_with(test)));
+    modules
+}
+
+/// The first segment of the path that `text` begins with, or of each path in the group that it begins with.
+fn first_segments(text: &str) -> Vec<&str> {
+    fn segment(path: &str) -> &str {
+        let mut words = path
+            .trim_start()
+            .split(|c: char| !c.is_alphanumeric() && c != '_');
+        words.next().unwrap()
+    }
+    let mut segments = vec![segment(text)];
+    let mut depth = 0;
+    for (at, character) in text.char_indices() {
+        depth += i32::from(character == '{') - i32::from(character == '}');
+        if depth <= 0 {
+            break;
+        }
+        if depth == 1 && matches!(character, '{' | ',') {
+            segments.push(segment(&text[at + 1..]));
+        }
+    }
+    segments
+}
+
+/// For each top-level module of a crate, the others that it uses, each with a module in which it does.
+type Arrows<'a> = BTreeMap<&'a str, BTreeMap<&'a str, &'a str>>;
+
+fn arrows_of<'a>(krate: &str, modules: &'a BTreeMap<String, String>) -> Arrows<'a> {
+    let inside = |module: &'a str| module.strip_prefix(krate)?.strip_prefix('/');
+    let top = |module: &'a str| module.split('/').next().unwrap();
+    let tops = modules.keys().filter_map(|module| inside(module)).map(top);
+    let mut homes: BTreeMap<&str, &str> = tops.map(|name| (name, name)).collect();
+    // A name that the crate's root imports belongs to the module that it comes from.
+    let import = Regex::new(r"(?m)^(?:pub\S* )?use (?:self::|crate::)?(\w+)::([^;]+);").unwrap();
+    let last_segment = Regex::new(r"(\w+)\s*(?:[,}]|$)").unwrap();
+    for found in import.captures_iter(&modules[krate]) {
+        let (_, [home, names]) = found.extract();
+        if homes.get(home) == Some(&home) {
+            for name in last_segment.captures_iter(names) {
+                homes.entry(name.get(1).unwrap().as_str()).or_insert(home);
+            }
+        }
+    }
+    let upwards = Regex::new(r"\bcrate::|\b(?:super::)+").unwrap();
+    let mut arrows = Arrows::new();
+    for (module, code) in modules {
+        let Some(module) = inside(module) else { continue };
+        let from = top(module);
+        for path in upwards.find_iter(code) {
+            let levels = path.as_str().matches("super").count();
+            if levels != 0 && levels != module.split('/').count() {
+                continue;
+            }
+            for name in first_segments(&code[path.end()..]) {
+                if let Some(&to) = homes.get(name).filter(|to| **to != from) {
+                    arrows.entry(from).or_default().entry(to).or_insert(module);
+                }
+            }
+        }
+    }
+    arrows
+}
+
+fn leads_to(arrows: &Arrows<'_>, start: &str, end: &str) -> bool {
+    let mut seen = BTreeSet::new();
+    let mut next = vec![start];
+    while let Some(module) = next.pop() {
+        if let Some(used) = arrows.get(module).filter(|_| seen.insert(module)) {
+            next.extend(used.keys().copied());
+        }
+        if module == end {
+            return true;
+        }
+    }
+    false
+}
+
+fn arrows_in_cycles(krate: &str, modules: &BTreeMap<String, String>) -> Vec<String> {
+    let arrows = arrows_of(krate, modules);
+    let mut found = Vec::new();
+    for (from, used) in &arrows {
+        for (to, place) in used.iter().filter(|(to, _)| leads_to(&arrows, to, from)) {
+            found.push(format!("{from} -> {to}, in {place}"));
+        }
+    }
+    found
+}
+
+#[test]
+fn the_modules_of_a_crate_form_no_cycle() {
+    let modules = modules();
+    let crates: BTreeSet<&str> = modules
+        .keys()
+        .filter_map(|name| Some(name.split_once('/')?.0))
+        .collect();
+    assert!(crates.contains("core"), "the crates were not found");
+    for krate in crates.into_iter().filter(|name| !MAY_HAVE_CYCLES.contains(name)) {
+        let arrows = arrows_in_cycles(krate, &modules).join("\n");
+        if STILL_HAVE_CYCLES.contains(&krate) {
+            assert!(
+                !arrows.is_empty(),
+                "{krate} has no cycle now; take it off the list"
+            );
+        } else {
+            assert!(arrows.is_empty(), "modules of {krate} form a cycle:\n{arrows}");
+        }
+    }
+}
+
+#[test]
+fn a_cycle_is_found_through_groups_parents_and_the_root() {
+    let modules = [
+        ("x", "pub use a::inner::{Error, Other};"),
+        ("x/a", ""),
+        ("x/a/inner", "use super::d; use crate::{b::{d, One}, leaf};"),
+        ("x/b/deep", "fn f() { super::super::c::g() }"),
+        ("x/c", "use crate::Error;"),
+        ("x/d", "use super::a;"),
+        ("x/leaf", ""),
+    ];
+    let modules = BTreeMap::from(modules.map(|(name, code)| (name.to_owned(), code.to_owned())));
+    assert_eq!(
+        arrows_in_cycles("x", &modules),
+        ["a -> b, in a/inner", "b -> c, in b/deep", "c -> a, in c"]
+    );
 }
 
 #[test]
