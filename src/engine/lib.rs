@@ -6,12 +6,12 @@
 //! | folder | what it does |
 //! |---|---|
 //! | `control`, [`clients`] | serve the control API and Kafka clients |
-//! | [`upkeep`] | periodic work: retention passes, compaction, flushes, removals, the checks of clock and volume |
 //! | [`observe`] | what the engine shows of itself |
+//! | [`upkeep`] | periodic work: retention passes, compaction, flushes, the check of the volume |
 //! | [`guard`] | the one way for every change that could delete unread records |
 //! | `readers` | who reads a topic, and how long each reader may stop |
 //! | [`topics`] | topics and their partitions, created, changed and deleted crash-safe |
-//! | [`state`], [`events`] | the data directory, and what is remembered in it |
+//! | [`state`], [`events`] | the data directory, what is remembered in it, and whether that and the clock can be trusted |
 //!
 //! Invariant: what decides about deletion is durable before the first byte is deleted, and a full disk can
 //! always be freed.
@@ -30,8 +30,17 @@ mod start;
 pub mod state;
 mod stop;
 pub mod topics;
+mod unreadable;
 pub mod upkeep;
 mod wiring;
+
+/// The stored forms that have no other public path, for the test that reads back all that is stored.
+#[doc(hidden)]
+pub mod stored {
+    pub use crate::guard::accepted_losses::{key as loss_key, label as loss_label};
+    pub use crate::readers::vanished::VanishedReader;
+    pub use crate::upkeep::kept_tombstones::Tombstones;
+}
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -49,6 +58,7 @@ use observe::observer::Observer;
 use observe::scrape::Scrape;
 use refusal::Refusal;
 pub use start::{Starting, serve_error};
+use state::clock_guard::ClockGuard;
 use state::data_directory::DataDirectory;
 use state::producer_ids::ProducerIds;
 use state::state_check::StateCheck;
@@ -60,7 +70,6 @@ use tidemark_core::contract::{EngineEvent, FollowedRules, ObservedTopic, PassRep
 use tidemark_core::telemetry::metrics::Metrics;
 use topics::registry::TopicRegistry;
 use upkeep::cleaner::Cleaner;
-use upkeep::clock_guard::ClockGuard;
 use upkeep::flushes::PeriodicFlushes;
 use upkeep::health::StorageHealth;
 use upkeep::housekeeping::Housekeeping;

@@ -48,6 +48,7 @@ use crate::state::unreadable::UnreadableRecords;
 use crate::state::{data_directory, state_check};
 use crate::topics::directories::PartitionDirectories;
 use crate::topics::record::TopicRecord;
+use crate::unreadable;
 
 /// Why a directory at rest cannot be asked.
 #[derive(Debug, thiserror::Error)]
@@ -153,7 +154,7 @@ impl AtRest {
         Ok(Self {
             data: data.to_owned(),
             scratch: scratch.to_owned(),
-            unreadable: UnreadableRecords::find(&store, records.values())?.0,
+            unreadable: unreadable::find(&store, records.values())?.0,
             consumers: RememberedConsumers::load(store.clone())?,
             store,
             records,

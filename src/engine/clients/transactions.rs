@@ -12,9 +12,9 @@ use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_core::telemetry::series::{GaugeValue, Series};
 use uuid::Uuid;
 
+use crate::state::clock_guard::ClockGuard;
 use crate::state::producer_ids::ProducerIds;
 use crate::topics::catalog::Catalog;
-use crate::upkeep::clock_guard::ClockGuard;
 
 #[derive(Debug)]
 pub(crate) struct EngineTransactionHost {

@@ -9,10 +9,10 @@ use crate::guard::Guard;
 use crate::guard::pending_runner::PendingRunner;
 use crate::observe::observer::Observer;
 use crate::refusal::Refusal;
+use crate::state::clock_guard::ClockGuard;
 use crate::state::data_directory::DataDirectory;
 use crate::state::state_check::StateCheck;
 use crate::topics::registry::TopicRegistry;
-use crate::upkeep::clock_guard::ClockGuard;
 use crate::upkeep::health::StorageHealth;
 use crate::upkeep::retention_passes::RetentionPasses;
 

@@ -22,10 +22,10 @@ use crate::guard::slowest::SlowestReader;
 use crate::guard::transition::DeclaredTopic;
 use crate::guard::{layers, planned};
 use crate::readers::{TopicReaders, declared};
+use crate::state::clock_guard::ClockGuard;
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::TopicState;
 use crate::topics::record::Layers;
-use crate::upkeep::clock_guard::ClockGuard;
 
 /// What is to be checked.
 #[derive(Debug, Clone, Copy)]

@@ -3,8 +3,8 @@
 use tidemark_core::contract::ReaderTotal;
 use tidemark_core::decision::ReaderFacts;
 
-use crate::observe::positions::open_transaction_at;
 use crate::readers::TopicReaders;
+use crate::readers::positions::open_transaction_at;
 use crate::topics::catalog::TopicState;
 
 /// Adds that to `facts`.

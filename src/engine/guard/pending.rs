@@ -18,9 +18,9 @@ use tidemark_net::principal::Principal;
 
 use crate::guard::evaluation::Evaluation;
 use crate::guard::movers::Movers;
+use crate::state::clock_guard::Times;
 use crate::topics::catalog::TopicState;
 use crate::topics::record::Layers;
-use crate::upkeep::clock_guard::Times;
 
 /// How long a topic whose deletion was blocked outlives the commit that releases it. A consumer leaves its
 /// group only after its last commit, and librdkafka for one may wait for ever for a partition that is deleted

@@ -15,9 +15,9 @@ use tidemark_log::fs::checkpoints::format_id;
 use crate::guard::Guard;
 use crate::guard::declare::target;
 use crate::guard::layers::{unguarded_part, with_raises};
-use crate::observe::ages::age_settings;
-use crate::observe::trim::{TrimSurvey, doubt_about};
+use crate::readers::trim::{TrimSurvey, doubt_about};
 use crate::refusal::Refusal;
+use crate::topics::ages::age_settings;
 use crate::topics::promises;
 use crate::topics::record::{Layers, TopicRecord};
 

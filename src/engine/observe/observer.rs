@@ -18,16 +18,17 @@ use crate::clients::credential_store::CredentialStore;
 use crate::config::EngineConfig;
 use crate::guard::pending::{Pending, PendingChanges, PendingTarget};
 use crate::observe::overviews::ListedTopic;
-use crate::observe::reader_summaries::ReaderReports;
-use crate::observe::{compaction, findings, segment_list};
+use crate::observe::{compaction, segment_list};
 use crate::readers::TopicReaders;
 use crate::refusal::Refusal;
+use crate::state::clock_guard::ClockGuard;
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::{Catalog, Snapshot, TopicState};
+use crate::topics::findings;
 use crate::topics::partitions::offline_reason;
 use crate::upkeep::cleaner::Cleaner;
-use crate::upkeep::clock_guard::ClockGuard;
 use crate::upkeep::health::StorageHealth;
+use crate::upkeep::reader_summaries::ReaderReports;
 use crate::upkeep::retention_passes::{RetentionPasses, describe_blocked};
 
 /// Answers what there is.

@@ -3,10 +3,10 @@ use tidemark_core::contract::{ObservedTopic, ReaderOverview, TopicFigures, Topic
 use tidemark_core::retention::CountedReader;
 
 use crate::guard::pending::PendingChanges;
-use crate::observe::positions::position_of;
-use crate::observe::reader_summaries::slowest_now;
 use crate::readers::TopicReaders;
+use crate::readers::positions::position_of;
 use crate::topics::catalog::TopicState;
+use crate::upkeep::reader_summaries::slowest_now;
 
 /// The most base offsets in the overview of a topic.
 const MOST_BASE_OFFSETS: usize = 20;

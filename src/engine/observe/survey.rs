@@ -7,7 +7,7 @@ use tidemark_core::retention::{CountedReader, Role, Rules, counted_readers};
 use tidemark_core::survey::{NoSafeValue, ReaderSurvey, Survey, SurveyPage, SurveyQuery, TopicSurvey};
 
 use super::observer::Observer;
-use super::positions::{position_of, with_age};
+use crate::readers::positions::{position_of, with_age};
 use crate::readers::watch::limits_of;
 use crate::refusal::Refusal;
 use crate::topics::catalog::TopicState;

@@ -10,7 +10,7 @@ use tidemark_log::inspect::partition::PartitionReport;
 use tidemark_log::inspect::plan;
 
 use super::last_data;
-use crate::observe::trim::TrimSurvey;
+use crate::readers::trim::TrimSurvey;
 use crate::topics::promises;
 use crate::topics::record::Layers;
 

@@ -14,7 +14,7 @@ use tidemark_log::store::{Batch, Store, StoreError, Table};
 use uuid::Uuid;
 
 use super::TopicReaders;
-use crate::observe::trim::kept_bytes;
+use crate::readers::trim::kept_bytes;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::topics::record::TopicRecord;
 

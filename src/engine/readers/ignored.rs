@@ -4,8 +4,8 @@ use tidemark_core::contract::EventKind;
 use tidemark_core::positions::released_with_positions;
 use tidemark_core::retention::{PositionState, Reader};
 
-use super::as_counted;
 use super::watch::ReaderWatch;
+use crate::topics::commits::as_counted;
 
 impl ReaderWatch {
     /// Emits one event for each reader that would have counted. Blocks.

@@ -4,19 +4,19 @@ pub(crate) mod consumers;
 pub(crate) mod declared;
 mod expiring;
 mod ignored;
+pub(crate) mod positions;
 pub(crate) mod record_times;
+pub(crate) mod trim;
 pub(crate) mod vanished;
 pub(crate) mod watch;
 
-use std::ops::Range;
 use std::sync::Arc;
 
-use tidemark_broker::groups::coordinator::readers::GroupReader;
 use tidemark_broker::groups::{Groups, fetchers};
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::{
-    CountedPosition, CountedReader, Headroom, HeadroomLeft, Position, PositionState, Reader, Role, Rules,
+    CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Role, Rules,
     counted_readers,
 };
 use tidemark_core::telemetry::clock::Clock;
@@ -25,8 +25,9 @@ use tidemark_log::partition::PartitionLog;
 
 use self::activity::SeenCommits;
 use self::consumers::RememberedConsumers;
+use crate::state::clock_guard::ClockGuard;
 use crate::topics::catalog::TopicState;
-use crate::upkeep::clock_guard::ClockGuard;
+use crate::topics::commits::{cross_gaps, offsets};
 
 /// Who reads a topic. The guard, passes, statuses, metrics and alerts all ask here.
 #[derive(Debug, Clone)]
@@ -128,50 +129,6 @@ impl TopicReaders {
             ..under_settings
         })
     }
-}
-
-/// The groups that count on a topic by a commit, present or expired. They will want new partitions too.
-pub(crate) fn groups_with_positions(groups: &Groups, topic: &TopicState) -> Vec<Arc<str>> {
-    let record = &topic.record;
-    // Which groups are required or ignored can change afterwards.
-    let policy = ReadersPolicy {
-        commit_last_read: record.readers.commit_last_read.clone(),
-        ..ReadersPolicy::default()
-    };
-    let readers = as_counted(&groups.groups_on(&record.name), topic, &policy).into_iter();
-    let counts = |position: &Position| position.is_gone() || matches!(position.state, PositionState::At(_));
-    let counted = readers.filter(|reader| reader.positions.iter().any(counts));
-    counted.map(|reader| reader.name).collect()
-}
-
-/// These groups of a topic where `policy` has them count, also at their expired positions.
-fn as_counted(groups: &[GroupReader], topic: &TopicState, policy: &ReadersPolicy) -> Vec<Reader> {
-    let record = &topic.record;
-    let mut readers = Vec::from_iter(
-        groups
-            .iter()
-            .map(|group| group.reader(record.id, record.partitions)),
-    );
-    cross_gaps(&mut readers, topic, policy);
-    recall_expired(&mut readers, policy, |partition| offsets(topic, partition));
-    readers
-}
-
-/// Moves each position in a gap to where its reader reads on.
-fn cross_gaps(readers: &mut [Reader], topic: &TopicState, policy: &ReadersPolicy) {
-    for (partition, log) in topic.logs() {
-        log.with_profile(|profile, bounds| {
-            profile
-                .gaps
-                .move_readers(readers, policy, partition, bounds.log_start..bounds.log_end)
-        });
-    }
-}
-
-/// The offsets of a log from its start to its end; `None` while it is offline.
-fn offsets(topic: &TopicState, partition: i32) -> Option<Range<i64>> {
-    let bounds = topic.log(partition)?.bounds();
-    Some(bounds.log_start..bounds.log_end)
 }
 
 /// How long a reader may stop before it no longer counts and trim takes a record of it, ms, where that is less

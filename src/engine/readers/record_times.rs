@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use crate::observe::ages::first_timestamp;
+use crate::topics::ages::first_timestamp;
 use crate::topics::catalog::TopicState;
 
 /// The most that one scrape reads from logs; what is missing comes with the next ones.

@@ -17,11 +17,11 @@ use tidemark_core::telemetry::metrics::{Metrics, TopicReader};
 use tidemark_core::telemetry::text;
 
 use crate::events::Events;
-use crate::observe::findings::min_age_cut;
-use crate::observe::positions::lacks_commit;
+use crate::readers::positions::lacks_commit;
 use crate::readers::{TopicReaders, headroom_under_trim, left_under_settings};
+use crate::state::clock_guard::ClockGuard;
 use crate::topics::catalog::{Catalog, TopicState};
-use crate::upkeep::clock_guard::ClockGuard;
+use crate::topics::findings::min_age_cut;
 
 /// Topic, reader and partition.
 type ReaderOnPartition = (String, Arc<str>, i32);

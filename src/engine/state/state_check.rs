@@ -20,7 +20,6 @@ use uuid::Uuid;
 use crate::events::Events;
 use crate::state::data_directory::DataDirectory;
 use crate::state::unreadable::UnreadableRecords;
-use crate::topics::record::TopicRecord;
 
 /// Where in the store the generation is kept.
 const GENERATION: &str = "state-generation";
@@ -83,23 +82,14 @@ impl StateCheck {
         check
     }
 
-    /// Puts those of `topics` in doubt that have an unreadable record.
-    ///
-    /// # Errors
-    /// The store cannot be read.
-    pub fn check_records<'a>(
-        &self,
-        store: &Store,
-        topics: impl Iterator<Item = &'a TopicRecord> + Clone,
-    ) -> Result<(), StoreError> {
-        let (unreadable, marks) = UnreadableRecords::find(store, topics)?;
+    /// Puts the topics in doubt that have an `unreadable` record, and stores the `marks` that say so.
+    pub fn distrust(&self, store: &Store, unreadable: UnreadableRecords, marks: Batch) {
         if !marks.is_empty()
             && let Err(error) = store.write_blocking(marks)
         {
             tracing::warn!(%error, "cannot store which topics have an unreadable record");
         }
         *self.unreadable.lock() = unreadable;
-        Ok(())
     }
 
     /// Why what is known of a topic cannot be believed, if so.

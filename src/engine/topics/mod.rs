@@ -1,11 +1,14 @@
 //! Topics: their names, settings, partitions and directories.
 mod adoption;
+pub(crate) mod ages;
 pub(crate) mod alter;
 pub(crate) mod catalog;
 pub(crate) mod checkpoints;
+pub(crate) mod commits;
 mod demand;
 pub(crate) mod describe;
 pub(crate) mod directories;
+pub(crate) mod findings;
 pub(crate) mod inventory;
 mod layers;
 pub(crate) mod load;
@@ -14,4 +17,5 @@ pub(crate) mod partitions;
 pub(crate) mod promises;
 pub mod record;
 pub(crate) mod registry;
+pub mod removals;
 mod reopen;

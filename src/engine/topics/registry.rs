@@ -31,14 +31,13 @@ use uuid::Uuid;
 
 use crate::config::EngineConfig;
 use crate::events::Events;
-use crate::readers::groups_with_positions;
 use crate::refusal::Refusal;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::topics::checkpoints::Checkpoints;
+use crate::topics::commits::groups_with_positions;
 use crate::topics::partitions::{PartitionOpener, Term};
 use crate::topics::record::{DeletionRecord, Layers, TopicRecord};
-use crate::upkeep::removals;
-use crate::upkeep::removals::Removals;
+use crate::topics::removals::{self, Removals};
 
 /// The lock on changes of topics, held.
 pub(crate) type TopicLock<'a> = MutexGuard<'a, ()>;

@@ -22,11 +22,11 @@ use tidemark_log::producer::producer_count;
 use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::guard::pending_runner::PendingRunner;
-use crate::observe::findings;
-use crate::observe::reader_summaries::ReaderReports;
+use crate::state::clock_guard::ClockGuard;
+use crate::topics::findings;
 use crate::topics::registry::TopicRegistry;
-use crate::upkeep::clock_guard::ClockGuard;
 use crate::upkeep::health::StorageHealth;
+use crate::upkeep::reader_summaries::ReaderReports;
 use crate::upkeep::retention_passes::RetentionPasses;
 
 /// How often the loop checks what is due.

@@ -1,10 +1,9 @@
-//! Periodic work: retention passes, removals, and the checks of clock and volume.
+//! Periodic work: retention passes, compaction, flushes, samples of readers, and the check of the volume.
 pub(crate) mod cleaner;
 pub(crate) mod cleaning_limits;
-pub mod clock_guard;
 pub(crate) mod flushes;
 pub mod health;
 pub(crate) mod housekeeping;
 pub(crate) mod kept_tombstones;
-pub mod removals;
+pub(crate) mod reader_summaries;
 pub(crate) mod retention_passes;

@@ -27,13 +27,13 @@ use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::guard::pending::PendingChanges;
 use crate::guard::pending_runner::PendingRunner;
-use crate::observe::findings::is_beyond_clock_skew;
 use crate::readers::vanished::VanishedReaders;
 use crate::readers::watch::{LowHeadroom, MovedStart, ReaderWatch};
 use crate::readers::{TopicReaders, declared};
+use crate::state::clock_guard::ClockGuard;
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::{Catalog, TopicState};
-use crate::upkeep::clock_guard::ClockGuard;
+use crate::topics::findings::is_beyond_clock_skew;
 use crate::upkeep::health::StorageHealth;
 
 /// Partitions passed over while commits are kept out once.

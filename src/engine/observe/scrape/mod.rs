@@ -24,10 +24,10 @@ use crate::guard::Guard;
 use crate::observe::scrape::reader_series::ReadersScraped;
 use crate::readers::record_times::RecordTimes;
 use crate::readers::watch::ReaderWatch;
+use crate::state::clock_guard::ClockGuard;
 use crate::state::state_check::StateCheck;
 use crate::topics::registry::TopicRegistry;
 use crate::upkeep::cleaner::Cleaner;
-use crate::upkeep::clock_guard::ClockGuard;
 use crate::upkeep::health::StorageHealth;
 use crate::upkeep::retention_passes::RetentionPasses;
 

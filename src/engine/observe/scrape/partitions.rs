@@ -5,10 +5,11 @@ use tidemark_core::retention::Rules;
 use tidemark_core::telemetry::series::{GaugeValue, Labels, Series};
 use tidemark_log::partition::PartitionLog;
 
+use crate::observe::compaction;
 use crate::observe::scrape::Scrape;
-use crate::observe::{compaction, findings};
 use crate::readers::record_times::Lookup;
 use crate::topics::catalog::TopicState;
+use crate::topics::findings;
 
 type OnlinePartition<'a> = (&'a TopicState, i32, &'a Arc<PartitionLog>);
 

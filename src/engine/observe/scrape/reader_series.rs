@@ -9,8 +9,8 @@ use tidemark_core::telemetry::metrics::MOST_SERIES;
 use tidemark_log::partition::PartitionLog;
 
 use crate::guard::checker::Checker;
-use crate::observe::positions::position_of;
 use crate::readers::TopicReaders;
+use crate::readers::positions::position_of;
 use crate::topics::catalog::{Catalog, TopicState};
 
 /// One reader on one partition.

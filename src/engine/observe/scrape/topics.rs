@@ -3,9 +3,9 @@ use tidemark_core::deletion::DUE_METRIC;
 use tidemark_core::max_age::LongestStay;
 use tidemark_core::telemetry::series::{GaugeValue, Series};
 
-use crate::observe::ages::settings_in_force;
-use crate::observe::findings::min_age_cut;
 use crate::observe::scrape::Scrape;
+use crate::topics::ages::settings_in_force;
+use crate::topics::findings::min_age_cut;
 
 /// The gauges, and the counter of trimmed records.
 pub(super) fn series(scrape: &Scrape) -> ([Series<GaugeValue>; 7], Series<u64>) {

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::RetentionPasses;
 use crate::guard::pending::PendingTarget;
-use crate::observe::ages::{age_settings, first_timestamp, largest_timestamp, settings_in_force};
+use crate::topics::ages::{age_settings, first_timestamp, largest_timestamp, settings_in_force};
 use crate::topics::catalog::{Snapshot, TopicState};
 
 /// What is remembered of the topics with `maxAge`, by their ids.

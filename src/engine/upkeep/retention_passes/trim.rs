@@ -21,7 +21,7 @@ use tidemark_log::retain::{RetentionOutcome, TrimRequest};
 use uuid::Uuid;
 
 use super::{Found, PARTITIONS_AT_ONCE, RetentionPasses, nothing_done};
-use crate::observe::trim::{TrimSurvey, least_position, obstacle_of};
+use crate::readers::trim::{TrimSurvey, least_position, obstacle_of};
 use crate::topics::catalog::{Snapshot, TopicState};
 
 /// What is remembered of the topics with `trim`, by their ids.

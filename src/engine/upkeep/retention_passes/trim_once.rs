@@ -14,7 +14,7 @@ use tidemark_log::retain::TrimRequest;
 use super::RetentionPasses;
 use super::trim::add_to_round;
 use crate::guard::declare::check_declared;
-use crate::observe::trim::{TrimSurvey, obstacle_of};
+use crate::readers::trim::{TrimSurvey, obstacle_of};
 use crate::refusal::Refusal;
 use crate::topics::catalog::TopicState;
 

@@ -8,9 +8,9 @@ use tidemark_log::log_state::OffsetBounds;
 use tidemark_log::partition::PartitionLog;
 
 use crate::readers::TopicReaders;
+use crate::state::clock_guard::ClockGuard;
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::TopicState;
-use crate::upkeep::clock_guard::ClockGuard;
 
 /// The slowest counted reader of a partition.
 #[derive(Debug, Clone, Copy, Default)]

@@ -5,8 +5,8 @@ use tidemark_core::survey::{OffsetSpan, PositionSurvey, UnknownCause};
 use tidemark_log::log_state::OffsetBounds;
 use tidemark_log::partition::PartitionLog;
 
-use crate::observe::trim::kept_bytes;
 use crate::readers::TopicReaders;
+use crate::readers::trim::kept_bytes;
 use crate::topics::catalog::TopicState;
 
 /// `None` where the reader does not read the partition. Only a log that may end with a marker is read.

@@ -23,9 +23,9 @@ use uuid::Uuid;
 
 use crate::events::Events;
 use crate::guard::pending::PendingChanges;
-use crate::observe::positions::lacks_commit;
 use crate::readers::TopicReaders;
 use crate::readers::activity::SeenCommits;
+use crate::readers::positions::lacks_commit;
 use crate::topics::catalog::{Catalog, Snapshot, TopicState};
 
 /// How often the ends of a topic are sampled. Twice this is longer than the five seconds after which
@@ -302,7 +302,7 @@ impl ReaderReports {
 }
 
 /// The slowest reader at this moment. That of a summary is sampled, so that a status does not flap.
-pub(super) fn slowest_now(topic: &TopicState, readers: &[CountedReader]) -> Option<SlowestReader> {
+pub(crate) fn slowest_now(topic: &TopicState, readers: &[CountedReader]) -> Option<SlowestReader> {
     slowest(topic, readers, None).map(|slowest| with_lag(topic, readers, slowest))
 }
 
