@@ -12,9 +12,9 @@ use clap_complete::env::Shells;
 use clap_complete::{CompleteEnv, Shell};
 use tidemark_operator::resource::topic::Topic;
 
-use super::kubectl::flags::completed_cluster;
 use super::output::show;
 use super::{Cli, ExitStatus};
+use crate::flags::kubernetes::completed_cluster;
 use crate::flags::shared::{ControlCredentials, EngineAddress, runtime};
 
 /// Set by the script of a shell when it asks.
@@ -69,12 +69,7 @@ pub(crate) fn resource_names() -> ArgValueCandidates {
     ArgValueCandidates::new(|| candidates(names(|topic| topic.metadata.name.clone().unwrap_or_default())))
 }
 
-/// What `tidemark explain` has a page for.
-pub fn reasons() -> ArgValueCandidates {
-    ArgValueCandidates::new(|| candidates(crate::explain::pages().map(|(name, _)| name.to_owned())))
-}
-
-fn candidates(names: impl IntoIterator<Item = String>) -> Vec<CompletionCandidate> {
+pub(crate) fn candidates(names: impl IntoIterator<Item = String>) -> Vec<CompletionCandidate> {
     names.into_iter().map(CompletionCandidate::new).collect()
 }
 
@@ -99,7 +94,7 @@ fn topics_of_engine() -> anyhow::Result<Vec<Topic>> {
     };
     let client = EngineAddress::new(control, credentials).client()?;
     let client = client.with_deadline(ANSWERED_WITHIN);
-    runtime()?.block_on(super::status::engine::from_engine(&client))
+    runtime()?.block_on(crate::live_topics::from_engine(&client))
 }
 
 /// Write one manual page per command

@@ -1,10 +1,12 @@
 //! `tidemark explain`: what the reason of a condition or an event means, and what Tidemark guarantees.
 use anyhow::bail;
 use clap::Args;
+use clap_complete::engine::ArgValueCandidates;
 use tidemark_core::reason::Reason;
 
 use super::ExitStatus;
 use super::output::{columns, show};
+use crate::complete::candidates;
 use crate::output::terminal_page;
 
 /// Longer lines are hard to read, however wide the terminal is.
@@ -27,7 +29,7 @@ const EVENTS: &str = include_str!("../../docs/reference/events.md");
 )]
 pub struct Explain {
     /// A condition's reason, an event, or the word `guarantee`; without it, all are listed
-    #[arg(add = super::complete::reasons())]
+    #[arg(add = ArgValueCandidates::new(|| candidates(pages().map(|(name, _)| name.to_owned()))))]
     reason: Option<String>,
 }
 
@@ -53,7 +55,7 @@ impl Explain {
 }
 
 /// Every page by its name: reasons, events and the guarantee.
-pub(crate) fn pages() -> impl Iterator<Item = (&'static str, String)> {
+fn pages() -> impl Iterator<Item = (&'static str, String)> {
     let reasons = Reason::ALL
         .iter()
         .map(|reason| (reason.as_str(), reason.page().to_owned()));

@@ -26,6 +26,7 @@ mod import;
 mod inspect;
 mod kubectl;
 mod kubernetes_client;
+mod live_topics;
 mod operator;
 mod output;
 mod plan;

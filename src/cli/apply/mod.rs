@@ -16,11 +16,11 @@ use tokio_util::sync::CancellationToken;
 use self::engine::EngineApplier;
 use self::kafka::ClusterApplier;
 use self::progress::Progress;
-use self::restore::RepeatedFlags;
 use self::words::{Narrator, named as named_topics, topics};
 use crate::ExitStatus;
 use crate::flags::backend::{Backend, BackendFlags};
 use crate::flags::readers::ReaderFlags;
+use crate::flags::repeated::RepeatedFlags;
 use crate::flags::rules::RulesFile;
 use crate::flags::shared::runtime;
 use crate::output::{Tip, note};
@@ -29,7 +29,6 @@ use crate::plan::{GivenReaders, Output, PlanOutput, PlannedSettings, SettingsFla
 mod engine;
 mod kafka;
 mod progress;
-pub(crate) mod restore;
 mod words;
 
 const EXAMPLES: &str = "\

@@ -1,4 +1,5 @@
 //! What `tidemark apply` says after its plan.
+use std::collections::BTreeMap;
 use std::io::Write as _;
 
 use anyhow::ensure;
@@ -11,9 +12,10 @@ use tidemark_kafka::manage::once::{ChangeEnd, TrimEnd};
 use tidemark_operator::resource::target::Target;
 
 use super::Candidate;
-use super::restore::{RepeatedFlags, assignments};
+use crate::flags::repeated::{DEFAULT, RepeatedFlags, assignments};
+use crate::output::job_log;
 use crate::output::{self, columns, columns_of};
-use crate::plan::{DEFAULT, Layout, Output, PlanOutput, Planned, TRIM_KEY, job_log};
+use crate::plan::{Layout, Output, PlanOutput, Planned, TRIM_KEY};
 
 /// Topics that a list names.
 const MAX_NAMED: usize = 10;
@@ -70,7 +72,7 @@ impl Narrator {
         target: Target,
         due: &[Candidate],
     ) -> anyhow::Result<()> {
-        let commands = flags.restoring(target, due);
+        let commands = restoring(flags, target, due);
         if commands.is_empty() {
             return Ok(());
         }
@@ -201,4 +203,19 @@ pub(super) fn named(topics: &[&str], is_whole: bool) -> String {
         0 => names.join(", "),
         more => format!("{} and {more} more", names.join(", ")),
     }
+}
+
+/// One command for each set of former values. None of them asks, so that several can be pasted at once.
+fn restoring(flags: &RepeatedFlags, target: Target, due: &[Candidate]) -> Vec<String> {
+    let mut by_settings: BTreeMap<Vec<String>, Vec<&str>> = BTreeMap::new();
+    for one in due {
+        let former = assignments(target, &one.plan.desired.config, &one.plan.former.config);
+        if !former.is_empty() {
+            by_settings.entry(former).or_default().push(one.topic());
+        }
+    }
+    let commands = by_settings.iter();
+    commands
+        .map(|(settings, topics)| flags.command(target, topics, settings))
+        .collect()
 }

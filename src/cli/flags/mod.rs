@@ -6,6 +6,8 @@ pub(crate) mod backend;
 pub(crate) mod engine_flags;
 pub(crate) mod given;
 pub(crate) mod kafka;
+pub(crate) mod kubernetes;
 pub(crate) mod readers;
+pub(crate) mod repeated;
 pub(crate) mod rules;
 pub(crate) mod shared;

@@ -11,8 +11,8 @@ use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::reader_rules::ReaderRules;
 use tidemark_operator::source::directory::scan;
 
-use crate::output::note;
-use crate::plan::{job_log, shown, topics_of_engine};
+use crate::live_topics::topics_of_engine;
+use crate::output::{job_log, note, shown_path};
 
 /// The file of rules.
 #[derive(Debug, Clone, Default, Args)]
@@ -32,7 +32,7 @@ impl RulesFile {
         let Some(file) = &self.readers_file else {
             return Ok(None);
         };
-        let name = shown(file);
+        let name = shown_path(file);
         let text = std::fs::File::open(file).and_then(scan::text);
         let rules = ReaderRules::read(&text.with_context(|| format!("read --readers {name}"))?);
         rules.map(Some).map_err(|errors| {

@@ -8,7 +8,7 @@ use tidemark_operator::resource::hold::{HELD, Pause, VERDICT};
 use tidemark_operator::resource::kafka_topic::StrimziHandling;
 use tidemark_operator::strimzi::api;
 
-use super::ClusterFlags;
+use crate::flags::kubernetes::ClusterFlags;
 use crate::output::table::fitted;
 use crate::output::{self, paragraph};
 use crate::status::{StatusView, json_list, shown};

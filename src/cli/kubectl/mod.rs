@@ -14,20 +14,18 @@ use super::readers::ReadersView;
 use super::status::StatusView;
 use super::{ExitStatus, VERSION, output};
 use crate::flags::backend::announce;
+use crate::flags::kubernetes::{COMPLETER, ClusterFlags};
 use crate::flags::shared;
 use crate::flags::shared::runtime;
 
 mod console;
-pub(crate) mod flags;
 mod forward;
 mod kafka_topics;
 mod plan;
 mod readers;
 mod storages;
 
-use flags::COMPLETER;
-pub(crate) use flags::ClusterFlags;
-use storages::SelectedStorages;
+use storages::{Installation, SelectedStorages};
 
 /// The name under which kubectl finds the plugin.
 const PLUGIN: &str = "kubectl-tidemark";
@@ -125,24 +123,24 @@ impl Plugin {
                 Ok(ExitStatus::Done)
             }
             PluginCommand::Readers(view) => runtime()?.block_on(async {
-                let installation = cluster.installation().await?.announced();
+                let installation = Installation::find(&cluster).await?.announced();
                 view.show(async || readers::poll(&installation, &view.topics).await)
                     .await
             }),
             PluginCommand::Events(view) => runtime()?.block_on(async {
                 events(
                     &view,
-                    &cluster.installation().await?.announced().storages().await?,
+                    &Installation::find(&cluster).await?.announced().storages().await?,
                 )
                 .await
             }),
             PluginCommand::Console(console) => runtime()?.block_on(async {
                 console
-                    .serve(cluster.installation().await?.storages().await?)
+                    .serve(Installation::find(&cluster).await?.storages().await?)
                     .await
             }),
             PluginCommand::Plan(mut view) => runtime()?.block_on(async {
-                let installation = cluster.installation().await?;
+                let installation = Installation::find(&cluster).await?;
                 if view.selector.is_none() {
                     view.selector = Some(forward::selector(&installation.pod).parse()?);
                 }

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use k8s_openapi::api::core::v1::Pod;
-use kube::ResourceExt as _;
+use kube::{Client, ResourceExt as _};
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::storage::StorageError;
 use tidemark_operator::read_api::clusters::{IndexedCluster, StorageIndex};
 
+use super::forward;
 use crate::flags::backend::announce;
+use crate::flags::kubernetes::{ClusterFlags, TOKEN_FLAG};
 
 /// The longest that an answer about a Kafka cluster may take: the first one surveys it.
 const CLUSTER_DEADLINE: Duration = Duration::from_secs(60);
@@ -34,6 +36,38 @@ pub(super) struct SelectedStorages {
 }
 
 impl Installation {
+    /// The read-only API of an installation, for as long as this process runs: of the pod that leads, else of the
+    /// first that answers.
+    pub async fn find(flags: &ClusterFlags) -> anyhow::Result<Self> {
+        if flags.all_namespaces {
+            bail!("-A is for `kubectl tidemark status`; an engine answers for all of its topics");
+        }
+        let config = flags.config().await?;
+        let client = Client::try_from(config.clone()).context("create a Kubernetes client")?;
+        let pods = forward::find(&client, &config.default_namespace, flags.engine.as_deref()).await?;
+        let is_alone = pods.len() == 1;
+        let (mut standby, mut silent) = (None, None);
+        for pod in pods {
+            let address = forward::to_pod(&client, &pod).await?;
+            let installation = Self {
+                pod,
+                api: ControlClient::new(&format!("http://{address}/api"), flags.token_file.clone())?
+                    .with_token_flag(TOKEN_FLAG),
+                token_file: flags.token_file.clone(),
+                only_cluster: flags.kafka_cluster.clone(),
+            };
+            if is_alone {
+                return Ok(installation);
+            }
+            match installation.index().await {
+                Ok(index) if index.leader => return Ok(installation),
+                Ok(_) => standby = standby.or(Some(installation)),
+                Err(_) => silent = silent.or(Some(installation)),
+            }
+        }
+        standby.or(silent).context("find a pod of the operator")
+    }
+
     /// Names the pod on standard error.
     #[must_use]
     pub fn announced(self) -> Self {
@@ -64,7 +98,7 @@ impl Installation {
                 &format!("{}{}", self.api.url(), cluster.path()),
                 self.token_file.clone(),
             )?
-            .with_token_flag(super::flags::TOKEN_FLAG);
+            .with_token_flag(TOKEN_FLAG);
             anyhow::Ok((cluster, client.with_deadline(CLUSTER_DEADLINE)))
         };
         Ok(SelectedStorages {

@@ -2,6 +2,7 @@
 //!
 //! Colour goes to a terminal only, and never under `NO_COLOR`. A reader that has gone, as `head` does, is no
 //! error: the command goes on without it, so that its exit code stays the answer.
+pub(crate) mod job_log;
 pub(crate) mod progress_line;
 pub(crate) mod table;
 pub(crate) mod terminal_page;
@@ -9,10 +10,12 @@ pub(crate) mod terminal_page;
 use std::fmt;
 use std::io::{ErrorKind, Write as _};
 use std::os::fd::AsFd;
+use std::path::Path;
 
 use anstyle::{AnsiColor, Style};
 use anyhow::Context;
 use rustix::termios;
+use tidemark_core::telemetry::text;
 
 /// A good state.
 pub(crate) const GOOD: Style = AnsiColor::Green.on_default();
@@ -177,6 +180,11 @@ fn complaint(error: &anyhow::Error, columns: Option<usize>) -> String {
         text.push_str(&lines(&format!("  {} ", painted(GOOD, "tip:")), tip));
     }
     text
+}
+
+/// A path as text that does nothing to a terminal or a log.
+pub(crate) fn shown_path(path: &Path) -> String {
+    text::escaped(&path.to_string_lossy())
 }
 
 #[cfg(test)]

@@ -14,14 +14,15 @@ use tidemark_operator::resource::target::Target;
 
 use super::ExitStatus;
 use super::output::Tip;
-use crate::apply::restore::{RepeatedFlags, assignments};
 use crate::flags::backend::{Backend, BackendFlags, KafkaAddress};
 use crate::flags::engine_flags::duration;
 use crate::flags::given::GivenFlags;
 use crate::flags::kafka::with_progress;
 use crate::flags::readers::ReaderFlags;
+use crate::flags::repeated::{RepeatedFlags, assignments};
 use crate::flags::rules::{RulesFile, topics_behind, topics_of};
 use crate::flags::shared::{ASK_KAFKA, START_TIDEMARK, runtime};
+use crate::live_topics::topics_of_engine;
 
 mod ask;
 mod declared;
@@ -32,23 +33,21 @@ mod read;
 mod show;
 
 use ask::defaults::DefaultFlags;
-pub(crate) use ask::engine::{RunningEngine, topics_of_engine};
+pub(crate) use ask::engine::RunningEngine;
 pub(crate) use ask::kafka::{ClusterPlanner, listed_topics};
 pub(crate) use ask::planner::Planner;
 pub(crate) use ask::reader_flags::GivenReaders;
 use ask::reader_flags::WithReaderFlags;
 use ask::settings::SettingsPlanner;
-pub(crate) use ask::settings::{DEFAULT, PlannedSettings, SettingsFlags, TRIM_KEY};
+pub(crate) use ask::settings::{PlannedSettings, SettingsFlags, TRIM_KEY};
 pub(crate) use declared::Declared;
 pub(crate) use planned::Planned;
 pub(crate) use question::Question;
 use question::Subject;
 use read::ManifestFlags;
 use read::manifests::Kinds;
-pub(crate) use read::manifests::files::shown;
 use read::selector::TopicSelector;
 pub(crate) use show::findings::PlanOutput;
-pub(crate) use show::job_log;
 pub(crate) use show::layout::Layout;
 pub(crate) use show::report::Output;
 

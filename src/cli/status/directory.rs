@@ -16,11 +16,11 @@ use tidemark_operator::source::directory::status_files::{
     CONTROL, StatusFiles, VALIDATION_ERRORS, is_outdated, unreadable_record,
 };
 
-use super::outdated::{mark_unknown, mark_unobserved_edit};
 use super::screen::{Screen, Shown, changed, shown};
 use super::{StatusView, selects};
 use crate::flags::backend::announce;
 use crate::flags::shared::runtime;
+use crate::live_topics::{mark_unknown, mark_unobserved_edit};
 use crate::output;
 use crate::output::{paragraph, show};
 

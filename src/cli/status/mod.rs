@@ -12,14 +12,13 @@ use tidemark_core::telemetry::text;
 use tidemark_operator::resource::topic::Topic;
 
 use super::complete::resource_names;
-use super::{ExitStatus, output};
+use super::{ExitStatus, live_topics, output};
 use crate::flags::backend::Backend;
 use crate::flags::given::GivenFlags;
 use crate::flags::shared::{ControlCredentials, DataFlag, EngineAddress, runtime};
 
 mod directory;
-pub(crate) mod engine;
-pub(crate) mod outdated;
+mod engine;
 mod overdue;
 mod screen;
 
@@ -105,7 +104,9 @@ impl Status {
                     if self.view.show_overdue(engine::overdue_deletions(&client).await)? {
                         return Ok(());
                     }
-                    self.view.show(async || engine::from_engine(&client).await).await
+                    self.view
+                        .show(async || live_topics::from_engine(&client).await)
+                        .await
                 };
                 runtime()?.block_on(show).map_err(|error| engine.helped(error))?;
             }

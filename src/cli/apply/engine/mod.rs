@@ -20,7 +20,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Applier, Asking, Candidate};
 use crate::flags::shared::EngineAddress;
-use crate::plan::{RunningEngine, topics_of_engine};
+use crate::live_topics::topics_of_engine;
+use crate::plan::RunningEngine;
 
 /// A pass goes over all partitions, and a write may wait for one.
 const WRITTEN_WITHIN: Duration = Duration::from_secs(300);

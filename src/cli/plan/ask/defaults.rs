@@ -21,7 +21,8 @@ use tidemark_protocol::admin::{ConfigSource, ConfigSynonym};
 
 use super::planner::progress;
 use super::reader_flags::GivenReaders;
-use super::settings::{DEFAULT, SettingsPlanner, planned, setting};
+use super::settings::{SettingsPlanner, planned, setting};
+use crate::flags::repeated::DEFAULT;
 use crate::plan::declared::{Declared, EarlierVersion, Origin, Resets};
 use crate::plan::defaults::{
     DefaultEdit, DefaultsChange, EditedIn, deciding, inherited, inherited_after_fallback,

@@ -7,10 +7,8 @@ use anyhow::{Context, bail};
 use tidemark_core::contract::{DesiredTopic, Outcome, ProblemCode, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_core::storage::inspect::InspectStorage as _;
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_engine::offline::{AtRest, OfflineError};
-use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::storage::Storage;
 use tidemark_operator::plan::is_in_force;
 use tidemark_operator::preview;
@@ -63,12 +61,6 @@ impl<S: Storage> SettingsPlanner for RunningEngine<'_, S> {
     async fn settings(&self, topic: &str, _: &Overrides, desired: &DesiredTopic) -> anyhow::Result<Verdict> {
         Ok(self.0.plan(topic, desired).await?)
     }
-}
-
-/// The topics behind a control API.
-pub(crate) async fn topics_of_engine(client: &ControlClient) -> anyhow::Result<Vec<String>> {
-    let topics = client.all_topics().await?.topics.into_iter();
-    Ok(topics.map(|topic| topic.name).collect())
 }
 
 /// An engine knows nothing of the readers on a Kafka cluster.

@@ -20,14 +20,12 @@ use super::defaults::BrokerDefaults;
 use super::planner::MAX_CONCURRENT_PLANS;
 use super::reader_flags::GivenReaders;
 use crate::complete::topic_names;
+use crate::flags::repeated::DEFAULT;
 use crate::output::note;
 use crate::plan::planned::{Planned, WrittenIn};
 
 /// The one field beside the settings that `--set` takes.
 pub(crate) const TRIM_KEY: &str = "trim.olderThan";
-/// The value that removes an override.
-pub const DEFAULT: &str = "default";
-
 /// The topics and their new settings.
 #[derive(Debug, Args)]
 pub struct SettingsFlags {

@@ -10,11 +10,11 @@ use tidemark_operator::resource::kafka_topic::{CLUSTER_LABEL, MANAGED_ANNOTATION
 use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::resource::waiver::WAIVER_ANNOTATION;
 
-use super::manifests::files::shown;
 use super::manifests::unchecked::{Relevance, SkippedManifest};
 use super::manifests::{DeploymentId, ForeignFile, InvalidManifest, Read, ResourceId, ValidManifest};
 use super::selector::{ENGINE_LABEL, TopicSelector};
 use super::{containers, hooks};
+use crate::output::shown_path;
 use crate::plan::declared::{Declared, EarlierVersion, ManifestError, Origin};
 use crate::plan::question::{PlanNote, Question, Subject, TopicReplacement};
 
@@ -183,7 +183,7 @@ impl<'a> ManifestComparison<'a> {
                         "is no manifest, and may be meant to declare topic {topic} as the base does; restore it, or \
                          remove it to delete what it declared"
                     );
-                    errors.push(ManifestError::new(&shown(&file.path), 0, message));
+                    errors.push(ManifestError::new(&shown_path(&file.path), 0, message));
                 }
                 None if !is_hidden => {
                     let removed = self.removed(gone);
@@ -350,9 +350,9 @@ impl<'a> ManifestComparison<'a> {
         let (base, now) = self.paths?;
         let within = Path::new(file).strip_prefix(base).ok()?;
         if within.as_os_str().is_empty() {
-            return Some(shown(now));
+            return Some(shown_path(now));
         }
-        Some(shown(&now.join(within)))
+        Some(shown_path(&now.join(within)))
     }
 }
 

@@ -8,13 +8,14 @@ use tidemark_operator::resource::reader_rules::ReaderRules;
 
 use self::comparison::ManifestComparison;
 use self::kafka_clusters::{KafkaClusters, PlannedCluster};
-use self::manifests::files::{STANDARD_INPUT, shown};
+use self::manifests::files::STANDARD_INPUT;
 use self::manifests::{Kinds, LoadRestrictor, Read};
 use self::selector::TopicSelector;
 use crate::output;
+use crate::output::job_log;
+use crate::output::shown_path;
 use crate::plan::declared::{ManifestError, Origin};
 use crate::plan::question::{PlanNote, Question, Subject};
-use crate::plan::show::job_log;
 
 mod comparison;
 mod containers;
@@ -113,7 +114,7 @@ impl ManifestFlags {
         }
         // A path that the change removes has been read in the base.
         let is_removed = paths.is_some() && base.absent.is_empty();
-        for path in now.absent.iter().chain(&base.absent).map(|path| shown(path)) {
+        for path in now.absent.iter().chain(&base.absent).map(|path| shown_path(path)) {
             let note = if is_removed {
                 let sentence =
                     format!("{path} does not exist, so all Topics of the base are planned as removed");
@@ -187,11 +188,11 @@ impl ManifestFlags {
         let absent = read
             .absent
             .iter()
-            .map(|path| format!("{}: No such file or directory", shown(path)));
+            .map(|path| format!("{}: No such file or directory", shown_path(path)));
         let empty = read.empty.iter().map(|path| {
             format!(
                 "there is no Topic in {}: a manifest is a .yaml, .yml or .json file with `kind: Topic`",
-                shown(path)
+                shown_path(path)
             )
         });
         for missing in absent.chain(empty) {

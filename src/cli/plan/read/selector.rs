@@ -12,9 +12,9 @@ use tidemark_core::telemetry::text::shortened;
 use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
 
 use crate::output;
+use crate::output::job_log;
 use crate::plan::declared::{Declared, Origin};
 use crate::plan::question::{PlanNote, Subject};
-use crate::plan::show::job_log;
 
 /// The label by which `deploy/` assigns Topics to engines.
 pub(crate) const ENGINE_LABEL: &str = "tidemark.dev/engine";

@@ -4,7 +4,7 @@ use std::fmt::Write;
 use tidemark_core::reason::Reason;
 
 use super::annotations::{self, LineFinding};
-use super::job_log;
+use crate::output::job_log;
 use crate::plan::declared::ManifestError;
 use crate::plan::planned::Planned;
 

@@ -2,7 +2,6 @@
 mod annotations;
 pub(crate) mod findings;
 mod github;
-pub(crate) mod job_log;
 mod junit;
 pub(crate) mod layout;
 mod markdown;

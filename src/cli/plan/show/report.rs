@@ -9,9 +9,10 @@ use tidemark_core::telemetry::text;
 
 use super::findings::{PINNING, PlanOutput};
 use super::layout::Layout;
-use super::{github, job_log, junit, markdown, sarif, screen};
+use super::{github, junit, markdown, sarif, screen};
 use crate::ExitStatus;
 use crate::flags::backend::announce;
+use crate::output::job_log;
 use crate::output::{self, show};
 use crate::plan::PlanFormat;
 use crate::plan::planned::{Planned, Standing};
@@ -76,7 +77,7 @@ impl PlanOutput {
             let columns = file.is_none().then(output::columns).flatten();
             let text = self.text(*format, Layout::new(columns, is_verbose))?;
             match file {
-                None => _ = show(&job_log::inert_output(*format, text))?,
+                None => _ = show(&inert_output(*format, text))?,
                 Some(file) => {
                     let plain = anstream::adapter::strip_str(&text).to_string();
                     std::fs::write(file, plain).with_context(|| format!("write {}", file.display()))?;
@@ -154,5 +155,16 @@ impl PlanOutput {
             }
             PlanFormat::Junit => junit::report(heading.as_deref(), planned, &self.error_lines(), &notes)?,
         })
+    }
+}
+
+/// A plan for standard output; formats for programs read the same as before.
+fn inert_output(format: PlanFormat, text: String) -> String {
+    match format {
+        PlanFormat::Table | PlanFormat::Markdown => job_log::inert(&text),
+        PlanFormat::Json | PlanFormat::Sarif => job_log::with_bracket(text, job_log::JSON_BRACKET),
+        PlanFormat::Junit => job_log::with_bracket(text, "&#91;").replace("\n::", "\n&#58;:"),
+        // These are commands, whose parts are inert.
+        PlanFormat::Github => text,
     }
 }

@@ -6,7 +6,6 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use tidemark_core::telemetry::text;
 use tidemark_net::text::decode;
 use tidemark_operator::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
 use tidemark_operator::resource::manifest::MOST_BYTES;
@@ -15,6 +14,7 @@ use tidemark_operator::source::directory::{file_contents, scan};
 
 use super::unchecked;
 use super::unjudged::{FileNames, Unjudged};
+use crate::output::shown_path;
 use crate::plan::read::terraform::document as terraform;
 
 /// The name that stands for standard input.
@@ -114,11 +114,6 @@ pub(crate) fn declared_name(entry: &ManifestEntry) -> Option<(TopicKind, String)
     }
 }
 
-/// A path as text that does nothing to a terminal or a log.
-pub fn shown(path: &Path) -> String {
-    text::escaped(&path.to_string_lossy())
-}
-
 pub(crate) fn is_absent(path: &Path) -> bool {
     path.as_os_str() != STANDARD_INPUT
         && fs::symlink_metadata(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
@@ -179,7 +174,7 @@ pub fn read(input: usize, path: &Path, options: ReadOptions<'_>) -> anyhow::Resu
         } else if let Some(entry) = file_contents::unread(path) {
             (FileRole::Manifests(vec![entry]), Unjudged::default())
         } else {
-            let shown = &shown(path);
+            let shown = &shown_path(path);
             let unjudged = Unjudged::of_other(FileNames { shown, within }, path);
             if unjudged.skipped.is_empty() && unjudged.limits.is_empty() {
                 continue;
@@ -192,9 +187,9 @@ pub fn read(input: usize, path: &Path, options: ReadOptions<'_>) -> anyhow::Resu
 }
 
 fn listed(directory: &Path) -> anyhow::Result<scan::Listing> {
-    let listing = scan::list(directory).with_context(|| format!("list {}", shown(directory)))?;
+    let listing = scan::list(directory).with_context(|| format!("list {}", shown_path(directory)))?;
     if let Some((folder, why)) = listing.unreadable.first_key_value() {
-        bail!("{}: {why}", shown(&directory.join(folder)));
+        bail!("{}: {why}", shown_path(&directory.join(folder)));
     }
     Ok(listing)
 }
@@ -236,7 +231,7 @@ fn classify(
         Ok(text) => text,
         Err(error) => return (FileRole::Unreadable(error.to_string()), Unjudged::default()),
     };
-    let shown = &shown(path);
+    let shown = &shown_path(path);
     let names = FileNames { shown, within };
     // A resource of Flux has the same kind, and often the same file name.
     let is_of_flux = |line: &str| line.starts_with("apiVersion") && line.contains("fluxcd.io");

@@ -7,11 +7,12 @@ use tidemark_core::telemetry::text::{self, shell_word};
 use tidemark_operator::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
 use tidemark_operator::source::directory::scan;
 
-use super::files::{self, FileRole, SourceFile, shown};
+use super::files::{self, FileRole, SourceFile};
 use super::overlay::{HELM_CHARTS, LoadRestrictor, Overlay, folder, identity};
 use super::sandbox;
 use super::unjudged::{FileNames, Unjudged};
 use super::{DeploymentId, WITH_BASE};
+use crate::output::shown_path;
 use crate::plan::declared::ManifestError;
 
 /// The programs that render, with the word for it. The first that is installed is run.
@@ -174,7 +175,7 @@ impl Kustomizations {
             Rendering {
                 deployment: found.deployment(),
                 input: found.input,
-                folder: shown(folder(&found.overlay.file)),
+                folder: shown_path(folder(&found.overlay.file)),
                 entries: entries(&found.overlay, &read, options, &mut unjudged),
                 unjudged,
             }
@@ -190,7 +191,7 @@ fn entries(
     options: ReadOptions<'_>,
     unjudged: &mut Unjudged,
 ) -> Result<Vec<(String, ManifestEntry)>, RenderFailure> {
-    let file = shown(&overlay.file);
+    let file = shown_path(&overlay.file);
     let has_charts = overlay
         .obstacle
         .as_ref()
@@ -203,7 +204,11 @@ fn entries(
     if let Some(obstacle) = &overlay.obstacle {
         let message = format!("{}; correct it, or plan what it renders: {command}", obstacle.why);
         return Err(RenderFailure {
-            error: Box::new(ManifestError::new(&shown(&obstacle.file), obstacle.line, message)),
+            error: Box::new(ManifestError::new(
+                &shown_path(&obstacle.file),
+                obstacle.line,
+                message,
+            )),
             fingerprint: overlay.fingerprint,
         });
     }
@@ -214,7 +219,7 @@ fn entries(
     let texts = overlay
         .resources
         .iter()
-        .filter_map(|path| Some((shown(path), scan::read(path).ok()??)));
+        .filter_map(|path| Some((shown_path(path), scan::read(path).ok()??)));
     let mut written = Vec::new();
     let texts: Vec<(String, String)> = texts.collect();
     for (file, text) in &texts {

@@ -20,6 +20,7 @@ use super::defaults::StrimziKafka;
 use super::kafka_clusters::WrittenCluster;
 use super::limits::WrittenLimits;
 use super::mentions::keys::names_other_service;
+use crate::output::shown_path;
 use crate::plan::declared::{Declared, ManifestError, Origin};
 
 pub(crate) mod files;
@@ -263,7 +264,7 @@ impl Read {
     }
 
     fn take_file(&mut self, source: SourceFile) {
-        let file = files::shown(&source.path);
+        let file = shown_path(&source.path);
         self.take_unjudged(&DeploymentId::Files, source.unjudged);
         match source.role {
             FileRole::Manifests(entries) => {
@@ -299,7 +300,7 @@ impl Read {
     /// A file below a kustomization that none leads to. Even an invalid Topic is deleted when it leaves the
     /// resources.
     fn take_left_out(&mut self, mut source: SourceFile) {
-        let file = files::shown(&source.path);
+        let file = shown_path(&source.path);
         source.unjudged.containers.clear();
         source.unjudged.kafkas.clear();
         source.unjudged.clusters.clear();
@@ -329,7 +330,7 @@ impl Read {
             }
         }
         for (chart, has_topics) in charts {
-            let shown = files::shown(chart);
+            let shown = shown_path(chart);
             if has_topics {
                 let message = format!(
                     "is a Helm chart with topics in its templates; plan what it renders: \

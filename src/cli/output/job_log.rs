@@ -2,9 +2,10 @@
 //!
 //! The runner of GitHub obeys `##[command]` anywhere in a line and `::command::` at its start; that of Azure
 //! obeys `##vso[command]`. Anybody who may commit an offset chooses the name of a group.
-use crate::plan::PlanFormat;
 
 const MARKS: [&str; 2] = ["##[", "##vso["];
+/// A bracket that a parser of JSON reads as one, and a runner does not.
+pub(crate) const JSON_BRACKET: &str = r"\u005b";
 
 /// The text with a backslash in each of those marks.
 pub(crate) fn inert(text: &str) -> String {
@@ -18,18 +19,8 @@ pub(crate) fn inert(text: &str) -> String {
     text.split_inclusive('\n').map(line).collect()
 }
 
-/// A plan for standard output; formats for programs read the same as before.
-pub(crate) fn inert_output(format: PlanFormat, text: String) -> String {
-    match format {
-        PlanFormat::Table | PlanFormat::Markdown => inert(&text),
-        PlanFormat::Json | PlanFormat::Sarif => with_bracket(text, r"\u005b"),
-        PlanFormat::Junit => with_bracket(text, "&#91;").replace("\n::", "\n&#58;:"),
-        // These are commands, whose parts are inert.
-        PlanFormat::Github => text,
-    }
-}
-
-fn with_bracket(text: String, bracket: &str) -> String {
+/// The text with `bracket` for the one in each of those marks.
+pub(crate) fn with_bracket(text: String, bracket: &str) -> String {
     MARKS
         .iter()
         .fold(text, |text, mark| text.replace(mark, &mark.replace('[', bracket)))
@@ -46,7 +37,7 @@ mod tests {
             "a ###\\[error]b\n  \\::add-mask::c\nd::e"
         );
         let name = serde_json::json!(["##[error]", "##vso[task.complete]"]);
-        let json = inert_output(PlanFormat::Json, name.to_string());
+        let json = with_bracket(name.to_string(), JSON_BRACKET);
         assert!(MARKS.iter().all(|mark| !json.contains(mark)), "{json}");
         assert_eq!(serde_json::from_str::<serde_json::Value>(&json).unwrap(), name);
     }

@@ -1,25 +1,22 @@
 //! The flags by which the plugin finds Kubernetes, and an engine in it.
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use clap::Args;
 use kube::api::{Api, DynamicObject, ListParams};
 use kube::config::Kubeconfig;
 use kube::{Client, Config};
-use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::bounded::Bounded;
 use tidemark_operator::resource::kafka_cluster::KafkaCluster;
 use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
 use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::strimzi;
 
-use super::forward;
-use super::storages::Installation;
 use crate::kubernetes_client;
-use crate::status::outdated::mark_unobserved_edit;
+use crate::live_topics::mark_unobserved_edit;
 
 /// The name under which kubectl asks for completions.
-pub(super) const COMPLETER: &str = "kubectl_complete-tidemark";
+pub(crate) const COMPLETER: &str = "kubectl_complete-tidemark";
 
 /// Which cluster, as in every kubectl command, and which engine of it.
 #[derive(Debug, Clone, Default, Args)]
@@ -29,7 +26,7 @@ pub struct ClusterFlags {
     namespace: Option<String>,
     /// All namespaces
     #[arg(short = 'A', long, global = true, conflicts_with = "namespace")]
-    pub(super) all_namespaces: bool,
+    pub(crate) all_namespaces: bool,
     /// Context of the kubeconfig
     #[arg(long, global = true, value_name = "NAME")]
     context: Option<String>,
@@ -38,10 +35,10 @@ pub struct ClusterFlags {
     kubeconfig: Option<PathBuf>,
     /// The engine or operator, where there are several: label app.kubernetes.io/instance of its pods
     #[arg(long, global = true, value_name = "NAME")]
-    engine: Option<String>,
+    pub(crate) engine: Option<String>,
     /// Only the topics of this KafkaCluster
     #[arg(long, global = true, value_name = "[NS/]NAME")]
-    kafka_cluster: Option<String>,
+    pub(crate) kafka_cluster: Option<String>,
     /// A file with the bearer token of the read-only API, if it asks for one
     #[arg(
         long,
@@ -49,11 +46,11 @@ pub struct ClusterFlags {
         global = true,
         value_name = "FILE"
     )]
-    token_file: Option<PathBuf>,
+    pub(crate) token_file: Option<PathBuf>,
 }
 
 /// The flag with the token file, for messages.
-pub(super) const TOKEN_FLAG: &str = "--token-file";
+pub(crate) const TOKEN_FLAG: &str = "--token-file";
 
 /// The cluster that is named in the words that kubectl wants completed; `None` where it is not kubectl who
 /// asks.
@@ -82,7 +79,7 @@ pub(crate) fn completed_cluster() -> Option<ClusterFlags> {
 }
 
 impl ClusterFlags {
-    pub(super) async fn config(&self) -> anyhow::Result<Config> {
+    pub(crate) async fn config(&self) -> anyhow::Result<Config> {
         let kubeconfig = match &self.kubeconfig {
             Some(file) => Kubeconfig::read_from(file)
                 .with_context(|| format!("--kubeconfig: read {}", file.display()))?,
@@ -97,7 +94,7 @@ impl ClusterFlags {
     }
 
     /// Strimzi's KafkaTopics in the same namespaces; none for a user who may not list them.
-    pub(super) async fn kafka_topics(&self) -> anyhow::Result<Vec<DynamicObject>> {
+    pub(crate) async fn kafka_topics(&self) -> anyhow::Result<Vec<DynamicObject>> {
         let client = Client::try_from(self.config().await?).context("create a Kubernetes client")?;
         let namespace = (!self.all_namespaces).then(|| client.default_namespace());
         match strimzi::api::kafka_topics(&client, namespace).await {
@@ -123,7 +120,7 @@ impl ClusterFlags {
     }
 
     /// The overdue deletions in the statuses of the KafkaClusters; none if the user may not list these.
-    pub(super) async fn overdue_deletions(&self) -> Vec<OverdueDeletion> {
+    pub(crate) async fn overdue_deletions(&self) -> Vec<OverdueDeletion> {
         let Ok(Ok(client)) = self.config().await.map(Client::try_from) else {
             return Vec::new();
         };
@@ -134,37 +131,5 @@ impl ClusterFlags {
         let clusters = api.list(&ListParams::default()).await.into_iter().flatten();
         let statuses = clusters.filter_map(|cluster| cluster.0.status);
         statuses.flat_map(|status| status.overdue_deletions).collect()
-    }
-
-    /// The read-only API of an installation, for as long as this process runs: of the pod that leads, else of the
-    /// first that answers.
-    pub(super) async fn installation(&self) -> anyhow::Result<Installation> {
-        if self.all_namespaces {
-            bail!("-A is for `kubectl tidemark status`; an engine answers for all of its topics");
-        }
-        let config = self.config().await?;
-        let client = Client::try_from(config.clone()).context("create a Kubernetes client")?;
-        let pods = forward::find(&client, &config.default_namespace, self.engine.as_deref()).await?;
-        let is_alone = pods.len() == 1;
-        let (mut standby, mut silent) = (None, None);
-        for pod in pods {
-            let address = forward::to_pod(&client, &pod).await?;
-            let installation = Installation {
-                pod,
-                api: ControlClient::new(&format!("http://{address}/api"), self.token_file.clone())?
-                    .with_token_flag(TOKEN_FLAG),
-                token_file: self.token_file.clone(),
-                only_cluster: self.kafka_cluster.clone(),
-            };
-            if is_alone {
-                return Ok(installation);
-            }
-            match installation.index().await {
-                Ok(index) if index.leader => return Ok(installation),
-                Ok(_) => standby = standby.or(Some(installation)),
-                Err(_) => silent = silent.or(Some(installation)),
-            }
-        }
-        standby.or(silent).context("find a pod of the operator")
     }
 }

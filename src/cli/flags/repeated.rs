@@ -1,4 +1,4 @@
-//! The commands that take a change back, as they are pasted into a shell.
+//! Commands of `tidemark apply` that repeat the flags of this one, as they are pasted into a shell.
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::parser::ValueSource;
@@ -8,11 +8,11 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::text;
 use tidemark_operator::resource::target::Target;
 
-use super::Candidate;
 use crate::flags::backend::without_user;
 use crate::flags::given::flag_with;
-use crate::plan::DEFAULT;
 
+/// The value that removes an override.
+pub const DEFAULT: &str = "default";
 const OF_KAFKA: [&str; 3] = ["kafka", "command_config", "assume_apache_kafka"];
 const OF_ENGINE: [&str; 3] = ["control", "control_token_file", "control_ca"];
 const OF_READERS: [&str; 6] = [
@@ -30,21 +30,6 @@ const OF_READERS: [&str; 6] = [
 pub(crate) struct RepeatedFlags(BTreeMap<&'static str, Vec<String>>);
 
 impl RepeatedFlags {
-    /// One command for each set of former values. None of them asks, so that several can be pasted at once.
-    pub(super) fn restoring(&self, target: Target, due: &[Candidate]) -> Vec<String> {
-        let mut by_settings: BTreeMap<Vec<String>, Vec<&str>> = BTreeMap::new();
-        for one in due {
-            let former = assignments(target, &one.plan.desired.config, &one.plan.former.config);
-            if !former.is_empty() {
-                by_settings.entry(former).or_default().push(one.topic());
-            }
-        }
-        let commands = by_settings.iter();
-        commands
-            .map(|(settings, topics)| self.command(target, topics, settings))
-            .collect()
-    }
-
     /// # Errors
     /// `--headroom` is a small number without a unit, which would be no watch at all.
     pub(crate) fn check_headroom(&self) -> anyhow::Result<()> {
