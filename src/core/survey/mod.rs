@@ -9,7 +9,6 @@ mod disks;
 mod findings;
 mod full_volume;
 mod losses;
-mod of_engine;
 mod query;
 mod readers;
 mod safe_value;
@@ -18,10 +17,9 @@ mod trim_advice;
 
 pub use advice::{DEFAULT_OUTAGE_MS, RetentionAdvice, restores_table};
 pub(crate) use advice::{TABLE_WARNING, looks_like_state};
-pub(crate) use diagnosis::DiagnosisTerms;
 pub use diagnosis::{
-    Diagnosis, DiskSettings, FUTURE_FROM_MS, FreeingStep, GoesEarly, KeptBy, MIN_DIAGNOSED_BYTES,
-    RemoteStorage,
+    Diagnosis, DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, FreeingStep, GoesEarly, KeptBy,
+    MIN_DIAGNOSED_BYTES, RemoteStorage,
 };
 pub use disks::{DirectorySurvey, SharedStep, TopicOnDisk};
 pub use findings::{FindingKind, TopicFinding};
@@ -29,8 +27,7 @@ pub use losses::{Deletions, LossTracker, ReaderLoss, after_a_loss};
 pub use query::{SurveyPage, SurveyQuery};
 pub use readers::{Backlog, PositionSurvey, ReaderSurvey, UnknownCause, Urgency};
 pub use safe_value::NoSafeValue;
-pub(crate) use segments::LogDetails;
-pub use segments::{SegmentEnd, Segments, UnseenSegments};
+pub use segments::{LogDetails, SegmentEnd, Segments, UnseenSegments};
 use serde::{Deserialize, Serialize};
 pub use trim_advice::TrimAdvice;
 
@@ -128,8 +125,9 @@ impl Survey {
                 now_ms: self.at_ms,
                 trim_floor_ms,
                 has_all_readers: self.has_all_readers_of(topic),
+                is_full: false,
             };
-            self.topics[index].diagnosis = topic.diagnose(terms, false);
+            self.topics[index].diagnosis = Diagnosis::of(topic, terms);
         }
     }
 

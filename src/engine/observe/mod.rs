@@ -1,4 +1,5 @@
 //! What the engine shows of itself: topics, readers, segments and metrics.
+mod advice;
 pub(crate) mod compaction;
 pub(crate) mod observer;
 pub(crate) mod overviews;

@@ -5,11 +5,13 @@ use std::sync::Arc;
 use tidemark_broker::partition::OpenedLog;
 use tidemark_core::capacity::TopicOnVolume;
 use tidemark_core::contract::{
-    Health, ObservedPartition, ObservedTopic, OwnedTopic, PendingChange, ReaderOverviews, ReaderQuery,
-    SegmentList, SegmentQuery, TopicFigures, TopicList, TopicOverviews, TopicQuery,
+    Health, ObservedPartition, ObservedTopic, OwnedTopic, PendingChange, PositionQuery, ReaderList,
+    ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicFigures, TopicList, TopicOverviews,
+    TopicQuery,
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::Rules;
+use tidemark_core::survey::{ReaderSurvey, SurveyPage, SurveyQuery, TopicSurvey};
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_log::phase::Phase;
 use tidemark_log::store::Store;
@@ -18,6 +20,7 @@ use crate::clients::credential_store::CredentialStore;
 use crate::config::EngineConfig;
 use crate::guard::pending::{Pending, PendingChanges, PendingTarget};
 use crate::observe::overviews::ListedTopic;
+use crate::observe::survey::{survey_readers, survey_topic};
 use crate::observe::{compaction, segment_list};
 use crate::readers::TopicReaders;
 use crate::refusal::Refusal;
@@ -26,7 +29,7 @@ use crate::state::state_check::StateCheck;
 use crate::topics::catalog::{Catalog, Snapshot, TopicState};
 use crate::topics::findings;
 use crate::topics::partitions::offline_reason;
-use crate::upkeep::cleaner::Cleaner;
+use crate::upkeep::cleaner::{Cleaner, compacted};
 use crate::upkeep::health::StorageHealth;
 use crate::upkeep::reader_summaries::ReaderReports;
 use crate::upkeep::retention_passes::{RetentionPasses, describe_blocked};
@@ -146,7 +149,7 @@ impl Observer {
         })
     }
 
-    pub(super) fn observe_topic(&self, topic: &TopicState) -> ObservedTopic {
+    fn observe_topic(&self, topic: &TopicState) -> ObservedTopic {
         let record = &topic.record;
         let now_ms = self.clock_guard.now_for_verdict();
         let mut partitions: Vec<ObservedPartition> = (0..)
@@ -272,6 +275,60 @@ impl Observer {
             unhealthy,
             compaction: None,
         })
+    }
+
+    /// The first topics that `query` selects.
+    ///
+    /// # Errors
+    /// A topic that it names does not exist.
+    pub fn survey(&self, query: &SurveyQuery) -> Result<SurveyPage, Refusal> {
+        for name in &query.topics {
+            self.catalog.known(name)?;
+        }
+        let topics = self.catalog.snapshot();
+        let mut page = SurveyPage::default();
+        page.survey.at_ms = self.clock_guard.now_for_verdict();
+        if self.health.now().reason == Reason::DiskFull {
+            page.survey.report_full_volume();
+        }
+        let mut entries = 0;
+        for topic in topics.iter().filter(|topic| query.selects(&topic.record.name)) {
+            if entries >= SurveyPage::MAX_ENTRIES {
+                page.more = true;
+                break;
+            }
+            let survey = survey_topic(self, topic, query, page.survey.at_ms)?;
+            entries += survey.topics.iter().map(TopicSurvey::entries).sum::<usize>();
+            page.survey.extend(survey);
+        }
+        Ok(page)
+    }
+
+    /// Every reader of a topic, those left out by its policy too.
+    ///
+    /// # Errors
+    /// No such topic.
+    pub fn observe_readers(&self, name: &str, query: PositionQuery) -> Result<ReaderList, Refusal> {
+        let topic = self.catalog.known(name)?;
+        let readers = survey_readers(
+            self,
+            &topic,
+            &topic.record.readers,
+            query,
+            self.clock_guard.now_for_verdict(),
+        );
+        Ok(ReaderList {
+            readers: readers.iter().map(ReaderSurvey::observed).collect(),
+            incomplete: self.incomplete([&topic]),
+        })
+    }
+
+    /// Whether the volume is full, or the compaction of this topic has failed for want of space.
+    pub(super) fn lacks_space(&self, topic: &TopicState) -> bool {
+        let is_full = |health: &Health| health.reason == Reason::DiskFull;
+        let history = |partition| self.cleaner.state.history(topic.record.id, partition);
+        is_full(&self.health.now())
+            || compacted(topic).any(|log| history(log.partition()).health().is_some_and(is_full))
     }
 
     /// Why readers of these topics may be missing.

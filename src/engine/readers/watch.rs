@@ -9,9 +9,9 @@ use tidemark_broker::groups::fetchers;
 use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::positions::add_gone;
 use tidemark_core::retention::{
-    CountedPosition, CountedReader, Reader, Role, Rules, counted_readers, step_for_reader,
+    CountedPosition, CountedReader, Reader, Role, counted_readers, step_for_reader,
 };
-use tidemark_core::survey::{RetentionLimits, after_a_loss};
+use tidemark_core::survey::after_a_loss;
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::metrics::{Metrics, TopicReader};
 use tidemark_core::telemetry::text;
@@ -21,7 +21,7 @@ use crate::readers::positions::lacks_commit;
 use crate::readers::{TopicReaders, headroom_under_trim, left_under_settings};
 use crate::state::clock_guard::ClockGuard;
 use crate::topics::catalog::{Catalog, TopicState};
-use crate::topics::findings::min_age_cut;
+use crate::topics::findings::{limits_of, min_age_cut};
 
 /// Topic, reader and partition.
 type ReaderOnPartition = (String, Arc<str>, i32);
@@ -274,9 +274,7 @@ impl ReaderWatch {
             else {
                 continue;
             };
-            let limits = state
-                .log(*partition)
-                .map(|log| limits_of(&Rules::from(&*log.settings())));
+            let limits = state.log(*partition).map(|log| limits_of(&log.settings()));
             let raise = limits.unwrap_or_default().raise_advice();
             let has_own_settings = state.record.baseline().partition_config.contains_key(partition);
             let step = step_for_reader(gone.contains(key));
@@ -293,12 +291,5 @@ impl ReaderWatch {
             );
             reported.insert(key.clone(), self.report_danger(topic, message));
         }
-    }
-}
-
-pub(crate) fn limits_of(rules: &Rules) -> RetentionLimits {
-    RetentionLimits {
-        age_ms: rules.age_limit_ms(),
-        size_bytes: rules.size_limit_bytes(),
     }
 }

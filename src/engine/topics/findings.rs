@@ -4,6 +4,7 @@
 //! every append, or with the time.
 use tidemark_core::min_age::MinAgeCut;
 use tidemark_core::retention::{Blocked, Rules};
+use tidemark_core::settings::TopicSettings;
 use tidemark_core::survey::RetentionLimits;
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::phase::Phase;
@@ -110,14 +111,18 @@ pub(crate) fn warnings(log: &PartitionLog, rules: &Rules) -> Vec<String> {
 
 /// How the limits of a partition cut into `minAge`. Its oldest segment is as old as its newest record.
 pub(crate) fn min_age_cut(log: &PartitionLog, min_age_ms: Option<i64>, now_ms: i64) -> Option<MinAgeCut> {
-    let (min_age_ms, rules) = (min_age_ms?, Rules::from(&*log.settings()));
-    let limits = RetentionLimits {
-        age_ms: rules.age_limit_ms(),
-        size_bytes: rules.size_limit_bytes(),
-    };
+    let (min_age_ms, limits) = (min_age_ms?, limits_of(&log.settings()));
     log.with_profile(|profile, _| {
         let oldest = profile.get(0).filter(|oldest| oldest.size_bytes > 0);
         let age_ms = oldest.map(|oldest| now_ms.saturating_sub(oldest.time_ms()));
         MinAgeCut::find(min_age_ms, limits, Some(profile.total_bytes()), age_ms)
     })
+}
+
+pub(crate) fn limits_of(settings: &TopicSettings) -> RetentionLimits {
+    let rules = Rules::from(settings);
+    RetentionLimits {
+        age_ms: rules.age_limit_ms(),
+        size_bytes: rules.size_limit_bytes(),
+    }
 }

@@ -39,8 +39,13 @@ impl Layers {
     pub fn settings(&self, partition: i32) -> Result<TopicSettings, InvalidValue> {
         match self.partition_config.get(&partition) {
             Some(own) => TopicSettings::resolve(&[&self.engine_defaults, &self.config, own]),
-            None => TopicSettings::resolve(&[&self.engine_defaults, &self.config]),
+            None => self.topic_settings(),
         }
+    }
+
+    /// The settings of a partition without overrides.
+    pub(crate) fn topic_settings(&self) -> Result<TopicSettings, InvalidValue> {
+        TopicSettings::resolve(&[&self.engine_defaults, &self.config])
     }
 
     /// What is in force, with the source of each value: every key that a layer sets, and those a status

@@ -139,40 +139,18 @@ pub struct Diagnosis {
     pub by_partition: BTreeMap<i32, (i64, i64)>,
 }
 
-/// What a diagnosis is asked for.
-#[derive(Debug, Clone, Copy)]
-pub struct DiagnosisTerms {
-    pub now_ms: i64,
-    /// The `olderThan` of a trim, if the user has chosen one, ms.
-    pub trim_floor_ms: Option<i64>,
-    /// Whether every reader of the topic is known to be listed.
-    pub has_all_readers: bool,
-}
-
-/// A topic whose settings are known, with the cause of each log that holds bytes.
-struct Examined<'a> {
-    topic: &'a TopicSurvey,
-    settings: &'a DiskSettings,
-    terms: DiagnosisTerms,
-    /// Whether the engine's volume is full, so that no write will close a segment or push one over a limit.
-    is_full: bool,
-    logs: Vec<(&'a PartitionSurvey, LogCause)>,
-}
-
-impl TopicSurvey {
-    /// The diagnosis of this topic. There is none where it is empty, or where its sizes or settings are unknown.
-    /// `is_full` says whether its volume is full.
-    pub(super) fn diagnose(&self, terms: DiagnosisTerms, is_full: bool) -> Option<Diagnosis> {
-        let settings = self.disk.as_ref()?;
-        let logs = self.partitions.iter().filter_map(|partition| {
-            let cause = cause::of_log(self, settings, partition, terms.now_ms)?;
+impl Diagnosis {
+    /// The diagnosis of a topic. There is none where it is empty, or where its sizes or settings are unknown.
+    pub fn of(topic: &TopicSurvey, terms: DiagnosisTerms) -> Option<Self> {
+        let settings = topic.disk.as_ref()?;
+        let logs = topic.partitions.iter().filter_map(|partition| {
+            let cause = cause::of_log(topic, settings, partition, terms.now_ms)?;
             Some((partition, cause))
         });
         let examined = Examined {
-            topic: self,
+            topic: topic,
             settings,
             terms,
-            is_full,
             logs: logs.collect(),
         };
         let &(partition, cause) = examined.deciding()?;
@@ -186,7 +164,7 @@ impl TopicSurvey {
         });
         let due = examined.logs.iter();
         let due = due.filter_map(|(log, cause)| log.on_all_replicas(cause.due_bytes));
-        Some(Diagnosis {
+        Some(Self {
             kept_by: cause.kept_by,
             partition: partition.partition,
             until_ms: cause.until_ms,
@@ -197,7 +175,29 @@ impl TopicSurvey {
             by_partition: shares.collect(),
         })
     }
+}
 
+/// What a diagnosis is asked for.
+#[derive(Debug, Clone, Copy)]
+pub struct DiagnosisTerms {
+    pub now_ms: i64,
+    /// The `olderThan` of a trim, if the user has chosen one, ms.
+    pub trim_floor_ms: Option<i64>,
+    /// Whether every reader of the topic is known to be listed.
+    pub has_all_readers: bool,
+    /// Whether the engine's volume is full, so that no write will close a segment or push one over a limit.
+    pub is_full: bool,
+}
+
+/// A topic whose settings are known, with the cause of each log that holds bytes.
+struct Examined<'a> {
+    topic: &'a TopicSurvey,
+    settings: &'a DiskSettings,
+    terms: DiagnosisTerms,
+    logs: Vec<(&'a PartitionSurvey, LogCause)>,
+}
+
+impl TopicSurvey {
     /// Why its records go sooner than `retention.ms` says, if they do.
     pub fn goes_early(&self, now_ms: i64) -> Option<GoesEarly> {
         /// The year 2001, in seconds.

@@ -100,7 +100,7 @@ impl Examined<'_> {
         let topic = self.topic;
         let has_step = match kept_by {
             RetentionMs | RetentionBytes | NoLimit | ActiveSegment | FutureTimestamp => true,
-            KeptBy::OlderThan | KeptBy::Reader => self.is_full,
+            KeptBy::OlderThan | KeptBy::Reader => self.terms.is_full,
             _ => false,
         };
         if !has_step {
@@ -117,16 +117,17 @@ impl Examined<'_> {
             _ if topic.is_kept_long() => Err(NoStep::KeptLong),
             _ if self.logs.iter().any(|(log, _)| lacks_age(log)) => Err(NoStep::AgesUnknown),
             _ if kept_by == FutureTimestamp => {
-                self.size_limit(Some(kept_by)).map_err(|why| match self.is_full {
-                    true => NoStep::Cause(kept_by),
-                    false => why,
-                })
+                self.size_limit(Some(kept_by))
+                    .map_err(|why| match self.terms.is_full {
+                        true => NoStep::Cause(kept_by),
+                        false => why,
+                    })
             }
             // Trim deletes nothing without a reader.
             _ if self.is_unread() => match preferably(self.shorter_retention(HOUR_MS), self.size_limit(None))
             {
                 // Readers would lose the next records under so short a limit, but this topic has none.
-                Err(_) if self.is_full => self.shorter_retention(0),
+                Err(_) if self.terms.is_full => self.shorter_retention(0),
                 found => found,
             },
             // Unlike trim, expiry also frees the active segment of an idle log.
@@ -245,7 +246,7 @@ impl Examined<'_> {
             return Err(
                 if self.logs.iter().any(|(log, _)| topic.waits_for_transaction(log)) {
                     NoStep::Cause(KeptBy::OpenTransaction)
-                } else if self.is_full {
+                } else if self.terms.is_full {
                     self.obstacle_on_full_volume(read.is_empty())
                 } else if read.is_empty() && !closed.is_empty() && self.is_behind() {
                     NoStep::Unread
@@ -256,7 +257,7 @@ impl Examined<'_> {
                 },
             );
         };
-        if self.is_full
+        if self.terms.is_full
             && topic
                 .trim_older_than_ms
                 .is_some_and(|declared_ms| declared_ms <= floor_ms)

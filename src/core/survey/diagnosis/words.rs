@@ -58,7 +58,7 @@ impl Examined<'_> {
         let topic = self.topic;
         match (kept_by, &self.settings.remote) {
             (KeptBy::NextPass, _) => "wait for the next retention pass before you delete more".to_owned(),
-            (KeptBy::Compaction, _) if self.is_full => ENLARGE_FOR_COMPACTION.to_owned(),
+            (KeptBy::Compaction, _) if self.terms.is_full => ENLARGE_FOR_COMPACTION.to_owned(),
             (KeptBy::Compaction, _) => COMPACTION_CURE.to_owned(),
             (KeptBy::Reader, _) => "let that reader catch up, or ignore it if it is abandoned".to_owned(),
             (KeptBy::OlderThan, _) => "a lower trim.olderThan frees it sooner".to_owned(),
@@ -110,7 +110,7 @@ impl NoStep {
             Self::Cause(kept_by) => examined.cure(largest, kept_by),
             Self::Small => "it is too small to be worth a step".to_owned(),
             Self::ReadersMissing => "nothing is advised: readers may be missing".to_owned(),
-            Self::State(_) if examined.is_full && examined.topic.compacted => {
+            Self::State(_) if examined.terms.is_full && examined.topic.compacted => {
                 ENLARGE_FOR_COMPACTION.to_owned()
             }
             Self::State(why) => format!("nothing is advised: {why}"),
@@ -124,7 +124,7 @@ impl NoStep {
                     "what would free space is unread; {} is gone, so ignore it if it will not return",
                     named(reader)
                 ),
-                Some(reader) if examined.is_full => format!(
+                Some(reader) if examined.terms.is_full => format!(
                     "let {} catch up, which works on a full volume; what would free space is unread",
                     named(reader)
                 ),
