@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use tidemark_core::deletion::describe_pending;
 use tidemark_core::survey::{
-    FindingKind, KeptBy, MIN_DIAGNOSED_BYTES, NoSafeValue, ReaderSurvey, TopicFinding, TopicSurvey,
-    TrimAdvice,
+    FindingKind, KeptBy, MIN_DIAGNOSED_BYTES, NoSafeValue, ReaderSurvey, RetentionAdvice, TopicFinding,
+    TopicSurvey, TrimAdvice, render,
 };
 use tidemark_core::telemetry::short_names::ShortNames;
 use tidemark_core::telemetry::text;
@@ -258,13 +258,13 @@ fn trims(topics: &[&TopicSurvey], is_fitted: bool) -> Vec<String> {
             return format!("{}: at least {} after {floor}", text::name(&topic.name), about_bytes(bytes));
         }
         // The list indents each line as far as the fields of `spec` are.
-        let lines = topic.trim_manifest(advice, topic.segment_ms_for(advice));
+        let lines = advice.manifest(topic, advice.segment_ms(topic));
         let lines: Vec<&str> = lines.iter().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
         format!(
             "{}: frees at least {} that every known reader has read, and keeps what is unread; {}. Instead of lowering retention.ms, merge this into the spec of its Topic:\n{}",
             text::name(&topic.name),
             about_bytes(bytes),
-            topic.ground_of_advice(),
+            RetentionAdvice::assumption(topic),
             lines.join("\n")
         )
     });
@@ -311,7 +311,7 @@ fn row(topic: &TopicSurvey, readers: &ShortNames) -> [String; 10] {
 /// Scripts read a pipe, so only a terminal gets the mark.
 fn retention(topic: &TopicSurvey) -> String {
     let mark = if columns().is_some() { INHERITED } else { "" };
-    topic.shown_limits(mark).unwrap_or_else(unknown)
+    render::limits(topic, mark).unwrap_or_else(unknown)
 }
 
 /// The way out of a full volume, then the step of each large topic. Those that free most come first, unless they empty the topic.
@@ -328,7 +328,7 @@ fn full_volume(topics: &[&TopicSurvey], problem: &str, flags: &str) -> Vec<Strin
     let steps = large.into_iter().filter_map(|topic| {
         let (size, step) = (
             about_bytes(topic.size_bytes()?),
-            topic.step_on_full_volume(flags)?,
+            render::step_on_full_volume(topic, flags)?,
         );
         Some(format!(
             "{}: it holds {size}\n  next: {step}",
@@ -346,9 +346,9 @@ fn on_disk(topics: &[&TopicSurvey], findings: &[TopicFinding], now_ms: i64) -> V
     let mut large = Vec::from_iter(large.filter(|topic| topic.size_bytes() >= Some(MIN_DIAGNOSED_BYTES)));
     large.sort_by_cached_key(|topic| Reverse(topic.size_bytes()));
     let entry = |topic: &&TopicSurvey| {
-        let clauses = [topic.shown_diagnosis(now_ms)?]
+        let clauses = [render::diagnosis(topic, now_ms)?]
             .into_iter()
-            .chain(topic.shown_ceiling());
+            .chain(render::ceiling(topic));
         let mut entry = format!(
             "{}: {}",
             text::name(&topic.name),

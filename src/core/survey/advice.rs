@@ -1,18 +1,15 @@
 //! The `retention.ms` that people are advised to set, and the topics that get no advice.
-use std::cmp::Reverse;
-
 use serde::{Deserialize, Serialize};
 
 use super::findings::ABANDONED_AFTER_MS;
-use super::{PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits, TopicSurvey};
+use super::{PositionSurvey, TopicSurvey};
 use crate::contract::{EffectiveValue, Verdict};
 use crate::decision::WarningKind;
-use crate::reason::Reason;
 use crate::retention::{is_for_ever, is_lasting_reader, matches};
 use crate::settings::ValueSource;
 use crate::spec_rules::has_gaps;
 use crate::state_topics::SCHEMA_HISTORIES;
-use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up, show_duration_ms};
+use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up};
 
 /// How long readers must be able to stop under an advised value, unless the user names a time: a long weekend, ms.
 pub const DEFAULT_OUTAGE_MS: i64 = 3 * DAY_MS;
@@ -76,50 +73,28 @@ pub struct RetentionAdvice {
     pub saving_bytes: Option<i64>,
 }
 
-impl TopicSurvey {
-    /// Why its records may be needed after every known reader has read them, if so. No lowering, trim or deletion
-    /// is advised for such a topic.
-    pub fn looks_like_state(&self) -> Option<&'static str> {
-        let for_ever = self
-            .all_limits()
-            .map(|limits| limits.age_ms)
-            .find(|ms| is_for_ever(*ms));
-        let mut names = self
-            .readers
-            .iter()
-            .flat_map(|reader| reader.clients.iter().chain([&reader.name]));
-        let is_restored = self.is_table_source || names.any(|name| restores_table(name));
-        looks_like_state(&self.name, self.compacted, for_ever)
-            .or(is_restored.then_some("an application restores a table from it"))
-    }
-
-    /// What advice on it rests on. Under the classic protocol no broker knows the tables of a Kafka Streams application.
-    pub fn ground_of_advice(&self) -> &'static str {
-        let mut clients = self.counted().flat_map(|reader| &reader.clients);
-        if clients.any(|client| client.contains("-StreamThread-")) {
-            "this assumes that no record is needed again once it is read, and loses keys if Kafka Streams restores a table from the topic"
-        } else {
-            "this assumes that no record is needed again once it is read"
-        }
-    }
-
+impl RetentionAdvice {
     /// The age of the oldest next record plus `outage_ms`, rounded up to hours, and to days from two days on. A stopped
     /// group may stay away until its offsets expire. `None` for a topic that looks like state, and unless the guard
     /// accepts the value, and it lies between the floor of trim and the limit in force.
-    pub fn advised_retention_ms(&self, outage_ms: i64) -> Option<i64> {
+    pub fn value_for(topic: &TopicSurvey, outage_ms: i64) -> Option<i64> {
         // A value for the topic promises nothing on a partition with limits of its own.
-        if self.partition_without_reader().is_some() || self.has_partition_limits() {
+        if topic.partition_without_reader().is_some() || topic.has_partition_limits() {
             return None;
         }
-        let lowest_ms = self.lowering_ms().filter(|_| self.looks_like_state().is_none())?;
-        let needed_ms = self.counted().map(|reader| {
+        let lowest_ms = topic
+            .lowering_ms()
+            .filter(|_| topic.looks_like_state().is_none())?;
+        let needed_ms = topic.counted().map(|reader| {
             let oldest_ms = reader
                 .positions
                 .iter()
                 .filter_map(PositionSurvey::expiring_age_ms)
                 .max();
             let away_ms = match reader.live {
-                Some(false) if reader.is_lasting() => self.offsets_retention_ms.unwrap_or(ABANDONED_AFTER_MS),
+                Some(false) if reader.is_lasting() => {
+                    topic.offsets_retention_ms.unwrap_or(ABANDONED_AFTER_MS)
+                }
                 _ => 0,
             };
             // A reader at the end is behind again with the next write, which must not change the advice.
@@ -129,65 +104,18 @@ impl TopicSurvey {
                 .saturating_add(outage_ms.max(away_ms))
         });
         let advised_ms = round_retention_ms(needed_ms.fold(lowest_ms, i64::max));
-        let limit_ms = self.limits?.age_ms.unwrap_or(i64::MAX);
-        (advised_ms < limit_ms && Some(advised_ms) > self.trim_older_than_ms).then_some(advised_ms)
+        let limit_ms = topic.limits?.age_ms.unwrap_or(i64::MAX);
+        (advised_ms < limit_ms && Some(advised_ms) > topic.trim_older_than_ms).then_some(advised_ms)
     }
 
-    /// The partition on which a reader has lost most, or else is closest to a loss.
-    pub(super) fn tightest_for(&self, reader: &ReaderSurvey) -> Option<&PartitionSurvey> {
-        let tightest = reader.positions.iter().min_by_key(|one| {
-            // Without a rate of writes, a size limit may be reached at any time.
-            let left_ms = one
-                .headroom_ms
-                .filter(|_| one.headroom_bytes.is_none())
-                .or(one.headroom_bytes.map(|_| 0));
-            (
-                Reverse(one.lost),
-                one.headroom_ms.unwrap_or(i64::MAX).min(DAY_MS),
-                left_ms.unwrap_or(i64::MAX),
-            )
-        })?;
-        self.partition(tightest.partition)
-    }
-
-    /// What to raise for a reader, and where.
-    pub(super) fn raise_advice_for(&self, reader: &ReaderSurvey) -> String {
-        match self
-            .tightest_for(reader)
-            .and_then(|one| Some((one.partition, one.limits?)))
-        {
-            Some((number, own)) => format!(
-                "{} for partition {number} in spec.partitionConfig",
-                own.raise_advice_for(reader)
-            ),
-            None => self.limits.unwrap_or_default().raise_advice_for(reader),
+    /// What advice on a topic rests on. Under the classic protocol no broker knows the tables of a Kafka Streams application.
+    pub fn assumption(topic: &TopicSurvey) -> &'static str {
+        let mut clients = topic.counted().flat_map(|reader| &reader.clients);
+        if clients.any(|client| client.contains("-StreamThread-")) {
+            "this assumes that no record is needed again once it is read, and loses keys if Kafka Streams restores a table from the topic"
+        } else {
+            "this assumes that no record is needed again once it is read"
         }
-    }
-
-    /// Takes back its advice if this verdict on a pending change waits for a reader: its groups may not be lasting readers.
-    pub fn heed(&mut self, pending: &Verdict) {
-        if pending.reason == Reason::NoReadersKnown {
-            (self.advice, self.trim_advice) = (None, None);
-        }
-    }
-
-    /// The first partition that has records and no lasting reader.
-    pub(super) fn partition_without_reader(&self) -> Option<i32> {
-        let is_read = |partition: &i32| {
-            self.counted().filter(|reader| reader.is_lasting()).any(|reader| {
-                reader
-                    .positions
-                    .binary_search_by_key(partition, |one| one.partition)
-                    .is_ok()
-            })
-        };
-        let filled = self
-            .partitions
-            .iter()
-            .filter(|one| one.offsets.is_ok() && !one.is_empty());
-        filled
-            .map(|one| one.partition)
-            .find(|partition| !is_read(partition))
     }
 }
 
@@ -251,37 +179,6 @@ impl Verdict {
     }
 }
 
-impl RetentionLimits {
-    /// What to raise them to, so that `reader` survives an outage. Its next record may be older than the limit, until
-    /// a pass deletes it.
-    pub fn raise_advice_for(self, reader: &ReaderSurvey) -> String {
-        let ages = reader
-            .positions
-            .iter()
-            .filter_map(PositionSurvey::expiring_age_ms);
-        let age_ms = self.age_ms.map(|limit_ms| ages.fold(limit_ms, i64::max));
-        Self { age_ms, ..self }.raise_advice()
-    }
-
-    /// What to raise them to, so that a reader at the log start survives an outage: `retention.ms to 10d`.
-    pub fn raise_advice(self) -> String {
-        let by_age = self.age_ms.map(|ms| {
-            let raised_ms = round_retention_ms(ms.saturating_add(DEFAULT_OUTAGE_MS));
-            format!("retention.ms to {raised_ms} ({})", show_duration_ms(raised_ms))
-        });
-        // How long bytes last is not known here.
-        let by_size = self
-            .size_bytes
-            .map(|bytes| format!("retention.bytes to {}", bytes.saturating_mul(2).max(1 << 20)));
-        let raises: Vec<String> = by_age.into_iter().chain(by_size).collect();
-        if raises.is_empty() {
-            "the retention".to_owned()
-        } else {
-            raises.join(" and ")
-        }
-    }
-}
-
 /// `for_ever` is the limit by age, if that is one which keeps records for ever.
 pub(crate) fn looks_like_state(
     name: &str,
@@ -302,6 +199,6 @@ pub(crate) fn looks_like_state(
     }
 }
 
-fn round_retention_ms(needed_ms: i64) -> i64 {
+pub(super) fn round_retention_ms(needed_ms: i64) -> i64 {
     rounded_up(needed_ms, if needed_ms > 2 * DAY_MS { DAY_MS } else { HOUR_MS })
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::diagnosis::COMPACTION_CURE;
-use super::{FreeingStep, KeptBy, PartitionSurvey, Survey, TopicSurvey, scaled};
+use super::{FreeingStep, KeptBy, PartitionSurvey, Survey, TopicSurvey, render, scaled};
 use crate::trim::list_readers;
 
 /// Kafka's own compacted topics, which a survey of all topics leaves out.
@@ -226,7 +226,7 @@ impl TopicOnDisk {
         Self {
             name: topic.name.clone(),
             bytes: 0,
-            limits: topic.shown_limits(""),
+            limits: render::limits(topic, ""),
             is_kept_long: topic.is_kept_long(),
             is_declared: topic.disk.as_ref().is_some_and(|disk| disk.is_declared),
             kept_by: diagnosis.map(|found| (found.kept_by, found.summary.clone())),

@@ -3,10 +3,17 @@ use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 
-use super::{PartitionSurvey, ReaderSurvey, Survey, TopicSurvey};
+use super::diagnosis::{FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
+use super::{
+    GoesEarly, KeptBy, PartitionSurvey, ReaderSurvey, RetentionAdvice, RetentionLimits, Survey, TopicSurvey,
+    render,
+};
 use crate::retention::{is_short_headroom, is_uuid, step_for_reader};
+use crate::state_topics::StateOwner;
 use crate::telemetry::text;
-use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, about_bytes, about_duration_ms, show_duration_ms};
+use crate::units::{
+    DAY_MS, HOUR_MS, MINUTE_MS, about_bytes, about_duration_ms, show_bytes, show_duration_ms,
+};
 
 /// A group without members is stopped once its next record is this old, ms.
 const STOPPED_AFTER_MS: i64 = HOUR_MS;
@@ -79,60 +86,66 @@ pub struct TopicFinding {
     pub next_step: String,
 }
 
-impl Survey {
-    /// All findings, dangers first and then the most bytes; none where readers may be missing. `flags` is what a command needs
-    /// to reach the same backend, such as `--kafka HOST:PORT`.
-    pub fn findings(&self, flags: &str) -> Vec<TopicFinding> {
-        if !self.incomplete.is_empty() {
-            return Vec::new();
-        }
-        let (mut findings, is_full) = (Vec::new(), self.full_volume().is_some());
-        for topic in self.topics.iter().filter(|topic| !topic.internal) {
-            // Whatever else stands out in such a topic follows from its timestamps.
-            if let Some(finding) = topic.timestamps_in_seconds(self.at_ms) {
-                findings.push(finding);
-                continue;
-            }
-            let groups = topic.counted().flat_map(|reader| {
-                let behind = topic
-                    .stopped_group(reader, is_full)
-                    .or_else(|| topic.reader_in_danger(reader, is_full));
-                behind.into_iter().chain(topic.open_transaction(reader))
-            });
-            findings.extend(topic.read_by_all(flags).into_iter().chain(groups));
-            let state = topic.state_at_risk(self.at_ms, flags);
-            findings.extend(state.or_else(|| topic.no_readers(self.at_ms)));
-            findings.extend(topic.no_writes(self.at_ms));
-            let overdue = topic.past_retention(self.at_ms);
-            if let Some(mut stall) = overdue.or_else(|| topic.kept_too_long(self.at_ms)) {
-                if is_full && let Some(step) = topic.step_on_full_volume(flags) {
-                    stall.next_step = step;
-                }
-                findings.push(stall);
-            }
-            findings.extend(topic.below_min_age(self.at_ms));
-        }
-        findings.sort_by_cached_key(|finding| {
-            let danger = self
-                .topic(&finding.topic)
-                .map(|topic| topic.danger(finding, self.at_ms));
-            (danger, Reverse(finding.bytes))
-        });
-        findings
+/// See [`Survey::findings`].
+pub(super) fn of_survey(survey: &Survey, flags: &str) -> Vec<TopicFinding> {
+    let (now_ms, is_full) = (survey.at_ms, survey.full_volume().is_some());
+    let mut ranked = Vec::new();
+    for topic in survey.topics.iter().filter(|topic| !topic.internal) {
+        let inspection = Inspection {
+            topic,
+            now_ms,
+            flags,
+            is_full,
+        };
+        let findings = inspection.findings().into_iter();
+        ranked.extend(findings.map(|finding| (inspection.danger(&finding), finding)));
     }
+    ranked.sort_by_key(|(danger, finding)| (*danger, Reverse(finding.bytes)));
+    ranked.into_iter().map(|(_, finding)| finding).collect()
 }
 
-impl TopicSurvey {
-    pub(super) fn finding(
-        &self,
-        kind: FindingKind,
-        bytes: i64,
-        message: String,
-        next_step: String,
-    ) -> TopicFinding {
+/// The search for findings in one topic, with a method for each kind.
+struct Inspection<'a> {
+    topic: &'a TopicSurvey,
+    now_ms: i64,
+    /// What a command needs to reach its backend.
+    flags: &'a str,
+    /// Whether the engine's volume is full. It refuses records then, so no advice may wait for a write.
+    is_full: bool,
+}
+
+impl Inspection<'_> {
+    fn findings(&self) -> Vec<TopicFinding> {
+        // Whatever else stands out in such a topic follows from its timestamps.
+        if let Some(finding) = self.timestamps_in_seconds() {
+            return vec![finding];
+        }
+        let mut findings = Vec::from_iter(self.read_by_all());
+        for reader in self.topic.counted() {
+            findings.extend(
+                self.stopped_group(reader)
+                    .or_else(|| self.reader_in_danger(reader)),
+            );
+            findings.extend(self.open_transaction(reader));
+        }
+        findings.extend(self.state_at_risk().or_else(|| self.no_readers()));
+        findings.extend(self.no_writes());
+        if let Some(mut stall) = self.past_retention().or_else(|| self.kept_too_long()) {
+            if self.is_full
+                && let Some(step) = render::step_on_full_volume(self.topic, self.flags)
+            {
+                stall.next_step = step;
+            }
+            findings.push(stall);
+        }
+        findings.extend(self.below_min_age());
+        findings
+    }
+
+    fn finding(&self, kind: FindingKind, bytes: i64, message: String, next_step: String) -> TopicFinding {
         TopicFinding {
             kind,
-            topic: self.name.clone(),
+            topic: self.topic.name.clone(),
             group: None,
             bytes,
             message,
@@ -141,19 +154,27 @@ impl TopicSurvey {
     }
 
     fn filled(&self) -> impl Iterator<Item = &PartitionSurvey> {
-        self.partitions.iter().filter(|partition| !partition.is_empty())
+        self.topic
+            .partitions
+            .iter()
+            .filter(|partition| !partition.is_empty())
     }
 
-    fn read_by_all(&self, flags: &str) -> Option<TopicFinding> {
-        let advice = self.advice?;
+    fn read_by_all(&self) -> Option<TopicFinding> {
+        let advice = self.topic.advice?;
         let (advised, bytes) = (show_duration_ms(advice.retention_ms), advice.saving_bytes?);
         let message = format!(
             "retention.ms={advised} would free at least {} that every known reader has read, and lets each stop for {}; {}",
             about_bytes(bytes),
             show_duration_ms(advice.outage_ms),
-            self.ground_of_advice()
+            RetentionAdvice::assumption(self.topic)
         );
-        let command = ["tidemark plan", flags, "--topic", &text::shell_word(&self.name)];
+        let command = [
+            "tidemark plan",
+            self.flags,
+            "--topic",
+            &text::shell_word(&self.topic.name),
+        ];
         let command: Vec<&str> = command.into_iter().filter(|word| !word.is_empty()).collect();
         let next_step = format!(
             "check the value: {} --set retention.ms={advised}",
@@ -164,9 +185,9 @@ impl TopicSurvey {
 
     /// A step that deletes records, or why none is advised.
     fn unless_state(&self, step: &str) -> String {
-        match self.looks_like_state() {
+        match self.topic.looks_like_state() {
             Some(why) => format!("nothing is advised: {why}, so its records may be needed again"),
-            None => match self.min_age_ms {
+            None => match self.topic.min_age_ms {
                 Some(ms) => format!(
                     "nothing is advised: its records must stay for the {} of minAge",
                     show_duration_ms(ms)
@@ -178,8 +199,9 @@ impl TopicSurvey {
 
     /// How pressing a finding is, least first: a reader's loss, a loss within a day, an open transaction,
     /// stalled retention, the rest.
-    fn danger(&self, finding: &TopicFinding, now_ms: i64) -> (u8, i64) {
+    fn danger(&self, finding: &TopicFinding) -> (u8, i64) {
         let reader = self
+            .topic
             .counted()
             .find(|reader| Some(&reader.name) == finding.group.as_ref());
         match reader.map(|reader| (reader.lost(), reader.headroom_ms())) {
@@ -193,9 +215,9 @@ impl TopicSurvey {
             }
             _ if finding.kind == FindingKind::StateAtRisk => (1, 0),
             // Other topics without readers lose their oldest records all the time, and are meant to.
-            _ if finding.kind == FindingKind::NoReaders && self.looks_like_state().is_some() => self
-                .unread_expires_in_ms(now_ms)
-                .map_or((4, 0), |left_ms| (1, left_ms)),
+            _ if finding.kind == FindingKind::NoReaders && self.topic.looks_like_state().is_some() => {
+                self.unread_expires_in_ms().map_or((4, 0), |left_ms| (1, left_ms))
+            }
             Some((1.., _)) => (0, 0),
             Some((_, Some(left_ms))) if left_ms < DAY_MS => (1, left_ms),
             _ if finding.kind.is_stall() => (3, 0),
@@ -203,7 +225,7 @@ impl TopicSurvey {
         }
     }
 
-    fn stopped_group(&self, reader: &ReaderSurvey, is_full: bool) -> Option<TopicFinding> {
+    fn stopped_group(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
         let (behind_ms, lost) = (reader.behind_ms().unwrap_or(0), reader.lost());
         let is_behind = match reader.positions.iter().any(|one| one.position.is_some()) {
             true => reader.begun().any(|one| one.behind_ms >= Some(STOPPED_AFTER_MS)),
@@ -240,11 +262,12 @@ impl TopicSurvey {
             && reader.headroom_ms() >= Some(ABANDONED_AFTER_MS);
         let raise = match has_time {
             true => String::new(),
-            false => self.or_raise(reader, is_full),
+            false => self.or_raise(reader),
         };
         let is_gone = reader.positions.iter().any(|one| one.is_gone);
         let lacks_offsets = reader.required && reader.positions.iter().all(|one| one.position.is_none());
-        let may_skip = reader.kind.is_group() && (is_gone || lacks_offsets) && !self.resumes_expired_offsets;
+        let may_skip =
+            reader.kind.is_group() && (is_gone || lacks_offsets) && !self.topic.resumes_expired_offsets;
         let restore = match may_skip {
             true => {
                 "restore its offsets (tidemark explain ReaderVanished), or it may skip what is unread; then "
@@ -268,14 +291,14 @@ impl TopicSurvey {
         };
         Some(TopicFinding {
             group: Some(reader.name.clone()),
-            ..self.finding(kind, self.unread_bytes(reader), message, next_step)
+            ..self.finding(kind, self.topic.unread_bytes(reader), message, next_step)
         })
     }
 
-    fn reader_in_danger(&self, reader: &ReaderSurvey, is_full: bool) -> Option<TopicFinding> {
+    fn reader_in_danger(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
         let limit_ms = self
             .tightest_for(reader)
-            .and_then(|one| self.limits_on(one)?.age_ms);
+            .and_then(|one| self.topic.limits_on(one)?.age_ms);
         let is_close = reader.backlog().lag > 0
             && reader
                 .headroom_ms()
@@ -291,7 +314,7 @@ impl TopicSurvey {
             loss(reader)?
         );
         let step = step_for_reader(reader.is_gone());
-        let next_step = match self.or_raise(reader, is_full) {
+        let next_step = match self.or_raise(reader) {
             raise if raise.is_empty() => step.to_owned(),
             raise => format!("{step},{raise}"),
         };
@@ -299,7 +322,7 @@ impl TopicSurvey {
             group: Some(reader.name.clone()),
             ..self.finding(
                 FindingKind::ReaderInDanger,
-                self.unread_bytes(reader),
+                self.topic.unread_bytes(reader),
                 message,
                 next_step,
             )
@@ -315,12 +338,12 @@ impl TopicSurvey {
             .filter_map(|one| Some((one.partition, one.open_transaction?)))
             .next()?;
         let message = open.finding(reader.kind, &reader.name, partition);
-        let next_step = open.next_step(&self.name, partition);
+        let next_step = open.next_step(&self.topic.name, partition);
         Some(TopicFinding {
             group: Some(reader.name.clone()),
             ..self.finding(
                 FindingKind::OpenTransaction,
-                self.unread_bytes(reader),
+                self.topic.unread_bytes(reader),
                 message,
                 next_step,
             )
@@ -328,12 +351,12 @@ impl TopicSurvey {
     }
 
     /// Compacted topics are left out: they are state, which is read without commits.
-    fn no_readers(&self, now_ms: i64) -> Option<TopicFinding> {
-        if self.compacted {
+    fn no_readers(&self) -> Option<TopicFinding> {
+        if self.topic.compacted {
             return None;
         }
-        let partition = self.partition_without_reader()?;
-        if self.has_known_reader() {
+        let partition = self.topic.partition_without_reader()?;
+        if self.topic.has_known_reader() {
             let message = format!(
                 "partition {partition} holds records and has no known reader, so no retention is advised"
             );
@@ -341,12 +364,12 @@ impl TopicSurvey {
                 "list the groups that have to read every partition under readers.required".to_owned();
             return Some(self.finding(FindingKind::NoReaders, 0, message, next_step));
         }
-        let size = self.size_bytes();
+        let size = self.topic.size_bytes();
         let mut message = format!(
             "it holds {} and has no known reader",
             size.map_or_else(|| "records".to_owned(), about_bytes)
         );
-        let expires_in_ms = self.unread_expires_in_ms(now_ms);
+        let expires_in_ms = self.unread_expires_in_ms();
         if let Some(left_ms) = expires_in_ms {
             let when = match left_ms {
                 ..=0 => "are expiring".to_owned(),
@@ -358,36 +381,45 @@ impl TopicSurvey {
         }
         let next_step = "look for readers that commit no offsets (Spark, Flink) and list them under \
                          readers.declared; if there are none, lower the retention with readers.whenNone: Allow";
-        Some(self.finding(
-            FindingKind::NoReaders,
-            size.unwrap_or(0),
-            message,
-            match expires_in_ms.and(self.looks_like_state()).and(self.limits) {
-                Some(_) if self.has_partition_limits() => {
-                    "read them, or raise the limits of their partitions".to_owned()
-                }
-                Some(limits) => format!("read them, or raise {}", limits.raise_advice()),
-                None => self.unless_state(next_step),
-            },
-        ))
+        Some(
+            self.finding(
+                FindingKind::NoReaders,
+                size.unwrap_or(0),
+                message,
+                match expires_in_ms
+                    .and(self.topic.looks_like_state())
+                    .and(self.topic.limits)
+                {
+                    Some(_) if self.topic.has_partition_limits() => {
+                        "read them, or raise the limits of their partitions".to_owned()
+                    }
+                    Some(limits) => format!("read them, or raise {}", limits.raise_advice()),
+                    None => self.unless_state(next_step),
+                },
+            ),
+        )
     }
 
     /// When `retention.ms` takes the oldest record of a topic that has no reader at all, if that is soon, ms.
-    fn unread_expires_in_ms(&self, now_ms: i64) -> Option<i64> {
+    fn unread_expires_in_ms(&self) -> Option<i64> {
         let expiring = self.filled().filter_map(|one| {
-            let limit_ms = self.limits_on(one)?.age_ms.filter(|_| self.readers.is_empty())?;
+            let limit_ms = self
+                .topic
+                .limits_on(one)?
+                .age_ms
+                .filter(|_| self.topic.readers.is_empty())?;
             let left_ms = one
                 .oldest_ms?
                 .saturating_add(limit_ms)
-                .saturating_sub(now_ms)
+                .saturating_sub(self.now_ms)
                 .max(0);
             is_short_headroom(left_ms, Some(limit_ms)).then_some(left_ms)
         });
         expiring.min()
     }
 
-    fn below_min_age(&self, now_ms: i64) -> Option<TopicFinding> {
-        let cut = self.min_age_cut(now_ms)?.to_string();
+    fn below_min_age(&self) -> Option<TopicFinding> {
+        let cut = self.topic.min_age_cut(self.now_ms)?.to_string();
         let (message, next_step) = cut.split_once("; ")?;
         Some(self.finding(
             FindingKind::BelowMinAge,
@@ -397,22 +429,23 @@ impl TopicSurvey {
         ))
     }
 
-    fn no_writes(&self, now_ms: i64) -> Option<TopicFinding> {
+    fn no_writes(&self) -> Option<TopicFinding> {
         let newest: Option<Vec<i64>> = self.filled().map(|partition| partition.newest_ms).collect();
-        let age_ms = now_ms.saturating_sub(newest?.into_iter().max()?);
+        let age_ms = self.now_ms.saturating_sub(newest?.into_iter().max()?);
         let message = format!("its newest record is {} old", about_duration_ms(age_ms));
         let next_step =
             self.unless_state("if its producers are gone, delete the topic once its readers are done");
-        let bytes = self.size_bytes().unwrap_or(0);
+        let bytes = self.topic.size_bytes().unwrap_or(0);
         (age_ms >= IDLE_AFTER_MS).then(|| self.finding(FindingKind::NoWrites, bytes, message, next_step))
     }
 
-    fn past_retention(&self, now_ms: i64) -> Option<TopicFinding> {
+    fn past_retention(&self) -> Option<TopicFinding> {
         let overdue = || {
             self.filled().filter_map(|one| {
-                let limit_ms = self.limits_on(one)?.age_ms?;
-                let overdue_ms =
-                    now_ms.saturating_sub(limit_ms.saturating_add(limit_ms.max(OVERDUE_AFTER_MS)));
+                let limit_ms = self.topic.limits_on(one)?.age_ms?;
+                let overdue_ms = self
+                    .now_ms
+                    .saturating_sub(limit_ms.saturating_add(limit_ms.max(OVERDUE_AFTER_MS)));
                 Some((one.oldest_ms.filter(|ms| *ms < overdue_ms)?, limit_ms, one))
             })
         };
@@ -422,17 +455,17 @@ impl TopicSurvey {
             let total = one.above_start(one.total_bytes?);
             let span_ms = one
                 .newest_ms
-                .unwrap_or(now_ms)
-                .min(now_ms)
+                .unwrap_or(self.now_ms)
+                .min(self.now_ms)
                 .saturating_sub(oldest_ms)
                 .max(1);
-            let expired_ms = now_ms.saturating_sub(limit_ms).saturating_sub(oldest_ms);
+            let expired_ms = self.now_ms.saturating_sub(limit_ms).saturating_sub(oldest_ms);
             Some(super::scaled(total, expired_ms.min(span_ms), span_ms))
         });
         let message = format!(
             "partition {} holds a record that is {} old, under a retention.ms of {}",
             first.partition,
-            about_duration_ms(now_ms.saturating_sub(oldest_ms)),
+            about_duration_ms(self.now_ms.saturating_sub(oldest_ms)),
             show_duration_ms(limit_ms)
         );
         let next_step = self
@@ -440,6 +473,206 @@ impl TopicSurvey {
             .unwrap_or_else(|| "lower segment.ms, and look for timestamps in the future".to_owned());
         let bytes = expired.fold(0, i64::saturating_add);
         Some(self.finding(FindingKind::PastRetention, bytes, message, next_step))
+    }
+
+    /// The finding about a cause that keeps more than the limits say.
+    fn kept_too_long(&self) -> Option<TopicFinding> {
+        let diagnosis = self.topic.diagnosis.as_ref()?;
+        let partition = self.topic.partition(diagnosis.partition)?;
+        let (number, size) = (partition.partition, partition.size_bytes?);
+        let (kind, message) = match diagnosis.kept_by {
+            KeptBy::FutureTimestamp => (
+                FindingKind::FutureTimestamp,
+                format!(
+                    "partition {number} has a record that is dated {} ahead, and retention.ms deletes nothing from \
+                     there on",
+                    about_duration_ms(
+                        partition
+                            .newest_ms
+                            .or(partition.oldest_ms)?
+                            .saturating_sub(self.now_ms)
+                    )
+                ),
+            ),
+            KeptBy::ActiveSegment => (
+                FindingKind::OverSizeLimit,
+                format!(
+                    "partition {number} holds {} under a retention.bytes of {}, because only whole segments go{}",
+                    about_bytes(size),
+                    show_bytes(
+                        self.topic
+                            .limits_on(partition)?
+                            .size_bytes
+                            .filter(|limit| size / 2 >= *limit)?
+                    ),
+                    render::ceiling(self.topic).map_or_else(String::new, |ceiling| format!("; {ceiling}"))
+                ),
+            ),
+            KeptBy::Uploads => (
+                FindingKind::UploadsPending,
+                format!(
+                    "partition {number} has segments on disk that wait for their upload to remote storage"
+                ),
+            ),
+            _ => return None,
+        };
+        let bytes = self.topic.size_bytes().unwrap_or(0);
+        Some(self.finding(kind, bytes, message, self.step_against_stall()?))
+    }
+
+    /// What to do about bytes that stay beyond their limit. It deletes nothing that the limit means to keep.
+    fn step_against_stall(&self) -> Option<String> {
+        let diagnosis = self.topic.diagnosis.as_ref()?;
+        Some(match diagnosis.kept_by {
+            KeptBy::FutureTimestamp if self.topic.disk.as_ref()?.is_exact => format!(
+                "a timestamp in the future keeps its segment and all later ones: {IGNORE_FUTURE}, and {FUTURE_CURE}"
+            ),
+            KeptBy::FutureTimestamp => {
+                format!("a timestamp in the future keeps its segment and all later ones: {FUTURE_CURE}")
+            }
+            KeptBy::NextPass => {
+                "the next retention pass should delete it; if it stays, look for errors in the broker's log"
+                    .to_owned()
+            }
+            KeptBy::Uploads => diagnosis.no_step.clone()?,
+            _ => self.topic.disk.as_ref()?.segment_cure(),
+        })
+    }
+
+    fn timestamps_in_seconds(&self) -> Option<TopicFinding> {
+        let message = "its timestamps look like seconds instead of milliseconds, which dates its records to 1970, so \
+                       every retention pass deletes them, read or not";
+        let bytes = self.topic.size_bytes().unwrap_or(0);
+        (self.topic.goes_early(self.now_ms) == Some(GoesEarly::TimestampsInSeconds)).then(|| {
+            let kind = FindingKind::TimestampsInSeconds;
+            self.finding(kind, bytes, message.to_owned(), SECONDS_CURE.to_owned())
+        })
+    }
+
+    /// The finding about a topic that lacks the settings which its program requires. An empty topic gets it too.
+    fn state_at_risk(&self) -> Option<TopicFinding> {
+        let (owner, limits, disk) = (
+            StateOwner::of_topic(&self.topic.name)?,
+            self.topic.limits?,
+            self.topic.disk.as_ref()?,
+        );
+        let mut details = self
+            .topic
+            .partitions
+            .iter()
+            .filter_map(|one| one.details.as_ref());
+        if owner.needs_keys() && details.any(|details| details.has_keyless_record) {
+            return None;
+        }
+        let policy = match (self.topic.compacted, disk.deletes) {
+            (true, true) => "compact,delete",
+            (true, false) => "compact",
+            (false, _) => "delete",
+        };
+        let [age, size] = [limits.age_ms, limits.size_bytes].map(|limit| limit.unwrap_or(-1).to_string());
+        let values = [
+            ("cleanup.policy", policy),
+            ("retention.ms", &age),
+            ("retention.bytes", &size),
+        ];
+        let mut message = owner.complaint(&owner.unmet(values))?;
+        let oldest_ms = self.topic.partitions.iter().filter_map(|one| one.oldest_ms).min();
+        match oldest_ms
+            .zip(limits.age_ms)
+            .map(|(oldest_ms, limit_ms)| oldest_ms.saturating_add(limit_ms))
+        {
+            Some(due_ms) if due_ms > self.now_ms => message.push_str(&format!(
+                "; its oldest records may be deleted in {}",
+                about_duration_ms(due_ms - self.now_ms)
+            )),
+            Some(_) => message.push_str("; its oldest records are expiring"),
+            None => {}
+        }
+        // A limit that `compact` has kept from acting would act under `delete`, so all are set together.
+        let settings = owner
+            .required()
+            .iter()
+            .map(|(key, value)| format!("{key}={value}"));
+        let settings = Vec::from_iter(settings);
+        let caution = match owner.needs_keys() {
+            true => {
+                "only if it is one, because compaction keeps one record for each key and rejects records without a key"
+            }
+            false => "only if it is one, because the topic then grows without a limit",
+        };
+        let next_step = match disk.is_declared {
+            true => format!(
+                "{caution}: set {} and readers.whenNone: Allow in its Topic",
+                settings.join(", ")
+            ),
+            false => format!(
+                "{caution}: {} --topic {} --set {} --when-none allow",
+                format!("tidemark apply {}", self.flags).trim_end(),
+                text::shell_word(&self.topic.name),
+                settings.join(" --set ")
+            ),
+        };
+        Some(self.finding(
+            FindingKind::StateAtRisk,
+            self.topic.size_bytes().unwrap_or(0),
+            message,
+            next_step,
+        ))
+    }
+
+    /// What to raise for a reader, as a clause that follows another step. A full volume takes no further bytes, so a
+    /// larger size limit saves no record, and could not be reached.
+    fn or_raise(&self, reader: &ReaderSurvey) -> String {
+        if !self.is_full {
+            return format!(" or raise {}", self.raise_advice_for(reader));
+        }
+        let expiring = reader.positions.iter().find_map(|position| {
+            let partition = self.topic.partition(position.partition)?;
+            let limit_ms = self.topic.limits_on(partition)?.age_ms?;
+            let left_ms = limit_ms.saturating_sub(position.expiring_age_ms()?);
+            is_short_headroom(left_ms, Some(limit_ms)).then_some((partition, limit_ms))
+        });
+        expiring.map_or_else(String::new, |(partition, limit_ms)| {
+            let by_age = RetentionLimits {
+                age_ms: Some(limit_ms),
+                size_bytes: None,
+            };
+            let place = partition.limits.map_or_else(String::new, |_| {
+                format!(" for partition {} in spec.partitionConfig", partition.partition)
+            });
+            format!(" or raise {}{place}", by_age.raise_advice_for(reader))
+        })
+    }
+
+    /// What to raise for a reader, and where.
+    fn raise_advice_for(&self, reader: &ReaderSurvey) -> String {
+        match self
+            .tightest_for(reader)
+            .and_then(|one| Some((one.partition, one.limits?)))
+        {
+            Some((number, own)) => format!(
+                "{} for partition {number} in spec.partitionConfig",
+                own.raise_advice_for(reader)
+            ),
+            None => self.topic.limits.unwrap_or_default().raise_advice_for(reader),
+        }
+    }
+
+    /// The partition on which a reader has lost most, or else is closest to a loss.
+    fn tightest_for(&self, reader: &ReaderSurvey) -> Option<&PartitionSurvey> {
+        let tightest = reader.positions.iter().min_by_key(|one| {
+            // Without a rate of writes, a size limit may be reached at any time.
+            let left_ms = one
+                .headroom_ms
+                .filter(|_| one.headroom_bytes.is_none())
+                .or(one.headroom_bytes.map(|_| 0));
+            (
+                Reverse(one.lost),
+                one.headroom_ms.unwrap_or(i64::MAX).min(DAY_MS),
+                left_ms.unwrap_or(i64::MAX),
+            )
+        })?;
+        self.topic.partition(tightest.partition)
     }
 }
 

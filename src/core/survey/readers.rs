@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{OffsetSpan, RetentionLimits, least, scaled};
+use super::{OffsetSpan, PartitionSurvey, RetentionLimits, least, scaled};
 use crate::contract::{ObservedReader, OpenTransaction, ReaderKind, ReaderPosition};
 use crate::retention::{Activity, HeadroomLeft, is_lasting_reader, is_throwaway};
 use crate::telemetry::text;
@@ -367,6 +367,13 @@ impl ReaderSurvey {
     pub fn is_age_bound(&self) -> bool {
         let oldest = self.positions.iter().max_by_key(|position| position.behind_ms);
         oldest.is_some_and(|position| position.is_age_bound)
+    }
+
+    pub(super) fn position_on(&self, partition: &PartitionSurvey) -> Option<&PositionSurvey> {
+        let index = self
+            .positions
+            .binary_search_by_key(&partition.partition, |one| one.partition);
+        self.positions.get(index.ok()?)
     }
 
     /// The partitions on which it has a position.

@@ -31,73 +31,65 @@ pub enum NoSafeValue {
     Unknown(String),
 }
 
-impl TopicSurvey {
-    /// The lowest `retention.ms` that keeps the next record of every counted reader for its safety margin, and
-    /// still does in five minutes: whole hours, or steps of five minutes below an hour. `headroom_ms` is the margin
-    /// of a reader that runs.
-    ///
-    /// That record keeps its segment, and deletion takes a prefix of the log, so this holds for any
-    /// segmentation. The readers must be complete.
-    ///
-    /// # Errors
-    /// Why there is none.
-    pub fn safe_retention_ms(&self, policy: &ReadersPolicy, headroom_ms: i64) -> Result<i64, NoSafeValue> {
-        if let Some(reader) = policy.readers_from_start().next() {
-            return Err(NoSafeValue::ReadFromStart(reader.name.clone()));
-        }
-        if !self.has_known_reader() {
-            return Err(NoSafeValue::NoReaders);
-        }
-        for partition in &self.partitions {
-            if let Err(why) = &partition.offsets {
-                let (partition, cause) = (partition.partition, UnknownCause::Offsets(why.clone()));
-                return Err(NoSafeValue::Unknown(format!("partition {partition}: {cause}")));
-            }
-        }
-        let headroom_ms = headroom_ms.max(0);
-        let mut needed_ms = headroom_ms;
-        for reader in self.counted() {
-            for position in &reader.positions {
-                let matters =
-                    |cause: &&UnknownCause| !matches!(cause, UnknownCause::NoCommit | UnknownCause::Size(_));
-                let cause = match position.unknown.iter().find(matters) {
-                    Some(cause) => cause.to_string(),
-                    None if position.unread > 0 && position.behind_ms.is_none() => {
-                        "the age of the next record is unknown".to_owned()
-                    }
-                    None => {
-                        let age_ms = position.expiring_age_ms().unwrap_or(0);
-                        let age_then_ms = || Some(age_ms.saturating_add(VALID_FOR_MS));
-                        let margin_ms = match position.unread {
-                            0 => headroom_ms,
-                            _ => reader.activity.margin_ms(policy, headroom_ms, age_then_ms),
-                        };
-                        needed_ms = needed_ms.max(age_ms.saturating_add(margin_ms));
-                        continue;
-                    }
-                };
-                let (noun, name, partition) =
-                    (reader.kind.noun(), text::name(&reader.name), position.partition);
-                return Err(NoSafeValue::Unknown(format!(
-                    "{noun} {name}, partition {partition}: {cause}"
-                )));
-            }
-        }
-        let needed_ms = needed_ms.saturating_add(VALID_FOR_MS);
-        let step_ms = if needed_ms > HOUR_MS {
-            HOUR_MS
-        } else {
-            5 * MINUTE_MS
-        };
-        Ok(rounded_up(needed_ms, step_ms).max(policy.min_age_ms.unwrap_or(0)))
+/// The lowest `retention.ms` that keeps the next record of every counted reader for its safety margin, and
+/// still does in five minutes: whole hours, or steps of five minutes below an hour. `headroom_ms` is the margin
+/// of a reader that runs.
+///
+/// That record keeps its segment, and deletion takes a prefix of the log, so this holds for any
+/// segmentation. The readers must be complete.
+///
+/// # Errors
+/// Why there is none.
+pub fn safe_retention_ms(
+    topic: &TopicSurvey,
+    policy: &ReadersPolicy,
+    headroom_ms: i64,
+) -> Result<i64, NoSafeValue> {
+    if let Some(reader) = policy.readers_from_start().next() {
+        return Err(NoSafeValue::ReadFromStart(reader.name.clone()));
     }
-
-    /// Its lowest safe `retention.ms`, where that is below the one in force.
-    pub fn lowering_ms(&self) -> Option<i64> {
-        let lowest_ms = *self.lowest_safe_ms.as_ref().ok()?;
-        self.limits?
-            .age_ms
-            .is_none_or(|limit_ms| lowest_ms < limit_ms)
-            .then_some(lowest_ms)
+    if !topic.has_known_reader() {
+        return Err(NoSafeValue::NoReaders);
     }
+    for partition in &topic.partitions {
+        if let Err(why) = &partition.offsets {
+            let (partition, cause) = (partition.partition, UnknownCause::Offsets(why.clone()));
+            return Err(NoSafeValue::Unknown(format!("partition {partition}: {cause}")));
+        }
+    }
+    let headroom_ms = headroom_ms.max(0);
+    let mut needed_ms = headroom_ms;
+    for reader in topic.counted() {
+        for position in &reader.positions {
+            let matters =
+                |cause: &&UnknownCause| !matches!(cause, UnknownCause::NoCommit | UnknownCause::Size(_));
+            let cause = match position.unknown.iter().find(matters) {
+                Some(cause) => cause.to_string(),
+                None if position.unread > 0 && position.behind_ms.is_none() => {
+                    "the age of the next record is unknown".to_owned()
+                }
+                None => {
+                    let age_ms = position.expiring_age_ms().unwrap_or(0);
+                    let age_then_ms = || Some(age_ms.saturating_add(VALID_FOR_MS));
+                    let margin_ms = match position.unread {
+                        0 => headroom_ms,
+                        _ => reader.activity.margin_ms(policy, headroom_ms, age_then_ms),
+                    };
+                    needed_ms = needed_ms.max(age_ms.saturating_add(margin_ms));
+                    continue;
+                }
+            };
+            let (noun, name, partition) = (reader.kind.noun(), text::name(&reader.name), position.partition);
+            return Err(NoSafeValue::Unknown(format!(
+                "{noun} {name}, partition {partition}: {cause}"
+            )));
+        }
+    }
+    let needed_ms = needed_ms.saturating_add(VALID_FOR_MS);
+    let step_ms = if needed_ms > HOUR_MS {
+        HOUR_MS
+    } else {
+        5 * MINUTE_MS
+    };
+    Ok(rounded_up(needed_ms, step_ms).max(policy.min_age_ms.unwrap_or(0)))
 }

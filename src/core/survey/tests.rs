@@ -52,7 +52,7 @@ fn survey(topic: TopicSurvey) -> Survey {
 }
 
 fn safe(readers: Vec<ReaderSurvey>) -> Result<i64, NoSafeValue> {
-    topic(readers).safe_retention_ms(&ReadersPolicy::default(), 6 * MINUTE)
+    safe_retention_ms(&topic(readers), &ReadersPolicy::default(), 6 * MINUTE)
 }
 
 fn kinds(topic: TopicSurvey) -> Vec<(FindingKind, i64)> {
@@ -124,7 +124,7 @@ fn the_last_record_that_is_read_changes_neither_advice_nor_rank() {
         }])
     });
     assert_eq!(
-        [&behind, &at_end].map(|one| one.advised_retention_ms(DEFAULT_OUTAGE_MS)),
+        [&behind, &at_end].map(|one| RetentionAdvice::value_for(one, DEFAULT_OUTAGE_MS)),
         [Some(4 * DAY); 2]
     );
     let limit_ms = at_end.limits.unwrap().age_ms;
@@ -295,7 +295,7 @@ fn the_advised_value_allows_for_an_outage_and_lowers_the_limit() {
         ..topic(vec![group("a", 90, DAY)])
     };
     assert_eq!(
-        stopped.advised_retention_ms(HOUR),
+        RetentionAdvice::value_for(&stopped, HOUR),
         Some(8 * DAY),
         "its offsets last for a week"
     );
@@ -303,12 +303,12 @@ fn the_advised_value_allows_for_an_outage_and_lowers_the_limit() {
         trim_older_than_ms: Some(8 * DAY),
         ..stopped
     };
-    assert_eq!(trimmed.advised_retention_ms(HOUR), None);
+    assert_eq!(RetentionAdvice::value_for(&trimmed, HOUR), None);
     let advised = |mut readers: Vec<ReaderSurvey>, outage_ms| {
         readers.iter_mut().for_each(|reader| reader.live = Some(true));
         let mut topic = topic(readers);
-        topic.lowest_safe_ms = topic.safe_retention_ms(&ReadersPolicy::default(), 6 * MINUTE);
-        topic.advised_retention_ms(outage_ms)
+        topic.lowest_safe_ms = safe_retention_ms(&topic, &ReadersPolicy::default(), 6 * MINUTE);
+        RetentionAdvice::value_for(&topic, outage_ms)
     };
     assert_eq!(advised(vec![group("a", 100, 0)], 3 * DAY), Some(4 * DAY));
     assert_eq!(advised(vec![group("a", 90, 25 * HOUR)], 3 * DAY), Some(5 * DAY));
@@ -328,8 +328,12 @@ fn nothing_that_deletes_is_advised_for_state() {
         topic.lowest_safe_ms = Ok(15 * MINUTE);
         topic.partitions[0].newest_ms = Some(NOW - 40 * DAY);
         let advises_deletion = survey(topic.clone()).findings("")[0].next_step.contains("delete");
-        let lowers = topic.advised_retention_ms(DEFAULT_OUTAGE_MS).is_some();
-        [lowers, topic.proposed_floor_ms(None).is_some(), advises_deletion]
+        let lowers = RetentionAdvice::value_for(&topic, DEFAULT_OUTAGE_MS).is_some();
+        [
+            lowers,
+            TrimAdvice::proposed_floor_ms(&topic, None).is_some(),
+            advises_deletion,
+        ]
     };
     assert_eq!(idle("orders", "delete", 90 * DAY), [true; 3]);
     assert_eq!(idle("audit", "delete", -1), [false; 3]);
@@ -358,19 +362,25 @@ fn a_reader_that_is_about_to_lose_records_comes_before_larger_findings() {
 #[test]
 fn advice_needs_a_lasting_reader_and_respects_min_age_and_tables() {
     let read_by = |name| topic(vec![group(name, 100, 0)]);
-    assert_eq!(read_by("console-consumer-1").proposed_floor_ms(None), None);
-    assert_eq!(read_by("app-global-consumer").proposed_floor_ms(None), None);
+    assert_eq!(
+        TrimAdvice::proposed_floor_ms(&read_by("console-consumer-1"), None),
+        None
+    );
+    assert_eq!(
+        TrimAdvice::proposed_floor_ms(&read_by("app-global-consumer"), None),
+        None
+    );
     let source = TopicSurvey {
         is_table_source: true,
         ..read_by("a")
     };
-    assert_eq!(source.proposed_floor_ms(None), None);
+    assert_eq!(TrimAdvice::proposed_floor_ms(&source, None), None);
     let kept = TopicSurvey {
         min_age_ms: Some(20 * DAY),
         ..read_by("a")
     };
-    assert_eq!(kept.proposed_floor_ms(None), Some(20 * DAY));
-    assert_eq!(kept.proposed_floor_ms(Some(DAY)), None);
+    assert_eq!(TrimAdvice::proposed_floor_ms(&kept, None), Some(20 * DAY));
+    assert_eq!(TrimAdvice::proposed_floor_ms(&kept, Some(DAY)), None);
 }
 
 #[test]
@@ -433,6 +443,6 @@ fn a_proposed_trim_requires_no_group_that_is_gone() {
         older_than_ms: DAY,
         saving_bytes: None,
     };
-    let lines = topic(vec![group("billing", 100, 0), gone]).trim_manifest(advice, None);
+    let lines = advice.manifest(&topic(vec![group("billing", 100, 0), gone]), None);
     assert_eq!(lines[2..], ["  readers:", "    required:", "    - 'billing'"]);
 }

@@ -2,7 +2,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::findings::ABANDONED_AFTER_MS;
-use super::{PartitionSurvey, ReaderSurvey, TopicSurvey, UnknownCause};
+use super::{ReaderSurvey, TopicSurvey};
 use crate::contract::ReaderKind;
 use crate::telemetry::text;
 use crate::units::{DAY_MS, HOUR_MS, show_duration_ms};
@@ -20,18 +20,35 @@ pub struct TrimAdvice {
     pub saving_bytes: Option<i64>,
 }
 
-impl TopicSurvey {
-    /// The `segment.ms` that this trim needs, if the topic's is too long: only a closed segment leaves the disk.
-    pub fn segment_ms_for(&self, advice: TrimAdvice) -> Option<i64> {
-        let segment_ms = FLOORS_MS.into_iter().rfind(|ms| *ms <= advice.older_than_ms / 3);
-        let segment_ms = segment_ms.unwrap_or(FLOORS_MS[0]);
-        (self.disk.as_ref()?.segment_ms > advice.older_than_ms.max(segment_ms)).then_some(segment_ms)
+impl TrimAdvice {
+    /// The `olderThan` to propose, ms: `chosen_ms`, or the first round value from a tenth of `retention.ms` on,
+    /// and a week at most, or `minAge`. `None` where the topic has trim, cannot have this one, looks like state, or has
+    /// no lasting reader.
+    pub fn proposed_floor_ms(topic: &TopicSurvey, chosen_ms: Option<i64>) -> Option<i64> {
+        let ceiling_ms = topic.limits?.age_ms.unwrap_or(i64::MAX);
+        let longest_ms = topic
+            .all_limits()
+            .filter_map(|limits| limits.age_ms)
+            .fold(ceiling_ms, i64::max);
+        let round_ms = FLOORS_MS.into_iter().find(|ms| *ms >= longest_ms / 10);
+        let least_ms = topic.min_age_ms.unwrap_or(0);
+        let floor_ms = chosen_ms.unwrap_or(round_ms.unwrap_or(7 * DAY_MS).max(least_ms));
+        let can_trim = topic.looks_like_state().is_none() && !topic.internal && topic.has_known_reader();
+        (can_trim && topic.trim_older_than_ms.is_none() && (least_ms..ceiling_ms).contains(&floor_ms))
+            .then_some(floor_ms)
     }
 
-    /// The lines that give its Topic this trim, as they stand below `spec:`. The groups that are there to stay are
+    /// The `segment.ms` that this trim needs, if the topic's is too long: only a closed segment leaves the disk.
+    pub fn segment_ms(self, topic: &TopicSurvey) -> Option<i64> {
+        let segment_ms = FLOORS_MS.into_iter().rfind(|ms| *ms <= self.older_than_ms / 3);
+        let segment_ms = segment_ms.unwrap_or(FLOORS_MS[0]);
+        (topic.disk.as_ref()?.segment_ms > self.older_than_ms.max(segment_ms)).then_some(segment_ms)
+    }
+
+    /// The lines that give a Topic this trim, as they stand below `spec:`. The groups that are there to stay are
     /// required, so that trim waits for them whatever becomes of their offsets.
-    pub fn trim_manifest(&self, advice: TrimAdvice, segment_ms: Option<i64>) -> Vec<String> {
-        let floor = show_duration_ms(advice.older_than_ms);
+    pub fn manifest(self, topic: &TopicSurvey, segment_ms: Option<i64>) -> Vec<String> {
+        let floor = show_duration_ms(self.older_than_ms);
         let mut lines = vec!["  trim:".to_owned(), format!("    olderThan: {floor}")];
         if let Some(segment_ms) = segment_ms {
             lines.extend([
@@ -43,13 +60,13 @@ impl TopicSurvey {
             let is_printable = reader.name.chars().all(text::is_printable);
             is_printable.then(|| format!("'{}'", reader.name.replace('\'', "''")))
         };
-        let lasting = self.counted().filter(|reader| self.can_be_required(reader));
+        let lasting = topic.counted().filter(|reader| can_be_required(topic, reader));
         let required: Vec<String> = lasting
             .filter_map(quoted)
             .map(|name| format!("    - {name}"))
             .collect();
         // The saving leaves them out. A name with `*` would ignore others too.
-        let left_out = self
+        let left_out = topic
             .readers
             .iter()
             .filter(|reader| reader.ignored.is_some() && !reader.name.contains('*'));
@@ -68,49 +85,17 @@ impl TopicSurvey {
         }
         lines
     }
+}
 
-    /// A required group without a commit on some partition would keep all of that one.
-    fn can_be_required(&self, reader: &ReaderSurvey) -> bool {
-        let is_abandoned = reader.live == Some(false)
-            && (reader.lost() > 0 || reader.behind_ms().is_some_and(|ms| ms >= ABANDONED_AFTER_MS));
-        let reads_all = reader.positions.len() == self.partitions.len()
-            && reader
-                .positions
-                .iter()
-                .all(|one| one.position.is_some() && !one.is_gone);
-        let is_throwaway = !reader.is_lasting() || reader.name.contains('*');
-        reader.required || (reader.kind == ReaderKind::Group && reads_all && !is_abandoned && !is_throwaway)
-    }
-
-    /// The `olderThan` to propose, ms: `chosen_ms`, or the first round value from a tenth of `retention.ms` on,
-    /// and a week at most, or `minAge`. `None` where the topic has trim, cannot have this one, looks like state, or has
-    /// no lasting reader.
-    pub fn proposed_floor_ms(&self, chosen_ms: Option<i64>) -> Option<i64> {
-        let ceiling_ms = self.limits?.age_ms.unwrap_or(i64::MAX);
-        let longest_ms = self
-            .all_limits()
-            .filter_map(|limits| limits.age_ms)
-            .fold(ceiling_ms, i64::max);
-        let round_ms = FLOORS_MS.into_iter().find(|ms| *ms >= longest_ms / 10);
-        let least_ms = self.min_age_ms.unwrap_or(0);
-        let floor_ms = chosen_ms.unwrap_or(round_ms.unwrap_or(7 * DAY_MS).max(least_ms));
-        let can_trim = self.looks_like_state().is_none() && !self.internal && self.has_known_reader();
-        (can_trim && self.trim_older_than_ms.is_none() && (least_ms..ceiling_ms).contains(&floor_ms))
-            .then_some(floor_ms)
-    }
-
-    /// The offset below which every counted reader has read a partition; `None` where it has no reader, or the
-    /// position of one is unknown.
-    pub fn read_to(&self, partition: &PartitionSurvey) -> Option<i64> {
-        let positions = self.counted().filter_map(|reader| {
-            let position = reader.position_on(partition)?;
-            Some(
-                position
-                    .position
-                    .filter(|_| !position.unknown.iter().any(UnknownCause::doubts_position)),
-            )
-        });
-        // `None` is the least.
-        positions.min().flatten()
-    }
+/// A required group without a commit on some partition would keep all of that one.
+fn can_be_required(topic: &TopicSurvey, reader: &ReaderSurvey) -> bool {
+    let is_abandoned = reader.live == Some(false)
+        && (reader.lost() > 0 || reader.behind_ms().is_some_and(|ms| ms >= ABANDONED_AFTER_MS));
+    let reads_all = reader.positions.len() == topic.partitions.len()
+        && reader
+            .positions
+            .iter()
+            .all(|one| one.position.is_some() && !one.is_gone);
+    let is_throwaway = !reader.is_lasting() || reader.name.contains('*');
+    reader.required || (reader.kind == ReaderKind::Group && reads_all && !is_abandoned && !is_throwaway)
 }

@@ -3,7 +3,7 @@ use tidemark_core::contract::{ObservedSegment, SegmentQuery, TrimPolicy};
 use tidemark_core::spec_rules::trim_conflict;
 use tidemark_core::survey::{
     Diagnosis, DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, LogDetails, NoSafeValue, RetentionAdvice,
-    SegmentEnd, Segments, SurveyQuery, TopicSurvey, TrimAdvice,
+    SegmentEnd, Segments, SurveyQuery, TopicSurvey, TrimAdvice, safe_retention_ms,
 };
 
 use super::observer::Observer;
@@ -25,7 +25,7 @@ pub(super) fn advise(
 ) -> Result<(), Refusal> {
     let (record, layers) = (&topic.record, &topic.record.layers);
     survey.disk = Some(disk_settings(record));
-    let ages = survey.ages_to_diagnose(query.trim_older_than_ms);
+    let ages = Diagnosis::ages_needed(survey, query.trim_older_than_ms);
     let joined = SegmentQuery {
         limit: Some(MAX_SEGMENTS),
         ..SegmentQuery::default()
@@ -62,7 +62,7 @@ pub(super) fn advise(
         return Ok(());
     }
     let policy = query.policy(&record.name, record.readers.clone());
-    survey.lowest_safe_ms = survey.safe_retention_ms(&policy, observer.readers.headroom_ms(&record.readers));
+    survey.lowest_safe_ms = safe_retention_ms(survey, &policy, observer.readers.headroom_ms(&record.readers));
     let has_own_limit = |number: &i32| {
         let own = layers.partition_config.get(number);
         own.is_some_and(|own| own.contains_key("retention.ms"))
@@ -78,14 +78,12 @@ pub(super) fn advise(
     let is_safe = survey.lowest_safe_ms.is_ok();
     survey.saving_bytes = is_safe.then(|| survey.lowering_ms().map_or(0, |ms| freed(survey, ms)));
     let outage_ms = query.outage_ms();
-    survey.advice = survey
-        .advised_retention_ms(outage_ms)
-        .map(|retention_ms| RetentionAdvice {
-            retention_ms,
-            outage_ms,
-            saving_bytes: Some(freed(survey, retention_ms)),
-        });
-    let floor_ms = survey.proposed_floor_ms(query.trim_older_than_ms).filter(|ms| {
+    survey.advice = RetentionAdvice::value_for(survey, outage_ms).map(|retention_ms| RetentionAdvice {
+        retention_ms,
+        outage_ms,
+        saving_bytes: Some(freed(survey, retention_ms)),
+    });
+    let floor_ms = TrimAdvice::proposed_floor_ms(survey, query.trim_older_than_ms).filter(|ms| {
         let trim = TrimPolicy { older_than_ms: *ms };
         trim_conflict(trim, &layers.config, &layers.partition_overrides()).is_none()
     });

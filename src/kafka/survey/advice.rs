@@ -7,6 +7,7 @@ use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReaderKind, Readers
 use tidemark_core::retention::{Activity, STOPPED_MARGIN_MS};
 use tidemark_core::survey::{
     NoSafeValue, PartitionSurvey, PositionSurvey, RetentionAdvice, Survey, TopicSurvey, TrimAdvice,
+    safe_retention_ms,
 };
 use tidemark_core::telemetry::text;
 use tidemark_core::units::show_duration_ms;
@@ -34,7 +35,7 @@ pub(crate) fn lowest_safe_ms(
     if !settings.disk.deletes {
         return Err(NoSafeValue::OnlyCompacted);
     }
-    let lowest_ms = topic.safe_retention_ms(policy, policy.headroom_ms.unwrap_or(settings.headroom_ms))?;
+    let lowest_ms = safe_retention_ms(topic, policy, policy.headroom_ms.unwrap_or(settings.headroom_ms))?;
     // The survey has the commit of such a group, and so knows no age of the records that the guard waits for.
     let mut skipped = state.skipped(&topic.name).iter();
     if let Some(skipped) = skipped.find(|one| !policy.ignores(&one.group)) {
@@ -177,7 +178,7 @@ pub(crate) async fn add_advice(
     outage_ms: i64,
 ) {
     let now_ms = survey.at_ms;
-    let advised_ms = |topic: &TopicSurvey| topic.advised_retention_ms(outage_ms);
+    let advised_ms = |topic: &TopicSurvey| RetentionAdvice::value_for(topic, outage_ms);
     let first_kept = listed_by_age(client, survey, advised_ms).await;
     for topic in &mut survey.topics {
         let (Some(retention_ms), Ok(settings)) = (advised_ms(topic), limits.get(&topic.name)) else {
@@ -208,7 +209,7 @@ pub(crate) async fn add_trim_savings(
         let deletes = limits
             .get(&topic.name)
             .is_ok_and(|settings| settings.disk.deletes);
-        topic.proposed_floor_ms(chosen_ms).filter(|_| deletes)
+        TrimAdvice::proposed_floor_ms(topic, chosen_ms).filter(|_| deletes)
     };
     let first_kept = listed_by_age(client, survey, floor_ms).await;
     for topic in &mut survey.topics {

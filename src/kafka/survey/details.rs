@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemark_core::state_topics::StateOwner;
-use tidemark_core::survey::{FUTURE_FROM_MS, Survey, TopicSurvey};
+use tidemark_core::survey::{Diagnosis, FUTURE_FROM_MS, Survey, TopicSurvey};
 use tidemark_kafka_client::{ClusterClient, OffsetAt, TopicPartition};
 use tidemark_log::record::batch::batches;
 use tidemark_log::record::records::OpenBatch;
@@ -23,7 +23,7 @@ pub(crate) async fn add_details(
 ) {
     let now_ms = survey.at_ms;
     let ages = survey.topics.iter();
-    let ages = ages.map(|topic| (topic.name.clone(), topic.ages_to_diagnose(trim_floor_ms)));
+    let ages = ages.map(|topic| (topic.name.clone(), Diagnosis::ages_needed(topic, trim_floor_ms)));
     let ages: BTreeMap<String, Vec<i64>> = ages.filter(|(_, ages)| !ages.is_empty()).collect();
     for round in 0..ages.values().map(Vec::len).max().unwrap_or(0) {
         let age_of = |topic: &str| ages.get(topic)?.get(round).copied();

@@ -1,8 +1,6 @@
 //! What keeps the oldest bytes of one log, and until when.
 use super::{DiskSettings, FUTURE_FROM_MS, KeptBy, RemoteStorage};
-use crate::survey::{
-    OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits, TopicSurvey,
-};
+use crate::survey::{OffsetSpan, PartitionSurvey, RetentionLimits, TopicSurvey};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct LogCause {
@@ -161,70 +159,5 @@ impl Log<'_> {
         self.is_overdue()
             || self.limits.size_bytes.is_some_and(|limit| self.size / 2 >= limit)
             || self.partition.above_start(self.size) <= self.size / 2
-    }
-}
-
-impl PartitionSurvey {
-    pub(super) fn first_younger(&self, age_ms: i64) -> Option<i64> {
-        self.details.as_ref()?.first_younger.get(&age_ms).copied()
-    }
-
-    pub(super) fn has_deleted_segment(&self) -> bool {
-        self.details
-            .as_ref()
-            .is_some_and(|details| details.has_deleted_segment)
-    }
-
-    fn expires_ms(&self) -> Option<i64> {
-        self.details.as_ref()?.expires_ms
-    }
-}
-
-impl ReaderSurvey {
-    pub(in crate::survey) fn position_on(&self, partition: &PartitionSurvey) -> Option<&PositionSurvey> {
-        let index = self
-            .positions
-            .binary_search_by_key(&partition.partition, |one| one.partition);
-        self.positions.get(index.ok()?)
-    }
-}
-
-impl TopicSurvey {
-    /// The counted reader with most to read of a partition, if its next record is older than `age_ms`.
-    pub(super) fn reader_behind(&self, partition: &PartitionSurvey, age_ms: i64) -> Option<&ReaderSurvey> {
-        let behind = self.counted().filter_map(|reader| {
-            let position = reader.position_on(partition)?;
-            let is_behind = position.behind_ms > Some(age_ms) || position.kept_bytes > Some(0);
-            (position.unread > 0 && is_behind).then_some((position.unread, reader))
-        });
-        let (_, reader) = behind.max_by_key(|(unread, _)| *unread)?;
-        Some(reader)
-    }
-
-    /// The offset up to which trim may delete: every counted reader has read that far, one of them is a lasting reader,
-    /// and no transaction before it is open.
-    pub(in crate::survey) fn trimmable_to(&self, partition: &PartitionSurvey) -> Option<i64> {
-        let mut lasting = self.counted().filter(|reader| reader.is_lasting());
-        let is_read = lasting.any(|reader| reader.position_on(partition).is_some());
-        let open = partition
-            .details
-            .as_ref()
-            .and_then(|details| details.open_transaction);
-        let read_to = self.read_to(partition).filter(|_| is_read)?;
-        Some(read_to.min(open.unwrap_or(i64::MAX)))
-    }
-
-    /// Whether its readers have reached an open transaction that keeps most of a partition from trim.
-    pub(super) fn waits_for_transaction(&self, partition: &PartitionSurvey) -> bool {
-        let first = partition
-            .details
-            .as_ref()
-            .and_then(|details| details.open_transaction);
-        first
-            .zip(partition.offsets.as_ref().ok())
-            .is_some_and(|(first, offsets)| {
-                self.read_to(partition) >= Some(first)
-                    && first <= offsets.log_start.midpoint(offsets.high_watermark)
-            })
     }
 }

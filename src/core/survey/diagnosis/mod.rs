@@ -12,15 +12,12 @@ use serde::{Deserialize, Serialize};
 pub use step::{FreeingStep, MIN_DIAGNOSED_BYTES};
 pub(super) use words::{COMPACTION_CURE, FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
 
-use self::cause::LogCause;
-use super::{PartitionSurvey, TopicSurvey};
-use crate::units::{DAY_MS, HOUR_MS};
+use self::step::{Examined, floors_ms};
+use super::TopicSurvey;
+use crate::units::HOUR_MS;
 
 /// A timestamp is in the future if it is so far ahead that no skew of clocks explains it, ms.
 pub const FUTURE_FROM_MS: i64 = HOUR_MS;
-/// A topic that keeps its records for this long is taken to do so on purpose, ms.
-const MONTHS_MS: i64 = 60 * DAY_MS;
-
 /// The settings of a topic that decide when its bytes leave the disk, beside its limits.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
@@ -50,6 +47,17 @@ impl DiskSettings {
         "segment.bytes",
         "segment.ms",
     ];
+
+    /// What to do about a segment that keeps bytes.
+    pub(super) fn segment_cure(&self) -> String {
+        let cure = match self.segment_ms > HOUR_MS {
+            true => {
+                "segment.ms=1h frees nothing by itself, but closes the active one at the next write and keeps later ones small"
+            }
+            false => "segment.ms is low enough, so wait for further writes",
+        };
+        format!("only whole segments leave the disk; {cure}")
+    }
 
     pub(crate) fn inherits(&self, key: &str) -> bool {
         self.inherited.iter().any(|inherited| inherited == key)
@@ -140,6 +148,19 @@ pub struct Diagnosis {
 }
 
 impl Diagnosis {
+    /// The ages for which a diagnosis needs `first_younger`, ms.
+    pub fn ages_needed(topic: &TopicSurvey, trim_floor_ms: Option<i64>) -> Vec<i64> {
+        let is_local = topic.disk.as_ref().is_some_and(|disk| disk.remote.is_none());
+        if !is_local || topic.largest_replicas_bytes() < MIN_DIAGNOSED_BYTES {
+            return Vec::new();
+        }
+        let mut ages = Vec::from_iter(topic.limits.and_then(|limits| limits.age_ms));
+        if topic.looks_like_state().is_none() && !topic.is_kept_long() {
+            ages.extend(floors_ms(topic, trim_floor_ms));
+        }
+        ages
+    }
+
     /// The diagnosis of a topic. There is none where it is empty, or where its sizes or settings are unknown.
     pub fn of(topic: &TopicSurvey, terms: DiagnosisTerms) -> Option<Self> {
         let settings = topic.disk.as_ref()?;
@@ -168,7 +189,7 @@ impl Diagnosis {
             kept_by: cause.kept_by,
             partition: partition.partition,
             until_ms: cause.until_ms,
-            summary: examined.summary(partition, cause.kept_by),
+            summary: words::summary(topic, partition, cause.kept_by),
             due_bytes: due.fold(0, i64::saturating_add),
             step,
             no_step,
@@ -187,87 +208,6 @@ pub struct DiagnosisTerms {
     pub has_all_readers: bool,
     /// Whether the engine's volume is full, so that no write will close a segment or push one over a limit.
     pub is_full: bool,
-}
-
-/// A topic whose settings are known, with the cause of each log that holds bytes.
-struct Examined<'a> {
-    topic: &'a TopicSurvey,
-    settings: &'a DiskSettings,
-    terms: DiagnosisTerms,
-    logs: Vec<(&'a PartitionSurvey, LogCause)>,
-}
-
-impl TopicSurvey {
-    /// Why its records go sooner than `retention.ms` says, if they do.
-    pub fn goes_early(&self, now_ms: i64) -> Option<GoesEarly> {
-        /// The year 2001, in seconds.
-        const FIRST_SECOND: i64 = 1_000_000_000;
-        let limits_of = |one: &PartitionSurvey| self.limits_on(one).unwrap_or_default();
-        let seconds = FIRST_SECOND..now_ms.saturating_add(365 * DAY_MS) / 1_000;
-        let has_seconds = |one: &PartitionSurvey| {
-            let stamp = one.newest_ms.or(one.oldest_ms);
-            stamp
-                .zip(limits_of(one).age_ms)
-                .is_some_and(|(ms, limit_ms)| seconds.contains(&ms) && now_ms.saturating_sub(ms) > limit_ms)
-        };
-        let is_cut_by_size = |one: &PartitionSurvey| {
-            let limits = limits_of(one);
-            let is_full = limits.size_bytes.is_some() && one.size_bytes >= limits.size_bytes;
-            let has_lost = one.offsets.as_ref().is_ok_and(|offsets| offsets.log_start > 0);
-            is_full
-                && has_lost
-                && limits
-                    .age_ms
-                    .is_some_and(|limit_ms| one.oldest_ms > Some(now_ms.saturating_sub(limit_ms)))
-        };
-        if self.partitions.iter().any(has_seconds) {
-            return Some(GoesEarly::TimestampsInSeconds);
-        }
-        let is_cut = self.partitions.iter().any(is_cut_by_size);
-        is_cut.then_some(GoesEarly::RetentionBytes)
-    }
-
-    /// Whether it keeps records for months or for ever, so that no command is offered for it.
-    pub(crate) fn is_kept_long(&self) -> bool {
-        let is_long = |age_ms: Option<i64>| age_ms.is_none_or(|ms| ms >= MONTHS_MS);
-        !self.compacted && self.all_limits().any(|limits| is_long(limits.age_ms))
-    }
-
-    /// The most bytes that its size limit lets it take: a segment more than the limit, on each replica of each partition.
-    pub fn size_ceiling_bytes(&self) -> Option<i64> {
-        let settings = self.disk.as_ref().filter(|settings| settings.remote.is_none())?;
-        let each = self
-            .limits
-            .filter(|_| !self.has_partition_limits())?
-            .size_bytes?
-            .saturating_add(settings.segment_bytes);
-        let logs = i64::try_from(self.partitions.len() * self.replicas).ok()?;
-        Some(each.saturating_mul(logs))
-    }
-}
-
-impl<'a> Examined<'a> {
-    /// The largest log among those whose cause keeps most bytes. A pass that follows a trim or removes a tenth
-    /// of the topic comes first, because nothing more should be deleted before it.
-    fn deciding(&self) -> Option<&(&'a PartitionSurvey, LogCause)> {
-        let mut bytes: BTreeMap<KeptBy, i64> = BTreeMap::new();
-        for (log, cause) in &self.logs {
-            *bytes.entry(cause.kept_by).or_default() += log.size_bytes.unwrap_or(0);
-        }
-        let due: i64 = self.logs.iter().map(|(_, cause)| cause.due_bytes).sum();
-        let is_trimmed = self.logs.iter().any(|(log, _)| log.has_deleted_segment());
-        let is_due =
-            bytes.contains_key(&KeptBy::NextPass) && (is_trimmed || due >= bytes.values().sum::<i64>() / 10);
-        let (most, _) = bytes.into_iter().max_by_key(|(_, bytes)| *bytes)?;
-        let kept_by = if is_due { KeptBy::NextPass } else { most };
-        self.with_cause(kept_by).max_by_key(|(log, _)| log.size_bytes)
-    }
-
-    fn with_cause(&self, kept_by: KeptBy) -> impl Iterator<Item = &(&'a PartitionSurvey, LogCause)> {
-        self.logs
-            .iter()
-            .filter(move |(_, cause)| cause.kept_by == kept_by)
-    }
 }
 
 #[cfg(test)]

@@ -3,7 +3,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Examined, GoesEarly, KeptBy};
+use super::cause::LogCause;
+use super::{DiagnosisTerms, DiskSettings, GoesEarly, KeptBy};
 use crate::survey::{PartitionSurvey, TopicSurvey, scaled};
 use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up, show_bytes, show_duration_ms};
 
@@ -62,38 +63,37 @@ pub(super) enum NoStep {
 type Freed = BTreeMap<i32, i64>;
 type Found = Result<(FreeingStep, Freed), NoStep>;
 
-impl TopicSurvey {
-    /// The ages for which a diagnosis needs `first_younger`, ms.
-    pub fn ages_to_diagnose(&self, trim_floor_ms: Option<i64>) -> Vec<i64> {
-        let is_local = self.disk.as_ref().is_some_and(|disk| disk.remote.is_none());
-        if !is_local || self.largest_replicas_bytes() < MIN_DIAGNOSED_BYTES {
-            return Vec::new();
-        }
-        let mut ages = Vec::from_iter(self.limits.and_then(|limits| limits.age_ms));
-        if self.looks_like_state().is_none() && !self.is_kept_long() {
-            ages.extend(self.floors_ms(trim_floor_ms));
-        }
-        ages
-    }
-
-    fn largest_replicas_bytes(&self) -> i64 {
-        let sizes = self.partitions.iter().filter_map(|one| one.size_bytes);
-        sizes.fold(0, i64::saturating_add)
-    }
-
-    /// The ages from which on its records may go, the longest first: none is below `minAge` or reaches `retention.ms`.
-    fn floors_ms(&self, chosen_ms: Option<i64>) -> Vec<i64> {
-        let limits_ms = self.all_limits().filter_map(|limits| limits.age_ms);
-        let limit_ms = limits_ms.min().unwrap_or(i64::MAX);
-        let floors = chosen_ms.map_or(FLOORS_MS.to_vec(), |ms| vec![ms]).into_iter();
-        let floors = floors.map(|ms| ms.max(self.min_age_ms.unwrap_or(0)));
-        let mut floors = Vec::from_iter(floors.filter(|ms| *ms < limit_ms));
-        floors.dedup();
-        floors
-    }
+/// A topic whose settings are known, with the cause of each log that holds bytes.
+pub(super) struct Examined<'a> {
+    pub topic: &'a TopicSurvey,
+    pub settings: &'a DiskSettings,
+    pub terms: DiagnosisTerms,
+    pub logs: Vec<(&'a PartitionSurvey, LogCause)>,
 }
 
-impl Examined<'_> {
+impl<'a> Examined<'a> {
+    /// The largest log among those whose cause keeps most bytes. A pass that follows a trim or removes a tenth
+    /// of the topic comes first, because nothing more should be deleted before it.
+    pub(super) fn deciding(&self) -> Option<&(&'a PartitionSurvey, LogCause)> {
+        let mut bytes: BTreeMap<KeptBy, i64> = BTreeMap::new();
+        for (log, cause) in &self.logs {
+            *bytes.entry(cause.kept_by).or_default() += log.size_bytes.unwrap_or(0);
+        }
+        let due: i64 = self.logs.iter().map(|(_, cause)| cause.due_bytes).sum();
+        let is_trimmed = self.logs.iter().any(|(log, _)| log.has_deleted_segment());
+        let is_due =
+            bytes.contains_key(&KeptBy::NextPass) && (is_trimmed || due >= bytes.values().sum::<i64>() / 10);
+        let (most, _) = bytes.into_iter().max_by_key(|(_, bytes)| *bytes)?;
+        let kept_by = if is_due { KeptBy::NextPass } else { most };
+        self.with_cause(kept_by).max_by_key(|(log, _)| log.size_bytes)
+    }
+
+    fn with_cause(&self, kept_by: KeptBy) -> impl Iterator<Item = &(&'a PartitionSurvey, LogCause)> {
+        self.logs
+            .iter()
+            .filter(move |(_, cause)| cause.kept_by == kept_by)
+    }
+
     /// The step for a topic whose bytes have this cause.
     pub(super) fn step(&self, kept_by: KeptBy) -> Found {
         use KeptBy::{ActiveSegment, FutureTimestamp, NoLimit, RetentionBytes, RetentionMs};
@@ -218,7 +218,7 @@ impl Examined<'_> {
 
     fn trim(&self) -> Found {
         let topic = self.topic;
-        let floors = topic.floors_ms(self.terms.trim_floor_ms).into_iter();
+        let floors = floors_ms(topic, self.terms.trim_floor_ms).into_iter();
         let below = |log: &PartitionSurvey, floor_ms: i64| {
             Some(topic.trimmable_to(log)?.min(log.first_younger(floor_ms)?))
         };
@@ -328,7 +328,7 @@ impl Examined<'_> {
     }
 
     fn shorter_retention(&self, least_ms: i64) -> Found {
-        let floors = self.topic.floors_ms(self.terms.trim_floor_ms).into_iter();
+        let floors = floors_ms(self.topic, self.terms.trim_floor_ms).into_iter();
         let gone = |log: &PartitionSurvey, floor_ms: i64| {
             log.expiring_before(
                 log.first_younger(floor_ms)
@@ -357,4 +357,15 @@ fn preferably(first: Found, other: Found) -> Found {
 
 fn total(freed: &Freed) -> i64 {
     freed.values().copied().fold(0, i64::saturating_add)
+}
+
+/// The ages from which on its records may go, the longest first: none is below `minAge` or reaches `retention.ms`.
+pub(super) fn floors_ms(topic: &TopicSurvey, chosen_ms: Option<i64>) -> Vec<i64> {
+    let limits_ms = topic.all_limits().filter_map(|limits| limits.age_ms);
+    let limit_ms = limits_ms.min().unwrap_or(i64::MAX);
+    let floors = chosen_ms.map_or(FLOORS_MS.to_vec(), |ms| vec![ms]).into_iter();
+    let floors = floors.map(|ms| ms.max(topic.min_age_ms.unwrap_or(0)));
+    let mut floors = Vec::from_iter(floors.filter(|ms| *ms < limit_ms));
+    floors.dedup();
+    floors
 }

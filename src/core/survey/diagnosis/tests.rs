@@ -1,9 +1,10 @@
 use super::*;
 use crate::contract::ReaderKind;
 use crate::survey::{
-    DirectorySurvey, LogDetails, OffsetSpan, PositionSurvey, ReaderSurvey, RetentionLimits, SegmentEnd,
-    SharedStep, Survey,
+    DirectorySurvey, LogDetails, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits,
+    SegmentEnd, SharedStep, Survey, render,
 };
+use crate::units::DAY_MS;
 
 const MIB: i64 = 1 << 20;
 const NOW: i64 = 20_000 * DAY_MS;
@@ -49,7 +50,7 @@ fn topic(name: &str, records: i64, read: i64, retention_days: i64) -> TopicSurve
             offset,
             bytes_before: offset * MIB,
         }));
-    for age_ms in topic.ages_to_diagnose(None) {
+    for age_ms in Diagnosis::ages_needed(&topic, None) {
         details.first_younger.insert(
             age_ms,
             if age_ms < HOUR_MS {
@@ -162,7 +163,7 @@ fn no_time_is_promised_under_a_size_limit() {
     let has_time = survey
         .topics
         .iter()
-        .map(|one| one.shown_diagnosis(NOW).unwrap().contains("at least"));
+        .map(|one| render::diagnosis(one, NOW).unwrap().contains("at least"));
     assert_eq!(Vec::from_iter(has_time), [false, true]);
 }
 

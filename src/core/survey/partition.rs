@@ -1,7 +1,10 @@
-//! Where the segments of a log end. Brokers free whole segments only, so every figure of freed bytes comes from here.
+//! One surveyed partition, and where its segments end. Brokers free whole segments only, so every figure of freed
+//! bytes comes from here.
 use std::collections::BTreeMap;
 
-use super::{PartitionSurvey, scaled};
+use serde::{Deserialize, Serialize};
+
+use super::{RetentionLimits, scaled};
 
 /// The closed segments of a log, as far as they are known.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -47,7 +50,99 @@ pub struct LogDetails {
     pub expires_ms: Option<i64>,
 }
 
+/// The offsets that a partition holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct OffsetSpan {
+    pub log_start: i64,
+    pub high_watermark: i64,
+}
+
+impl OffsetSpan {
+    /// The number of offsets.
+    pub fn count(self) -> i64 {
+        self.high_watermark.saturating_sub(self.log_start).max(0)
+    }
+}
+
+/// One partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct PartitionSurvey {
+    pub partition: i32,
+    /// The broker that leads it; `None` without one, and on the engine.
+    pub leader: Option<i32>,
+    /// Its offsets, or why they are unknown.
+    pub offsets: Result<OffsetSpan, String>,
+    /// Bytes of the largest replica that was reported.
+    pub size_bytes: Option<i64>,
+    /// Bytes of all replicas; `None` unless each was reported.
+    pub total_bytes: Option<i64>,
+    /// An estimate of how many of `size_bytes` lie below the log start: `DeleteRecords` frees whole segments only.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deleted_bytes: Option<i64>,
+    /// Timestamp of its first record, ms.
+    pub oldest_ms: Option<i64>,
+    /// Its largest timestamp, ms.
+    pub newest_ms: Option<i64>,
+    /// Its limits, where `partitionConfig` sets any. A change of the topic's limits is then promised to free nothing here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<RetentionLimits>,
+    /// What else was read of it for a diagnosis.
+    #[serde(skip)]
+    pub details: Option<Box<LogDetails>>,
+}
+
 impl PartitionSurvey {
+    /// A partition of which only the offsets are known, if those.
+    pub fn new(partition: i32, offsets: Result<OffsetSpan, String>) -> Self {
+        Self {
+            partition,
+            leader: None,
+            offsets,
+            size_bytes: None,
+            total_bytes: None,
+            deleted_bytes: None,
+            oldest_ms: None,
+            newest_ms: None,
+            limits: None,
+            details: None,
+        }
+    }
+
+    /// Whether it is known to hold no record.
+    pub fn is_empty(&self) -> bool {
+        self.offsets.as_ref().is_ok_and(|offsets| offsets.count() == 0)
+    }
+
+    /// The part of `bytes`, a size of this partition, that lies above its log start.
+    pub fn above_start(&self, bytes: i64) -> i64 {
+        let deleted = self.deleted_bytes.zip(self.size_bytes);
+        bytes - deleted.map_or(0, |(deleted, size)| scaled(bytes, deleted.min(size), size))
+    }
+
+    /// The part of `bytes`, a size of this partition, that `records` of its records take at their average size.
+    pub fn share_of(&self, bytes: i64, records: i64) -> Option<i64> {
+        let all = self.offsets.as_ref().ok()?.count().max(1);
+        Some(scaled(self.above_start(bytes), records.clamp(0, all), all))
+    }
+
+    pub(super) fn first_younger(&self, age_ms: i64) -> Option<i64> {
+        self.details.as_ref()?.first_younger.get(&age_ms).copied()
+    }
+
+    pub(super) fn has_deleted_segment(&self) -> bool {
+        self.details
+            .as_ref()
+            .is_some_and(|details| details.has_deleted_segment)
+    }
+
+    pub(super) fn expires_ms(&self) -> Option<i64> {
+        self.details.as_ref()?.expires_ms
+    }
+
     /// The bytes of its records before an offset, if they have their average size.
     pub(super) fn bytes_before(&self, offset: i64) -> Option<i64> {
         self.share_of(

@@ -1,0 +1,66 @@
+//! The limits of a topic or a partition, and what to raise them to.
+use serde::{Deserialize, Serialize};
+
+use super::advice::round_retention_ms;
+use super::{DEFAULT_OUTAGE_MS, PositionSurvey, ReaderSurvey, least};
+use crate::units::show_duration_ms;
+
+/// The limits by which records of a topic are deleted; `None` where there is none.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct RetentionLimits {
+    /// `retention.ms`.
+    pub age_ms: Option<i64>,
+    /// `retention.bytes`, of each partition.
+    pub size_bytes: Option<i64>,
+}
+
+impl RetentionLimits {
+    /// The limits that these values of `cleanup.policy`, `retention.ms` and `retention.bytes` make.
+    pub fn from_settings(policy: &str, retention_ms: i64, retention_bytes: i64) -> Self {
+        let limit = |value: i64| (policy.contains("delete") && value >= 0).then_some(value);
+        Self {
+            age_ms: limit(retention_ms),
+            size_bytes: limit(retention_bytes),
+        }
+    }
+
+    /// The tighter of each.
+    #[must_use]
+    pub fn or_tighter(self, other: Self) -> Self {
+        Self {
+            age_ms: least([self.age_ms, other.age_ms]),
+            size_bytes: least([self.size_bytes, other.size_bytes]),
+        }
+    }
+
+    /// What to raise them to, so that `reader` survives an outage. Its next record may be older than the limit, until
+    /// a pass deletes it.
+    pub fn raise_advice_for(self, reader: &ReaderSurvey) -> String {
+        let ages = reader
+            .positions
+            .iter()
+            .filter_map(PositionSurvey::expiring_age_ms);
+        let age_ms = self.age_ms.map(|limit_ms| ages.fold(limit_ms, i64::max));
+        Self { age_ms, ..self }.raise_advice()
+    }
+
+    /// What to raise them to, so that a reader at the log start survives an outage: `retention.ms to 10d`.
+    pub fn raise_advice(self) -> String {
+        let by_age = self.age_ms.map(|ms| {
+            let raised_ms = round_retention_ms(ms.saturating_add(DEFAULT_OUTAGE_MS));
+            format!("retention.ms to {raised_ms} ({})", show_duration_ms(raised_ms))
+        });
+        // How long bytes last is not known here.
+        let by_size = self
+            .size_bytes
+            .map(|bytes| format!("retention.bytes to {}", bytes.saturating_mul(2).max(1 << 20)));
+        let raises: Vec<String> = by_age.into_iter().chain(by_size).collect();
+        if raises.is_empty() {
+            "the retention".to_owned()
+        } else {
+            raises.join(" and ")
+        }
+    }
+}
