@@ -2,7 +2,6 @@
 //! cached.
 use std::sync::Arc;
 
-use tidemark_broker::partition::OpenedLog;
 use tidemark_core::capacity::TopicOnVolume;
 use tidemark_core::contract::{
     Health, ObservedPartition, ObservedTopic, OwnedTopic, PendingChange, PositionQuery, ReaderList,
@@ -28,7 +27,7 @@ use crate::state::clock_guard::ClockGuard;
 use crate::state::state_check::StateCheck;
 use crate::topics::catalog::{Catalog, Snapshot, TopicState};
 use crate::topics::findings;
-use crate::topics::partitions::offline_reason;
+use crate::topics::partitions::OpenedLog;
 use crate::upkeep::cleaner::{Cleaner, compacted};
 use crate::upkeep::health::StorageHealth;
 use crate::upkeep::reader_summaries::ReaderReports;
@@ -107,7 +106,7 @@ impl Observer {
             // One that is closed belongs to a topic that was deleted just now.
             Ok(log) if matches!(log.phase(), Phase::Closed | Phase::Deleted) => None,
             Ok(log) => findings::failure(log).map(|_| Reason::Corrupt),
-            Err(offline) => Some(offline_reason(offline)),
+            Err(offline) => Some(offline.reason),
         });
         failed
             .or_else(|| self.cleaner.worst_health())
@@ -239,7 +238,7 @@ impl Observer {
                     high_watermark: -1,
                     log_end: -1,
                     oldest_segment_ms: -1,
-                    unhealthy: Some(unhealthy(offline_reason(offline), &offline.reason)),
+                    unhealthy: Some(unhealthy(offline.reason, &offline.log.reason)),
                     ..ObservedPartition::default()
                 };
             }

@@ -1,7 +1,6 @@
 //! The topics of the engine and their readers as a survey, from its own records and logs.
 use std::sync::Arc;
 
-use tidemark_broker::partition::OpenedLog;
 use tidemark_core::contract::{PositionQuery, ReaderKind, ReadersPolicy};
 use tidemark_core::retention::{CountedReader, Role, counted_readers};
 use tidemark_core::survey::{
@@ -15,6 +14,7 @@ use crate::readers::positions::{position_of, with_age};
 use crate::refusal::Refusal;
 use crate::topics::catalog::TopicState;
 use crate::topics::findings::limits_of;
+use crate::topics::partitions::OpenedLog;
 use crate::topics::record::TopicRecord;
 
 /// A topic whose readers count as `query` has them.
@@ -147,7 +147,9 @@ fn survey_reader(
 
 fn survey_partition(record: &TopicRecord, number: i32, log: &OpenedLog, now_ms: i64) -> PartitionSurvey {
     let mut partition = match log {
-        Err(offline) => PartitionSurvey::new(number, Err(format!("partition {number}: {}", offline.reason))),
+        Err(offline) => {
+            PartitionSurvey::new(number, Err(format!("partition {number}: {}", offline.log.reason)))
+        }
         Ok(log) => {
             let (bytes, offsets) = log.with_profile(|profile, bounds| {
                 let offsets = OffsetSpan {

@@ -29,7 +29,7 @@ pub(crate) fn position_of(
         Ok(log) => log,
         Err(offline) => {
             counted.counted_position(partition, i64::MAX)?;
-            let why = format!("the partition is offline: {}", offline.reason);
+            let why = format!("the partition is offline: {}", offline.log.reason);
             found.unknown.push(UnknownCause::Offsets(why));
             return Some(found);
         }

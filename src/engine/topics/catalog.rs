@@ -6,7 +6,6 @@ use std::sync::Arc;
 use parking_lot::{RwLock, RwLockUpgradableReadGuard};
 use tidemark_broker::broker::ServedTopic;
 use tidemark_broker::groups::ports::LogEnds;
-use tidemark_broker::partition::OpenedLog;
 use tidemark_core::capacity::VolumeDemand;
 use tidemark_core::contract::{Owner, ReaderKind};
 use tidemark_core::names;
@@ -17,7 +16,7 @@ use uuid::Uuid;
 
 use crate::refusal::Refusal;
 use crate::topics::demand::TotalDemand;
-use crate::topics::partitions::offline_reason;
+use crate::topics::partitions::OpenedLog;
 use crate::topics::record::TopicRecord;
 
 /// One topic as the engine holds it; replaced as a whole when anything of it changes.
@@ -63,10 +62,10 @@ impl TopicState {
                 count: self.record.partitions,
             })?;
         state.as_ref().map_err(|offline| Refusal::Storage {
-            reason: offline_reason(offline),
+            reason: offline.reason,
             message: format!(
                 "partition {partition} of topic {name} is offline: {}",
-                offline.reason
+                offline.log.reason
             ),
         })
     }
@@ -280,17 +279,13 @@ impl LogEnds for TopicState {
 
 #[cfg(test)]
 mod tests {
-    use tidemark_broker::partition::OfflineLog;
-
     use super::*;
+    use crate::topics::partitions::{OfflinePartition, corrupt};
     use crate::topics::record::Layers;
 
     fn topic(name: &str, partitions: usize) -> Arc<TopicState> {
         let id = Uuid::new_v4();
-        let offline = OfflineLog {
-            reason: Arc::from("it has no directory"),
-            retry: None,
-        };
+        let offline = OfflinePartition::new(&corrupt("it has no directory".to_owned()), None);
         Arc::new(TopicState {
             record: TopicRecord::new(name, id, partitions.try_into().unwrap(), Layers::default(), 0),
             topic: Arc::new(ServedTopic {

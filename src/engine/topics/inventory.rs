@@ -7,18 +7,20 @@
 //! ever been in it.
 use std::collections::BTreeMap;
 
+use tidemark_core::contract::Health;
 use tidemark_core::names;
 use tidemark_log::fs::names::{DirectoryState, PartitionDirectoryName};
 use uuid::Uuid;
 
 use crate::topics::adoption;
+use crate::topics::partitions::corrupt;
 use crate::topics::record::{DeletionRecord, Layers, TopicRecord};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundDirectory {
     pub name: String,
     /// The topic id in its `partition.metadata`: `None` without one, an error if it cannot be read.
-    pub topic_id: Result<Option<Uuid>, String>,
+    pub topic_id: Result<Option<Uuid>, Health>,
 }
 
 /// What to do about one partition.
@@ -31,9 +33,7 @@ pub enum PartitionStart {
     },
     /// Make the directory: the crash came before it was made.
     Create,
-    Offline {
-        reason: String,
-    },
+    Offline(Health),
 }
 
 /// A topic to open.
@@ -222,21 +222,21 @@ fn open(mut record: TopicRecord, adopted: bool, directories: &[LiveDirectory<'_>
                     directory: live.directory.name.clone(),
                     write_id: id.is_none(),
                 },
-                Some((live, Ok(other))) => PartitionStart::Offline {
-                    reason: format!(
-                        "directory {} belongs to topic id {}, the topic's is {}",
-                        live.directory.name,
-                        other.map(|id| id.to_string()).unwrap_or_default(),
-                        record.id
-                    ),
-                },
-                Some((live, Err(reason))) => PartitionStart::Offline {
-                    reason: format!("directory {}: {reason}", live.directory.name),
-                },
+                Some((live, Ok(other))) => PartitionStart::Offline(corrupt(format!(
+                    "directory {} belongs to topic id {}, the topic's is {}",
+                    live.directory.name,
+                    other.map(|id| id.to_string()).unwrap_or_default(),
+                    record.id
+                ))),
+                Some((live, Err(cause))) => PartitionStart::Offline(Health {
+                    reason: cause.reason,
+                    message: format!("directory {}: {}", live.directory.name, cause.message),
+                }),
                 None if partition >= record.directories => PartitionStart::Create,
-                None => PartitionStart::Offline {
-                    reason: format!("directory {}-{partition} is missing", record.name),
-                },
+                None => PartitionStart::Offline(corrupt(format!(
+                    "directory {}-{partition} is missing",
+                    record.name
+                ))),
             }
         })
         .collect();

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_broker::partition::{OfflineLog, OpenRetry, OpenedLog};
+use tidemark_broker::partition::OpenRetry;
 use tidemark_log::error::PathContext;
 use tidemark_log::fs::checkpoints::Offsets;
 use tidemark_log::fs::files::{DirectoryEntry, FileKind, Files};
@@ -20,7 +20,9 @@ use crate::state::data_directory::DataDirectoryError;
 use crate::topics::catalog::TopicState;
 use crate::topics::inventory;
 use crate::topics::inventory::{FoundDirectory, Inventory, PartitionStart, TopicStart};
-use crate::topics::partitions::{LastStop, PartitionOpener, Term, offline_cause, offline_log};
+use crate::topics::partitions::{
+    LastStop, OfflinePartition, OpenedLog, PartitionOpener, Term, corrupt, offline_cause, offline_log,
+};
 use crate::topics::record::{DeletionRecord, TopicRecord};
 use crate::topics::registry::TopicRegistry;
 use crate::{EngineError, config};
@@ -161,7 +163,7 @@ fn found_directory(
                 read => read.map_err(|error| offline_cause(&error)),
             }
         }
-        (_, Some(name)) if is_recorded(&name) => Err(NO_DIRECTORY.to_owned()),
+        (_, Some(name)) if is_recorded(&name) => Err(corrupt(NO_DIRECTORY.to_owned())),
         _ => {
             tracing::warn!(name = entry.name, "file in the log directory is ignored");
             return Ok(None);
@@ -309,17 +311,14 @@ impl TopicScan {
                 (opener.open(record, partition, directory, last_stop), retry)
             }
             PartitionStart::Create => (opener.create(record, partition), OpenRetry::Create),
-            PartitionStart::Offline { reason } => {
+            PartitionStart::Offline(cause) => {
                 tracing::error!(
                     topic = record.name,
                     partition,
-                    reason,
+                    reason = cause.message,
                     "cannot open partition; it stays offline"
                 );
-                return Err(OfflineLog {
-                    reason: Arc::from(reason.as_str()),
-                    retry: None,
-                });
+                return Err(OfflinePartition::new(cause, None));
             }
         };
         opened.map_err(|error| offline_log(&record.name, partition, &error, Some(retry)))

@@ -3,7 +3,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use tidemark_broker::broker::ServedTopic;
-use tidemark_broker::partition::{OfflineLog, OpenRetry, OpenedLog, Partition};
+use tidemark_broker::partition::{OfflineLog, OpenRetry, Partition};
+use tidemark_core::contract::Health;
 use tidemark_core::keys::InvalidValue;
 use tidemark_core::names as topic_names;
 use tidemark_core::newtypes::PartitionIndex;
@@ -23,6 +24,31 @@ use crate::state::permissions;
 use crate::topics::catalog::TopicState;
 use crate::topics::directories::PartitionDirectories;
 use crate::topics::record::TopicRecord;
+
+/// The log of a partition, or why it is offline.
+pub type OpenedLog = Result<Arc<PartitionLog>, OfflinePartition>;
+
+/// A partition whose log could not be opened.
+#[derive(Debug, Clone)]
+pub struct OfflinePartition {
+    /// As `StorageHealthy` reports it.
+    pub reason: Reason,
+    /// The cause in words, and how to try again.
+    pub log: OfflineLog,
+}
+
+impl OfflinePartition {
+    pub(crate) fn new(cause: &Health, retry: Option<OpenRetry>) -> Self {
+        let log = OfflineLog {
+            reason: Arc::from(cause.message.as_str()),
+            retry,
+        };
+        Self {
+            reason: cause.reason,
+            log,
+        }
+    }
+}
 
 /// How a log was left.
 #[derive(Debug, Clone, Copy)]
@@ -57,37 +83,34 @@ pub(crate) fn offline_log(
     partition: i32,
     error: &LogError,
     retry: Option<OpenRetry>,
-) -> OfflineLog {
+) -> OfflinePartition {
     let retry = retry.filter(|_| is_transient(error));
     if retry.is_some() {
         tracing::warn!(topic, partition, %error, "cannot open partition, will retry");
     } else {
         tracing::error!(topic, partition, %error, "cannot open partition; it stays offline");
     }
-    OfflineLog {
-        reason: Arc::from(offline_cause(error)),
-        retry,
-    }
+    OfflinePartition::new(&offline_cause(error), retry)
 }
 
-/// Marks the cause of an [`OfflineLog`] that is a missing permission. The type is released, and has no field for
-/// the kind of its cause.
-const DENIED: &str = "no permission to open it: ";
-
-/// Why a partition is offline, in words.
-pub(crate) fn offline_cause(error: &LogError) -> String {
+/// Why a partition is offline.
+pub(crate) fn offline_cause(error: &LogError) -> Health {
     match error.denied_path() {
-        Some(path) => format!("{DENIED}{error}; {}", permissions::owner_and_engine(path)),
-        None => error.to_string(),
+        Some(path) => Health {
+            reason: Reason::PermissionDenied,
+            message: format!(
+                "no permission to open it: {error}; {}",
+                permissions::owner_and_engine(path)
+            ),
+        },
+        None => corrupt(error.to_string()),
     }
 }
 
-pub(crate) fn offline_reason(offline: &OfflineLog) -> Reason {
-    if offline.reason.contains(DENIED) {
-        Reason::PermissionDenied
-    } else {
-        Reason::Corrupt
-    }
+/// Any other cause than a missing permission.
+pub(crate) fn corrupt(message: String) -> Health {
+    let reason = Reason::Corrupt;
+    Health { reason, message }
 }
 
 /// Opens partitions of one log directory.
@@ -219,7 +242,11 @@ impl PartitionOpener {
             record.leader_epoch = record.leader_epoch.saturating_add(1);
         }
         let led = |(index, log): (i32, &OpenedLog)| {
-            Partition::new(PartitionIndex(index), record.leader_epoch, log.clone())
+            Partition::new(
+                PartitionIndex(index),
+                record.leader_epoch,
+                log.clone().map_err(|offline| offline.log),
+            )
         };
         let topic = Arc::new(ServedTopic {
             name: Arc::from(record.name.as_str()),

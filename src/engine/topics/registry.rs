@@ -13,7 +13,6 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use tidemark_broker::authorization::Authorizer;
 use tidemark_broker::groups::Groups;
-use tidemark_broker::partition::OpenedLog;
 use tidemark_core::access::AccessRule;
 use tidemark_core::contract::EventKind;
 use tidemark_core::names as topic_names;
@@ -35,7 +34,7 @@ use crate::refusal::Refusal;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::topics::checkpoints::Checkpoints;
 use crate::topics::commits::groups_with_positions;
-use crate::topics::partitions::{PartitionOpener, Term};
+use crate::topics::partitions::{OpenedLog, PartitionOpener, Term};
 use crate::topics::record::{DeletionRecord, Layers, TopicRecord};
 use crate::topics::removals::{self, Removals};
 

@@ -1,13 +1,13 @@
 //! Partitions whose storage has failed are opened again, as after a crash, once the disk takes a flush.
 use std::sync::Arc;
 
-use tidemark_broker::partition::{OpenRetry, OpenedLog};
+use tidemark_broker::partition::OpenRetry;
 use tidemark_log::phase::Phase;
 use tidemark_log::threads;
 use uuid::Uuid;
 
 use crate::topics::catalog::TopicState;
-use crate::topics::partitions::{Term, is_transient, offline_log};
+use crate::topics::partitions::{OpenedLog, Term, is_transient, offline_log};
 use crate::topics::record::TopicRecord;
 use crate::topics::registry::TopicRegistry;
 
@@ -18,7 +18,7 @@ fn failure(partition: &OpenedLog) -> Option<String> {
             Phase::Poisoned(cause) => Some(cause),
             Phase::Open | Phase::Closed | Phase::Deleted => None,
         },
-        Err(offline) => offline.retry.as_ref().map(|_| offline.reason.to_string()),
+        Err(offline) => offline.log.retry.as_ref().map(|_| offline.log.reason.to_string()),
     }
 }
 
@@ -89,7 +89,7 @@ impl TopicRegistry {
     /// Returns the new state of a partition that has failed, if it changed.
     fn reopen_partition(&self, record: &TopicRecord, partition: i32, state: &OpenedLog) -> Option<OpenedLog> {
         let retry = match state {
-            Err(offline) => offline.retry.clone()?,
+            Err(offline) => offline.log.retry.clone()?,
             Ok(log) => {
                 // Its readers are served for as long as the disk fails.
                 log.probe_disk().ok()?;

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_broker::groups::ports::ReaderListener;
-use tidemark_broker::partition::OpenedLog;
 use tidemark_core::contract::{ReaderKind, ReadersSummary, SlowestReader};
 use tidemark_core::newtypes::TopicRef;
 use tidemark_core::retention::CountedReader;
@@ -27,6 +26,7 @@ use crate::readers::TopicReaders;
 use crate::readers::activity::SeenCommits;
 use crate::readers::positions::lacks_commit;
 use crate::topics::catalog::{Catalog, Snapshot, TopicState};
+use crate::topics::partitions::OpenedLog;
 
 /// How often the ends of a topic are sampled. Twice this is longer than the five seconds after which
 /// consumers commit by themselves, and three times, after which a reader that stopped is known, is less than

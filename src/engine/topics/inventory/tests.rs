@@ -34,7 +34,7 @@ fn opens(directory: &str) -> PartitionStart {
 }
 
 fn offline(start: &PartitionStart, needle: &str) -> bool {
-    matches!(start, PartitionStart::Offline { reason } if reason.contains(needle))
+    matches!(start, PartitionStart::Offline(cause) if cause.message.contains(needle))
 }
 
 #[test]
@@ -194,7 +194,7 @@ fn hostile_names_are_left_alone() {
 fn an_unreadable_id_takes_only_its_partition_offline() {
     let broken = FoundDirectory {
         name: "t-1".to_owned(),
-        topic_id: Err("partition.metadata: version is x".to_owned()),
+        topic_id: Err(corrupt("partition.metadata: version is x".to_owned())),
     };
     let inventory = take(
         vec![record("t", ID, 2, 2)],
