@@ -102,31 +102,40 @@ impl MinAgeCut {
             min_age_ms,
         })
     }
-}
 
-impl fmt::Display for MinAgeCut {
-    /// Without figures that change.
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match *self {
+    /// What is so, without figures that change.
+    pub fn finding(self) -> String {
+        match self {
             Self::ByAge {
                 retention_ms,
                 min_age_ms,
-            } => write!(
-                formatter,
-                "retention.ms {} is below minAge {}; raise retention.ms, or lower minAge",
+            } => format!(
+                "retention.ms {} is below minAge {}",
                 show_duration_ms(retention_ms),
                 show_duration_ms(min_age_ms)
             ),
             Self::BySize {
                 retention_bytes,
                 min_age_ms,
-            } => write!(
-                formatter,
-                "retention.bytes {} holds less than the {} of minAge; raise retention.bytes, or lower minAge",
+            } => format!(
+                "retention.bytes {} holds less than the {} of minAge",
                 show_bytes(retention_bytes),
                 about_duration_ms(min_age_ms)
             ),
         }
+    }
+
+    pub fn next_step(self) -> &'static str {
+        match self {
+            Self::ByAge { .. } => "raise retention.ms, or lower minAge",
+            Self::BySize { .. } => "raise retention.bytes, or lower minAge",
+        }
+    }
+}
+
+impl fmt::Display for MinAgeCut {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}; {}", self.finding(), self.next_step())
     }
 }
 

@@ -54,6 +54,9 @@ async fn poll_named(installation: &Installation, topics: &[String]) -> anyhow::R
                 .await
                 .map_err(|error| error.to_string()),
         };
+        polled.is_inconclusive |= !surveyed
+            .as_ref()
+            .is_ok_and(|cluster| cluster.survey.is_conclusive());
         let problems = match surveyed {
             Ok(ClusterSurvey { mut survey, .. }) => {
                 survey.topics.retain(|topic| is_wanted(&topic.name));

@@ -11,7 +11,6 @@ use tidemark_core::retention;
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
 use tidemark_core::trim::list_readers;
-use tidemark_kafka::observe::settings::fallback::FALLBACK_WARNING;
 use tidemark_kafka::survey::SurveyDepth;
 
 use super::ExitStatus;
@@ -144,7 +143,11 @@ impl ReadersView {
         poll: impl AsyncFn() -> anyhow::Result<PolledRows>,
     ) -> anyhow::Result<ExitStatus> {
         loop {
-            let PolledRows { rows, problems } = poll().await?;
+            let PolledRows {
+                rows,
+                problems,
+                is_inconclusive,
+            } = poll().await?;
             self.ignored
                 .note_unmatched(rows.iter().map(|row| row.reader.as_str()));
             let rows = self.selected(rows);
@@ -153,10 +156,13 @@ impl ReadersView {
                 .group
                 .iter()
                 .filter(|pattern| !rows.iter().any(|row| retention::matches(pattern, &row.reader)));
-            let unmatched =
-                unmatched.map(|pattern| format!("no reader matches --group {}", text::shell_word(pattern)));
-            let problems: Vec<String> = problems.into_iter().chain(unmatched).collect();
-            problems.iter().for_each(|problem| note(problem));
+            let unmatched = Vec::from_iter(
+                unmatched.map(|pattern| format!("no reader matches --group {}", text::shell_word(pattern))),
+            );
+            problems
+                .iter()
+                .chain(&unmatched)
+                .for_each(|problem| note(problem));
             if let Some(warning) = expiry_note(&rows).filter(|_| self.output != ReadersFormat::Json) {
                 note(&warning);
             }
@@ -164,8 +170,8 @@ impl ReadersView {
                 return Ok(ExitStatus::WouldBeRefused);
             }
             if !self.watch || !read_on {
-                // A default in doubt hides nothing, because headrooms go by its worse value.
-                let is_known = problems.iter().all(|problem| problem.ends_with(FALLBACK_WARNING))
+                let is_known = !is_inconclusive
+                    && unmatched.is_empty()
                     && rows.iter().all(|row| row.ignored || !row.headroom_unknown);
                 ensure!(
                     is_known || self.below.is_none(),

@@ -83,6 +83,8 @@ pub struct PolledRows {
     pub rows: Vec<ReaderRow>,
     /// What could not be read, so that a reader or its headroom may be missing.
     pub problems: Vec<String>,
+    /// Whether one of them keeps `--below` from being checked.
+    pub is_inconclusive: bool,
 }
 
 impl PolledRows {
@@ -102,6 +104,7 @@ impl PolledRows {
         Self {
             rows,
             problems: survey.all_problems(),
+            is_inconclusive: !survey.is_conclusive(),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, ValueEnum};
-use tidemark_core::survey::{Survey, TopicSurvey};
+use tidemark_core::survey::{Survey, SurveyProblem, TopicSurvey};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
 use tidemark_kafka::survey::SurveyDepth;
@@ -173,10 +173,11 @@ impl TopicsCommand {
         self.ignored
             .note_unmatched(readers.map(|reader| reader.name.as_str()));
         // A full volume is part of the output.
-        let problems = survey.problems.iter().map(String::as_str);
-        problems
-            .filter(|problem| Some(*problem) != survey.full_volume())
-            .for_each(note);
+        let problems = survey
+            .problems
+            .iter()
+            .filter(|one| !matches!(one, SurveyProblem::FullVolume(_)));
+        problems.for_each(|problem| note(problem.sentence()));
         if survey.incomplete.is_empty() {
             return Ok(ExitStatus::Done);
         }

@@ -419,13 +419,12 @@ impl Inspection<'_> {
     }
 
     fn below_min_age(&self) -> Option<TopicFinding> {
-        let cut = self.topic.min_age_cut(self.now_ms)?.to_string();
-        let (message, next_step) = cut.split_once("; ")?;
+        let cut = self.topic.min_age_cut(self.now_ms)?;
         Some(self.finding(
             FindingKind::BelowMinAge,
             0,
-            message.to_owned(),
-            next_step.to_owned(),
+            cut.finding(),
+            cut.next_step().to_owned(),
         ))
     }
 

@@ -9,6 +9,7 @@ mod findings;
 mod limits;
 mod losses;
 mod partition;
+mod problem;
 mod query;
 mod readers;
 pub mod render;
@@ -27,17 +28,13 @@ pub use findings::{FindingKind, TopicFinding};
 pub use limits::RetentionLimits;
 pub use losses::{Deletions, LossTracker, ReaderLoss, after_a_loss};
 pub use partition::{LogDetails, OffsetSpan, PartitionSurvey, SegmentEnd, Segments, UnseenSegments};
+pub use problem::SurveyProblem;
 pub use query::{SurveyPage, SurveyQuery};
 pub use readers::{Backlog, PositionSurvey, ReaderSurvey, UnknownCause, Urgency};
 pub use safe_value::{NoSafeValue, safe_retention_ms};
 use serde::{Deserialize, Serialize};
 pub use topic::TopicSurvey;
 pub use trim_advice::TrimAdvice;
-
-use crate::capacity::FULL_VOLUME_STEPS;
-
-/// How the problem begins that reports it. The commands of earlier releases print problems too.
-const LEAD: &str = "the volume is full, so producers are refused; ";
 
 /// Topics and their readers at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -51,7 +48,8 @@ pub struct Survey {
     /// Why a reader may be missing. Nothing is recommended then.
     pub incomplete: Vec<String>,
     /// What else could not be read: the first error of each kind. An engine also reports here that its volume is full.
-    pub problems: Vec<String>,
+    #[cfg_attr(feature = "openapi", schemars(with = "Vec<String>"))]
+    pub problems: Vec<SurveyProblem>,
     /// Losses of counted readers that no earlier survey reported.
     pub losses: Vec<ReaderLoss>,
 }
@@ -69,16 +67,8 @@ impl Survey {
     pub fn extend(&mut self, later: Self) {
         self.topics.extend(later.topics);
         self.losses.extend(later.losses);
-        for (known, found) in [
-            (&mut self.incomplete, later.incomplete),
-            (&mut self.problems, later.problems),
-        ] {
-            for why in found {
-                if !known.contains(&why) {
-                    known.push(why);
-                }
-            }
-        }
+        add_new(&mut self.incomplete, later.incomplete);
+        add_new(&mut self.problems, later.problems);
     }
 
     /// Whether a reader of this topic may be missing.
@@ -114,14 +104,18 @@ impl Survey {
         }
     }
 
-    pub fn report_full_volume(&mut self) {
-        self.problems.push(format!("{LEAD}{FULL_VOLUME_STEPS}"));
+    /// The sentence that says so, if the volume is full.
+    pub fn full_volume(&self) -> Option<&str> {
+        let mut problems = self.problems.iter();
+        problems
+            .find(|one| matches!(one, SurveyProblem::FullVolume(_)))
+            .map(SurveyProblem::sentence)
     }
 
-    /// The one of its problems that says so, if the volume is full.
-    pub fn full_volume(&self) -> Option<&str> {
-        let mut problems = self.problems.iter().map(String::as_str);
-        problems.find(|problem| problem.starts_with(LEAD))
+    /// Whether no reader and no headroom is missing, as far as its problems tell.
+    pub fn is_conclusive(&self) -> bool {
+        let hides_nothing = |one: &SurveyProblem| matches!(one, SurveyProblem::DoubtfulDefault(_));
+        self.incomplete.is_empty() && self.problems.iter().all(hides_nothing)
     }
 
     /// [`incomplete`](Self::incomplete) and [`problems`](Self::problems) as sentences.
@@ -130,7 +124,9 @@ impl Survey {
             .incomplete
             .iter()
             .map(|why| format!("readers may be missing: {why}"));
-        missing.chain(self.problems.iter().cloned()).collect()
+        missing
+            .chain(self.problems.iter().cloned().map(String::from))
+            .collect()
     }
 }
 
@@ -138,6 +134,14 @@ impl Survey {
 pub fn scaled(value: i64, numerator: i64, denominator: i64) -> i64 {
     let scaled = i128::from(value) * i128::from(numerator) / i128::from(denominator.max(1));
     i64::try_from(scaled).unwrap_or(i64::MAX)
+}
+
+fn add_new<T: PartialEq>(known: &mut Vec<T>, found: Vec<T>) {
+    for one in found {
+        if !known.contains(&one) {
+            known.push(one);
+        }
+    }
 }
 
 fn least(values: impl IntoIterator<Item = Option<i64>>) -> Option<i64> {

@@ -10,7 +10,7 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::Rules;
-use tidemark_core::survey::{ReaderSurvey, SurveyPage, SurveyQuery, TopicSurvey};
+use tidemark_core::survey::{ReaderSurvey, SurveyPage, SurveyProblem, SurveyQuery, TopicSurvey};
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_log::phase::Phase;
 use tidemark_log::store::Store;
@@ -288,7 +288,7 @@ impl Observer {
         let mut page = SurveyPage::default();
         page.survey.at_ms = self.clock_guard.now_for_verdict();
         if self.health.now().reason == Reason::DiskFull {
-            page.survey.report_full_volume();
+            page.survey.problems.push(SurveyProblem::full_volume());
         }
         let mut entries = 0;
         for topic in topics.iter().filter(|topic| query.selects(&topic.record.name)) {

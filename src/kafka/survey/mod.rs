@@ -24,8 +24,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::survey::{
-    DEFAULT_OUTAGE_MS, NoSafeValue, PartitionSurvey, PositionSurvey, RetentionLimits, Survey, TopicSurvey,
-    UnknownCause, scaled,
+    DEFAULT_OUTAGE_MS, NoSafeValue, PartitionSurvey, PositionSurvey, RetentionLimits, Survey, SurveyProblem,
+    TopicSurvey, UnknownCause, scaled,
 };
 use tidemark_core::telemetry::clock::Clock;
 use tokio::sync::OnceCell;
@@ -274,10 +274,12 @@ impl Surveyor {
             .flat_map(|settings| &settings.brokers)
             .any(SettingsOnBroker::inherits_fallback)
         {
-            survey.problems.push(FALLBACK_WARNING.to_owned());
+            survey
+                .problems
+                .push(SurveyProblem::DoubtfulDefault(FALLBACK_WARNING.to_owned()));
         }
         for mirror in policies.iter().flat_map(|policy| state.mirrors.unread(policy)) {
-            let problem = format!("mirrors were not checked: {mirror}");
+            let problem = SurveyProblem::Unknown(format!("mirrors were not checked: {mirror}"));
             if !survey.problems.contains(&problem) {
                 survey.problems.push(problem);
             }
@@ -302,7 +304,9 @@ impl Surveyor {
             advice::add_advice(client, &mut survey, &limits, request.outage_ms).await;
             advice::add_trim_savings(client, &mut survey, &limits, request.trim_floor_ms).await;
             let assumed = self.assumptions(client, state).await;
-            survey.problems.extend(assumed.iter().map(ToString::to_string));
+            survey
+                .problems
+                .extend(assumed.iter().map(|one| SurveyProblem::Unknown(one.to_string())));
         }
         survey
     }
@@ -463,7 +467,7 @@ fn problems(
     limits: &TopicLimits,
     unfetched: Option<String>,
     sizes: &PartitionSizes,
-) -> Vec<String> {
+) -> Vec<SurveyProblem> {
     let mut logs = survey.topics.iter().flat_map(|topic| {
         let partitions = topic.partitions.iter();
         partitions.filter_map(move |one| Some((&topic.name, one.partition, one.offsets.as_ref().err()?)))
@@ -480,7 +484,11 @@ fn problems(
         .failure
         .as_ref()
         .map(|error| format!("sizes cannot be read: {error}"));
-    [log, limits, unfetched, size].into_iter().flatten().collect()
+    [log, limits, unfetched, size]
+        .into_iter()
+        .flatten()
+        .map(SurveyProblem::Unknown)
+        .collect()
 }
 
 /// Adds the headroom under both limits.
