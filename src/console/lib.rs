@@ -20,6 +20,7 @@ mod load;
 pub mod manifests;
 pub mod network;
 mod pages;
+mod precision;
 mod question;
 pub mod sandbox;
 pub mod serve;

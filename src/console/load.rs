@@ -15,9 +15,10 @@ use tidemark_operator::backend::storage::StorageError;
 use super::address::PageAddress;
 use super::manifests::FolderReading;
 use super::pages::{self, Page, ROWS, error_pages};
+use super::precision::Precision;
 use super::question::WhatIf;
 use super::timeline::MOST_BARS;
-use super::topic_view::TopicView;
+use super::topic_view::{Backend, TopicView};
 
 /// Events on the page of a topic.
 const MOST_EVENTS: usize = 8;
@@ -69,6 +70,7 @@ impl PageLoader<'_> {
             ..
         } = *self;
         let (offset, limit) = (pages::first_row(address), Some(ROWS));
+        let precision = Precision::of(storage.kind());
         Ok(match kind {
             PageKind::Topics => {
                 if let Some(cluster) = storage.survey().await? {
@@ -121,10 +123,10 @@ impl PageLoader<'_> {
                         found_readers(storage.all_readers(ReaderQuery::default()).await?, search, offset)
                     }
                 };
-                pages::readers::page(&list, address, storage.is_exact())
+                pages::readers::page(&list, address, precision)
             }
             PageKind::Group(name) => {
-                pages::group::page(name, &storage.reader(name).await?, address, storage.is_exact())
+                pages::group::page(name, &storage.reader(name).await?, address, precision)
             }
             PageKind::Events if !storage.records_events() => error_pages::no_events(),
             PageKind::Events => {
@@ -240,12 +242,10 @@ impl PageLoader<'_> {
                 || self.folder.is_some_and(|folder| {
                     folder.topics.contains_key(&topic.name) || folder.invalid.contains(&topic.name)
                 }),
-            readers: storage.readers(&topic.name, number).await?,
+            readers: storage.readers(&topic.name, Some(number)).await?,
             topic,
             partition,
-            is_exact: storage.is_exact(),
-            cluster,
-            segments: SegmentList::default(),
+            backend: cluster.map_or_else(|| Backend::Engine(SegmentList::default()), Backend::Kafka),
             question: question.unwrap_or_default(),
             answer,
             now_ms,
@@ -255,7 +255,7 @@ impl PageLoader<'_> {
         if surveyed.is_some_and(|surveyed| surveyed.offsets.is_err()) {
             view.partition.log_end = -1;
         }
-        if view.partition.log_end >= 0 {
+        if view.cluster().is_none() && view.partition.log_end >= 0 {
             let mut apart: Vec<i64> = view.marks().iter().map(|(_, offset)| *offset).collect();
             if let Some(projected) = view.projected() {
                 apart.extend([projected.would_be_start, projected.would_be_start_in_force]);
@@ -272,7 +272,7 @@ impl PageLoader<'_> {
                     .map(|compaction| compaction.cleaned_to),
             );
             let query = SegmentQuery::joined(MOST_BARS, apart.into_iter());
-            view.segments = storage.segments(&view.topic.name, number, &query).await?;
+            view.backend = Backend::Engine(storage.segments(&view.topic.name, number, &query).await?);
         }
         Ok(view)
     }

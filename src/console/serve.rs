@@ -11,6 +11,7 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Form, Router, middleware};
 use quick_cache::sync::Cache;
+use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_net::accept::accept;
 use tidemark_net::http;
@@ -191,10 +192,11 @@ impl Console {
         };
         let sandbox = self.content.sandbox.as_ref();
         let now_ms = sandbox.map_or_else(|| SystemClock::new().wall_ms(), |sandbox| sandbox.now_ms());
-        let _permit = match storage.is_exact() {
-            true => self.engine_loads.acquire().await,
-            false => self.cluster_loads.acquire().await,
+        let (loads, engine) = match storage.kind() {
+            StorageKind::Engine => (&self.engine_loads, self.content.engine.as_deref()),
+            StorageKind::Kafka => (&self.cluster_loads, None),
         };
+        let _permit = loads.acquire().await;
         let folder = match &self.manifests {
             Some(manifests) => Some(manifests.read().await),
             None => None,
@@ -202,7 +204,7 @@ impl Console {
         let loader = PageLoader {
             folder: folder.as_deref(),
             storage: &*storage,
-            engine: self.content.engine.as_deref().filter(|_| storage.is_exact()),
+            engine,
             plan_flags: self.plan_flags.as_deref(),
             address: &address,
             now_ms,

@@ -2,15 +2,24 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{
-    ObservedPartition, ObservedReader, ObservedTopic, PartitionTrim, PartitionVerdict, ReaderList,
-    ReaderPosition, SegmentList, Verdict,
+    ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, PartitionTrim, PartitionVerdict,
+    ReaderList, ReaderPosition, SegmentList, Verdict,
 };
 use tidemark_core::storage::inspect::ClusterSurvey;
 use tidemark_core::survey::TopicSurvey;
 
 use super::address::PageAddress;
+use super::precision::Precision;
 use super::question::WhatIf;
 use super::timeline::{Axis, MOST_MARKS};
+
+/// Where a topic is, with what only that backend knows.
+#[derive(Debug)]
+pub enum Backend {
+    /// The segments of the partition that is drawn; none while it is offline.
+    Engine(SegmentList),
+    Kafka(Arc<ClusterSurvey>),
+}
 
 /// One partition of a topic, and the answer to the what-if question.
 #[derive(Debug)]
@@ -23,11 +32,7 @@ pub struct TopicView {
     pub has_manifest: bool,
     /// The partition that is drawn.
     pub partition: ObservedPartition,
-    /// Whether the storage knows its segments.
-    pub is_exact: bool,
-    /// The Kafka cluster that it is on.
-    pub cluster: Option<Arc<ClusterSurvey>>,
-    pub segments: SegmentList,
+    pub backend: Backend,
     /// The readers with their positions on the partition.
     pub readers: ReaderList,
     pub question: WhatIf,
@@ -38,9 +43,29 @@ pub struct TopicView {
 }
 
 impl TopicView {
+    /// The Kafka cluster that the topic is on.
+    pub fn cluster(&self) -> Option<&ClusterSurvey> {
+        match &self.backend {
+            Backend::Engine(_) => None,
+            Backend::Kafka(cluster) => Some(cluster),
+        }
+    }
+
+    /// The segments of the partition, where they are known.
+    pub fn segments(&self) -> Option<&[ObservedSegment]> {
+        match &self.backend {
+            Backend::Engine(list) => Some(&list.segments),
+            Backend::Kafka(_) => None,
+        }
+    }
+
+    pub fn precision(&self) -> Precision {
+        self.segments().map_or(Precision::Bounds, |_| Precision::Exact)
+    }
+
     /// The topic in the survey of its cluster.
     pub fn surveyed(&self) -> Option<&TopicSurvey> {
-        self.cluster.as_ref()?.survey.topic(&self.topic.name)
+        self.cluster()?.survey.topic(&self.topic.name)
     }
 
     /// The value of a setting in force on the partition.
@@ -74,10 +99,9 @@ impl TopicView {
         let asked = Axis::ALL
             .iter()
             .find(|(_, name)| *name == self.address.get("axis"));
-        match asked {
-            _ if !self.is_exact => Axis::Offset,
-            Some((axis, _)) => *axis,
-            None => Axis::Time,
+        match self.backend {
+            Backend::Engine(_) => asked.map_or(Axis::Time, |(axis, _)| *axis),
+            Backend::Kafka(_) => Axis::Offset,
         }
     }
 

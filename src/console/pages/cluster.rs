@@ -13,6 +13,7 @@ use super::figures::{self, Tone, plural};
 use super::{Page, ROWS, findings, first_row, manifests, max_age, pager, trim};
 use crate::address::PageAddress;
 use crate::manifests::FolderReading;
+use crate::precision::Precision;
 
 /// The first is the default.
 const ORDERS: [&str; 6] = ["headroom", "lag", "size", "saving", "trim", "name"];
@@ -57,7 +58,7 @@ pub(crate) fn page(
             }
         }
         (pager(topics.len(), address))
-        (figures::bounds_note())
+        (Precision::Bounds.note())
     };
     Page::new(StatusCode::OK, "Topics", content).following("")
 }
@@ -268,7 +269,7 @@ fn headroom_of(readers: &[&ReaderSurvey], ms: Option<i64>, bytes: Option<i64>) -
         @else if readers.iter().any(|reader| reader.is_headroom_unknown()) { (Tone::Partly.mark("unknown")) }
         @else if ms.is_none() && readers.iter().any(|reader| reader.lag().is_none()) { (Tone::Partly.mark("unknown")) }
         @else if ms.is_none() && bytes.is_none() { span.quiet { "–" } }
-        @else { (figures::headroom(ms, bytes.filter(|_| ms.is_none()), false)) }
+        @else { (Precision::Bounds.headroom(ms, bytes.filter(|_| ms.is_none()))) }
     }
 }
 

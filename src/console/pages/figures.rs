@@ -116,18 +116,6 @@ pub fn setting(key: &str, value: &str) -> String {
     }
 }
 
-/// How long a reader may stop, and how much may arrive, before it loses a record.
-pub fn headroom(ms: Option<i64>, bytes: Option<i64>, is_exact: bool) -> String {
-    let (at_least, about) = if is_exact { ("", "") } else { ("≥ ", "≈ ") };
-    let ms = ms.map(|ms| format!("{at_least}{}", units::about_duration_ms(ms)));
-    let bytes = bytes.map(|bytes| format!("{about}{}", units::about_bytes(bytes)));
-    let both = ms
-        .into_iter()
-        .chain(bytes)
-        .reduce(|ms, bytes| format!("{ms} or {bytes}"));
-    both.unwrap_or_else(|| "unlimited".to_owned())
-}
-
 /// An offset or a count that may be unknown.
 pub fn count(value: Option<i64>) -> String {
     value.map_or_else(|| "unknown".to_owned(), |value| value.to_string())
@@ -141,17 +129,6 @@ pub fn size(bytes: Option<i64>) -> String {
 /// `trim.olderThan`.
 pub(crate) fn floor(trim: &ObservedTrim) -> String {
     units::show_duration_ms(trim.older_than_ms)
-}
-
-/// The bytes that trim keeps; `None` on a topic without it.
-pub fn kept(bytes: Option<i64>, is_exact: bool) -> Markup {
-    html! {
-        @match bytes {
-            Some(bytes @ 1..) => { @if !is_exact { "≈ " } (units::about_bytes(bytes)) },
-            Some(_) => "0 B",
-            None => span.quiet { "–" },
-        }
-    }
 }
 
 /// A lag in records. Offsets of a compacted log have gaps, so there it is an upper bound.
@@ -206,16 +183,6 @@ pub(crate) fn sorting(label: &str, order: &str, chosen: &str, address: &PageAddr
         label,
         order == chosen,
     )
-}
-
-/// The note on the figures in the pages of a Kafka cluster.
-pub(crate) fn bounds_note() -> Markup {
-    html! {
-        p.note {
-            "A Kafka cluster does not expose its segments, so these are bounds: a log would start at the given "
-            "offset at most, and a reader has the given time at least. Positions are those of the last poll."
-        }
-    }
 }
 
 /// The note on lags, in lists whose topics may be compacted.

@@ -8,9 +8,10 @@ use tidemark_core::units;
 use super::figures::{self, Tone, column, plural};
 use super::{Page, ROWS, error_pages, first_row, pager, readers};
 use crate::address::PageAddress;
+use crate::precision::Precision;
 
 /// The page.
-pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_exact: bool) -> Page {
+pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, precision: Precision) -> Page {
     let Some((_, first)) = found.topics.first() else {
         return error_pages::no_reader(name, &found.incomplete, address);
     };
@@ -32,10 +33,10 @@ pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_e
             }
             p.note {
                 (first.kind.noun())
-                @if let Some(state) = readers::group_state(first, is_exact) { " · " (figures::name(&state)) }
+                @if let Some(state) = readers::group_state(first, precision) { " · " (figures::name(&state)) }
             }
         }
-        (tiles(found, &positions().collect::<Vec<_>>(), is_exact))
+        (tiles(found, &positions().collect::<Vec<_>>(), precision))
         section #positions .card {
             h2 { "Positions" }
             (figures::incomplete(&found.incomplete))
@@ -51,8 +52,8 @@ pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_e
                     tr {
                         th.name scope="row" { a href=(address.topic(topic, Some(&on.partition))) { (figures::name(topic)) } }
                         td.number { (on.partition) }
-                        (readers::figures(on, is_exact, false))
-                        @if has_trim { td.number { (figures::kept(on.kept_bytes, is_exact)) } }
+                        (readers::figures(on, precision, false))
+                        @if has_trim { td.number { (precision.kept(on.kept_bytes)) } }
                         @if has_notes { td.name { (note(reader, on)) } }
                     }
                 } }
@@ -72,12 +73,12 @@ pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, is_e
             }
         }
         (figures::lag_note())
-        @if !is_exact { (figures::bounds_note()) }
+        (precision.note())
     };
     Page::new(StatusCode::OK, name, content).following("")
 }
 
-fn tiles(found: &ReaderTopics, positions: &[&ReaderPosition], is_exact: bool) -> Markup {
+fn tiles(found: &ReaderTopics, positions: &[&ReaderPosition], precision: Precision) -> Markup {
     let each = || positions.iter().copied();
     let lag = each().filter_map(|on| on.lag).reduce(i64::saturating_add);
     let without_lag = each().filter(|on| on.lag.is_none()).count();
@@ -102,11 +103,11 @@ fn tiles(found: &ReaderTopics, positions: &[&ReaderPosition], is_exact: bool) ->
             }, &html! { "age of its oldest unread record" }))
             (figures::tile("Least headroom", &html! {
                 @if each().any(readers::is_headroom_unknown) { "unknown" }
-                @else if !is_exact && lag == Some(0) && without_lag == 0 { "–" }
-                @else { (figures::headroom(headroom_ms, headroom_bytes.filter(|_| headroom_ms.is_none()), is_exact)) }
+                @else if !precision.has_headroom(lag) && without_lag == 0 { "–" }
+                @else { (precision.headroom(headroom_ms, headroom_bytes.filter(|_| headroom_ms.is_none()))) }
             }, &html! { "until it may lose a record" }))
             @if kept_bytes.is_some() {
-                (figures::tile("Kept for it", &figures::kept(kept_bytes, is_exact), &html! { "older than the floor of trim" }))
+                (figures::tile("Kept for it", &precision.kept(kept_bytes), &html! { "older than the floor of trim" }))
             }
         }
     }

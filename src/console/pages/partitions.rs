@@ -5,6 +5,7 @@ use tidemark_core::units;
 
 use super::figures::{self, Tone, plural};
 use super::{ROWS, first_row_of, pager_of};
+use crate::precision::Precision;
 use crate::topic_view::TopicView;
 
 /// The parameter with the page of this table.
@@ -88,6 +89,6 @@ fn headroom(on: &PositionSurvey) -> Markup {
         @if on.lost > 0 { (Tone::Bad.mark(&format!("lost {}", plural(on.lost, "record")))) }
         @else if on.is_headroom_unknown() { "unknown" }
         @else if on.unread == 0 { span.quiet { "–" } }
-        @else { (figures::headroom(on.headroom_ms, on.headroom_bytes, false)) }
+        @else { (Precision::Bounds.headroom(on.headroom_ms, on.headroom_bytes)) }
     }
 }

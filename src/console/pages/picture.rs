@@ -30,11 +30,7 @@ const DAY_MS: i64 = 86_400_000;
 pub(crate) fn section(view: &TopicView) -> Markup {
     let partition = &view.partition;
     let bounds = bounds(view);
-    let segments = if view.is_exact {
-        &view.segments.segments
-    } else {
-        &bounds
-    };
+    let segments = view.segments().unwrap_or(&bounds);
     let unhealthy = partition.unhealthy.as_ref().map(|health| &health.message);
     let problems = unhealthy.into_iter().chain(&partition.retention_blocked);
     let mut legend: Vec<_> = segments
@@ -49,12 +45,13 @@ pub(crate) fn section(view: &TopicView) -> Markup {
                 (drawing(view, &Timeline::new(segments, view.axis(), view.now_ms)))
                 ul.legend {
                     @for (class, words) in legend { li class=(class) { (words) } }
-                    @if view.is_exact && view.axis() != Axis::Bytes {
+                    @if view.segments().is_some() && view.axis() != Axis::Bytes {
                         li { "ages are those of the newest record" }
                     }
                 }
                 (facts(view))
-                @if view.is_exact { (table(view)) } @else { (figures::bounds_note()) }
+                @if let Some(segments) = view.segments() { (table(view, segments)) }
+                (view.precision().note())
                 (compaction::notes(view))
             }
             @for warning in problems.chain(&partition.warnings) {
@@ -86,7 +83,7 @@ fn controls(view: &TopicView) -> Markup {
                     (choice(&link, &number.to_string(), number == shown))
                 } }
             }
-            @if view.is_exact {
+            @if view.segments().is_some() {
                 nav.choice aria-label="Axis" { span { "Axis" } @for (axis, word) in Axis::ALL {
                     (choice(&address.with("axis", word), word, axis == view.axis()))
                 } }
@@ -133,7 +130,7 @@ fn legend_entry(view: &TopicView, segment: &ObservedSegment) -> (&'static str, &
         .filter(|projected| is_below(projected.would_be_start))
     {
         Some(_) if view.shows_deletion() => ("taken", "would be deleted with the topic"),
-        Some(_) if !view.is_exact => ("taken", "may be deleted by the change"),
+        Some(_) if view.segments().is_none() => ("taken", "may be deleted by the change"),
         Some(projected) if !is_below(projected.would_be_start_in_force) => {
             ("taken", "would be deleted by the change")
         }
@@ -186,7 +183,7 @@ fn drawing(view: &TopicView, timeline: &Timeline<'_>) -> Markup {
                 g class=(class) {
                     title { "offsets " (offsets(segment)) ": " (words) }
                     rect x=(percent(from)) width=(percent(to - from)) y=(TOP) height=(BAR) {}
-                    @if to - from > 7.0 && view.is_exact {
+                    @if to - from > 7.0 && view.segments().is_some() {
                         text x=(percent(from.midpoint(to))) y=(TOP + BAR / 2 + 4) {
                             @if view.axis() == Axis::Bytes { (units::about_bytes(segment.size_bytes)) }
                             @else { (age(view, segment)) }
@@ -339,7 +336,7 @@ fn facts(view: &TopicView) -> Markup {
             (fact("Log start", "tidemark_log_start_offset", partition.log_start.to_string()))
             (fact("High watermark", "tidemark_high_watermark", partition.high_watermark.to_string()))
             (fact("Size", "tidemark_log_size_bytes", figures::size(size_bytes)))
-            @if let Some(oldest) = view.segments.segments.first() {
+            @if let Some(oldest) = view.segments().and_then(<[_]>::first) {
                 (fact("Segments", "tidemark_log_segments", partition.segments.to_string()))
                 @if view.deletes() { div { dt { "Oldest segment expires" } dd { (expiry(oldest)) } } }
             }
@@ -348,7 +345,7 @@ fn facts(view: &TopicView) -> Markup {
     }
 }
 
-fn table(view: &TopicView) -> Markup {
+fn table(view: &TopicView, segments: &[ObservedSegment]) -> Markup {
     html! {
         details #segments {
             summary { "List " (plural(view.partition.segments, "segment")) }
@@ -360,7 +357,7 @@ fn table(view: &TopicView) -> Markup {
                         }
                     }
                 }
-                tbody { @for segment in &view.segments.segments {
+                tbody { @for segment in segments {
                     tr {
                         td { (offsets(segment)) } td.number { (units::about_bytes(segment.size_bytes)) }
                         td.number { (age(view, segment)) } td { (expiry(segment)) }

@@ -7,10 +7,11 @@ use tidemark_core::units;
 use super::figures::{self, MOMENT, Tone, column};
 use super::{Page, ROWS, first_row, pager};
 use crate::address::PageAddress;
+use crate::precision::Precision;
 use crate::topic_view::TopicView;
 
 /// The readers of all topics.
-pub(crate) fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool) -> Page {
+pub(crate) fn page(list: &ReaderOverviews, address: &PageAddress, precision: Precision) -> Page {
     let total = first_row(address).saturating_add(list.readers.len() + list.omitted as usize);
     let has_trim = list.readers.iter().any(|reader| reader.kept_bytes.is_some());
     let content = html! {
@@ -44,12 +45,12 @@ pub(crate) fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool
                                 td.number.wide { @if reader.unknown.is_some() { "≥ " } (reader.lag) }
                                 td.number {
                                     @if reader.unknown.is_some() { "unknown" }
-                                    @else if !is_exact && reader.lag == 0 { span.quiet { "–" } }
-                                    @else { (figures::headroom(reader.headroom_ms, reader.headroom_bytes, is_exact)) }
+                                    @else if !precision.has_headroom(Some(reader.lag)) { span.quiet { "–" } }
+                                    @else { (precision.headroom(reader.headroom_ms, reader.headroom_bytes)) }
                                 }
                                 td.number.wide { (reader.partition) }
                             }
-                            @if has_trim { td.number { (figures::kept(reader.kept_bytes, is_exact)) } }
+                            @if has_trim { td.number { (precision.kept(reader.kept_bytes)) } }
                         }
                     } }
                 } }
@@ -57,7 +58,7 @@ pub(crate) fn page(list: &ReaderOverviews, address: &PageAddress, is_exact: bool
         }
         (pager(total, address))
         @if !list.readers.is_empty() { (figures::lag_note()) }
-        @if !is_exact { (figures::bounds_note()) }
+        (precision.note())
     };
     Page::new(StatusCode::OK, "Readers", content).following("")
 }
@@ -128,11 +129,11 @@ pub(super) fn ignored(reader: &ObservedReader) -> Option<String> {
 }
 
 /// The state of a group, in words. A Kafka cluster is not asked whether the group rebalances.
-pub(super) fn group_state(reader: &ObservedReader, is_exact: bool) -> Option<String> {
+pub(super) fn group_state(reader: &ObservedReader, precision: Precision) -> Option<String> {
     let members = figures::plural(reader.members, "member");
     Some(match reader.state.as_deref()? {
         "Empty" => "stopped".to_owned(),
-        state if is_exact => format!("{state}, {members}"),
+        state if precision == Precision::Exact => format!("{state}, {members}"),
         _ => format!("live, {members}"),
     })
 }
@@ -148,32 +149,33 @@ pub(super) fn is_headroom_unknown(on: &ReaderPosition) -> bool {
 }
 
 /// The cells for position, lag, age of the next record and headroom.
-pub(super) fn figures(on: &ReaderPosition, is_exact: bool, is_compacted: bool) -> Markup {
+pub(super) fn figures(on: &ReaderPosition, precision: Precision, is_compacted: bool) -> Markup {
     html! {
         td.number { (figures::count(on.position)) }
         td.number { (figures::lag(on.lag, is_compacted)) }
         td.number { @if let Some(behind) = on.behind_ms { @if on.is_age_bound { "≤ " } (units::about_duration_ms(behind)) } }
         td.number {
             @if is_headroom_unknown(on) { "unknown" }
-            @else if !is_exact && on.lag == Some(0) { span.quiet { "–" } }
-            @else { (figures::headroom(on.headroom_ms, on.headroom_bytes, is_exact)) }
+            @else if !precision.has_headroom(on.lag) { span.quiet { "–" } }
+            @else { (precision.headroom(on.headroom_ms, on.headroom_bytes)) }
         }
     }
 }
 
 fn row(view: &TopicView, reader: &ObservedReader, on: &ReaderPosition) -> Markup {
-    let state = ignored(reader).or_else(|| group_state(reader, view.is_exact));
+    let precision = view.precision();
+    let state = ignored(reader).or_else(|| group_state(reader, precision));
     let state = state.unwrap_or_else(|| reader.kind.noun().to_owned());
     html! {
         tr {
             (name(&reader.name, reader.at_risk, lost(on.already_lost, view.is_compacted()), on.unknown.as_deref(), &view.address))
-            (figures(on, view.is_exact, view.is_compacted()))
-            @if view.topic.trim.is_some() { td.number { (figures::kept(on.kept_bytes, view.is_exact)) } }
+            (figures(on, precision, view.is_compacted()))
+            @if view.topic.trim.is_some() { td.number { (precision.kept(on.kept_bytes)) } }
             td {
                 @match on.headroom_ms.filter(|_| !is_headroom_unknown(on)) {
-                    Some(0) if view.is_exact => "at the next pass",
+                    Some(0) if precision == Precision::Exact => "at the next pass",
                     Some(ms) => {
-                        @if !view.is_exact { "not before " }
+                        (precision.hedge("not before "))
                         (figures::time(view.now_ms.saturating_add(ms), MOMENT))
                     },
                     None => "",

@@ -10,7 +10,7 @@ use tidemark_operator::resource::topic::Topic;
 use super::figures::{self, MOMENT, Tone};
 use super::{Page, cluster, events, max_age, partitions, picture, readers, topics, trim, verdict, what_if};
 use crate::manifests::FolderReading;
-use crate::topic_view::TopicView;
+use crate::topic_view::{Backend, TopicView};
 
 /// Settings that are shown also where they have their default.
 const ALWAYS_SHOWN: [&str; 4] = ["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
@@ -34,7 +34,7 @@ pub(crate) fn page(
         (what_if::section(view))
         (readers::section(view))
         @if let Some(survey) = view.surveyed() { (partitions::section(view, survey)) }
-        div #configuration .columns { (settings(view)) @if view.is_exact { (access(&view.topic)) } }
+        div #configuration .columns { (settings(view)) @if let Backend::Engine(_) = view.backend { (access(&view.topic)) } }
         @if let Some(history) = history { section #events .card {
             div.row.spread {
                 h2 { "Events" }
@@ -56,10 +56,9 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
     let (tone, reason, message) = figures::ready(topic);
     let is_deleted = topic.deletion_due_ms.is_some() || figures::blocked_deletion(topic).is_some();
     // Nothing is applied to such a topic, so it has no condition.
-    let is_only_observed = !view.is_exact && topic.owner.is_none() && !is_deleted;
+    let is_only_observed = view.cluster().is_some() && topic.owner.is_none() && !is_deleted;
     let is_watched = view
-        .cluster
-        .as_ref()
+        .cluster()
         .is_some_and(|cluster| cluster.declared.contains_key(&topic.name));
     html! {
         div #state {
@@ -156,8 +155,10 @@ fn settings(view: &TopicView) -> Markup {
     let source = |key: &str, source| match source {
         _ if view.topic.unmanaged.contains_key(key) => "set on the topic",
         ValueSource::Default => "Kafka's default",
-        ValueSource::EngineDefault if view.is_exact => "default of the engine",
-        ValueSource::EngineDefault => "default of the brokers",
+        ValueSource::EngineDefault => match view.backend {
+            Backend::Engine(_) => "default of the engine",
+            Backend::Kafka(_) => "default of the brokers",
+        },
         ValueSource::Topic => "topic",
         ValueSource::Partition => "this partition",
     };

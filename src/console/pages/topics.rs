@@ -11,6 +11,7 @@ use super::figures::{self, plural};
 use super::{Page, findings, manifests, max_age, pager, trim};
 use crate::address::PageAddress;
 use crate::manifests::FolderReading;
+use crate::precision::Precision;
 
 const ORDERS: [(TopicOrder, &str); 4] = [
     (TopicOrder::Headroom, "headroom"),
@@ -147,7 +148,7 @@ fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
             }
             td.number {
                 @if overview.position.is_none() && topic.readers.checked > 0 { "unknown" }
-                @else { (figures::headroom(headroom_ms, overview.headroom_bytes, true)) }
+                @else { (Precision::Exact.headroom(headroom_ms, overview.headroom_bytes)) }
                 (figures::gauge(headroom_ms, retention_ms))
             }
         }

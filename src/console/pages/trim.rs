@@ -5,6 +5,7 @@ use tidemark_core::reason::Reason;
 
 use super::figures::{self, MOMENT, SHORT_NAME, Tone, column, plural};
 use crate::address::PageAddress;
+use crate::precision::Precision;
 use crate::topic_view::TopicView;
 
 /// The readers that the card lists; the table of a partition's readers has all.
@@ -66,7 +67,8 @@ pub(crate) fn section(view: &TopicView) -> Markup {
 fn kept_amount(trim: &ObservedTrim, bytes: i64) -> Markup {
     match trim.sizes_unknown {
         true => html! { (trim.amount(bytes)) },
-        false => figures::kept(Some(bytes), trim.exact),
+        false if trim.exact => Precision::Exact.kept(Some(bytes)),
+        false => Precision::Bounds.kept(Some(bytes)),
     }
 }
 

@@ -65,13 +65,13 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
                 @if freed > 0 {
                     " · frees "
                     @if verdict.lowering.as_ref().is_some_and(|effect| effect.bytes_at_least) { "at least " }
-                    @else if !view.is_exact { "about " }
+                    @else { (view.precision().hedge("about ")) }
                     (units::about_bytes(freed))
                 }
                 @if let Some(projected) = view.projected() {
                     @let start = projected.would_be_start;
                     " · partition " (projected.partition) ": log start " (projected.log_start) " → " (projected.shown_start())
-                    @let gone = view.segments.segments.iter().filter(|segment| segment.base_offset < start);
+                    @let gone = view.segments().into_iter().flatten().filter(|segment| segment.base_offset < start);
                     @let gone: usize = gone.map(|segment| segment.count).sum();
                     @if projected.exact { ", " (plural(gone, "segment")) " deleted" }
                 }
@@ -155,7 +155,7 @@ fn by_then(view: &TopicView) -> Markup {
             " UTC, as if no record came and no reader moved. "
             @if let Some((reader, _)) = first {
                 strong {
-                    "By then the settings in effect " (if view.is_exact { "delete" } else { "may delete" })
+                    "By then the settings in effect " (view.precision().hedge("may ")) "delete"
                     " unread records of " (figures::name(&reader.name))
                     @if others > 0 { " and " (plural(others, "other reader")) } "."
                 }
@@ -252,7 +252,7 @@ fn next_steps(view: &TopicView) -> Markup {
         !(policy.required.is_empty() && policy.ignored.is_empty() && policy.declared.is_empty());
     let needs_manifest = limits.is_empty()
         || limits.iter().any(|(field, _)| field.is_override())
-        || (!view.is_exact && view.has_manifest && has_own_readers);
+        || (view.cluster().is_some() && view.has_manifest && has_own_readers);
     let subject = if needs_manifest {
         let name = view
             .topic
@@ -280,7 +280,7 @@ fn next_steps(view: &TopicView) -> Markup {
         texts.push(("apply", command("apply")));
     }
     // A command that asks the brokers knows no gone reader, and would call the change safe.
-    if !view.is_exact
+    if view.cluster().is_some()
         && view
             .verdict()
             .is_some_and(|verdict| verdict.is_blocked_by_gone_reader())

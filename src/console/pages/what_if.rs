@@ -6,7 +6,7 @@ use tidemark_core::{keys, units};
 use super::verdict;
 use crate::question::{LimitField, WhatIf};
 use crate::stops;
-use crate::topic_view::TopicView;
+use crate::topic_view::{Backend, TopicView};
 
 /// The stops of "seen at", hours from now.
 const LATER_HOURS: [i64; 11] = [0, 1, 6, 12, 24, 48, 72, 96, 120, 144, 168];
@@ -39,7 +39,7 @@ pub(crate) fn section(view: &TopicView) -> Markup {
                 (slider(view, &seen_at(view)))
                 details #more open[more.iter().any(|field| !address.get(field.parameter).is_empty())] {
                     summary { "More limits" }
-                    @for field in more.into_iter().filter(|field| view.is_exact || !field.is_override()) {
+                    @for field in more.into_iter().filter(|field| view.cluster().is_none() || !field.is_override()) {
                         (slider(view, &limit(view, field)))
                     }
                 }
@@ -51,15 +51,14 @@ pub(crate) fn section(view: &TopicView) -> Markup {
 }
 
 fn limit(view: &TopicView, field: LimitField) -> Slider<'static> {
-    let (topic, partition, list) = (&view.topic, view.partition.partition, &view.segments);
-    let at_ms = view
-        .now_ms
-        .saturating_add(view.question.later_ms)
-        .saturating_add(list.headroom_ms);
-    let mut stops = match field.is_age() {
-        is_age if !view.is_exact => stops::common(is_age),
-        true => stops::by_age(&list.segments, at_ms),
-        false => stops::by_size(&list.segments),
+    let (topic, partition) = (&view.topic, view.partition.partition);
+    let mut stops = match &view.backend {
+        Backend::Kafka(_) => stops::common(field.is_age()),
+        Backend::Engine(list) if field.is_age() => {
+            let at_ms = view.now_ms.saturating_add(view.question.later_ms);
+            stops::by_age(&list.segments, at_ms.saturating_add(list.headroom_ms))
+        }
+        Backend::Engine(list) => stops::by_size(&list.segments),
     };
     let value = |question: &WhatIf| field.value(&question.desired(topic, partition), topic, partition);
     let declared = value(&WhatIf::default());

@@ -11,10 +11,11 @@ use super::StorageError;
 use crate::contract::{
     DesiredTopic, EngineEvent, EventList, EventQuery, ObservedMaxAge, ObservedReader, ObservedTopic,
     ObservedTrim, Owner, PlanQuery, ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery,
-    TopicList, TopicOrder, TopicOverviews, TopicQuery, Verdict,
+    TopicList, TopicOverviews, TopicQuery, Verdict,
 };
 use crate::reason::Reason;
 use crate::settings::Overrides;
+use crate::spec_rules::StorageKind;
 use crate::survey::{DirectorySurvey, Survey, SurveyPage, SurveyQuery};
 
 /// The answer to a call of [`InspectStorage`].
@@ -70,8 +71,8 @@ pub(crate) const MAX_READER_TOPICS: usize = 50;
 
 /// The reading half of [`Storage`](super::Storage), with lists of topics, readers, segments and events.
 pub trait InspectStorage: Debug + Send + Sync + 'static {
-    /// Whether segments are known. Without them, log starts and headroom are bounds.
-    fn is_exact(&self) -> bool;
+    /// Only the engine knows segments. Without them, log starts and headroom are bounds.
+    fn kind(&self) -> StorageKind;
 
     /// A page of all topics.
     fn overview<'a>(&'a self, query: &'a TopicQuery) -> Inspected<'a, TopicOverviews>;
@@ -79,54 +80,11 @@ pub trait InspectStorage: Debug + Send + Sync + 'static {
     /// As [`Storage::observe`](super::Storage::observe).
     fn topic<'a>(&'a self, topic: &'a str) -> Inspected<'a, Option<ObservedTopic>>;
 
-    /// The readers of a topic, with their positions on one partition.
-    fn readers<'a>(&'a self, topic: &'a str, partition: i32) -> Inspected<'a, ReaderList>;
-
-    /// The readers of a topic, with their positions on all partitions.
-    fn positions<'a>(&'a self, topic: &'a str) -> Inspected<'a, ReaderList> {
-        Box::pin(async move {
-            let mut all = self.readers(topic, 0).await?;
-            let count = self
-                .topic(topic)
-                .await?
-                .map_or(0, |topic| topic.partition_count());
-            for partition in 1..count {
-                for reader in self.readers(topic, partition).await?.readers {
-                    let mut known = all.readers.iter_mut();
-                    match known.find(|known| (known.kind, &known.name) == (reader.kind, &reader.name)) {
-                        Some(known) => known.positions.extend(reader.positions),
-                        None => all.readers.push(reader),
-                    }
-                }
-            }
-            Ok(all)
-        })
-    }
+    /// The readers of a topic, with their positions on one partition or on all.
+    fn readers<'a>(&'a self, topic: &'a str, partition: Option<i32>) -> Inspected<'a, ReaderList>;
 
     /// Every topic, by name. One that cannot be observed is an error, not a gap.
-    fn all_topics(&self) -> Inspected<'_, TopicList> {
-        Box::pin(async move {
-            let mut query = TopicQuery {
-                sort: TopicOrder::Name,
-                ..TopicQuery::default()
-            };
-            let mut topics = Vec::new();
-            loop {
-                let page = self.overview(&query).await?;
-                let names = page.topics.into_iter().map(|one| one.topic.name);
-                let names: Vec<String> = names
-                    .chain(page.unavailable.into_iter().map(|one| one.0))
-                    .collect();
-                for name in &names {
-                    topics.extend(self.topic(name).await?);
-                }
-                query.offset += names.len();
-                if names.is_empty() || query.offset >= page.matching {
-                    return Ok(TopicList { topics });
-                }
-            }
-        })
-    }
+    fn all_topics(&self) -> Inspected<'_, TopicList>;
 
     /// Sizes, readers and lowest safe values of all topics; only a Kafka cluster has them.
     fn survey(&self) -> Inspected<'_, Option<Arc<ClusterSurvey>>> {
@@ -158,7 +116,7 @@ pub trait InspectStorage: Debug + Send + Sync + 'static {
             }
             let mut topics = Vec::new();
             for wanted in all.readers.iter().take(MAX_READER_TOPICS) {
-                let mut readers = self.positions(&wanted.topic).await?.readers.into_iter();
+                let mut readers = self.readers(&wanted.topic, None).await?.readers.into_iter();
                 let found = readers.find(|reader| reader.kind == wanted.kind && reader.name == name);
                 topics.extend(found.map(|reader| (wanted.topic.clone(), reader)));
             }
@@ -176,10 +134,12 @@ pub trait InspectStorage: Debug + Send + Sync + 'static {
     /// The segments of a partition; none where they are not known.
     fn segments<'a>(
         &'a self,
-        topic: &'a str,
-        partition: i32,
-        query: &'a SegmentQuery,
-    ) -> Inspected<'a, SegmentList>;
+        _topic: &'a str,
+        _partition: i32,
+        _query: &'a SegmentQuery,
+    ) -> Inspected<'a, SegmentList> {
+        Box::pin(async { Ok(SegmentList::default()) })
+    }
 
     /// Past events.
     fn events<'a>(&'a self, query: &'a EventQuery) -> Inspected<'a, EventList>;

@@ -6,9 +6,10 @@ use std::sync::{Arc, Weak};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tidemark_core::contract::{
     DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, PendingChange, PlanQuery, ProblemCode,
-    ReaderList, ReaderOverview, ReaderOverviews, ReaderQuery, SafeLimit, SegmentList, SegmentQuery,
-    TopicFigures, TopicList, TopicOverview, TopicOverviews, TopicQuery, Verdict,
+    ReaderList, ReaderOverview, ReaderOverviews, ReaderQuery, SafeLimit, TopicFigures, TopicList,
+    TopicOverview, TopicOverviews, TopicQuery, Verdict,
 };
+use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::StorageError;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, TopicDeclaration};
 use tidemark_core::survey::{ReaderSurvey, Survey, SurveyPage, SurveyQuery, TopicSurvey};
@@ -281,8 +282,8 @@ async fn shown_topics(
 }
 
 impl InspectStorage for Manager {
-    fn is_exact(&self) -> bool {
-        false
+    fn kind(&self) -> StorageKind {
+        StorageKind::Kafka
     }
 
     fn overview<'a>(&'a self, query: &'a TopicQuery) -> Inspected<'a, TopicOverviews> {
@@ -347,26 +348,20 @@ impl InspectStorage for Manager {
         })
     }
 
-    fn readers<'a>(&'a self, topic: &'a str, partition: i32) -> Inspected<'a, ReaderList> {
-        Box::pin(async move {
-            let mut list = self.positions(topic).await?;
-            for reader in &mut list.readers {
-                reader
-                    .positions
-                    .retain(|position| position.partition == partition);
-            }
-            Ok(list)
-        })
-    }
-
-    fn positions<'a>(&'a self, topic: &'a str) -> Inspected<'a, ReaderList> {
+    fn readers<'a>(&'a self, topic: &'a str, partition: Option<i32>) -> Inspected<'a, ReaderList> {
         Box::pin(async move {
             let polled = surveyed_poll(self).await?;
             let Some(survey) = polled.cluster.survey.topic(topic) else {
                 return Err(not_polled(topic));
             };
+            let mut readers = Vec::from_iter(survey.readers.iter().map(ReaderSurvey::observed));
+            for reader in &mut readers {
+                reader
+                    .positions
+                    .retain(|one| partition.is_none_or(|only| only == one.partition));
+            }
             Ok(ReaderList {
-                readers: survey.readers.iter().map(ReaderSurvey::observed).collect(),
+                readers,
                 incomplete: polled.cluster.survey.all_problems(),
             })
         })
@@ -403,10 +398,6 @@ impl InspectStorage for Manager {
                 ..query.select(readers.collect())
             })
         })
-    }
-
-    fn segments<'a>(&'a self, _: &'a str, _: i32, _: &'a SegmentQuery) -> Inspected<'a, SegmentList> {
-        Box::pin(async { Ok(SegmentList::default()) })
     }
 
     fn events<'a>(&'a self, query: &'a EventQuery) -> Inspected<'a, EventList> {

@@ -8,8 +8,7 @@ use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use tidemark_core::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, EventList, EventQuery, ObservedTopic, OwnedTopic, PlanQuery,
-    ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews,
-    TopicQuery,
+    ReaderList, ReaderOverviews, ReaderQuery, TopicList, TopicOverviews, TopicQuery,
 };
 use tidemark_core::contract::{FollowedRules, Owner, PolicyRules, ReadersPolicy, Verdict, WhenNone};
 use tidemark_core::event_history::EventHistory;
@@ -377,8 +376,8 @@ macro_rules! inspected {
 }
 
 impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
-    fn is_exact(&self) -> bool {
-        self.manager.is_exact()
+    fn kind(&self) -> StorageKind {
+        InspectStorage::kind(&self.manager)
     }
 
     fn records_events(&self) -> bool {
@@ -388,13 +387,11 @@ impl<C: ClusterClient> InspectStorage for ClusterStorage<C> {
     inspected! {
         fn overview(query: &'a TopicQuery) -> TopicOverviews;
         fn topic(topic: &'a str) -> Option<ObservedTopic>;
-        fn readers(topic: &'a str, partition: i32) -> ReaderList;
-        fn positions(topic: &'a str) -> ReaderList;
+        fn readers(topic: &'a str, partition: Option<i32>) -> ReaderList;
         fn all_topics() -> TopicList;
         fn survey() -> Option<Arc<ClusterSurvey>>;
         fn survey_page(query: &'a SurveyQuery) -> Option<SurveyPage>;
         fn all_readers(query: ReaderQuery) -> ReaderOverviews;
-        fn segments(topic: &'a str, partition: i32, query: &'a SegmentQuery) -> SegmentList;
         fn events(query: &'a EventQuery) -> EventList;
         fn what_if(topic: &'a str, desired: &'a DesiredTopic, query: PlanQuery) -> Verdict;
         fn changes() -> Events;

@@ -151,7 +151,7 @@ async fn a_required_group_that_the_cluster_does_not_know_is_listed() {
     let mut desired = owned_by("1");
     desired.readers.required = vec!["audit".to_owned()];
     world.storage.apply("orders", &desired).await.unwrap();
-    let listed = world.storage.readers("orders", 0).await.unwrap();
+    let listed = world.storage.readers("orders", Some(0)).await.unwrap();
     let mut names: Vec<&str> = listed.readers.iter().map(|reader| reader.name.as_str()).collect();
     names.sort_unstable();
     assert_eq!(names, ["audit", "billing"]);

@@ -11,6 +11,7 @@ use tidemark_core::contract::{
     ReaderList, ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews,
     TopicQuery, Verdict,
 };
+use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected};
 use tokio_util::sync::CancellationToken;
 
@@ -68,8 +69,8 @@ fn get<T: DeserializeOwned>(client: &ControlClient, path: Result<String, Storage
 }
 
 impl InspectStorage for ControlClient {
-    fn is_exact(&self) -> bool {
-        true
+    fn kind(&self) -> StorageKind {
+        StorageKind::Engine
     }
 
     fn overview<'a>(&'a self, query: &'a TopicQuery) -> Inspected<'a, TopicOverviews> {
@@ -80,14 +81,9 @@ impl InspectStorage for ControlClient {
         Box::pin(self.observe(topic))
     }
 
-    fn readers<'a>(&'a self, topic: &'a str, partition: i32) -> Inspected<'a, ReaderList> {
+    fn readers<'a>(&'a self, topic: &'a str, partition: Option<i32>) -> Inspected<'a, ReaderList> {
         let path = format!("/v1/topics/{}/readers", segment(topic));
-        let partition = Some(partition);
         get(self, with_query(&path, PositionQuery { partition }))
-    }
-
-    fn positions<'a>(&'a self, topic: &'a str) -> Inspected<'a, ReaderList> {
-        get(self, Ok(format!("/v1/topics/{}/readers", segment(topic))))
     }
 
     fn all_topics(&self) -> Inspected<'_, TopicList> {
@@ -136,8 +132,8 @@ pub struct RemoteCluster {
 }
 
 impl InspectStorage for RemoteCluster {
-    fn is_exact(&self) -> bool {
-        false
+    fn kind(&self) -> StorageKind {
+        StorageKind::Kafka
     }
 
     fn overview<'a>(&'a self, query: &'a TopicQuery) -> Inspected<'a, TopicOverviews> {
@@ -148,8 +144,12 @@ impl InspectStorage for RemoteCluster {
         self.api.topic(topic)
     }
 
-    fn readers<'a>(&'a self, topic: &'a str, partition: i32) -> Inspected<'a, ReaderList> {
+    fn readers<'a>(&'a self, topic: &'a str, partition: Option<i32>) -> Inspected<'a, ReaderList> {
         self.api.readers(topic, partition)
+    }
+
+    fn all_topics(&self) -> Inspected<'_, TopicList> {
+        self.api.all_topics()
     }
 
     fn survey(&self) -> Inspected<'_, Option<Arc<ClusterSurvey>>> {
@@ -165,10 +165,6 @@ impl InspectStorage for RemoteCluster {
 
     fn all_readers(&self, query: ReaderQuery) -> Inspected<'_, ReaderOverviews> {
         self.api.all_readers(query)
-    }
-
-    fn segments<'a>(&'a self, _: &'a str, _: i32, _: &'a SegmentQuery) -> Inspected<'a, SegmentList> {
-        Box::pin(async { Ok(SegmentList::default()) })
     }
 
     fn events<'a>(&'a self, query: &'a EventQuery) -> Inspected<'a, EventList> {

@@ -172,15 +172,7 @@ async fn plan_deletion<S: Storage>(request: StorageRequest<S>) -> JsonOrProblem<
 
 async fn readers<S: InspectStorage>(request: StorageRequest<S>) -> JsonOrProblem<ReaderList> {
     let PositionQuery { partition } = request.query()?;
-    let mut list = request.storage.positions(request.topic()).await?;
-    if let Some(partition) = partition {
-        for reader in &mut list.readers {
-            reader
-                .positions
-                .retain(|position| position.partition == partition);
-        }
-    }
-    Ok(Json(list))
+    Ok(Json(request.storage.readers(request.topic(), partition).await?))
 }
 
 async fn segments<S: InspectStorage>(request: StorageRequest<S>) -> JsonOrProblem<SegmentList> {
