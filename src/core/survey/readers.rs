@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{OffsetSpan, PartitionSurvey, RetentionLimits, least, scaled};
-use crate::contract::{ObservedReader, OpenTransaction, ReaderKind, ReaderPosition};
+use crate::contract::{ObservedReader, OpenTransaction, ReaderKind, ReaderOverview, ReaderPosition};
 use crate::retention::{Activity, HeadroomLeft, is_lasting_reader, is_throwaway};
 use crate::telemetry::text;
 
@@ -436,13 +436,27 @@ impl ReaderSurvey {
         ObservedReader {
             kind: self.kind,
             name: self.name.clone(),
-            at_risk: self.at_risk || self.headroom_ms() == Some(0),
+            at_risk: self.is_at_risk(),
             ignored: self.ignored.clone(),
             state: self.group_state(),
             members: self.members,
             clients: self.clients.clone(),
             positions: self.positions.iter().map(PositionSurvey::observed).collect(),
         }
+    }
+
+    /// As the control API lists it among the readers of all topics.
+    pub fn overview(&self, topic: &str) -> ReaderOverview {
+        let mut overview = ReaderOverview::new(topic, self.kind, &self.name);
+        overview.at_risk = self.is_at_risk();
+        for position in &self.positions {
+            overview.add(&position.observed());
+        }
+        overview
+    }
+
+    fn is_at_risk(&self) -> bool {
+        self.at_risk || self.headroom_ms() == Some(0)
     }
 
     fn sum(&self, figure: impl Fn(&PositionSurvey) -> i64) -> i64 {

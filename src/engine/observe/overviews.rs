@@ -1,6 +1,7 @@
 //! Topics and readers in short, for lists over all topics. Files are read for declared readers only.
 use tidemark_core::contract::{ObservedTopic, ReaderOverview, TopicFigures, TopicOverview};
-use tidemark_core::retention::CountedReader;
+use tidemark_core::retention::{CountedReader, Reader};
+use tidemark_core::survey::ReaderSurvey;
 
 use crate::guard::pending::PendingChanges;
 use crate::readers::TopicReaders;
@@ -36,15 +37,6 @@ impl ListedTopic<'_> {
         }
         overview
     }
-
-    fn reader(&self, counted: &CountedReader) -> ReaderOverview {
-        let reader = &counted.reader;
-        let mut overview = ReaderOverview::new(self.name(), reader.kind, &reader.name);
-        (0..self.topic.record.partitions)
-            .filter_map(|partition| position_of(self.readers, self.topic, partition, counted, self.now_ms))
-            .for_each(|position| overview.add(&position.observed()));
-        overview
-    }
 }
 
 impl TopicFigures for ListedTopic<'_> {
@@ -68,9 +60,13 @@ impl TopicFigures for ListedTopic<'_> {
         let pending = self.pending.get(self.name());
         let at_risk = pending.map_or_else(Vec::new, |pending| pending.verdict.readers_at_risk);
         let overview = |counted: &CountedReader| {
-            let mut overview = self.reader(counted);
-            overview.at_risk |= at_risk.iter().any(|reader| reader.name == overview.name);
-            overview
+            let Reader { kind, name, .. } = &counted.reader;
+            let partitions = 0..self.topic.record.partitions;
+            let positions = partitions
+                .filter_map(|number| position_of(self.readers, self.topic, number, counted, self.now_ms));
+            let mut reader = ReaderSurvey::new(*kind, name, positions.collect());
+            reader.at_risk = at_risk.iter().any(|blocking| blocking.name == reader.name);
+            reader.overview(self.name())
         };
         let counted = self.readers.counted(self.topic);
         counted.iter().map(overview).collect()

@@ -74,17 +74,10 @@ impl TopicFigures for InspectedTopic<'_> {
     }
 
     fn readers(&self) -> Vec<ReaderOverview> {
-        let overview = |reader: &ReaderSurvey| {
-            let reader = reader.observed();
-            let mut overview = ReaderOverview::new(&self.survey.name, reader.kind, &reader.name);
-            overview.at_risk = reader.at_risk;
-            reader
-                .positions
-                .iter()
-                .for_each(|position| overview.add(position));
-            overview
-        };
-        self.survey.counted().map(overview).collect()
+        self.survey
+            .counted()
+            .map(|reader| reader.overview(self.name()))
+            .collect()
     }
 }
 
