@@ -356,8 +356,7 @@ impl<'a> Wiring<'a> {
             events: Arc::clone(&self.events),
             metrics: self.control.metrics().clone(),
             alert_below: self.config.headroom_alert,
-            low: Mutex::default(),
-            expiring: Mutex::default(),
+            dangers: Mutex::default(),
             cut: Mutex::default(),
         }
     }

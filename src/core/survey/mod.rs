@@ -3,6 +3,7 @@
 //!
 //! A figure that could not be read is absent, and has its cause beside it. No zero stands in for it.
 mod advice;
+mod alerts;
 mod diagnosis;
 mod disks;
 mod findings;
@@ -19,6 +20,7 @@ mod trim_advice;
 
 pub use advice::{DEFAULT_OUTAGE_MS, RetentionAdvice, restores_table};
 pub(crate) use advice::{TABLE_WARNING, looks_like_state};
+pub use alerts::Alerts;
 pub use diagnosis::{
     Diagnosis, DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, FreeingStep, GoesEarly, KeptBy,
     MIN_DIAGNOSED_BYTES, RemoteStorage,

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
-use tidemark_core::retention::{CountedReader, PositionState, expiry_warning};
+use tidemark_core::retention::{CountedReader, PositionState};
 use tidemark_log::partition::PartitionLog;
 
 use crate::readers::TopicReaders;
@@ -34,10 +34,5 @@ impl TopicReaders {
             });
         }
         names
-    }
-
-    /// What an event says of such a group.
-    pub fn expiry_warning(&self, group: &str) -> String {
-        expiry_warning(group, self.offsets_retention_ms)
     }
 }

@@ -9,9 +9,9 @@ use tidemark_broker::groups::fetchers;
 use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::positions::add_gone;
 use tidemark_core::retention::{
-    CountedPosition, CountedReader, Reader, Role, counted_readers, step_for_reader,
+    CountedPosition, CountedReader, Reader, Role, counted_readers, expiry_warning, step_for_reader,
 };
-use tidemark_core::survey::after_a_loss;
+use tidemark_core::survey::{Alerts, after_a_loss};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::metrics::{Metrics, TopicReader};
 use tidemark_core::telemetry::text;
@@ -23,20 +23,29 @@ use crate::state::clock_guard::ClockGuard;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::topics::findings::{limits_of, min_age_cut};
 
-/// Topic, reader and partition.
-type ReaderOnPartition = (String, Arc<str>, i32);
-
-/// The readers with little headroom that a pass has found.
-#[derive(Debug, Default)]
-pub(crate) struct LowHeadroom {
-    readers: BTreeSet<ReaderOnPartition>,
-    /// The readers with low headroom that only trim endangers.
-    by_trim: BTreeSet<ReaderOnPartition>,
-    /// The readers with low headroom that are gone.
-    gone: BTreeSet<ReaderOnPartition>,
-    /// Topics and their groups whose offsets will expire.
-    expiring: BTreeSet<(String, Arc<str>)>,
+/// What `HeadroomLow` warns of.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Danger {
+    /// The offsets of a group on a guarded topic will expire.
+    Expiry { topic: String, group: Arc<str> },
+    /// A reader has little headroom.
+    Loss {
+        topic: String,
+        reader: Arc<str>,
+        partition: i32,
+    },
 }
+
+/// What decides the advice on a loss.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Circumstances {
+    /// Whether only trim endangers the reader.
+    is_by_trim: bool,
+    is_gone: bool,
+}
+
+/// The dangers that a pass has found.
+pub(crate) type LowHeadroom = BTreeMap<Danger, Circumstances>;
 
 /// Log starts of a partition before and after a pass.
 #[derive(Debug, Clone)]
@@ -58,12 +67,10 @@ pub(crate) struct ReaderWatch {
     pub metrics: Metrics,
     /// A reader that may stop for less than this is reported.
     pub alert_below: Duration,
-    /// Readers with little headroom at the last pass, each with the sequence number of its event.
-    pub low: Mutex<BTreeMap<ReaderOnPartition, u64>>,
-    /// Guarded topics and their groups whose offsets will expire, likewise. Locked before `low`.
-    pub expiring: Mutex<BTreeMap<(String, Arc<str>), u64>>,
+    /// The dangers at the last pass, each with the sequence number of its event.
+    pub dangers: Mutex<Alerts<Danger, u64>>,
     /// The topics whose limits cut into `minAge`, at the last pass.
-    pub cut: Mutex<BTreeSet<String>>,
+    pub cut: Mutex<Alerts<String>>,
 }
 
 impl ReaderWatch {
@@ -157,9 +164,10 @@ impl ReaderWatch {
         }
         let now_ms = self.clock_guard.now_for_verdict();
         if topic.record.is_guarded() {
-            let expiring = self.readers.expiring(topic, readers, now_ms).into_iter();
-            low.expiring
-                .extend(expiring.map(|group| (topic.record.name.clone(), group)));
+            for group in self.readers.expiring(topic, readers, now_ms) {
+                let topic = topic.record.name.clone();
+                low.entry(Danger::Expiry { topic, group }).or_default();
+            }
         }
         let readers = Vec::from_iter(
             readers
@@ -184,12 +192,14 @@ impl ReaderWatch {
                 let by_trim =
                     || headroom_under_trim(topic, partition, reader, Role::Counted, now_ms, trim_alert_ms?);
                 if by_settings || by_trim().is_some() {
-                    let key = (topic.record.name.clone(), Arc::clone(&reader.name), partition);
-                    low.by_trim.extend((!by_settings).then(|| key.clone()));
-                    low.gone.extend(
-                        (reader.position(partition).is_gone() && reader.is_gone()).then(|| key.clone()),
-                    );
-                    low.readers.insert(key);
+                    let danger = Danger::Loss {
+                        topic: topic.record.name.clone(),
+                        reader: Arc::clone(&reader.name),
+                        partition,
+                    };
+                    let found = low.entry(danger).or_default();
+                    found.is_by_trim |= !by_settings;
+                    found.is_gone |= reader.position(partition).is_gone() && reader.is_gone();
                 }
             }
         }
@@ -197,99 +207,82 @@ impl ReaderWatch {
 
     /// Reports each topic once whose limits cut into its `minAge`, until they do not.
     pub(crate) fn report_cuts(&self) {
-        let now_ms = self.clock_guard.now_for_verdict();
-        let mut cuts = self.cut.lock();
-        let reported = std::mem::take(&mut *cuts);
-        for topic in self.catalog.snapshot().iter() {
-            let (record, name) = (&topic.record, &topic.record.name);
-            let mut logs = topic.logs();
-            let Some(cut) = logs.find_map(|(_, log)| min_age_cut(log, record.readers.min_age_ms, now_ms))
-            else {
-                continue;
-            };
-            if !reported.contains(name) {
-                self.events.emit(
-                    EventKind::MinAgeCut,
-                    name,
-                    record.owner.as_ref(),
-                    format!("{name}: {cut}"),
-                );
-            }
-            cuts.insert(name.clone());
+        let (now_ms, topics) = (self.clock_guard.now_for_verdict(), self.catalog.snapshot());
+        let cuts = topics.iter().filter_map(|topic| {
+            let (record, mut logs) = (&topic.record, topic.logs());
+            let cut = logs.find_map(|(_, log)| min_age_cut(log, record.readers.min_age_ms, now_ms))?;
+            Some((record.name.clone(), (record.owner.as_ref(), cut)))
+        });
+        for (name, (owner, cut)) in self.cut.lock().newly_found(cuts.collect(), |_| false) {
+            self.events
+                .emit(EventKind::MinAgeCut, &name, owner, format!("{name}: {cut}"));
         }
-    }
-
-    fn report_expiring(&self, expiring: BTreeSet<(String, Arc<str>)>) {
-        let mut reported = self.expiring.lock();
-        reported.retain(|key, _| expiring.contains(key));
-        for key in expiring {
-            reported.entry(key).or_insert_with_key(|(topic, group)| {
-                let message = format!("{topic}: {}", self.readers.expiry_warning(group));
-                self.report_danger(topic, message)
-            });
-        }
-    }
-
-    /// Returns the sequence number of the event.
-    fn report_danger(&self, topic: &str, message: String) -> u64 {
-        let state = self.catalog.by_name(topic);
-        let owner = state.as_ref().and_then(|state| state.record.owner.as_ref());
-        self.events
-            .emit_for(None, EventKind::HeadroomLow, topic, owner, message)
     }
 
     /// The sequence numbers of the `HeadroomLow` events whose danger lasts. It checks their topics again, because a
     /// reader may have caught up since the last pass. Blocks.
     pub(crate) fn lasting_dangers(&self) -> BTreeSet<u64> {
-        let (mut expiring, mut low) = (self.expiring.lock(), self.low.lock());
-        let mut names = BTreeSet::from_iter(low.keys().map(|(topic, ..)| topic));
-        names.extend(expiring.keys().map(|(topic, _)| topic));
+        let mut dangers = self.dangers.lock();
+        let names = dangers
+            .active()
+            .map(|(Danger::Expiry { topic, .. } | Danger::Loss { topic, .. }, _)| topic);
         let mut found = LowHeadroom::default();
-        for topic in names.into_iter().filter_map(|name| self.catalog.by_name(name)) {
+        for topic in BTreeSet::from_iter(names)
+            .into_iter()
+            .filter_map(|name| self.catalog.by_name(name))
+        {
             self.find_low(&topic, &self.readers.counted(&topic), &mut found);
         }
-        expiring.retain(|key, _| found.expiring.contains(key));
-        low.retain(|key, _| found.readers.contains(key));
-        low.values().chain(expiring.values()).copied().collect()
+        // A new danger is left to the next pass.
+        dangers.update(found, |_| false, |_, _| None);
+        dangers.active().map(|(_, sequence)| *sequence).collect()
     }
 
-    /// Reports each reader with little headroom once, until it has caught up.
-    pub(crate) fn report_low(
-        &self,
-        LowHeadroom {
-            readers: low,
-            by_trim,
-            gone,
-            expiring,
-        }: LowHeadroom,
-    ) {
-        self.report_expiring(expiring);
-        let mut reported = self.low.lock();
-        reported.retain(|key, _| low.contains(key));
-        for key @ (topic, reader, partition) in &low {
-            let Some(state) = self
-                .catalog
-                .by_name(topic)
-                .filter(|_| !reported.contains_key(key))
-            else {
-                continue;
-            };
-            let limits = state.log(*partition).map(|log| limits_of(&log.settings()));
-            let raise = limits.unwrap_or_default().raise_advice();
-            let has_own_settings = state.record.baseline().partition_config.contains_key(partition);
-            let step = step_for_reader(gone.contains(key));
-            let cure = match by_trim.contains(key) {
-                true => "trim waits for a consumer without a group only ten minutes, so list it under spec.readers.declared"
-                    .to_owned(),
-                false if has_own_settings => format!("{step}, or raise {raise} in spec.partitionConfig"),
-                false => format!("{step}, or raise {raise}"),
-            };
-            let message = format!(
-                "{} is about to lose records of topic {topic} partition {partition}: its headroom is below the alert \
-                 threshold; {cure}",
-                text::name(reader)
-            );
-            reported.insert(key.clone(), self.report_danger(topic, message));
-        }
+    /// The number of reported dangers of one kind.
+    pub(crate) fn count_dangers(&self, is_of_kind: fn(&Danger) -> bool) -> usize {
+        let dangers = self.dangers.lock();
+        dangers.active().filter(|(danger, _)| is_of_kind(danger)).count()
     }
+
+    /// Reports each danger once, until it has ended.
+    pub(crate) fn report_low(&self, low: LowHeadroom) {
+        let report = |danger: &Danger, circumstances| {
+            let (Danger::Expiry { topic, .. } | Danger::Loss { topic, .. }) = danger;
+            let state = self.catalog.by_name(topic);
+            let message = match danger {
+                Danger::Expiry { group, .. } => format!(
+                    "{topic}: {}",
+                    expiry_warning(group, self.readers.offsets_retention_ms)
+                ),
+                Danger::Loss {
+                    reader, partition, ..
+                } => loss_warning(state.as_ref()?, reader, *partition, circumstances),
+            };
+            let owner = state.as_ref().and_then(|state| state.record.owner.as_ref());
+            Some(
+                self.events
+                    .emit_for(None, EventKind::HeadroomLow, topic, owner, message),
+            )
+        };
+        self.dangers.lock().update(low, |_| false, report);
+    }
+}
+
+fn loss_warning(topic: &TopicState, reader: &str, partition: i32, circumstances: Circumstances) -> String {
+    let limits = topic.log(partition).map(|log| limits_of(&log.settings()));
+    let raise = limits.unwrap_or_default().raise_advice();
+    let has_own_settings = topic.record.baseline().partition_config.contains_key(&partition);
+    let step = step_for_reader(circumstances.is_gone);
+    let cure = match circumstances.is_by_trim {
+        true => "trim waits for a consumer without a group only ten minutes, so list it under spec.readers.declared"
+            .to_owned(),
+        false if has_own_settings => format!("{step}, or raise {raise} in spec.partitionConfig"),
+        false => format!("{step}, or raise {raise}"),
+    };
+    format!(
+        "{} is about to lose records of topic {} partition {partition}: its headroom is below the alert \
+         threshold; {cure}",
+        text::name(reader),
+        topic.record.name
+    )
 }

@@ -1,5 +1,5 @@
 //! Readers that have lost records or are about to: the metrics and events of each poll.
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::min_age::MinAgeCut;
 use tidemark_core::retention::{expiry_warning, step_for_reader};
 use tidemark_core::survey::{
-    LossTracker, ReaderLoss, ReaderSurvey, Survey, TopicSurvey, UnknownCause, after_a_loss,
+    Alerts, LossTracker, ReaderLoss, ReaderSurvey, Survey, TopicSurvey, UnknownCause, after_a_loss,
 };
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
@@ -24,7 +24,7 @@ use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 const DEFAULT_HEADROOM_ALERT: Duration = Duration::from_secs(3_600);
 
 /// What a reader of a topic is warned of.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Warning {
     topic: String,
     kind: ReaderKind,
@@ -32,7 +32,7 @@ struct Warning {
     danger: Danger,
 }
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Danger {
     Loss,
     Expiry,
@@ -68,9 +68,9 @@ pub(super) struct ReaderEvents {
     pub headroom_alert: Option<Duration>,
     losses: LossTracker,
     /// The readers that were reported as close to a loss, until they no longer are.
-    close: BTreeSet<Warning>,
+    close: Alerts<Warning>,
     /// The topics whose limits were reported to cut into `minAge`, until they do not.
-    cut: BTreeSet<String>,
+    cut: Alerts<String>,
 }
 
 impl ReaderEvents {
@@ -125,8 +125,9 @@ impl ReaderEvents {
         let mut close = expiring(&survey);
         close.extend(close_to_a_loss(&survey, alert_ms));
         // A poll that cannot see a danger does not end it.
-        let mut reported = std::mem::take(&mut self.close);
-        reported.retain(|warning| close.contains_key(warning) || warning.may_be_hidden(&survey));
+        let close = self
+            .close
+            .newly_found(close, |warning| warning.may_be_hidden(&survey));
         trim.complete(&mut survey, &now.state, topics);
         add_remembered(&mut survey.losses, unsurveyed.of_vanished);
         let losses = survey.losses.clone();
@@ -148,18 +149,14 @@ impl ReaderEvents {
             emit(&topic, EventKind::MinAgeCut, message, EventFacts::Topic);
         }
         for (warning, message) in close {
-            if !reported.contains(&warning) {
-                let reader = EventFacts::Readers(vec![warning.reader.clone()]);
-                emit(&warning.topic, EventKind::HeadroomLow, message, reader);
-                reported.insert(warning);
-            }
+            let reader = EventFacts::Readers(vec![warning.reader]);
+            emit(&warning.topic, EventKind::HeadroomLow, message, reader);
         }
-        self.close = reported;
     }
 
     /// Gives the topics with `minAge` the ages of their logs, and returns those whose limits have begun to cut into it.
     fn new_cuts(&mut self, trim: &TrimController<'_>, survey: &mut Survey) -> Vec<(String, MinAgeCut)> {
-        let mut cuts = Vec::new();
+        let mut cuts = BTreeMap::new();
         for topic in survey
             .topics
             .iter_mut()
@@ -170,13 +167,10 @@ impl ReaderEvents {
                 one.oldest_ms = first.get(&one.partition).copied();
             }
             if let Some(cut) = topic.min_age_cut(survey.at_ms) {
-                cuts.push((topic.name.clone(), cut));
+                cuts.insert(topic.name.clone(), cut);
             }
         }
-        let now = cuts.iter().map(|(topic, _)| topic.clone()).collect();
-        let reported = std::mem::replace(&mut self.cut, now);
-        cuts.retain(|(topic, _)| !reported.contains(topic));
-        cuts
+        self.cut.newly_found(cuts, |_| false)
     }
 }
 

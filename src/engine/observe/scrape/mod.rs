@@ -23,7 +23,7 @@ use tidemark_core::telemetry::series::{GaugeValue, Labels, Series};
 use crate::guard::Guard;
 use crate::observe::scrape::reader_series::ReadersScraped;
 use crate::readers::record_times::RecordTimes;
-use crate::readers::watch::ReaderWatch;
+use crate::readers::watch::{Danger, ReaderWatch};
 use crate::state::clock_guard::ClockGuard;
 use crate::state::state_check::StateCheck;
 use crate::topics::registry::TopicRegistry;
@@ -148,12 +148,20 @@ fn whole(scrape: &Scrape) -> Vec<Series<GaugeValue>> {
         (
             "tidemark_readers_expiring",
             "Stopped groups with unread records whose offsets will expire",
-            figure(scrape.watch.expiring.lock().len()),
+            figure(
+                scrape
+                    .watch
+                    .count_dangers(|one| matches!(one, Danger::Expiry { .. })),
+            ),
         ),
         (
             "tidemark_readers_low_headroom",
             "Readers about to lose records",
-            figure(scrape.watch.low.lock().len()),
+            figure(
+                scrape
+                    .watch
+                    .count_dangers(|one| matches!(one, Danger::Loss { .. })),
+            ),
         ),
     ]
     .map(|(name, help, value)| Series::single(name, help, value))
