@@ -180,6 +180,8 @@ pub struct PlanNote {
     pub sentence: String,
     /// Whether `--strict` accepts it: `--selector` left it out, or the change removes it.
     pub passes_strict: bool,
+    /// Whether it is about defaults of brokers. It goes if the plan checks those.
+    pub is_about_defaults: bool,
 }
 
 impl PlanNote {
@@ -188,6 +190,7 @@ impl PlanNote {
             name: name.to_owned(),
             sentence,
             passes_strict: false,
+            is_about_defaults: false,
         }
     }
 }

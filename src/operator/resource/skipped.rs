@@ -40,6 +40,19 @@ pub struct Skipped {
     /// Why it is not checked, as a clause.
     pub reason: String,
     pub mentions: Mentions,
+    pub kind: SkippedKind,
+}
+
+/// What a plan has to tell apart among what is skipped.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SkippedKind {
+    /// It sets defaults of brokers, which a plan can check in another way.
+    BrokerDefaults,
+    /// The topic of another operator, which need not be one of Kafka.
+    OtherTopic {
+        group: String,
+    },
+    Other,
 }
 
 /// The Topics that something may be meant to declare.
@@ -97,6 +110,7 @@ pub fn file(text: &str, reason: &str) -> ManifestEntry {
         subject: "the file".to_owned(),
         reason: reason.to_owned(),
         mentions: Mentions::in_text(text),
+        kind: SkippedKind::Other,
     };
     ManifestEntry::of_file(text, Meaning::Skipped(skipped))
 }
@@ -107,11 +121,13 @@ pub(super) fn resource(node: &Node, group: &str, kind: &str) -> Option<ManifestE
     let name = text(&["metadata", "name"]).unwrap_or_default();
     let mut subject = shortened(format!("{kind} {name}").trim());
     let (mut fingerprint, mut mentions) = (node.fingerprint(), Mentions::none());
+    let mut skipped_kind = SkippedKind::Other;
     let reason = match (group, kind) {
         (GROUP, _) => "only the operator on Kubernetes reads it".to_owned(),
         (STRIMZI_GROUP, "Kafka") => {
             let defaults = deleting_defaults(node)?;
             fingerprint = document::fingerprint((name, &defaults));
+            skipped_kind = SkippedKind::BrokerDefaults;
             format!(
                 "it sets defaults for all topics ({defaults}), and a lower default can delete unread records; {CHECK_DEFAULTS}"
             )
@@ -119,6 +135,11 @@ pub(super) fn resource(node: &Node, group: &str, kind: &str) -> Option<ManifestE
         _ if is_about_topics(kind) => {
             let names = [Some(name), text(&["spec", "topicName"]), text(&["spec", "name"])];
             mentions = Mentions::Names(names.into_iter().flatten().map(str::to_owned).collect());
+            if kind.ends_with("Topic") && !name.is_empty() {
+                skipped_kind = SkippedKind::OtherTopic {
+                    group: shortened(group),
+                };
+            }
             format!("it is a resource of another operator ({})", shortened(group))
         }
         (_, "") if matches!(node.value, Value::Map(_)) => {
@@ -132,6 +153,7 @@ pub(super) fn resource(node: &Node, group: &str, kind: &str) -> Option<ManifestE
         subject,
         reason,
         mentions,
+        kind: skipped_kind,
     };
     let meaning = match group {
         GROUP => Meaning::KafkaCluster(skipped),
@@ -186,6 +208,7 @@ pub(super) fn embedded(document: &Node) -> Vec<ManifestEntry> {
                 document.line
             ),
             mentions,
+            kind: SkippedKind::Other,
         };
         entries.push(ManifestEntry::new(
             node.line,

@@ -324,7 +324,10 @@ impl<'a> ManifestComparison<'a> {
                     "--base: {name} is changed or removed, which is not checked; in the base {}",
                     skipped.reason
                 );
-                subject.notes.push(PlanNote::new(name, sentence));
+                subject.notes.push(PlanNote {
+                    is_about_defaults: skipped.is_about_defaults,
+                    ..PlanNote::new(name, sentence)
+                });
             }
         }
     }

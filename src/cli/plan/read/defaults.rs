@@ -4,7 +4,7 @@ use tidemark_core::telemetry::text::shortened;
 
 use tidemark_operator::resource::document::Node;
 use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
-use tidemark_operator::resource::skipped::{CHECK_DEFAULTS, is_deleting_default};
+use tidemark_operator::resource::skipped::is_deleting_default;
 
 use super::manifests::{DeploymentId, Read};
 use super::selector::TopicSelector;
@@ -130,8 +130,7 @@ pub fn select(
     let (selected, others): (Vec<_>, Vec<_>) = found
         .into_iter()
         .partition(|one| selector.is_none_or(|selector| selector.matches(&one.labels)));
-    let is_its_note =
-        |note: &PlanNote, name: &str| note.name == name && note.sentence.contains(CHECK_DEFAULTS);
+    let is_its_note = |note: &PlanNote, name: &str| note.name == name && note.is_about_defaults;
     for other in others {
         let named = |label: &String| selector.is_some_and(|selector| selector.to_string().contains(label));
         let notes = subject

@@ -6,7 +6,7 @@ use tidemark_core::telemetry::text;
 use super::scan;
 use crate::resource::contents::{self, ManifestEntry, Meaning, ReadOptions};
 use crate::resource::kustomization::{self, Kustomization};
-use crate::resource::skipped::{self, Mentions, Skipped};
+use crate::resource::skipped::{self, Mentions, Skipped, SkippedKind};
 
 /// Documentation shows manifests without declaring them.
 const DOCUMENTATION: [&str; 5] = ["adoc", "html", "md", "mdx", "rst"];
@@ -31,6 +31,7 @@ pub fn entries(path: &Path, text: &str, options: ReadOptions<'_>) -> Vec<Manifes
             } else {
                 Mentions::none()
             },
+            kind: SkippedKind::Other,
         };
         return vec![ManifestEntry::of_file(text, Meaning::Skipped(skipped))];
     }

@@ -13,7 +13,7 @@ use super::rules::{self, RulesReading};
 use super::scan::{self, Scan};
 use crate::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
 use crate::resource::manifest::Manifests;
-use crate::resource::skipped::{Mentions, Skipped};
+use crate::resource::skipped::{Mentions, Skipped, SkippedKind};
 use crate::resource::target::Target;
 use crate::resource::topic::Topic;
 
@@ -54,6 +54,7 @@ impl Unapplied {
             subject,
             reason,
             mentions,
+            ..
         }) = skipped(&entry.meaning)
         else {
             return;
@@ -80,6 +81,7 @@ fn skipped(meaning: &Meaning) -> Option<Skipped> {
         subject: format!("KafkaTopic {name}").trim_end().to_owned(),
         reason: "Strimzi applies KafkaTopics; `tidemark plan --kafka` checks them".to_owned(),
         mentions,
+        kind: SkippedKind::Other,
     };
     match meaning {
         Meaning::Skipped(skipped) | Meaning::KafkaCluster(skipped) => Some(skipped.clone()),
@@ -100,6 +102,7 @@ fn skipped(meaning: &Meaning) -> Option<Skipped> {
             reason: "the manifests count as they are; to apply it, run on the output of `kubectl kustomize`"
                 .to_owned(),
             mentions: Mentions::none(),
+            kind: SkippedKind::Other,
         }),
         _ => None,
     }

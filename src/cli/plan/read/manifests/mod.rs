@@ -8,6 +8,7 @@ use tidemark_operator::preview;
 use tidemark_operator::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
 use tidemark_operator::resource::desired;
 use tidemark_operator::resource::manifest::ValidationError;
+use tidemark_operator::resource::skipped::{Skipped, SkippedKind};
 use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::scan::Key;
 
@@ -370,16 +371,15 @@ impl Read {
                     is_overlay: false,
                 });
             }
-            // The reason has the group of its kind.
-            Meaning::Skipped(skipped)
-                if skipped.subject.contains("Topic ") && names_other_service(&skipped.reason) =>
-            {
-                return;
-            }
+            Meaning::Skipped(Skipped {
+                kind: SkippedKind::OtherTopic { group },
+                ..
+            }) if names_other_service(&group) => return,
             Meaning::Skipped(skipped) => {
-                let skipped =
-                    SkippedManifest::new(file, line, &skipped.subject, &skipped.reason, fingerprint);
-                return self.skipped.push(skipped);
+                return self.skipped.push(SkippedManifest {
+                    is_about_defaults: skipped.kind == SkippedKind::BrokerDefaults,
+                    ..SkippedManifest::new(file, line, &skipped.subject, &skipped.reason, fingerprint)
+                });
             }
             Meaning::KafkaCluster(_) | Meaning::Kustomization(_) | Meaning::Unrelated => return,
         };

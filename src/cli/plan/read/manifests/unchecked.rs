@@ -47,6 +47,8 @@ pub struct SkippedManifest {
     pub reason: String,
     pub fingerprint: u64,
     pub relevance: Relevance,
+    /// See [`PlanNote::is_about_defaults`].
+    pub is_about_defaults: bool,
 }
 
 /// When a plan with a base names what is skipped.
@@ -68,6 +70,7 @@ impl SkippedManifest {
             reason: reason.to_owned(),
             fingerprint,
             relevance: Relevance::IfChanged,
+            is_about_defaults: false,
         }
     }
 
@@ -89,7 +92,10 @@ impl SkippedManifest {
             "{}{line}: {} is not checked: {}",
             self.file, self.subject, self.reason
         );
-        PlanNote::new(self.name(), sentence)
+        PlanNote {
+            is_about_defaults: self.is_about_defaults,
+            ..PlanNote::new(self.name(), sentence)
+        }
     }
 }
 

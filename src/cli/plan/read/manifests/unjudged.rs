@@ -150,7 +150,10 @@ impl Unjudged {
         let identity = fingerprint(identity);
         self.skipped.extend(found.iter().map(|mention| {
             let fingerprint = fingerprint((identity, mention.fingerprint));
-            SkippedManifest::new(file.shown, mention.line, subject, &mention.reason(), fingerprint)
+            SkippedManifest {
+                is_about_defaults: mention.is_about_defaults(),
+                ..SkippedManifest::new(file.shown, mention.line, subject, &mention.reason(), fingerprint)
+            }
         }));
     }
 }

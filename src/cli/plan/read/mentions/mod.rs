@@ -72,14 +72,24 @@ pub struct Mention {
 }
 
 impl Mention {
+    /// Whether its key is a default of brokers that a plan can check.
+    pub fn is_about_defaults(&self) -> bool {
+        let key = self.key.as_deref().unwrap_or(self.name);
+        !self.is_tool() && is_guarded_default(&key.to_lowercase().replace('_', "."))
+    }
+
+    fn is_tool(&self) -> bool {
+        TOOLS.iter().any(|(tool, _)| *tool == self.name)
+    }
+
     /// Why its document is not checked, as a clause.
     pub fn reason(&self) -> String {
-        if TOOLS.iter().any(|(tool, _)| *tool == self.name) {
+        if self.is_tool() {
             return format!("it runs {}, which can change or delete topics", self.name);
         }
         let key = self.key.as_deref().unwrap_or(self.name);
         let reason = format!("it has {key}, which may decide what a Kafka topic keeps");
-        match is_guarded_default(&key.to_lowercase().replace('_', ".")) {
+        match self.is_about_defaults() {
             true => format!("{reason}; {CHECK_DEFAULTS}"),
             false => reason,
         }

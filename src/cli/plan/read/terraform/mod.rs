@@ -127,7 +127,10 @@ impl<'a> FoundChanges<'a> {
                 subject.notes.push(PlanNote::new(&address, sentence));
             } else if let Some(unchecked) = UncheckedResource::from_entry(entry, &facts) {
                 let sentence = format!("{file}: {address} is not checked: {}", unchecked.why);
-                subject.notes.push(PlanNote::new(&address, sentence));
+                subject.notes.push(PlanNote {
+                    is_about_defaults: unchecked.is_about_defaults,
+                    ..PlanNote::new(&address, sentence)
+                });
                 if unchecked.reaches_all_topics {
                     self.reaching_all_topics.push(address);
                 }

@@ -46,6 +46,8 @@ pub struct UncheckedResource {
     pub why: String,
     /// Whether it reaches topics that the plan itself does not change.
     pub reaches_all_topics: bool,
+    /// Whether it sets defaults of brokers that a plan can check.
+    pub is_about_defaults: bool,
 }
 
 impl UncheckedResource {
@@ -56,10 +58,15 @@ impl UncheckedResource {
         let alone = |why: String| Self {
             why,
             reaches_all_topics: false,
+            is_about_defaults: false,
         };
         let for_all = |why: String| Self {
-            why,
             reaches_all_topics: true,
+            ..alone(why)
+        };
+        let of_defaults = |lead: &str| Self {
+            is_about_defaults: true,
+            ..for_all(format!("{lead}{DEFAULTS}; {CHECK_DEFAULTS}"))
         };
         // A new cluster has no records.
         if !action.changes() || (action == TerraformAction::Create && is_cluster(kind)) {
@@ -88,12 +95,10 @@ impl UncheckedResource {
             |attribute: &str| before[attribute] != after[attribute] || has_true(&unknown[attribute]);
         let why = match kind {
             "aws_msk_configuration" | "confluent_kafka_cluster_config" => {
-                return Some(for_all(format!("{DEFAULTS}; {CHECK_DEFAULTS}")));
+                return Some(of_defaults(""));
             }
             "aws_msk_cluster" if switches("configuration_info") => {
-                return Some(for_all(format!(
-                    "its configuration_info changes; {DEFAULTS}; {CHECK_DEFAULTS}"
-                )));
+                return Some(of_defaults("its configuration_info changes; "));
             }
             "kubernetes_manifest" if [&before, &after].into_iter().any(is_other_topic) => {
                 "its manifest is the topic of another operator"
@@ -123,11 +128,10 @@ impl UncheckedResource {
                     .provisioner
                     .clone()
                     .filter(|_| action != TerraformAction::Update);
-                let why = changed.or(ran)?;
-                return Some(if is_cluster(kind) {
-                    for_all(why)
-                } else {
-                    alone(why)
+                return Some(Self {
+                    is_about_defaults: changed.as_ref().is_some_and(Mention::is_about_defaults),
+                    reaches_all_topics: is_cluster(kind),
+                    why: changed.map(|mention| mention.reason()).or(ran)?,
                 });
             }
         };
@@ -187,7 +191,7 @@ fn applies_topics(attributes: &Value) -> bool {
 }
 
 /// The first key about retention whose value changes or is not known yet, as a clause.
-fn changed_mention(kind: &str, [before, after, unknown]: [&Value; 3], is_sensitive: bool) -> Option<String> {
+fn changed_mention(kind: &str, [before, after, unknown]: [&Value; 3], is_sensitive: bool) -> Option<Mention> {
     let found = |attributes: &Value| {
         let mut attributes = attributes.clone();
         // What the API server has made of the manifest is unknown in every plan that changes it.
@@ -207,7 +211,7 @@ fn changed_mention(kind: &str, [before, after, unknown]: [&Value; 3], is_sensiti
     let mut mention = added.chain(removed).chain(found(&only_true(unknown))).next()?;
     // The keys of a sensitive map are a part of its value.
     mention.key.take_if(|_| is_sensitive);
-    Some(mention.reason())
+    Some(mention)
 }
 
 /// `after_unknown` without what is known.
