@@ -67,7 +67,7 @@ pub(super) async fn in_order(engine: &Arc<Engine>) -> Stopped {
 fn close(engine: &Engine) -> Stopped {
     // A change that was under way is complete before the logs close.
     let _lock = engine.topics.lock.lock();
-    engine.passes.report_rest();
+    engine.passes.trimmer.report_rest();
     let topics = engine.topics.catalog.snapshot();
     let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
     let are_online = partitions.all(Result::is_ok);

@@ -53,6 +53,8 @@ use crate::upkeep::health::{AskFileSystem, StorageHealth};
 use crate::upkeep::housekeeping::{Housekeeping, StopSignal};
 use crate::upkeep::kept_tombstones::KeptTombstones;
 use crate::upkeep::reader_summaries::{Listeners, ReaderReports};
+use crate::upkeep::retention_passes::max_age::{AgedTopics, MaxAgeWatch};
+use crate::upkeep::retention_passes::trim::{TrimProgressByTopic, Trimmer};
 use crate::upkeep::retention_passes::{PassState, RetentionPasses};
 use crate::{Engine, EngineError};
 
@@ -376,6 +378,28 @@ impl<'a> Wiring<'a> {
             health: Arc::clone(&self.health),
             events: Arc::clone(&self.events),
             metrics: self.control.metrics().clone(),
+            trimmer: Trimmer {
+                config: Arc::clone(&self.config),
+                catalog: Arc::clone(&self.catalog),
+                readers: self.readers(),
+                vanished: Arc::clone(&runner.guard.vanished),
+                pending: Arc::clone(&self.listeners.pending),
+                commit_lock: Arc::clone(&self.commit_lock),
+                clock_guard: Arc::clone(&self.clock_guard),
+                state_check: Arc::clone(&self.state_check),
+                events: Arc::clone(&self.events),
+                metrics: self.control.metrics().clone(),
+                running: Mutex::default(),
+                topics: TrimProgressByTopic::default(),
+                sums: Mutex::default(),
+            },
+            max_age: MaxAgeWatch {
+                config: Arc::clone(&self.config),
+                pending: Arc::clone(&self.listeners.pending),
+                clock_guard: Arc::clone(&self.clock_guard),
+                events: Arc::clone(&self.events),
+                topics: AgedTopics::default(),
+            },
             state: PassState::default(),
         }
     }

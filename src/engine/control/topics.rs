@@ -14,6 +14,7 @@ use tidemark_core::survey::{SurveyPage, SurveyQuery};
 use super::problem::Failure;
 use super::{Control, ControlBackend};
 use crate::refusal::Refusal;
+use crate::upkeep::retention_passes::trim_once;
 
 type JsonResult<T> = Result<Json<T>, Failure>;
 type Name = Result<Path<String>, PathRejection>;
@@ -110,7 +111,7 @@ pub(super) async fn trim(
             ));
         }
         request.readers = rules.policy(&topic, request.readers);
-        backend.passes.trim_once(&topic, &request)
+        trim_once::trim_once(&backend.passes.trimmer, &topic, &request)
     })
     .await
 }

@@ -207,8 +207,8 @@ impl Observer {
             volume: self.health.volume(),
             last_applied_ms: record.last_applied_ms,
             next_pass_ms: self.passes.state.next_ms(),
-            trim: self.passes.observe_trim(topic, &readers),
-            max_age: self.passes.observe_max_age(topic),
+            trim: self.passes.trimmer.observe_trim(topic, &readers),
+            max_age: self.passes.max_age.observe(topic),
         }
     }
 
@@ -395,7 +395,7 @@ impl Observer {
         let log = topic.online(partition)?;
         let now_ms = self.clock_guard.now_for_verdict();
         let rules = Rules::from(&*log.settings());
-        let trim = self.passes.trim_request(topic, partition);
+        let trim = self.passes.trimmer.trim_request(topic, partition);
         let trimmed_to = trim.map_or(i64::MIN, |request| log.plan_trim(now_ms, request).new_log_start);
         let mut segments =
             log.with_pass_view(now_ms, |view| segment_list::list(view, &rules, trimmed_to, query));

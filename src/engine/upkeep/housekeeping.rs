@@ -141,7 +141,7 @@ impl Housekeeping {
             fail_point("housekeeping::before-pass");
             self.passes.run();
         }
-        self.passes.begin_trims();
+        self.passes.trimmer.begin_trims();
         self.passes.vanished.report();
         for topic in self.passes.readers.follow_consumers(&self.topics.catalog) {
             self.runner.guard.pending.wake(&topic);

@@ -3,10 +3,9 @@
 //! A partition that fails is reported and skipped; the others are passed over all the same. What a lowering
 //! promised to readers is compared with each log as it is when its segments are deleted, while no commit
 //! takes effect.
-mod max_age;
-mod trim;
-mod trim_once;
-mod trim_records;
+pub(crate) mod max_age;
+pub(crate) mod trim;
+pub(crate) mod trim_once;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +16,6 @@ use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_core::contract::{EventKind, PartitionPass, PassReport};
 use tidemark_core::retention::{Blocked, DeletionReason, FutureTime, Promises, counted_readers};
 use tidemark_core::telemetry::metrics::Metrics;
-use tidemark_core::trim::TrimSums;
 use tidemark_log::error::LogError;
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::phase::Phase;
@@ -55,23 +53,20 @@ pub(crate) struct RetentionPasses {
     pub health: Arc<StorageHealth>,
     pub events: Arc<Events>,
     pub metrics: Metrics,
+    pub trimmer: trim::Trimmer,
+    pub max_age: max_age::MaxAgeWatch,
     pub state: PassState,
 }
 
 /// What the last pass found.
 #[derive(Debug, Default)]
 pub(crate) struct PassState {
-    /// One pass at a time.
-    running: Mutex<()>,
     /// Partitions where a timestamp in the future keeps segments from expiring.
     blocked: Mutex<BTreeSet<(String, i32)>>,
     /// Whether the clock guard let nothing be deleted.
     blocked_by_clock: AtomicBool,
     /// When the next pass is due, wall time in ms.
     next_ms: AtomicI64,
-    pub trims: trim::TrimProgressByTopic,
-    trim_sums: Mutex<TrimSums>,
-    pub ages: max_age::AgedTopics,
 }
 
 impl PassState {
@@ -109,7 +104,7 @@ impl RetentionPasses {
     /// One pass over all partitions now. Blocks.
     pub fn run(&self) -> PassReport {
         let started = self.config.clock.monotonic();
-        let running = self.state.running.lock();
+        let running = self.trimmer.running.lock();
         let now_ms = self.time_of_pass();
         let mut found = Found::default();
         found.report.at_ms = self.config.clock.wall_ms();
@@ -117,8 +112,8 @@ impl RetentionPasses {
         // After the time of the pass was taken: what is safe from now on is safe then.
         let unchecked = self.runner.recheck_parts_in_force();
         let topics = self.catalog.snapshot();
-        self.state.trims.retain(&topics);
-        self.state.ages.retain(&topics);
+        self.trimmer.topics.retain(&topics);
+        self.max_age.topics.retain(&topics);
         let mut low = LowHeadroom::default();
         for topic in topics.iter() {
             let is_checked = !unchecked.contains(&topic.record.name);
@@ -133,16 +128,17 @@ impl RetentionPasses {
             // Collecting the readers is the larger part of a pass that deletes nothing, so it is done once.
             let readers = self.readers.counted(topic);
             if topic.record.trim.is_some() {
-                self.trim(topic, &readers, now_ms.filter(|_| may_delete), &mut found);
+                self.trimmer
+                    .trim(topic, &readers, now_ms.filter(|_| may_delete), &mut found);
             }
             self.watch.find_low(topic, &readers, &mut low);
-            self.report_max_age(topic);
+            self.max_age.report(topic);
         }
         self.report_blocked(found.blocked);
         self.watch.report_low(low);
         self.watch.report_cuts();
         self.vanished.report_and_prune();
-        self.report_due_trims();
+        self.trimmer.report_due_trims();
         drop(running);
         let took = self.config.clock.monotonic().saturating_sub(started);
         self.metrics.retention_pass_seconds.observe(took.as_secs_f64());

@@ -43,7 +43,7 @@ pub(super) fn series(scrape: &Scrape) -> ([Series<GaugeValue>; 7], Series<u64>) 
         let record = &topic.record;
         let labels = || vec![("topic", record.name.clone())];
         if let Some(trim) = record.trim {
-            let counters = passes.state.trims.counters(topic);
+            let counters = passes.trimmer.topics.counters(topic);
             floor.push(labels(), GaugeValue::Millis(trim.older_than_ms));
             trimmed.push(labels(), counters.map_or(0, |counters| counters.records));
             if let Some(counters) = counters {
@@ -55,7 +55,7 @@ pub(super) fn series(scrape: &Scrape) -> ([Series<GaugeValue>; 7], Series<u64>) 
             max_age.push(labels(), GaugeValue::Millis(ms));
             overdue.push(
                 labels(),
-                GaugeValue::Whole(passes.state.ages.is_overdue(topic).into()),
+                GaugeValue::Whole(passes.max_age.topics.is_overdue(topic).into()),
             );
         }
         if record.readers.min_age_ms.is_some() {

@@ -1,5 +1,6 @@
 //! `maxAge` on the engine: each pass checks the promise and reports a change. Nothing is deleted for it.
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidemark_core::contract::{EventKind, ObservedMaxAge};
@@ -8,8 +9,10 @@ use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use uuid::Uuid;
 
-use super::RetentionPasses;
-use crate::guard::pending::PendingTarget;
+use crate::config::EngineConfig;
+use crate::events::Events;
+use crate::guard::pending::{PendingChanges, PendingTarget};
+use crate::state::clock_guard::ClockGuard;
 use crate::topics::ages::{age_settings, first_timestamp, largest_timestamp, settings_in_force};
 use crate::topics::catalog::{Snapshot, TopicState};
 
@@ -73,11 +76,21 @@ impl AgedTopics {
     }
 }
 
-impl RetentionPasses {
+/// Checks `maxAge` on the topics that have it.
+#[derive(Debug)]
+pub(crate) struct MaxAgeWatch {
+    pub config: Arc<EngineConfig>,
+    pub pending: Arc<PendingChanges>,
+    pub clock_guard: Arc<ClockGuard>,
+    pub events: Arc<Events>,
+    pub topics: AgedTopics,
+}
+
+impl MaxAgeWatch {
     /// The state of `maxAge` on a topic; `None` without it.
-    pub fn observe_max_age(&self, topic: &TopicState) -> Option<ObservedMaxAge> {
-        let found = self.check_max_age(topic)?;
-        self.state.ages.with(topic, |progress| {
+    pub fn observe(&self, topic: &TopicState) -> Option<ObservedMaxAge> {
+        let found = self.check(topic)?;
+        self.topics.with(topic, |progress| {
             let is_reported =
                 |(reason, message): &(Reason, String)| (*reason, message) == (found.reason, &found.message);
             progress.is_status_stale |= !progress.reported.as_ref().is_some_and(is_reported);
@@ -86,11 +99,11 @@ impl RetentionPasses {
     }
 
     /// A topic's part of a pass.
-    pub(super) fn report_max_age(&self, topic: &TopicState) {
-        let Some(found) = self.check_max_age(topic) else {
+    pub(super) fn report(&self, topic: &TopicState) {
+        let Some(found) = self.check(topic) else {
             return;
         };
-        let (before, was_stale) = self.state.ages.with(topic, |progress| {
+        let (before, was_stale) = self.topics.with(topic, |progress| {
             let before = progress.reported.replace((found.reason, found.message.clone()));
             (before, std::mem::take(&mut progress.is_status_stale))
         });
@@ -105,7 +118,7 @@ impl RetentionPasses {
         }
     }
 
-    fn check_max_age(&self, topic: &TopicState) -> Option<ObservedMaxAge> {
+    fn check(&self, topic: &TopicState) -> Option<ObservedMaxAge> {
         let record = &topic.record;
         let max_age_ms = record.max_age_ms?;
         let interval = self.config.check_interval;
@@ -127,9 +140,6 @@ impl RetentionPasses {
                 reader: Some(reader),
             }),
         };
-        check.observed(
-            &self.state.ages.timestamps(topic),
-            self.clock_guard.now_for_verdict(),
-        )
+        check.observed(&self.topics.timestamps(topic), self.clock_guard.now_for_verdict())
     }
 }

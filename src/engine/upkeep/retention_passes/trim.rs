@@ -8,21 +8,30 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_core::contract::{EventKind, ObservedTrim, TrimPolicy};
 use tidemark_core::decision::{PartitionCut, TrimFacts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CountedReader, Rules, SegmentProfile};
 use tidemark_core::telemetry::clock::millis;
-use tidemark_core::trim::{DELETION_REASON, PositionWindow, TrimObstacle, TrimRecord};
+use tidemark_core::telemetry::metrics::Metrics;
+use tidemark_core::trim::{DELETION_REASON, PositionWindow, TrimObstacle, TrimRecord, TrimSums};
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::phase::Phase;
 use tidemark_log::retain::{RetentionOutcome, TrimRequest};
 use uuid::Uuid;
 
-use super::{Found, PARTITIONS_AT_ONCE, RetentionPasses, nothing_done};
+use super::{Found, PARTITIONS_AT_ONCE, nothing_done};
+use crate::config::EngineConfig;
+use crate::events::Events;
+use crate::guard::pending::PendingChanges;
+use crate::readers::TopicReaders;
 use crate::readers::trim::{TrimSurvey, least_position, obstacle_of};
-use crate::topics::catalog::{Snapshot, TopicState};
+use crate::readers::vanished::VanishedReaders;
+use crate::state::clock_guard::ClockGuard;
+use crate::state::state_check::StateCheck;
+use crate::topics::catalog::{Catalog, Snapshot, TopicState};
 
 /// What is remembered of the topics with `trim`, by their ids.
 #[derive(Debug, Default)]
@@ -138,17 +147,36 @@ impl TrimProgressByTopic {
     }
 }
 
-impl RetentionPasses {
+/// Trims the topics that have `trim`, and reports what it deletes.
+#[derive(Debug)]
+pub(crate) struct Trimmer {
+    pub config: Arc<EngineConfig>,
+    pub catalog: Arc<Catalog>,
+    pub readers: TopicReaders,
+    pub vanished: Arc<VanishedReaders>,
+    pub pending: Arc<PendingChanges>,
+    pub commit_lock: Arc<CommitLock>,
+    pub clock_guard: Arc<ClockGuard>,
+    pub state_check: Arc<StateCheck>,
+    pub events: Arc<Events>,
+    pub metrics: Metrics,
+    /// One pass or single trim at a time.
+    pub running: Mutex<()>,
+    pub topics: TrimProgressByTopic,
+    pub sums: Mutex<TrimSums>,
+}
+
+impl Trimmer {
     /// Observes the topics whose `trim` is new, so that their wait does not begin only with the next pass.
     pub fn begin_trims(&self) {
         // Beside a pass, an older list of topics could bring back the windows of an earlier edit.
-        let Some(_running) = self.state.running.try_lock() else {
+        let Some(_running) = self.running.try_lock() else {
             return;
         };
         let topics = self.catalog.snapshot();
-        self.state.trims.retain(&topics);
+        self.topics.retain(&topics);
         for topic in topics.iter().filter(|topic| topic.record.trim.is_some()) {
-            let progress = self.state.trims.get(topic);
+            let progress = self.topics.get(topic);
             if progress.is_none_or(|progress| !progress.lock().is_of(topic)) {
                 let readers = self.readers.counted(topic);
                 self.observe_positions(topic, &readers, &mut self.progress(topic).lock(), None);
@@ -159,7 +187,7 @@ impl RetentionPasses {
     /// The state of trim on a topic that has these counted readers; `None` without `trim`.
     pub fn observe_trim(&self, topic: &TopicState, readers: &[CountedReader]) -> Option<ObservedTrim> {
         let mut trim = self.survey(topic, readers)?;
-        let Some(progress) = self.state.trims.get(topic) else {
+        let Some(progress) = self.topics.get(topic) else {
             self.add_wait(topic, None, &mut trim);
             return Some(trim);
         };
@@ -196,8 +224,7 @@ impl RetentionPasses {
             &topic.log(partition)?.bounds(),
         );
         let progress = self
-            .state
-            .trims
+            .topics
             .get(topic)
             .filter(|_| self.obstacle(topic).is_none())?;
         let mut progress = progress.lock();
@@ -262,7 +289,7 @@ impl RetentionPasses {
     }
 
     fn progress(&self, topic: &TopicState) -> Arc<Mutex<TrimProgress>> {
-        let mut topics = self.state.trims.0.lock();
+        let mut topics = self.topics.0.lock();
         let progress = topics.entry(topic.record.id).or_insert_with(|| {
             let mut progress = TrimProgress::default();
             progress.counters.since_ms = self.config.clock.wall_ms();
@@ -271,7 +298,7 @@ impl RetentionPasses {
         Arc::clone(progress)
     }
 
-    pub(super) fn monotonic_ms(&self) -> i64 {
+    fn monotonic_ms(&self) -> i64 {
         millis(self.config.clock.monotonic())
     }
 
@@ -495,6 +522,39 @@ impl RetentionPasses {
         let segments = u64::try_from(outcome.deleted.len()).unwrap_or(u64::MAX);
         self.metrics
             .retention_deleted(DELETION_REASON, segments, records, bytes);
+    }
+
+    /// Logs a round. An event reports the sum of many.
+    pub(super) fn record_trim(&self, topic: &TopicState, round: TrimRecord) {
+        let name = &topic.record.name;
+        tracing::info!(topic = name, "{round}");
+        if let Some(former) = self.sums.lock().add(name, round) {
+            self.report_sum(name, &former);
+        }
+    }
+
+    /// At the end of a pass.
+    pub(super) fn report_due_trims(&self) {
+        self.report_trims(self.monotonic_ms());
+    }
+
+    /// At a stop: emits the events that are still to come.
+    pub fn report_rest(&self) {
+        self.vanished.report();
+        self.report_trims(i64::MAX);
+    }
+
+    fn report_trims(&self, due_at_ms: i64) {
+        for (topic, sum) in self.sums.lock().take_due(due_at_ms) {
+            self.report_sum(&topic, &sum);
+        }
+    }
+
+    fn report_sum(&self, topic: &str, sum: &TrimRecord) {
+        let state = self.catalog.by_name(topic);
+        let owner = state.as_ref().and_then(|state| state.record.owner.as_ref());
+        self.events
+            .emit(EventKind::Trimmed, topic, owner, format!("{topic}: {sum}"));
     }
 }
 
