@@ -79,14 +79,6 @@ impl KafkaAddress<'_> {
     }
 }
 
-impl EngineAddress {
-    /// Names the Kafka cluster with this id, for which the control API at this address answers.
-    pub(crate) fn cluster_behind(&self, id: &str) -> String {
-        let id = tidemark_core::telemetry::text::escaped(id);
-        format!("the Kafka cluster {id} behind {}", without_user(&self.control))
-    }
-}
-
 impl Backend<'_> {
     /// Names it on standard error. Whether an engine or a Kafka cluster is behind a control address is not known
     /// before it answers.

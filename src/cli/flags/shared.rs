@@ -97,6 +97,15 @@ impl EngineAddress {
         ControlClient::trusting(&self.control, control_token_file, Some(&roots))
             .map_err(|error| anyhow!("--control-ca {}: {error}", file.display()))
     }
+
+    /// Names the Kafka cluster with this id, for which the control API at this address answers.
+    pub(crate) fn cluster_behind(&self, id: &str) -> String {
+        let id = tidemark_core::telemetry::text::escaped(id);
+        format!(
+            "the Kafka cluster {id} behind {}",
+            super::backend::without_user(&self.control)
+        )
+    }
 }
 
 /// Checks the URL of a control API.

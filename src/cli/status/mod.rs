@@ -9,6 +9,7 @@ use clap::{Args, ValueEnum};
 use kube::api::ObjectMeta;
 use tidemark_core::retention::matches;
 use tidemark_core::telemetry::text;
+use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
 use tidemark_operator::resource::topic::Topic;
 
 use super::complete::resource_names;
@@ -202,6 +203,25 @@ impl StatusView {
 
     pub(crate) fn wants(&self, metadata: &ObjectMeta) -> bool {
         self.names.is_empty() || self.names.iter().any(|name| selects_resource(name, metadata))
+    }
+
+    /// Prints those that are asked for, in a table of their own. Returns whether they answer every name, so that nothing
+    /// else is to be shown.
+    ///
+    /// # Errors
+    /// Standard output cannot be written.
+    pub(crate) fn show_overdue(&self, mut deletions: Vec<OverdueDeletion>) -> anyhow::Result<bool> {
+        let is_named = |pattern: &str, deletion: &OverdueDeletion| {
+            let (namespace, name) = deletion.owner.split_once('/').unwrap_or_default();
+            matches(pattern, &deletion.topic) || selects(pattern, namespace, name)
+        };
+        deletions.retain(|one| self.names.is_empty() || self.names.iter().any(|name| is_named(name, one)));
+        if deletions.is_empty() || !self.is_for_people() {
+            return Ok(false);
+        }
+        let is_all = self.is_of_one() && !self.watch;
+        output::show(&(overdue::screen(&deletions) + if is_all { "" } else { "\n" }))?;
+        Ok(is_all)
     }
 }
 

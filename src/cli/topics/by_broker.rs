@@ -22,46 +22,44 @@ use crate::surveying::{has_pattern, keep_matching};
 const MAX_DIRECTORIES: usize = 3;
 const MAX_TOPICS: usize = 5;
 
-impl TopicsCommand {
-    /// Prints the log directories, and returns the survey that they rest on.
-    pub(super) async fn by_broker(&self, backend: Backend<'_>) -> anyhow::Result<Survey> {
-        let Backend::Kafka(address) = backend else {
-            bail!("--by broker asks the brokers of a Kafka cluster; name them with --kafka HOST:PORT");
-        };
-        let (client, rules) = (address.client()?, self.rules.policies()?);
-        note_unmatched(&rules, topics_of(&client)).await;
-        let mut named = self.topics.clone();
-        if has_pattern(&self.topics) {
-            named = listed_topics(&client).await?;
-            keep_matching(&mut named, &self.topics, |topic| topic)?;
-        }
-        let (surveyor, clock) = (Surveyor::default(), SystemClock::new());
-        let request = SurveyRequest {
-            topics: (!named.is_empty()).then(|| named.into_iter().map(Arc::from).collect()),
-            trim_floor_ms: self.trim_older_than.map(millis),
-            ..SurveyRequest::new(SurveyDepth::Full, clock.wall_ms())
-        };
-        let (step, source) = (surveyor.progress(), backend.to_string());
-        let name = source.clone();
-        let progress = ProgressLine::passing(move || format!("{} from {name}", step.get()));
-        let policy = self.last_read.over(self.ignored.policy());
-        let policy = |topic: &str| rules.over(topic, policy.clone());
-        let (survey, directories) = surveyor.read_disks(&client, request, policy, &clock).await?;
-        drop(progress);
-        show(&match self.output {
-            TopicsFormat::Table => screen(&directories, &self.typed.words, columns(), self.all),
-            TopicsFormat::Json => {
-                let report = json!({
-                    "source": source,
-                    "readersComplete": survey.incomplete.is_empty(),
-                    "problems": survey.all_problems(),
-                    "directories": Vec::from_iter(directories.iter().map(entry)),
-                });
-                text::escaped_json(&serde_json::to_string_pretty(&report)?) + "\n"
-            }
-        })?;
-        Ok(survey)
+/// Prints the log directories, and returns the survey that they rest on.
+pub(super) async fn run(command: &TopicsCommand, backend: Backend<'_>) -> anyhow::Result<Survey> {
+    let Backend::Kafka(address) = backend else {
+        bail!("--by broker asks the brokers of a Kafka cluster; name them with --kafka HOST:PORT");
+    };
+    let (client, rules) = (address.client()?, command.rules.policies()?);
+    note_unmatched(&rules, topics_of(&client)).await;
+    let mut named = command.topics.clone();
+    if has_pattern(&command.topics) {
+        named = listed_topics(&client).await?;
+        keep_matching(&mut named, &command.topics, |topic| topic)?;
     }
+    let (surveyor, clock) = (Surveyor::default(), SystemClock::new());
+    let request = SurveyRequest {
+        topics: (!named.is_empty()).then(|| named.into_iter().map(Arc::from).collect()),
+        trim_floor_ms: command.trim_older_than.map(millis),
+        ..SurveyRequest::new(SurveyDepth::Full, clock.wall_ms())
+    };
+    let (step, source) = (surveyor.progress(), backend.to_string());
+    let name = source.clone();
+    let progress = ProgressLine::passing(move || format!("{} from {name}", step.get()));
+    let policy = command.last_read.over(command.ignored.policy());
+    let policy = |topic: &str| rules.over(topic, policy.clone());
+    let (survey, directories) = surveyor.read_disks(&client, request, policy, &clock).await?;
+    drop(progress);
+    show(&match command.output {
+        TopicsFormat::Table => screen(&directories, &command.typed.words, columns(), command.all),
+        TopicsFormat::Json => {
+            let report = json!({
+                "source": source,
+                "readersComplete": survey.incomplete.is_empty(),
+                "problems": survey.all_problems(),
+                "directories": Vec::from_iter(directories.iter().map(entry)),
+            });
+            text::escaped_json(&serde_json::to_string_pretty(&report)?) + "\n"
+        }
+    })?;
+    Ok(survey)
 }
 
 /// What its topics have read and would free. The first is unknown where it is so of all that have bytes.

@@ -134,7 +134,7 @@ impl TopicsCommand {
         if self.by == TopicsBy::Broker {
             self.given
                 .note_ignored_fields(&["sort", "outage"], "with --by broker");
-            return self.ended(&runtime()?.block_on(self.by_broker(backend))?);
+            return self.ended(&runtime()?.block_on(by_broker::run(&self, backend))?);
         }
         let (survey, source) = runtime()?.block_on(async {
             let policy = self.last_read.over(self.ignored.policy());

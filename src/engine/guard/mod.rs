@@ -57,6 +57,7 @@ use transition::{Change, ChangeFacts, PendingFacts, PendingUpdate, TopicChange, 
 
 use crate::config::EngineConfig;
 use crate::events::Events;
+use crate::readers::consumers;
 use crate::readers::vanished::VanishedReaders;
 use crate::refusal::Refusal;
 use crate::topics::catalog::TopicState;
@@ -200,9 +201,7 @@ impl Guard {
         }
         let (evaluation, pending) = (&checked.evaluation, checked.pending.as_ref());
         if matches!(transition.verdict.verdict, Outcome::Refused | Outcome::Clamped) {
-            self.checker
-                .readers
-                .remember_blockers(topic, &evaluation.losses().losses);
+            consumers::remember_blockers(&self.checker.readers, topic, &evaluation.losses().losses);
         }
         let pending_record = pending.map(|pending| &pending.record);
         history::note(&mut transition, checked.history, pending_record);

@@ -7,10 +7,11 @@ use parking_lot::Mutex;
 use tidemark_broker::groups::coordinator::readers::GroupReader;
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::retention::{Activities, CommitMoves, GroupProgress, GroupSighting, Membership, Reading};
+use tidemark_core::telemetry::clock::Clock;
 use uuid::Uuid;
 
-use super::{TopicReaders, offsets};
 use crate::topics::catalog::{Snapshot, TopicState};
+use crate::topics::commits::offsets;
 use crate::topics::record::TopicRecord;
 
 /// By group of one topic, the sum of its offsets and its progress.
@@ -31,43 +32,34 @@ impl SeenCommits {
         self.moves.lock().retain(|topic| topics.by_name(topic).is_some());
         self.by_topic.lock().retain(|id, _| topics.by_id(*id).is_some());
     }
-}
 
-impl TopicReaders {
-    /// Notes the commits of the groups on a topic.
-    pub(crate) fn note_commits(&self, topic: &TopicState) {
-        let groups = self.groups.groups_on(&topic.record.name);
+    /// Notes the commits of the `groups` of a topic.
+    pub(super) fn note(&self, topic: &TopicState, groups: &[GroupReader], clock: &dyn Clock) {
         let commits = groups.iter().filter(|group| !group.is_live()).map(|group| {
             let offsets = group.committed.values().map(|commit| commit.offset);
             (Arc::clone(&group.group), offsets)
         });
-        let now = self.clock.monotonic();
-        self.commit_moves
-            .moves
-            .lock()
-            .observe(&topic.record.name, commits, now);
-        self.follow_groups(topic, &groups);
+        let now = clock.monotonic();
+        self.moves.lock().observe(&topic.record.name, commits, now);
+        self.follow_groups(topic, groups, clock);
     }
 
-    /// Whether the commits of a group without members keep advancing.
-    pub fn is_moving(&self, topic: &TopicState, group: &str) -> bool {
-        let now = self.clock.monotonic();
-        self.commit_moves
-            .moves
-            .lock()
-            .is_moving(&topic.record.name, group, now)
+    pub(super) fn is_moving(&self, topic: &TopicState, group: &str, clock: &dyn Clock) -> bool {
+        let now = clock.monotonic();
+        self.moves.lock().is_moving(&topic.record.name, group, now)
     }
 
-    /// The activity of each group on a topic now.
-    pub fn activities(&self, topic: &TopicState) -> Activities {
-        self.follow_groups(topic, &self.groups.groups_on(&topic.record.name))
-    }
-
-    fn follow_groups(&self, topic: &TopicState, groups: &[GroupReader]) -> Activities {
-        let (record, now_ms) = (&topic.record, self.clock.wall_ms());
-        let since_ms = *self.commit_moves.since_ms.get_or_init(|| now_ms);
+    /// Notes the progress of the `groups` of a topic, and returns the activity of each.
+    pub(super) fn follow_groups(
+        &self,
+        topic: &TopicState,
+        groups: &[GroupReader],
+        clock: &dyn Clock,
+    ) -> Activities {
+        let (record, now_ms) = (&topic.record, clock.wall_ms());
+        let since_ms = *self.since_ms.get_or_init(|| now_ms);
         let logs = Vec::from_iter((0..record.partitions).map(|partition| offsets(topic, partition)));
-        let mut by_topic = self.commit_moves.by_topic.lock();
+        let mut by_topic = self.by_topic.lock();
         let before = by_topic.remove(&record.id).unwrap_or_default();
         let (mut seen, mut activities) = (SeenGroups::new(), Activities::default());
         for group in groups {
@@ -75,7 +67,7 @@ impl TopicReaders {
             let known = before.get(&group.group);
             let has_advanced = known.is_some_and(|(earlier, _)| sum > *earlier);
             let sighting = GroupSighting {
-                membership: match self.is_moving(topic, &group.group) {
+                membership: match self.is_moving(topic, &group.group, clock) {
                     true => Membership::Live,
                     false => membership(group),
                 },

@@ -104,84 +104,89 @@ impl RememberedConsumers {
     }
 }
 
-impl TopicReaders {
-    /// Remembers the consumers without a group that block a change with these `losses`. Blocks.
-    pub fn remember_blockers(&self, topic: &TopicState, losses: &Losses) {
-        let totals = losses.totals();
-        let consumers = totals.iter().filter(|total| total.kind == ReaderKind::Fetcher);
-        self.remember(topic, consumers.map(|total| total.name.as_str()));
-    }
+/// Remembers the consumers without a group that block a change with these `losses`. Blocks.
+pub(crate) fn remember_blockers(sources: &TopicReaders, topic: &TopicState, losses: &Losses) {
+    let totals = losses.totals();
+    let consumers = totals.iter().filter(|total| total.kind == ReaderKind::Fetcher);
+    remember(sources, topic, consumers.map(|total| total.name.as_str()));
+}
 
-    /// Remembers the consumers without a group for which trim keeps old records. Blocks.
-    pub fn remember_trim_blockers(&self, topic: &TopicState, readers: &[CountedReader], now_ms: i64) {
-        let consumers = readers.iter().filter(|counted| {
-            counted.reader.kind == ReaderKind::Fetcher
-                && topic
-                    .logs()
-                    .any(|(partition, _)| kept_bytes(self, topic, partition, counted, now_ms) > Some(0))
+/// Remembers the consumers without a group for which trim keeps old records. Blocks.
+pub(crate) fn remember_trim_blockers(
+    sources: &TopicReaders,
+    topic: &TopicState,
+    readers: &[CountedReader],
+    now_ms: i64,
+) {
+    let consumers = readers.iter().filter(|counted| {
+        counted.reader.kind == ReaderKind::Fetcher
+            && topic
+                .logs()
+                .any(|(partition, _)| kept_bytes(sources, topic, partition, counted, now_ms) > Some(0))
+    });
+    remember(sources, topic, consumers.map(|counted| &*counted.reader.name));
+}
+
+fn remember<'a>(sources: &TopicReaders, topic: &TopicState, consumers: impl Iterator<Item = &'a str>) {
+    let new = Vec::from_iter(consumers.filter(|name| !sources.consumers.contains(topic.record.id, name)));
+    if new.is_empty() {
+        return;
+    }
+    let (observed, now_ms) = (sources.observed(topic), sources.clock.wall_ms());
+    let is_new = |reader: &&Reader| reader.kind == ReaderKind::Fetcher && new.contains(&&*reader.name);
+    sources.consumers.update(topic.record.id, now_ms, |known| {
+        for reader in observed.iter().filter(is_new) {
+            known.remember(reader, &topic.record.readers, now_ms);
+        }
+    });
+}
+
+/// Moves the remembered consumers on to their last fetches, and forgets those of deleted topics. Returns the topics
+/// on which one has turned out to have a group. Blocks.
+pub(crate) fn follow_consumers(sources: &TopicReaders, catalog: &Catalog) -> Vec<String> {
+    let (mut changed, now_ms) = (Vec::new(), sources.clock.wall_ms());
+    for id in sources.consumers.topics() {
+        sources.consumers.update(id, now_ms, |known| {
+            let Some(topic) = catalog.by_id(id) else {
+                return known.0.clear();
+            };
+            let (name, observed, count) = (&topic.record.name, sources.observed(&topic), known.0.len());
+            known.follow(&observed, now_ms);
+            let committing = sources.groups.committing_clients(name, id);
+            known
+                .0
+                .retain(|consumer| !has_group(consumer, &observed, &committing, now_ms));
+            changed.extend((known.0.len() < count).then(|| name.clone()));
         });
-        self.remember(topic, consumers.map(|counted| &*counted.reader.name));
     }
+    changed
+}
 
-    fn remember<'a>(&self, topic: &TopicState, consumers: impl Iterator<Item = &'a str>) {
-        let new = Vec::from_iter(consumers.filter(|name| !self.consumers.contains(topic.record.id, name)));
-        if new.is_empty() {
-            return;
-        }
-        let (observed, now_ms) = (self.observed(topic), self.clock.wall_ms());
-        let is_new = |reader: &&Reader| reader.kind == ReaderKind::Fetcher && new.contains(&&*reader.name);
-        self.consumers.update(topic.record.id, now_ms, |known| {
-            for reader in observed.iter().filter(is_new) {
-                known.remember(reader, &topic.record.readers, now_ms);
-            }
-        });
-    }
-
-    /// Moves the remembered consumers on to their last fetches, and forgets those of deleted topics. Returns the topics
-    /// on which one has turned out to have a group. Blocks.
-    pub(crate) fn follow_consumers(&self, catalog: &Catalog) -> Vec<String> {
-        let (mut changed, now_ms) = (Vec::new(), self.clock.wall_ms());
-        for id in self.consumers.topics() {
-            self.consumers.update(id, now_ms, |known| {
-                let Some(topic) = catalog.by_id(id) else {
-                    return known.0.clear();
-                };
-                let (name, observed, count) = (&topic.record.name, self.observed(&topic), known.0.len());
-                known.follow(&observed, now_ms);
-                let committing = self.groups.committing_clients(name, id);
-                known
-                    .0
-                    .retain(|consumer| !has_group(consumer, &observed, &committing, now_ms));
-                changed.extend((known.0.len() < count).then(|| name.clone()));
-            });
-        }
-        changed
-    }
-
-    /// Forgets and returns the consumers that are gone and that their topic ignores. Blocks.
-    pub(crate) fn forget_ignored_consumers(&self, topic: &TopicState) -> Vec<UncommittedReader> {
-        let (record, mut forgotten) = (&topic.record, Vec::new());
-        if self.consumers.known.lock().contains_key(&record.id) {
-            self.consumers.update(record.id, self.clock.wall_ms(), |known| {
-                forgotten = known.forget_ignored(&self.observed(topic), &record.readers);
-            });
-        }
-        forgotten
-    }
-
-    /// Forgets the consumers that have been gone for as long as offsets last. The wall clock has to be trusted. Blocks.
-    pub(crate) fn expire_consumers(&self) {
-        let now_ms = self.clock.wall_ms();
-        for id in self
+/// Forgets and returns the consumers that are gone and that their topic ignores. Blocks.
+pub(crate) fn forget_ignored_consumers(sources: &TopicReaders, topic: &TopicState) -> Vec<UncommittedReader> {
+    let (record, mut forgotten) = (&topic.record, Vec::new());
+    if sources.consumers.known.lock().contains_key(&record.id) {
+        sources
             .consumers
-            .topics()
-            .into_iter()
-            .filter(|_| self.groups.may_expire())
-        {
-            self.consumers.update(id, now_ms, |known| {
-                known.expire(now_ms, self.offsets_retention_ms)
+            .update(record.id, sources.clock.wall_ms(), |known| {
+                forgotten = known.forget_ignored(&sources.observed(topic), &record.readers);
             });
-        }
+    }
+    forgotten
+}
+
+/// Forgets the consumers that have been gone for as long as offsets last. The wall clock has to be trusted. Blocks.
+pub(crate) fn expire_consumers(sources: &TopicReaders) {
+    let now_ms = sources.clock.wall_ms();
+    for id in sources
+        .consumers
+        .topics()
+        .into_iter()
+        .filter(|_| sources.groups.may_expire())
+    {
+        sources.consumers.update(id, now_ms, |known| {
+            known.expire(now_ms, sources.offsets_retention_ms)
+        });
     }
 }
 

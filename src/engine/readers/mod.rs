@@ -2,8 +2,7 @@
 pub(crate) mod activity;
 pub(crate) mod consumers;
 pub(crate) mod declared;
-mod expiring;
-mod ignored;
+pub(crate) mod ignored;
 pub(crate) mod positions;
 pub(crate) mod record_times;
 pub(crate) mod trim;
@@ -16,7 +15,7 @@ use tidemark_broker::groups::{Groups, fetchers};
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{add_gone, recall_expired};
 use tidemark_core::retention::{
-    CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Role, Rules,
+    Activities, CountedPosition, CountedReader, Headroom, HeadroomLeft, PositionState, Reader, Role, Rules,
     counted_readers,
 };
 use tidemark_core::telemetry::clock::Clock;
@@ -128,6 +127,50 @@ impl TopicReaders {
             ms: by_trim.or(under_settings.ms),
             ..under_settings
         })
+    }
+
+    /// The names of the `counted` readers of a topic that are lasting but not required, have no members, and
+    /// have not committed for half of the time after which offsets expire.
+    pub fn expiring(&self, topic: &TopicState, counted: &[CountedReader], now_ms: i64) -> Vec<Arc<str>> {
+        let stale_before_ms = now_ms.saturating_sub(self.offsets_retention_ms / 2);
+        let is_stale = |counted: &&CountedReader| {
+            let is_stale_on = |partition, log: &PartitionLog| {
+                let position = counted.reader.position(partition);
+                position.updated_ms < stale_before_ms
+                    && matches!(position.state, PositionState::At(offset) if offset.max(log.log_start()) < log.data_end())
+            };
+            counted.reader.kind == ReaderKind::Group
+                && !counted.required
+                && counted.is_lasting()
+                && topic.logs().any(|(partition, log)| is_stale_on(partition, log))
+        };
+        let stale = counted.iter().filter(is_stale);
+        let mut names: Vec<Arc<str>> = stale.map(|counted| Arc::clone(&counted.reader.name)).collect();
+        if !names.is_empty() {
+            let groups = self.groups.groups_on(&topic.record.name);
+            names.retain(|name| {
+                let group = groups.iter().find(|group| group.group == *name);
+                group.is_some_and(|group| !group.subscribed && !group.committed.is_empty())
+            });
+        }
+        names
+    }
+
+    /// Notes the commits of the groups on a topic.
+    pub(crate) fn note_commits(&self, topic: &TopicState) {
+        let groups = self.groups.groups_on(&topic.record.name);
+        self.commit_moves.note(topic, &groups, &*self.clock);
+    }
+
+    /// Whether the commits of a group without members keep advancing.
+    pub fn is_moving(&self, topic: &TopicState, group: &str) -> bool {
+        self.commit_moves.is_moving(topic, group, &*self.clock)
+    }
+
+    /// The activity of each group on a topic now.
+    pub fn activities(&self, topic: &TopicState) -> Activities {
+        let groups = self.groups.groups_on(&topic.record.name);
+        self.commit_moves.follow_groups(topic, &groups, &*self.clock)
     }
 }
 

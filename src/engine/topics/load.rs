@@ -20,6 +20,7 @@ use crate::state::data_directory::DataDirectoryError;
 use crate::topics::catalog::TopicState;
 use crate::topics::inventory;
 use crate::topics::inventory::{FoundDirectory, Inventory, PartitionStart, TopicStart};
+use crate::topics::losses;
 use crate::topics::partitions::{
     LastStop, OfflinePartition, OpenedLog, PartitionOpener, Term, corrupt, offline_cause, offline_log,
 };
@@ -208,7 +209,7 @@ impl TopicScan {
         if let Err(error) = registry.store.write_blocking(batch) {
             tracing::warn!(%error, "cannot store the metadata of topics found at start; the next start tries again");
         }
-        registry.skip_lost_offsets(&topics);
+        losses::skip_lost_offsets(registry, &topics);
         registry.catalog.put_all(topics);
     }
 

@@ -15,71 +15,76 @@ use crate::topics::registry::TopicRegistry;
 /// How many partitions, or ranges of lost offsets, an event names.
 const MAX_NAMED: usize = 5;
 
-impl TopicRegistry {
-    /// Completes the recovery of these topics; called before any client can append to them. Blocks.
-    pub(super) fn skip_lost_offsets(&self, topics: &[Arc<TopicState>]) {
-        let mut logs: Vec<(&TopicRecord, &PartitionLog, i64)> = Vec::new();
-        for topic in topics {
-            let commits = self.groups.highest_commits(&topic.record.name, topic.record.id);
-            logs.extend(topic.logs().map(|(_, log)| {
-                let known_end = known_end(&commits, log);
-                (&topic.record, &**log, known_end)
-            }));
-        }
-        logs.retain(|(_, log, known_end)| {
-            *known_end > log.log_end()
-                || log.load_report().lost_end.is_some()
-                || !log.gaps().ranges().is_empty()
-        });
-        let skipped = threads::map(&logs, threads::FOR_FSYNCS, |(record, log, known_end)| {
-            self.skip_lost(record, log, *known_end)
-        });
-        let skipping = logs.iter().zip(skipped).filter(|(_, has_skipped)| *has_skipped);
-        let mut named = Vec::from_iter(skipping.map(|((record, log, _), _)| {
-            format!(
-                "{} partition {} from offset {}",
-                record.name,
-                log.partition(),
-                log.log_end()
-            )
+/// Completes the recovery of these topics; called before any client can append to them. Blocks.
+pub(super) fn skip_lost_offsets(registry: &TopicRegistry, topics: &[Arc<TopicState>]) {
+    let mut logs: Vec<(&TopicRecord, &PartitionLog, i64)> = Vec::new();
+    for topic in topics {
+        let commits = registry
+            .groups
+            .highest_commits(&topic.record.name, topic.record.id);
+        logs.extend(topic.logs().map(|(_, log)| {
+            let known_end = known_end(&commits, log);
+            (&topic.record, &**log, known_end)
         }));
-        if !named.is_empty() {
-            let more = named.len().saturating_sub(MAX_NAMED);
-            named.truncate(MAX_NAMED);
-            named.extend((more > 0).then(|| format!("and {more} more")));
-            let message = format!(
-                "these partitions may have lost records, as when a machine fails before a flush or files are removed, \
-                 and skip their offsets: {}",
-                named.join(", ")
-            );
-            self.events.warn_of_storage(message);
-        }
     }
+    logs.retain(|(_, log, known_end)| {
+        *known_end > log.log_end() || log.load_report().lost_end.is_some() || !log.gaps().ranges().is_empty()
+    });
+    let skipped = threads::map(&logs, threads::FOR_FSYNCS, |(record, log, known_end)| {
+        skip_lost(registry, record, log, *known_end)
+    });
+    let skipping = logs.iter().zip(skipped).filter(|(_, has_skipped)| *has_skipped);
+    let mut named = Vec::from_iter(skipping.map(|((record, log, _), _)| {
+        format!(
+            "{} partition {} from offset {}",
+            record.name,
+            log.partition(),
+            log.log_end()
+        )
+    }));
+    if !named.is_empty() {
+        let more = named.len().saturating_sub(MAX_NAMED);
+        named.truncate(MAX_NAMED);
+        named.extend((more > 0).then(|| format!("and {more} more")));
+        let message = format!(
+            "these partitions may have lost records, as when a machine fails before a flush or files are removed, \
+             and skip their offsets: {}",
+            named.join(", ")
+        );
+        registry.events.warn_of_storage(message);
+    }
+}
 
-    /// The same for one log that has been opened again while the engine runs. It had `former_end` before.
-    pub(super) fn skip_lost_offsets_of(&self, record: &TopicRecord, log: &PartitionLog, former_end: i64) {
-        let known_end = known_end(&self.groups.highest_commits(&record.name, record.id), log);
-        self.skip_lost(record, log, known_end.max(former_end));
-    }
+/// The same for one log that has been opened again while the engine runs. It had `former_end` before.
+pub(super) fn skip_lost_offsets_of(
+    registry: &TopicRegistry,
+    record: &TopicRecord,
+    log: &PartitionLog,
+    former_end: i64,
+) {
+    let known_end = known_end(&registry.groups.highest_commits(&record.name, record.id), log);
+    skip_lost(registry, record, log, known_end.max(former_end));
+}
 
-    /// Returns whether the log has new gaps.
-    fn skip_lost(&self, record: &TopicRecord, log: &PartitionLog, known_end: i64) -> bool {
-        let Some(lost) = log.skip_lost(known_end) else {
-            return false;
-        };
-        if !lost.is_empty() {
-            let records = lost.iter().map(|range| range.end.abs_diff(range.start)).sum();
-            self.metrics.reader_lost(TopicReader::all(&record.name), records);
-            let message = lost_message(&record.name, log.partition(), &lost, log.next_offset());
-            self.events.emit(
-                EventKind::RecordsLost,
-                &record.name,
-                record.owner.as_ref(),
-                message,
-            );
-        }
-        true
+/// Returns whether the log has new gaps.
+fn skip_lost(registry: &TopicRegistry, record: &TopicRecord, log: &PartitionLog, known_end: i64) -> bool {
+    let Some(lost) = log.skip_lost(known_end) else {
+        return false;
+    };
+    if !lost.is_empty() {
+        let records = lost.iter().map(|range| range.end.abs_diff(range.start)).sum();
+        registry
+            .metrics
+            .reader_lost(TopicReader::all(&record.name), records);
+        let message = lost_message(&record.name, log.partition(), &lost, log.next_offset());
+        registry.events.emit(
+            EventKind::RecordsLost,
+            &record.name,
+            record.owner.as_ref(),
+            message,
+        );
     }
+    true
 }
 
 /// The highest offset that a group has committed in a log.

@@ -18,4 +18,4 @@ pub(crate) mod promises;
 pub mod record;
 pub(crate) mod registry;
 pub mod removals;
-mod reopen;
+pub(crate) mod reopen;

@@ -22,9 +22,12 @@ use tidemark_log::producer::producer_count;
 use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::guard::pending_runner::PendingRunner;
+use crate::readers::consumers;
+use crate::readers::ignored::forget_ignored;
 use crate::state::clock_guard::ClockGuard;
 use crate::topics::findings;
 use crate::topics::registry::TopicRegistry;
+use crate::topics::reopen;
 use crate::upkeep::health::StorageHealth;
 use crate::upkeep::reader_summaries::ReaderReports;
 use crate::upkeep::retention_passes::RetentionPasses;
@@ -143,10 +146,10 @@ impl Housekeeping {
         }
         self.passes.trimmer.begin_trims();
         self.passes.vanished.report();
-        for topic in self.passes.readers.follow_consumers(&self.topics.catalog) {
+        for topic in consumers::follow_consumers(&self.passes.readers, &self.topics.catalog) {
             self.runner.guard.pending.wake(&topic);
         }
-        self.passes.watch.forget_ignored();
+        forget_ignored(&self.passes.watch);
         self.runner.wake_due();
         self.reports.refresh();
         self.report_findings();
@@ -280,7 +283,7 @@ impl Housekeeping {
         if let Ok(_no_growth) = self.topics.lock() {
             self.groups.expire(&required.collect::<HashSet<_>>());
         }
-        self.passes.readers.expire_consumers();
+        consumers::expire_consumers(&self.passes.readers);
         let expiration_ms = millis(self.config.producer_id_expiration);
         let idle_since_ms = self.config.clock.wall_ms().saturating_sub(expiration_ms);
         self.each_log(|_, _, log| {
@@ -315,7 +318,7 @@ impl Housekeeping {
 
     /// Reports the beginning and the end of a failure, and tries to end it.
     fn reopen_failed(&self) {
-        let Some(failure) = self.topics.failure() else {
+        let Some(failure) = reopen::first_failure(&self.topics) else {
             if self.failed_ticks.swap(0, Ordering::Relaxed) > 0 {
                 let topics = self.topics.catalog.snapshot();
                 let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
@@ -337,7 +340,7 @@ impl Housekeeping {
         if !is_attempt_due(failed_ticks) || !self.health.now().is_healthy() {
             return;
         }
-        for topic in self.topics.reopen_failed() {
+        for topic in reopen::reopen_failed(&self.topics) {
             self.runner.guard.pending.wake(&topic.record.name);
             self.events.wake(&topic.record.name, topic.record.owner.as_ref());
         }
@@ -358,7 +361,7 @@ impl Housekeeping {
             new.message.clone()
         };
         if new.is_healthy() {
-            self.topics.reopen_failed();
+            reopen::reopen_failed(&self.topics);
             self.runner.guard.pending.wake_all();
         }
         // Last, or the operator would observe partitions that are about to be opened.

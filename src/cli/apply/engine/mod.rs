@@ -158,7 +158,7 @@ impl Applier for EngineApplier {
         if let Err(error) = self.pass().await {
             return all.iter().map(|one| failed(one, &error)).collect();
         }
-        self.trim_once(all, stop, waits).await
+        trim::trim_once(self, all, stop, waits).await
     }
 }
 

@@ -27,6 +27,7 @@ use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::guard::pending::PendingChanges;
 use crate::readers::TopicReaders;
+use crate::readers::consumers;
 use crate::readers::trim::{TrimSurvey, least_position, obstacle_of};
 use crate::readers::vanished::VanishedReaders;
 use crate::state::clock_guard::ClockGuard;
@@ -251,7 +252,7 @@ impl Trimmer {
         let is_clear = self.obstacle(topic).is_none();
         let now_ms = now_ms.filter(|_| is_clear);
         if let Some(now_ms) = now_ms {
-            self.readers.remember_trim_blockers(topic, readers, now_ms);
+            consumers::remember_trim_blockers(&self.readers, topic, readers, now_ms);
         }
         let observation = self.observe_positions(topic, readers, &mut progress.lock(), now_ms);
         let mut is_success = now_ms.is_some() && topic.partitions.iter().all(Result::is_ok);
