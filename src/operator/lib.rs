@@ -5,8 +5,10 @@
 //! reached through [`backend::storage::Backend`] only.
 pub mod admission;
 pub mod api_error;
+mod api_server;
 pub mod backend;
 mod backoff;
+mod cluster;
 pub mod events;
 pub mod lease;
 pub mod metrics;

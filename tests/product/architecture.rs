@@ -13,7 +13,7 @@ const NOT_A_REASON: [(&str, &str); 5] = [
     ("core/contract/verdict.rs", "Clamped"),
     ("operator/resource/conditions.rs", "Paused"),
     ("core/contract/problem.rs", "Conflict"),
-    ("operator/source/writes.rs", "Conflict"),
+    ("operator/api_server/writes.rs", "Conflict"),
 ];
 
 /// Lines that a source or test file may have at most.
@@ -65,7 +65,7 @@ fn shipped() -> Vec<(String, String)> {
 fn the_operator_reaches_kafka_only_in_its_backend() {
     let allowed = [
         "operator/backend/kafka/",
-        "operator/source/kafka_clusters/",
+        "operator/cluster/",
         "operator/strimzi/live_topics.rs",
     ];
     let below_the_trait = Regex::new(r"(?m)^[^/\n]*\btidemark_(kafka|kafka_client|log|protocol)::").unwrap();

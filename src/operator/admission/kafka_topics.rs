@@ -28,15 +28,16 @@ use tokio::sync::Semaphore;
 use super::answer::Answer;
 use crate::api_error;
 use crate::backend::kafka::manifests::deleted_internal_kafka_topic;
+use crate::cluster::ClusterLookup;
 use crate::metrics::OperatorMetrics;
 use crate::resource::bounded::Bounded;
 use crate::resource::hold::{self, Annotations};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::kafka_topic::StrimziTopic;
+use crate::resource::manifest::Key;
 use crate::resource::strimzi_spec::KafkaTopicScope;
 use crate::resource::waiver::Waiver;
-use crate::source::directory::scan::Key;
-use crate::source::kafka_clusters::ClusterLookup;
+use crate::strimzi::live_topics::LiveTopics;
 use crate::strimzi::review::{self, KafkaTopicWrite, Propagation, ReviewOutcome};
 use crate::strimzi::{api, check, denials, duplicates, probe};
 
@@ -217,9 +218,9 @@ impl KafkaTopicWebhook {
         if let Some(verdict) = duplicates::verdict(write.new, others.iter().map(AsRef::as_ref)) {
             return Reviewed::with_verdict(write.outcome_of(&verdict, cluster.strimzi_effect()), verdict);
         }
-        let backend = self.clusters.cluster(&key(cluster));
+        let access = self.clusters.cluster(&key(cluster)).access();
         let checked = self.in_time(async {
-            let live = backend.live_topics([&read].into_iter(), &*self.clock).await?;
+            let live = LiveTopics::observe(&access, [&read].into_iter(), &*self.clock).await?;
             live.change(&read).await
         });
         let mut verdict = checked.await.unwrap_or_else(|why| {
@@ -285,9 +286,9 @@ impl KafkaTopicWebhook {
         if all.is_empty() {
             return Reviewed::ALLOWED;
         }
-        let backend = self.clusters.cluster(&key(cluster));
+        let access = self.clusters.cluster(&key(cluster)).access();
         let checked = self.in_time(async {
-            let live = backend.live_topics(all.iter(), &*self.clock).await?;
+            let live = LiveTopics::observe(&access, all.iter(), &*self.clock).await?;
             let checks: Vec<_> = all.iter().map(|read| live.deletion(read)).collect();
             let mut verdicts = futures::stream::iter(checks).buffered(MAX_CHECKS);
             let (mut last, mut topics) = (None, all.iter());

@@ -32,8 +32,8 @@ pub use self::shared_certificate::CertificateSecret;
 use self::shared_certificate::SharedCertificate;
 use self::webhook::Webhook;
 use super::metrics::OperatorMetrics;
-use super::source::kafka_clusters::ClusterLookup;
 use crate::backend::storage::Storage;
+use crate::cluster::ClusterLookup;
 
 /// How often a certificate in files is read again.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(60);

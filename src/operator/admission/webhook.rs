@@ -28,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::answer::{Answer, Check, take_unenforced_access};
 use crate::backend::storage::{Storage, StorageError};
+use crate::cluster::{ClusterLookup, TopicBackend};
 use crate::metrics::OperatorMetrics;
 use crate::plan::has_finalizer;
 use crate::preview::ManifestChange;
@@ -37,7 +38,6 @@ use crate::resource::desired;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
 use crate::resource::weakening::weakened;
-use crate::source::kafka_clusters::{ClusterLookup, TopicBackend};
 use crate::{notes, preview};
 
 /// Connections at one time. An API server keeps some open and asks again over them.

@@ -12,10 +12,10 @@ use tidemark_core::contract::ProblemCode;
 use super::storage_routes::{self, ProblemResponse};
 use crate::backend::engine::segment;
 use crate::backend::storage::StorageError;
+use crate::cluster::{ClusterLookup, TopicBackend};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::reader_rules::TopicRule;
 use crate::resource::topic::Readers;
-use crate::source::kafka_clusters::{ClusterLookup, TopicBackend};
 use crate::source::kubernetes::ClusterSettings;
 
 const CONNECTING: &str = "the operator is still connecting to the cluster; try again";

@@ -2,13 +2,8 @@
 //!
 //! A source watches resources, reconciles them, and writes the results.
 pub mod directory;
-mod finalizers;
-pub(crate) mod kafka_clusters;
 pub mod kubernetes;
-pub(crate) mod publisher;
-mod unlisted;
 mod watch_backoff;
-pub(crate) mod writes;
 
 use std::time::Duration;
 

@@ -16,6 +16,15 @@ use crate::backend::kafka::manifests::{self, AppliedManifest, EarlierManifest, M
 use crate::backend::storage::StorageError;
 use crate::resource::kafka_topic::StrimziTopic;
 
+/// The connection to the Kafka cluster of KafkaTopics, or why there is none.
+pub(crate) type ClusterAccess = Result<GuardedCluster, NotApplied>;
+
+pub(crate) struct GuardedCluster {
+    pub storage: Arc<ClusterStorage<KafkaClient>>,
+    /// The id in the status of its KafkaCluster.
+    pub recorded_id: Option<String>,
+}
+
 /// Readers and logs of some topics as they are now. A poll could be too old: there is no second check.
 pub(crate) struct LiveTopics<'a> {
     storage: &'a ClusterStorage<KafkaClient>,
@@ -25,13 +34,13 @@ pub(crate) struct LiveTopics<'a> {
 
 impl<'a> LiveTopics<'a> {
     /// # Errors
-    /// The cluster does not answer, or has another id than the `known` one.
+    /// The cluster does not answer, or has another id than the recorded one.
     pub(crate) async fn observe(
-        storage: &'a ClusterStorage<KafkaClient>,
-        known: Option<String>,
+        cluster: &'a ClusterAccess,
         topics: impl Iterator<Item = &StrimziTopic>,
         clock: &'a dyn Clock,
     ) -> Result<Self, NotApplied> {
+        let GuardedCluster { storage, recorded_id } = cluster.as_ref().map_err(Clone::clone)?;
         let topics = Vec::from_iter(topics);
         let names: BTreeSet<Arc<str>> = topics
             .iter()
@@ -39,7 +48,7 @@ impl<'a> LiveTopics<'a> {
             .collect();
         let state = storage.observe_now(&names).await;
         let mut state = state.map_err(|error| StorageError::from(error).not_applied())?;
-        if let Some(known) = known.filter(|known| *known != state.cluster.id) {
+        if let Some(known) = recorded_id.as_ref().filter(|known| **known != state.cluster.id) {
             let message = format!("cluster {} answers in the place of {known}", state.cluster.id);
             return Err(NotApplied::new(Reason::IdentityMismatch, message));
         }

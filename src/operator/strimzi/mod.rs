@@ -2,12 +2,13 @@
 //!
 //! Strimzi applies a spec at once, and sets back whatever others change, so admission is the only gate. The
 //! [webhook](crate::admission) checks a change against the live topic, and `review` decides what becomes of it: a
-//! blocked one gets a [hold](crate::resource::hold). The leader's worker of each KafkaCluster ends holds and reports.
+//! blocked one gets a [hold](crate::resource::hold). On the leader, `holds` ends them, and reports.
 pub mod api;
 pub mod check;
 pub(crate) mod denials;
 pub(crate) mod duplicates;
 pub(crate) mod guards;
+pub(crate) mod holds;
 pub(crate) mod lifetimes;
 pub(crate) mod listed;
 pub(crate) mod live_topics;

@@ -5,6 +5,7 @@ pub mod manifests;
 pub(crate) use tidemark_kafka::Leadership;
 pub(crate) use tidemark_kafka::exporter::metrics::HeldTopic;
 pub(crate) use tidemark_kafka::manage::{LifetimeReport, TrimTerms, WatchedTopic, WatchedTopics};
+pub(crate) use tidemark_kafka::observe::observer::POLL_INTERVAL;
 
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka_client::KafkaClient;

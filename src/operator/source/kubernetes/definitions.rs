@@ -18,13 +18,13 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::ClusterSettings;
 use crate::api_error;
+use crate::api_server::publisher::EventPublisher;
+use crate::api_server::writes;
+use crate::cluster::WorkerRole;
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
 use crate::resource::crd;
 use crate::resource::topic::{API_VERSION, Topic};
-use crate::source::kafka_clusters::WorkerRole;
-use crate::source::publisher::EventPublisher;
-use crate::source::writes;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// While fields are missing. The API server needs less to publish a new schema.

@@ -7,15 +7,15 @@ use tidemark_core::contract::{OwnedTopic, ReadersPolicy};
 use super::Context;
 use super::owners::Successor;
 use crate::api_error;
+use crate::api_server::publisher::deleted_topic;
+use crate::api_server::unlisted::Unlisted;
 use crate::backend::storage::Backend;
+use crate::cluster::ServedCluster;
 use crate::reconcile::due_deletions::{
     DUE_DELETIONS_INTERVAL, DeletionBlocker, report_outcomes, request_due,
 };
+use crate::resource::manifest::Key;
 use crate::resource::overdue_deletion::OverdueDeletion;
-use crate::source::directory::scan::Key;
-use crate::source::kafka_clusters::ServedCluster;
-use crate::source::publisher::deleted_topic;
-use crate::source::unlisted::Unlisted;
 
 /// A KafkaCluster that is served; `None` is the engine.
 type Cluster<'a> = Option<(&'a Key, &'a ServedCluster)>;

@@ -13,9 +13,9 @@ use super::raises::keep_raising;
 use super::{ClusterSettings, lead, standby};
 use crate::backend::no_engine::NoEngine;
 use crate::backend::storage::Backend;
+use crate::cluster::WorkerRole;
 use crate::lease::{Elector, LeaseRole};
 use crate::probes::Readiness;
-use crate::source::kafka_clusters::WorkerRole;
 
 /// Runs the operator until `stop`. It reconciles only while it holds the lease.
 pub async fn run<S: Backend>(

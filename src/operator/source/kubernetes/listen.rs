@@ -9,11 +9,11 @@ use tidemark_core::contract::{EngineEvent, EventKind};
 
 use super::Context;
 use crate::backend::storage::Backend;
+use crate::cluster::ClusterEvent;
 use crate::events;
+use crate::resource::manifest::Key;
 use crate::resource::topic::Topic;
 use crate::source::RESTARTS_WITHIN;
-use crate::source::directory::scan::Key;
-use crate::source::kafka_clusters::ClusterEvent;
 
 /// Reconciles the Topics that a deleted one may have blocked.
 pub(super) fn wake_blocked<S>(context: &Context<S>, store: &Store<Topic>) {

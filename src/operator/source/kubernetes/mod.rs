@@ -50,16 +50,14 @@ pub use self::settings::ClusterSettings;
 use self::topic_index::TopicIndex;
 use self::watches::Watches;
 use self::work_queue::{Requeue, WorkQueue};
-use super::finalizers::{self, FinalizerState};
-use super::kafka_clusters::{
-    Claim, KafkaClusters, RecordWrites, ServedCluster, Shared, TopicBackend, WorkerRole,
-};
-use super::publisher::EventPublisher;
-use super::unlisted::UnlistedNamespaces;
-use super::writes;
 use crate::api_error;
+use crate::api_server::finalizers::{self, FinalizerState};
+use crate::api_server::publisher::EventPublisher;
+use crate::api_server::unlisted::UnlistedNamespaces;
+use crate::api_server::writes;
 use crate::backend::storage::{Backend, NoStorage};
 use crate::backoff::{Backoff, spread};
+use crate::cluster::{Claim, KafkaClusters, RecordWrites, ServedCluster, Shared, TopicBackend, WorkerRole};
 use crate::events::TopicEvent;
 use crate::metrics::{OperatorMetrics, RunningReconciliation};
 use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};

@@ -6,9 +6,9 @@ use kube::{Api, Client};
 
 use super::ClusterSettings;
 use crate::api_error::is_forbidden;
+use crate::api_server::unlisted::{Unlisted, UnlistedNamespaces};
 use crate::resource::bounded::Bounded;
 use crate::resource::topic::Topic;
-use crate::source::unlisted::{Unlisted, UnlistedNamespaces};
 
 type TopicChange = Result<watcher::Event<Bounded<Topic>>, watcher::Error>;
 

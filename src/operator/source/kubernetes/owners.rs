@@ -14,17 +14,17 @@ use tidemark_core::reason::Reason;
 use super::Context;
 use super::work_queue::Lane;
 use crate::api_error;
+use crate::api_server::unlisted::Unlisted;
 use crate::backend::storage::Backend;
+use crate::cluster::Declaration;
 use crate::plan::{DELAY_LABEL, may_be_delayed};
 use crate::reconcile::{Existence, Owners, Removal};
 use crate::resource::MANAGER;
 use crate::resource::bounded::Bounded;
 use crate::resource::conditions::READY;
 use crate::resource::kafka_cluster::KafkaCluster;
+use crate::resource::manifest::Key;
 use crate::resource::topic::{API_VERSION, Topic};
-use crate::source::directory::scan::Key;
-use crate::source::kafka_clusters::Declaration;
-use crate::source::unlisted::Unlisted;
 
 /// With more waiting Topics than a Kafka cluster lowers at a time, the source counts as backlogged.
 const MAX_BACKLOG: usize = 200;

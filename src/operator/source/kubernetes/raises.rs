@@ -12,11 +12,11 @@ use parking_lot::Mutex;
 use super::{ClusterSettings, owner};
 use crate::api_error;
 use crate::backend::storage::Storage;
+use crate::cluster::{Shared, raises};
 use crate::reconcile::suspension;
 use crate::resource::bounded::{Bounded, Readable};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
-use crate::source::kafka_clusters::{Shared, raises};
 use crate::strimzi::guards::Guards;
 
 /// The resources are listed this often. An upgrade that includes the CRDs takes less, and so ends no clamp.

@@ -12,9 +12,9 @@ use tracing::Instrument as _;
 use super::work_queue::{Lane, Priority};
 use super::{Context, owner, reconcile};
 use crate::backend::storage::Backend;
+use crate::cluster::TopicBackend;
 use crate::resource::desired;
 use crate::resource::topic::Topic;
-use crate::source::kafka_clusters::TopicBackend;
 
 /// Reconciles the Topics that are `woken` or due, until the context stops. Reconciliations that have begun are then
 /// finished; they are aborted if this future is dropped.

@@ -10,10 +10,10 @@ use tidemark_core::telemetry::clock::Clock;
 use tokio::sync::watch;
 
 use crate::backend::inspect::Storages;
+use crate::cluster::{ClusterLookup, Shared, WatchedResources, WorkerRole};
 use crate::lease::LeaseTimes;
 use crate::metrics::OperatorMetrics;
 use crate::probes::Readiness;
-use crate::source::kafka_clusters::{ClusterLookup, Shared, WatchedResources, WorkerRole};
 
 /// Which Topics, and how.
 #[derive(Debug, Clone)]

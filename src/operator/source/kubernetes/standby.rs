@@ -12,7 +12,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::ClusterSettings;
 use super::definitions::{DefinitionCheck, while_current};
 use super::watches::Watches;
-use crate::source::kafka_clusters::WorkerRole;
+use crate::cluster::WorkerRole;
 
 /// Follows until the handle is dropped. The process is not ready before it can answer.
 pub(super) fn follow(

@@ -11,11 +11,11 @@ use serde::Serialize;
 use super::definitions::DefinitionCheck;
 use super::{ClusterSettings, namespace_watch};
 use crate::api_error;
+use crate::api_server::unlisted::UnlistedNamespaces;
+use crate::cluster::KafkaClusters;
 use crate::resource::bounded::Bounded;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::topic::Topic;
-use crate::source::kafka_clusters::KafkaClusters;
-use crate::source::unlisted::UnlistedNamespaces;
 use crate::source::watch_backoff::WatchBackoff;
 
 pub(super) struct Watches<'a> {

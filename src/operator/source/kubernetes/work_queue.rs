@@ -8,8 +8,8 @@ use std::time::Duration;
 use kube::runtime::reflector::ObjectRef;
 use tokio::time::Instant;
 
+use crate::resource::manifest::Key;
 use crate::resource::topic::Topic;
-use crate::source::directory::scan::Key;
 
 /// Topics of one Kafka cluster that are reconciled at a time.
 const MAX_CONCURRENT_ON_CLUSTER: usize = 32;

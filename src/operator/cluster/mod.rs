@@ -3,7 +3,6 @@
 mod connection;
 mod discovery;
 mod guarding;
-mod holds;
 mod kafka_topics;
 mod lending;
 mod lookup;
@@ -37,21 +36,20 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use self::holds::{KafkaTopicIndex, KafkaTopicWriter, StrimziGuard};
 pub(crate) use self::lookup::ClusterLookup;
 pub use self::one_owner::Claim;
 pub(crate) use self::records::RecordWrites;
 pub(crate) use self::same_brokers::{Declaration, WatchedResources};
 pub(crate) use self::served_cluster::ServedCluster;
 use self::worker::{Worker, every_topic};
-use super::directory::scan::Key;
 use crate::backend::inspect::Storages;
 use crate::metrics::OperatorMetrics;
 use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster};
-use crate::resource::kafka_topic::StrimziTopic;
+use crate::resource::manifest::Key;
 use crate::resource::topic::Topic;
 use crate::strimzi::guards::Guards;
-use crate::strimzi::live_topics::LiveTopics;
+use crate::strimzi::holds::{self, KafkaTopicIndex, KafkaTopicWriter, StrimziGuard};
+use crate::strimzi::live_topics::{ClusterAccess, GuardedCluster};
 use crate::strimzi::watch::KafkaTopics;
 
 /// How long a worker may take to end.
@@ -154,29 +152,23 @@ pub enum TopicBackend {
 }
 
 impl TopicBackend {
-    /// Readers and logs of the topics of these KafkaTopics, read now.
-    ///
-    /// # Errors
-    /// The cluster cannot be asked, or is another one than that of the KafkaCluster.
-    pub(crate) async fn live_topics<'a>(
-        &'a self,
-        topics: impl Iterator<Item = &StrimziTopic>,
-        clock: &'a dyn Clock,
-    ) -> Result<LiveTopics<'a>, NotApplied> {
-        let served = match self {
-            Self::Cluster(served) => served,
-            Self::Unavailable(blocked) => return Err(blocked.clone()),
+    /// What the checks of KafkaTopics read.
+    pub(crate) fn access(&self) -> ClusterAccess {
+        match self {
+            Self::Cluster(served) => Ok(GuardedCluster {
+                storage: Arc::clone(served.reconciler.storage()),
+                recorded_id: served
+                    .resource()
+                    .status
+                    .as_ref()
+                    .and_then(|status| status.cluster_id.clone()),
+            }),
+            Self::Unavailable(blocked) => Err(blocked.clone()),
             Self::Engine | Self::Unknown => {
                 let message = "the operator is still connecting to the cluster";
-                return Err(NotApplied::new(Reason::ClusterUnreachable, message));
+                Err(NotApplied::new(Reason::ClusterUnreachable, message))
             }
-        };
-        let known = served
-            .resource()
-            .status
-            .as_ref()
-            .and_then(|status| status.cluster_id.clone());
-        LiveTopics::observe(served.reconciler.storage(), known, topics, clock).await
+        }
     }
 }
 

@@ -14,9 +14,8 @@ use crate::events::TopicEvent;
 use crate::resource::hold::{self, HELD, VERDICT};
 use crate::resource::kafka_topic::StrimziTopic;
 use crate::resource::strimzi_spec::StrimziEffect;
-use crate::source::kafka_clusters::TopicBackend;
 use crate::strimzi::listed::{ListedKafkaTopics, is_held};
-use crate::strimzi::live_topics::LiveTopics;
+use crate::strimzi::live_topics::{ClusterAccess, LiveTopics};
 use crate::strimzi::{check, review};
 
 /// How often the figures in the text of a hold are renewed, ms. Each write wakes Strimzi and GitOps tools.
@@ -54,7 +53,7 @@ impl HoldReleaser {
         &self,
         listed: &ListedKafkaTopics,
         effect: StrimziEffect,
-        backend: &TopicBackend,
+        access: &ClusterAccess,
     ) {
         self.writer.forget_old_events();
         let uids: HashSet<_> = listed.held.iter().filter_map(|hold| hold.object.uid()).collect();
@@ -83,9 +82,7 @@ impl HoldReleaser {
             return;
         }
         // The status of the KafkaCluster says why it cannot be asked.
-        let Ok(live) = backend
-            .live_topics(waiting.iter().map(|hold| &hold.read), &*self.clock)
-            .await
+        let Ok(live) = LiveTopics::observe(access, waiting.iter().map(|hold| &hold.read), &*self.clock).await
         else {
             return;
         };

@@ -10,9 +10,9 @@ use tidemark_core::remembered::Remembered;
 use super::writer::{KafkaTopicWriter, concurrently};
 use crate::events;
 use crate::resource::strimzi::is_managed;
-use crate::source::kafka_clusters::TopicBackend;
 use crate::strimzi::lifetimes;
 use crate::strimzi::listed::ListedKafkaTopics;
+use crate::strimzi::live_topics::{ClusterAccess, GuardedCluster};
 
 pub(crate) struct LifetimeReporter {
     writer: Arc<KafkaTopicWriter>,
@@ -30,12 +30,11 @@ impl LifetimeReporter {
 
     /// Writes the state of trim and `maxAge` on each KafkaTopic where it differs, with an event for a new reason, and
     /// what is remembered of its topic.
-    pub(crate) async fn report(&mut self, listed: &ListedKafkaTopics, backend: &TopicBackend) {
-        let TopicBackend::Cluster(served) = backend else {
+    pub(crate) async fn report(&mut self, listed: &ListedKafkaTopics, access: &ClusterAccess) {
+        let Ok(GuardedCluster { storage, .. }) = access else {
             return;
         };
         self.report_min_ages(listed).await;
-        let storage = served.reconciler.storage();
         let mut writes = Vec::new();
         for (object, topic) in &listed.reported {
             let watched = topic

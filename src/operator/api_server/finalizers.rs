@@ -18,7 +18,7 @@ const LABEL_VALUE: &str = "added";
 
 /// What a resource has of a finalizer and its label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FinalizerState {
+pub(crate) enum FinalizerState {
     Present,
     /// The finalizer alone, as an earlier release has set it.
     Unlabelled,
@@ -28,7 +28,7 @@ pub(super) enum FinalizerState {
 }
 
 impl FinalizerState {
-    pub(super) fn from_metadata(metadata: &ObjectMeta, finalizer: &str) -> Self {
+    pub(crate) fn from_metadata(metadata: &ObjectMeta, finalizer: &str) -> Self {
         let has_label = metadata
             .labels
             .as_ref()
@@ -47,7 +47,7 @@ impl FinalizerState {
 
 /// Adds or removes this finalizer and no other; returns the new metadata, `None` if the resource no longer
 /// exists. The patch tests what it was made for; if that has changed, the resource is read again.
-pub(super) async fn write<K>(
+pub(crate) async fn write<K>(
     api: &Api<Bounded<K>>,
     resource: &K,
     finalizer: &str,

@@ -7,11 +7,11 @@ use kube::{Client, ResourceExt as _};
 use serde_json::{Value, json};
 
 use crate::api_error;
+use crate::api_server::publisher::EventPublisher;
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
 use crate::resource::MANAGER;
 use crate::resource::hold::{Annotations, HOLD_ANNOTATIONS};
-use crate::source::publisher::EventPublisher;
 use crate::strimzi::api;
 use crate::strimzi::lifetimes::StatusEdit;
 

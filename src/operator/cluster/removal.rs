@@ -10,8 +10,9 @@ use kube::api::{Api, DynamicObject};
 use tidemark_core::contract::{NotApplied, Verdict};
 use tidemark_core::reason::Reason;
 
-use super::{Shared, TopicBackend};
+use super::Shared;
 use crate::api_error;
+use crate::api_server::finalizers::{self, FinalizerState};
 use crate::plan::has_finalizer;
 use crate::reconcile::Finalizer;
 use crate::resource::kafka_cluster::{GUARD_FINALIZER, KafkaCluster};
@@ -19,9 +20,9 @@ use crate::resource::kafka_topic::MANAGED_ANNOTATION;
 use crate::resource::strimzi_spec::{KafkaTopicScope, StrimziEffect};
 use crate::resource::topic::Topic;
 use crate::resource::waiver::{WAIVER_ANNOTATION, Waiver};
-use crate::source::finalizers::{self, FinalizerState};
 use crate::status::time;
 use crate::strimzi::listed::ListedKafkaTopics;
+use crate::strimzi::live_topics::{ClusterAccess, LiveTopics};
 use crate::strimzi::{check, denials, duplicates, review};
 
 /// How long it guards in any case, ms.
@@ -101,7 +102,7 @@ pub(super) async fn finish(
     shared: &Shared,
     cluster: &KafkaCluster,
     protected: Result<Option<&ListedKafkaTopics>, NotApplied>,
-    backend: &TopicBackend,
+    access: &ClusterAccess,
     topics: impl FnOnce() -> Vec<Arc<Topic>>,
 ) -> Option<NotApplied> {
     let deleted_ms = cluster.metadata.deletion_timestamp.as_ref()?.0.as_millisecond();
@@ -119,7 +120,7 @@ pub(super) async fn finish(
         Ok(Some(listed)) if !listed.managed.is_empty() => {
             let until_ms = deleted_ms + GUARDS_FOR_MS;
             remaining.until_ms = (shared.clock.wall_ms() < until_ms).then_some(until_ms);
-            remaining.denied = still_denied(shared, cluster, &listed.managed, deleted_ms, backend).await;
+            remaining.denied = still_denied(shared, cluster, &listed.managed, deleted_ms, access).await;
         }
         Ok(_) => {}
         Err(why) => remaining.unknown = Some(why),
@@ -141,7 +142,7 @@ async fn still_denied(
     cluster: &KafkaCluster,
     managed: &[Arc<DynamicObject>],
     deleted_ms: i64,
-    backend: &TopicBackend,
+    access: &ClusterAccess,
 ) -> Vec<(String, Reason)> {
     let (mut denied, mut to_check) = (Vec::new(), Vec::new());
     for object in managed {
@@ -163,20 +164,21 @@ async fn still_denied(
     }
     if !to_check.is_empty() {
         let reads: Vec<_> = to_check.iter().map(|(_, read)| read).collect();
-        let verdicts: Vec<Verdict> = match backend.live_topics(reads.iter().copied(), &*shared.clock).await {
-            Ok(live) => {
-                let checks: Vec<_> = reads.iter().map(|read| live.deletion(read)).collect();
-                let checked: Vec<_> = futures::stream::iter(checks)
-                    .buffered(MAX_CONCURRENT_CHECKS)
-                    .collect()
-                    .await;
-                checked
-                    .into_iter()
-                    .map(|one| one.unwrap_or_else(|why| check::unchecked(&why)))
-                    .collect()
-            }
-            Err(why) => vec![check::unchecked(&why); reads.len()],
-        };
+        let verdicts: Vec<Verdict> =
+            match LiveTopics::observe(access, reads.iter().copied(), &*shared.clock).await {
+                Ok(live) => {
+                    let checks: Vec<_> = reads.iter().map(|read| live.deletion(read)).collect();
+                    let checked: Vec<_> = futures::stream::iter(checks)
+                        .buffered(MAX_CONCURRENT_CHECKS)
+                        .collect()
+                        .await;
+                    checked
+                        .into_iter()
+                        .map(|one| one.unwrap_or_else(|why| check::unchecked(&why)))
+                        .collect()
+                }
+                Err(why) => vec![check::unchecked(&why); reads.len()],
+            };
         let blocked = to_check
             .into_iter()
             .zip(verdicts)

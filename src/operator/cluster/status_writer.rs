@@ -10,8 +10,8 @@ use tokio::sync::{Mutex, watch};
 
 use super::{Shared, pending_deletions};
 use crate::api_error;
+use crate::api_server::writes;
 use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
-use crate::source::writes;
 
 pub(super) struct StatusWriter {
     shared: Shared,

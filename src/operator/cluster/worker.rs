@@ -23,7 +23,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{SecretData, connector};
 use super::discovery::{self, Discovered, KafkaOrError};
-use super::holds::StrimziGuard;
 use super::kafka_topics::{self, KafkaTopic};
 use super::records::StatusRecords;
 use super::removal::{self, ClusterFinalizer};
@@ -32,15 +31,16 @@ use super::status::{Guarding, status};
 use super::status_writer::StatusWriter;
 use super::{ConnectionState, Shared, TopicBackend, WorkerRole, guarding};
 use crate::api_error;
+use crate::api_server::unlisted::Unlisted;
 use crate::backend::kafka::KafkaStorage;
 use crate::backend::storage::Storage as _;
 use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterSpec};
+use crate::resource::manifest::Key;
 use crate::resource::schema::POLL_MS;
 use crate::resource::strimzi_spec::StrimziEffect;
 use crate::resource::topic::Topic;
-use crate::source::directory::scan::Key;
-use crate::source::unlisted::Unlisted;
 use crate::strimzi::guards::{self, Guards};
+use crate::strimzi::holds::StrimziGuard;
 use crate::strimzi::listed::ListedKafkaTopics;
 use crate::strimzi::watch::KafkaTopicWatches;
 
@@ -149,11 +149,11 @@ impl Worker {
                     let protects = removal::protects(&cluster, claimed.as_ref());
                     self.finalizer.keep(&self.shared, &cluster, &protects).await;
                     let polled = self.poll(&cluster, guarded, &stop).await;
-                    let backend = self.backend(polled.as_ref().err());
+                    let access = self.backend(polled.as_ref().err()).access();
                     if let Some(guarded) = guarded {
                         let effect = cluster.strimzi_effect();
-                        self.strimzi.holds.release(guarded, effect, &backend).await;
-                        self.strimzi.lifetimes.report(guarded, &backend).await;
+                        self.strimzi.holds.release(guarded, effect, &access).await;
+                        self.strimzi.lifetimes.report(guarded, &access).await;
                         self.metrics
                             .as_ref()
                             .unwrap_or(&unconnected)
@@ -164,7 +164,7 @@ impl Worker {
                         false => Ok(None),
                     });
                     let topics = || self.own_topics(&cluster);
-                    let stays = removal::finish(&self.shared, &cluster, protected, &backend, topics).await;
+                    let stays = removal::finish(&self.shared, &cluster, protected, &access, topics).await;
                     let (client, kafka) = (&self.shared.client, self.kafka.as_ref());
                     let guarding = match claimed {
                         Some(scope) => Some(guarding::check(client, &cluster, kafka, scope, listed).await),
@@ -209,8 +209,8 @@ impl Worker {
         let served = self.served_or_blocked(&connected);
         // Before all else, because Strimzi may apply them at any moment.
         if let Some(guarded) = guarded.filter(|_| cluster.strimzi_effect() != StrimziEffect::Warn) {
-            let backend = self.backend(served.as_ref().err());
-            self.strimzi.unapplied.hold_unsafe(guarded, &backend).await;
+            let access = self.backend(served.as_ref().err()).access();
+            self.strimzi.unapplied.hold_unsafe(guarded, &access).await;
         }
         let served = served?;
         let storage = served.reconciler.storage();

@@ -19,12 +19,12 @@ use std::sync::Arc;
 
 use tidemark_core::telemetry::clock::Clock;
 
-pub(super) use self::index::KafkaTopicIndex;
+pub(crate) use self::index::KafkaTopicIndex;
 use self::lifetimes::LifetimeReporter;
 use self::release::HoldReleaser;
 use self::unapplied::UnappliedSpecs;
-pub(super) use self::unguarded::leave_unguarded;
-pub(super) use self::writer::KafkaTopicWriter;
+pub(crate) use self::unguarded::leave_unguarded;
+pub(crate) use self::writer::KafkaTopicWriter;
 
 /// What the worker of one KafkaCluster keeps between polls. Other tasks share only the index and the writer.
 pub(crate) struct StrimziGuard {

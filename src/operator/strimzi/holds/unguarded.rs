@@ -1,18 +1,17 @@
 //! Tidies up the KafkaTopics that no KafkaCluster guards any more.
 use std::sync::Arc;
 
-use tidemark_kafka::observe::observer::POLL_INTERVAL;
 use tokio::sync::watch;
 
 use super::writer::KafkaTopicWriter;
 use crate::api_error;
+use crate::backend::kafka::{LifetimeReport, POLL_INTERVAL};
 use crate::events::TopicEvent;
 use crate::resource::hold;
 use crate::resource::strimzi_spec::KafkaTopicScope;
 use crate::strimzi::guards::Guards;
 use crate::strimzi::listed::is_held;
 use crate::strimzi::{api, lifetimes};
-use tidemark_kafka::manage::LifetimeReport;
 
 /// Reports on the KafkaTopics that have lost their guard, and removes the conditions that nothing renews any more.
 /// Holds stay, and so does what is remembered of readers: the next guard goes on with both.

@@ -12,11 +12,11 @@ use tidemark_core::contract::Owner;
 
 use super::KafkaClusters;
 use super::served_cluster::ServedCluster;
+use crate::api_server::unlisted::{Unlisted, UnlistedNamespaces};
 use crate::backend::storage::Storage as _;
 use crate::resource::kafka_cluster::KafkaCluster;
+use crate::resource::manifest::Key;
 use crate::resource::topic::Topic;
-use crate::source::directory::scan::Key;
-use crate::source::unlisted::{Unlisted, UnlistedNamespaces};
 
 /// How long the brokers of one KafkaCluster may delay a Topic of another.
 pub(super) const ANSWERS_WITHIN: Duration = Duration::from_secs(5);

@@ -11,8 +11,8 @@ use tokio::sync::watch;
 
 use super::{KafkaClusters, Shared, TopicBackend, WorkerRole};
 use crate::resource::kafka_cluster::KafkaCluster;
+use crate::resource::manifest::Key;
 use crate::resource::topic::Topic;
-use crate::source::directory::scan::Key;
 use crate::strimzi::guards::Guards;
 
 const STARTED_CHECK_INTERVAL: Duration = Duration::from_millis(100);

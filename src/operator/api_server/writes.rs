@@ -99,7 +99,7 @@ async fn remove_outdated(
 }
 
 /// Adds the JSON pointers of the fields of `found`, at any depth, that `wanted` lacks.
-pub(super) fn missing_fields(found: &Value, wanted: &Value, path: &str, paths: &mut Vec<String>) {
+pub(crate) fn missing_fields(found: &Value, wanted: &Value, path: &str, paths: &mut Vec<String>) {
     for (key, value) in found.as_object().into_iter().flatten() {
         let path = format!("{path}/{}", key.replace('~', "~0").replace('/', "~1"));
         match wanted.get(key) {

@@ -13,9 +13,8 @@ use tidemark_core::telemetry::clock::Clock;
 use super::writer::{KafkaTopicWriter, concurrently};
 use crate::resource::hold;
 use crate::resource::kafka_topic::StrimziTopic;
-use crate::source::kafka_clusters::TopicBackend;
 use crate::strimzi::listed::{ListedKafkaTopics, observed_generation};
-use crate::strimzi::live_topics::LiveTopics;
+use crate::strimzi::live_topics::{ClusterAccess, LiveTopics};
 use crate::strimzi::{check, review};
 
 /// How long Kafka may take to answer about specs that are not applied yet. The poll waits for that.
@@ -39,7 +38,7 @@ impl UnappliedSpecs {
 
     /// Checks each spec once that Strimzi has not applied yet, and holds it if it is blocked. It may have been stored
     /// while nothing guarded it, as in a restore. Strimzi does not wait for this.
-    pub(crate) async fn hold_unsafe(&mut self, listed: &ListedKafkaTopics, backend: &TopicBackend) {
+    pub(crate) async fn hold_unsafe(&mut self, listed: &ListedKafkaTopics, access: &ClusterAccess) {
         let uids: HashSet<_> = listed
             .unapplied
             .iter()
@@ -64,7 +63,7 @@ impl UnappliedSpecs {
         let valid: Vec<_> = due.iter().filter_map(|(_, read)| read.as_ref().ok()).collect();
         let live = tokio::time::timeout(
             OBSERVE_TIMEOUT,
-            backend.live_topics(valid.into_iter(), &*self.clock),
+            LiveTopics::observe(access, valid.into_iter(), &*self.clock),
         );
         let live = live.await.unwrap_or_else(|_| {
             Err(NotApplied::new(

@@ -11,10 +11,10 @@ use tidemark_kafka::TopicRecord;
 use super::same_brokers::{ANSWERS_WITHIN, Route};
 use super::served_cluster::{ServedCluster, owner};
 use super::{KafkaClusters, stored};
+use crate::api_server::unlisted::Unlisted;
 use crate::backend::storage::Storage as _;
+use crate::resource::manifest::Key;
 use crate::resource::topic::Topic;
-use crate::source::directory::scan::Key;
-use crate::source::unlisted::Unlisted;
 
 /// What another KafkaCluster of the same id knows of a topic that a Topic owns or has owned through it.
 struct Holder<'a> {
