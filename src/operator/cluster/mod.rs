@@ -1,5 +1,6 @@
-//! The Kafka clusters of KafkaCluster resources, each served by a worker of its own: one that is slow or away
+//! The Kafka clusters of KafkaCluster resources, each with a worker of its own: one that is slow or away
 //! delays no other.
+mod connected_cluster;
 mod connection;
 mod discovery;
 mod guarding;
@@ -12,7 +13,6 @@ pub(crate) mod raises;
 mod records;
 mod removal;
 mod same_brokers;
-mod served_cluster;
 mod status;
 mod status_writer;
 mod stored;
@@ -36,11 +36,11 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+pub(crate) use self::connected_cluster::ConnectedCluster;
 pub(crate) use self::lookup::ClusterLookup;
 pub use self::one_owner::Claim;
 pub(crate) use self::records::RecordWrites;
 pub(crate) use self::same_brokers::{Declaration, WatchedResources};
-pub(crate) use self::served_cluster::ServedCluster;
 use self::worker::{Worker, every_topic};
 use crate::backend::inspect::Storages;
 use crate::metrics::OperatorMetrics;
@@ -120,9 +120,9 @@ struct ClusterWorker {
 }
 
 impl ClusterWorker {
-    fn served(&self) -> Option<Arc<ServedCluster>> {
+    fn connected(&self) -> Option<Arc<ConnectedCluster>> {
         match &*self.connection.lock() {
-            ConnectionState::Serving(served) => Some(Arc::clone(served)),
+            ConnectionState::Connected(connected) => Some(Arc::clone(connected)),
             ConnectionState::Starting | ConnectionState::Blocked(_) => None,
         }
     }
@@ -135,8 +135,8 @@ enum ConnectionState {
     Starting,
     /// It cannot.
     Blocked(NotApplied),
-    /// Topics are served, which does not mean that the cluster answers now.
-    Serving(Arc<ServedCluster>),
+    /// Its Topics are reconciled, which does not mean that the cluster answers now.
+    Connected(Arc<ConnectedCluster>),
 }
 
 /// Where the topic of a Topic is.
@@ -144,7 +144,7 @@ pub enum TopicBackend {
     /// In the engine.
     Engine,
     /// On this cluster.
-    Cluster(Arc<ServedCluster>),
+    Cluster(Arc<ConnectedCluster>),
     /// On a cluster that cannot be reached for this reason.
     Unavailable(NotApplied),
     /// Not known yet.
@@ -155,9 +155,9 @@ impl TopicBackend {
     /// What the checks of KafkaTopics read.
     pub(crate) fn access(&self) -> ClusterAccess {
         match self {
-            Self::Cluster(served) => Ok(GuardedCluster {
-                storage: Arc::clone(served.reconciler.storage()),
-                recorded_id: served
+            Self::Cluster(connected) => Ok(GuardedCluster {
+                storage: Arc::clone(connected.reconciler.storage()),
+                recorded_id: connected
                     .resource()
                     .status
                     .as_ref()
@@ -198,15 +198,15 @@ impl KafkaClusters {
         match &*run.connection.lock() {
             ConnectionState::Starting => TopicBackend::Unknown,
             ConnectionState::Blocked(blocked) => TopicBackend::Unavailable(blocked.clone()),
-            ConnectionState::Serving(served) => TopicBackend::Cluster(Arc::clone(served)),
+            ConnectionState::Connected(connected) => TopicBackend::Cluster(Arc::clone(connected)),
         }
     }
 
-    /// The clusters whose Topics are served.
-    pub(crate) fn served(&self) -> Vec<(Key, Arc<ServedCluster>)> {
+    /// The clusters whose Topics are reconciled.
+    pub(crate) fn connected(&self) -> Vec<(Key, Arc<ConnectedCluster>)> {
         let routes = self.routes().into_iter();
         routes
-            .filter_map(|route| Some((route.key, route.served?)))
+            .filter_map(|route| Some((route.key, route.connected?)))
             .collect()
     }
 
@@ -305,8 +305,8 @@ impl KafkaClusters {
                     edited
                 });
                 // Observe is the emergency stop: it does not wait for the end of a slow poll.
-                if let (true, ConnectionState::Serving(served)) = (observes, &*run.connection.lock()) {
-                    served.reconciler.storage().set_manages(false);
+                if let (true, ConnectionState::Connected(connected)) = (observes, &*run.connection.lock()) {
+                    connected.reconciler.storage().set_manages(false);
                 }
                 continue;
             }
@@ -363,8 +363,8 @@ impl KafkaClusters {
     /// Forgets what clusters know of Topics that are gone: their pending changes are not applied any more.
     pub(crate) fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
         for run in self.clusters.lock().iter().flat_map(BTreeMap::values) {
-            if let ConnectionState::Serving(served) = &*run.connection.lock() {
-                served.forget_missing(&exists);
+            if let ConnectionState::Connected(connected) = &*run.connection.lock() {
+                connected.forget_missing(&exists);
             }
         }
     }

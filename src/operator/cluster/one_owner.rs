@@ -8,8 +8,8 @@ use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::SpecRejection;
 use tidemark_kafka::TopicRecord;
 
+use super::connected_cluster::{ConnectedCluster, owner};
 use super::same_brokers::{ANSWERS_WITHIN, Route};
-use super::served_cluster::{ServedCluster, owner};
 use super::{KafkaClusters, stored};
 use crate::api_server::unlisted::Unlisted;
 use crate::backend::storage::Storage as _;
@@ -17,7 +17,7 @@ use crate::resource::manifest::Key;
 use crate::resource::topic::Topic;
 
 /// What another KafkaCluster of the same id knows of a topic that a Topic owns or has owned through it.
-struct Holder<'a> {
+struct Claimant<'a> {
     route: &'a Route,
     owner: Owner,
     /// The Topic, unless it is gone.
@@ -45,7 +45,7 @@ impl Precedence {
         Self {
             has_never_owned: topic_id(topic).is_none(),
             is_untrusted: !route.is_trusted,
-            is_unclaimed: route.served.is_some()
+            is_unclaimed: route.connected.is_some()
                 && claimed.is_none_or(|claimed| Some(claimed.uid) != topic.uid()),
             created: topic.metadata.creation_timestamp.as_ref().map(|time| time.0),
             uid: topic.uid(),
@@ -58,8 +58,8 @@ fn topic_id(topic: &Topic) -> Option<&str> {
 }
 
 fn known(route: &Route, topic: &str) -> Arc<TopicRecord> {
-    match (&route.served, &route.resource.status) {
-        (Some(served), _) => served.reconciler.storage().topics().get(topic),
+    match (&route.connected, &route.resource.status) {
+        (Some(connected), _) => connected.reconciler.storage().topics().get(topic),
         (None, Some(status)) => stored::of_cluster(status, topic).into(),
         (None, None) => Arc::default(),
     }
@@ -81,7 +81,7 @@ impl KafkaClusters {
     /// Makes `topic` the owner of its topic on `cluster` if it has the right to, and no Topic of another KafkaCluster has.
     pub async fn claim(
         &self,
-        cluster: &ServedCluster,
+        cluster: &ConnectedCluster,
         topic: &Topic,
         exists: impl Fn(&Owner) -> bool,
     ) -> Claim {
@@ -102,32 +102,32 @@ impl KafkaClusters {
             return Claim::Free;
         };
         let mut our_id = None;
-        if ours.cluster_id().is_none() || !self.holders(&routes, ours, name).is_empty() {
+        if ours.cluster_id().is_none() || !self.claimants(&routes, ours, name).is_empty() {
             match Box::pin(cluster.reconciler.storage().observe(name)).await {
                 Err(error) => return Claim::Refused(error.not_applied()),
                 Ok(_) if ours.cluster_id().is_none() => return Claim::Undecided,
                 Ok(found) => our_id = found.map(|found| found.id),
             }
         }
-        let holders = {
+        let claimants = {
             let _alone = self.claims.lock();
-            let holders = self.holders(&routes, ours, name);
-            if let Some(refused) = conflict(topic, (ours, our_id.as_deref()), &holders) {
+            let claimants = self.claimants(&routes, ours, name);
+            if let Some(refused) = conflict(topic, (ours, our_id.as_deref()), &claimants) {
                 cluster.give_up(name, &us);
                 return Claim::Refused(refused);
             }
             cluster.claim(topic, &us, exists);
-            holders
+            claimants
         };
         let mut former_owners = Vec::new();
-        for holder in holders {
-            let ids = (our_id.as_deref(), holder.topic_id.as_deref());
-            if !ours.shares_topic_with(holder.route, ids) {
+        for claimant in claimants {
+            let ids = (our_id.as_deref(), claimant.topic_id.as_deref());
+            if !ours.shares_topic_with(claimant.route, ids) {
                 continue;
             }
-            match &holder.topic {
-                Some(theirs) if Precedence::new(topic, ours) < Precedence::new(theirs, holder.route) => {
-                    former_owners.push(holder.owner);
+            match &claimant.topic {
+                Some(theirs) if Precedence::new(topic, ours) < Precedence::new(theirs, claimant.route) => {
+                    former_owners.push(claimant.owner);
                 }
                 Some(_) => {}
                 None => {
@@ -136,9 +136,9 @@ impl KafkaClusters {
                             .reconciler
                             .storage()
                             .topics()
-                            .inherit_min_age(name, holder.min_age_ms);
+                            .inherit_min_age(name, claimant.min_age_ms);
                     }
-                    holder.forget(name).await;
+                    claimant.forget(name).await;
                 }
             }
         }
@@ -154,9 +154,9 @@ impl KafkaClusters {
         let ours = routes
             .iter()
             .find(|route| topic.cluster().as_ref() == Some(&route.key))?;
-        let holders = self.holders(&routes, ours, name);
-        holders.first()?;
-        conflict(topic, (ours, ours.topic_id(name).await.as_deref()), &holders)
+        let claimants = self.claimants(&routes, ours, name);
+        claimants.first()?;
+        conflict(topic, (ours, ours.topic_id(name).await.as_deref()), &claimants)
     }
 
     /// The Topic, as `namespace/name`, that has had a topic of `cluster` through another KafkaCluster, and has left it there.
@@ -164,21 +164,24 @@ impl KafkaClusters {
         let routes = self.routes();
         let ours = routes.iter().find(|route| route.key == *cluster)?;
         let our_id = known(ours, topic).remembered().declared_topic_id.clone();
-        let holder = self.holders(&routes, ours, topic).into_iter().find(|holder| {
-            let ids = (holder.topic_id.as_deref(), our_id.as_deref());
-            holder.topic.is_none() && holder.route.shares_topic_with(ours, ids)
-        })?;
-        Some(format!("{}/{}", holder.owner.namespace, holder.owner.name))
+        let claimant = self
+            .claimants(&routes, ours, topic)
+            .into_iter()
+            .find(|claimant| {
+                let ids = (claimant.topic_id.as_deref(), our_id.as_deref());
+                claimant.topic.is_none() && claimant.route.shares_topic_with(ours, ids)
+            })?;
+        Some(format!("{}/{}", claimant.owner.namespace, claimant.owner.name))
     }
 
-    fn holders<'a>(&self, routes: &'a [Route], ours: &Route, name: &str) -> Vec<Holder<'a>> {
+    fn claimants<'a>(&self, routes: &'a [Route], ours: &Route, name: &str) -> Vec<Claimant<'a>> {
         let id = ours.cluster_id();
         let others = routes
             .iter()
             .filter(|route| route.key != ours.key && id.is_some() && route.cluster_id() == id);
-        let holder = |route: &'a Route| {
+        let claimant = |route: &'a Route| {
             let known = known(route, name);
-            let is_released = route.served.is_some() && known.owner().is_none();
+            let is_released = route.connected.is_some() && known.owner().is_none();
             let min_age_ms = known.last_min_age_ms();
             let owner = known.last_owner()?.clone();
             let topic = self
@@ -192,7 +195,7 @@ impl KafkaClusters {
                         && route.resource.check_allowed(topic).is_ok()
                 });
             let in_status = topic.as_deref().and_then(topic_id).map(str::to_owned);
-            Some(Holder {
+            Some(Claimant {
                 route,
                 is_forbidden: self.shared.watched.is_forbidden(&owner),
                 owner,
@@ -202,7 +205,7 @@ impl KafkaClusters {
                 min_age_ms,
             })
         };
-        others.filter_map(holder).collect()
+        others.filter_map(claimant).collect()
     }
 }
 
@@ -210,33 +213,33 @@ impl KafkaClusters {
 fn conflict(
     topic: &Topic,
     (ours, our_id): (&Route, Option<&str>),
-    holders: &[Holder<'_>],
+    claimants: &[Claimant<'_>],
 ) -> Option<NotApplied> {
     let (us, name) = (owner(topic), topic.topic_name().to_owned());
-    let holder = holders.iter().find(|holder| {
-        let has_right = match &holder.topic {
-            Some(theirs) => Precedence::new(theirs, holder.route) < Precedence::new(topic, ours),
-            None if holder.is_forbidden => true,
+    let claimant = claimants.iter().find(|claimant| {
+        let has_right = match &claimant.topic {
+            Some(theirs) => Precedence::new(theirs, claimant.route) < Precedence::new(topic, ours),
+            None if claimant.is_forbidden => true,
             None => {
                 our_id.is_some()
-                    && !holder.owner.has_name_of(&us)
+                    && !claimant.owner.has_name_of(&us)
                     && topic.spec.adopt != Some(true)
                     && topic_id(topic).is_none()
             }
         };
         has_right
-            && holder
+            && claimant
                 .route
-                .shares_topic_with(ours, (holder.topic_id.as_deref(), our_id))
+                .shares_topic_with(ours, (claimant.topic_id.as_deref(), our_id))
     })?;
-    let owner = holder.owner.clone();
+    let owner = claimant.owner.clone();
     // Who only claims an id learns no names by it.
-    let may_know = ours.is_trusted || ours.key.0 == holder.route.key.0;
-    let message = match (holder.topic.is_some() || holder.is_forbidden, may_know) {
+    let may_know = ours.is_trusted || ours.key.0 == claimant.route.key.0;
+    let message = match (claimant.topic.is_some() || claimant.is_forbidden, may_know) {
         (true, true) => format!(
             "KafkaCluster {} leads to the same brokers, and {}",
-            holder.route.resource.qualified_name(),
-            owned(name, owner, holder.is_forbidden)
+            claimant.route.resource.qualified_name(),
+            owned(name, owner, claimant.is_forbidden)
         ),
         (false, true) => SpecRejection::Retained { name, owner }.to_string(),
         (true, false) => {
@@ -262,21 +265,23 @@ fn owned(name: String, owner: Owner, is_forbidden: bool) -> String {
     )
 }
 
-impl Holder<'_> {
+impl Claimant<'_> {
     /// Ends what is left of a Topic that is gone. A pending deletion that cannot be ended now is ended when it is due.
     async fn forget(&self, topic: &str) {
-        let Some(served) = &self.route.served else { return };
+        let Some(connected) = &self.route.connected else {
+            return;
+        };
         if self.is_deletion_pending {
             let request = DeleteTopic {
                 owner: self.owner.uid.clone(),
                 policy: Some(DeletionPolicy::Retain),
                 ..DeleteTopic::default()
             };
-            let released = Box::pin(served.reconciler.storage().delete(topic, &request));
+            let released = Box::pin(connected.reconciler.storage().delete(topic, &request));
             if !matches!(tokio::time::timeout(ANSWERS_WITHIN, released).await, Ok(Ok(_))) {
                 return tracing::warn!(topic, "cannot end the pending deletion of another KafkaCluster");
             }
         }
-        served.give_up(topic, &self.owner);
+        connected.give_up(topic, &self.owner);
     }
 }

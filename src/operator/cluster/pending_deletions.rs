@@ -18,10 +18,10 @@ use crate::resource::kafka_cluster::{KafkaCluster, PendingDeletion};
 const MAX_BYTES: usize = 448 << 10;
 
 /// The record of a topic whose deletion is pending.
-pub(super) fn stored(managed: &TopicRecord) -> Option<PendingDeletion> {
-    let due = Timestamp::from_millisecond(managed.deletion_due_ms()?).ok()?;
-    let owner = managed.former_owner()?;
-    let mut remembered = managed.remembered().clone();
+pub(super) fn stored(record: &TopicRecord) -> Option<PendingDeletion> {
+    let due = Timestamp::from_millisecond(record.deletion_due_ms()?).ok()?;
+    let owner = record.former_owner()?;
+    let mut remembered = record.remembered().clone();
     // All records share one status, and `readers` has the `minAge`.
     remembered.min_age_ms = None;
     remembered
@@ -31,13 +31,13 @@ pub(super) fn stored(managed: &TopicRecord) -> Option<PendingDeletion> {
         owner: format!("{}/{}", owner.namespace, owner.name),
         uid: owner.uid.clone(),
         due_time: due.to_string(),
-        readers: json!(managed.policy().readers),
+        readers: json!(record.policy().readers),
         remembered: json!(remembered),
     })
 }
 
 /// `None` unless all of the record is understood and it names one very topic. Without it, the topic stays.
-pub(super) fn recalled(stored: &PendingDeletion) -> Option<TopicRecord> {
+pub(super) fn restored(stored: &PendingDeletion) -> Option<TopicRecord> {
     let (namespace, name) = stored.owner.split_once('/')?;
     let remembered: Remembered = serde_json::from_value(stored.remembered.clone()).ok()?;
     remembered.declared_topic_id.as_ref()?;
@@ -92,7 +92,7 @@ pub(super) fn cancelled_with(cluster: &KafkaCluster) -> Vec<(ObjectReference, To
             cluster.qualified_name()
         );
         let event = TopicEvent::warning("DeletionCancelled", "Delete", &note);
-        let former = recalled(record).and_then(|managed| managed.former_owner().cloned());
+        let former = restored(record).and_then(|record| record.former_owner().cloned());
         let resources = former
             .map(deleted_topic)
             .into_iter()
@@ -107,17 +107,17 @@ mod tests {
     use super::*;
 
     fn record() -> PendingDeletion {
-        let mut managed = StoredTopic {
+        let mut original = StoredTopic {
             retained_for: serde_json::from_value(json!({"uid": "1", "namespace": "shop", "name": "orders"}))
                 .unwrap(),
             deletion_due_ms: Some(1_800_000_000_123),
             ..StoredTopic::default()
         };
-        managed.readers.required = vec!["billing".to_owned()];
-        managed.remembered.declared_topic_id = Some("id".to_owned());
-        let managed = managed.into();
-        let record = stored(&managed).unwrap();
-        assert_eq!(recalled(&record), Some(managed));
+        original.readers.required = vec!["billing".to_owned()];
+        original.remembered.declared_topic_id = Some("id".to_owned());
+        let original = original.into();
+        let record = stored(&original).unwrap();
+        assert_eq!(restored(&record), Some(original));
         record
     }
 
@@ -132,7 +132,7 @@ mod tests {
             let mut spoilt = json!(record());
             spoilt[field] = value;
             assert_eq!(
-                recalled(&serde_json::from_value(spoilt).unwrap()),
+                restored(&serde_json::from_value(spoilt).unwrap()),
                 None,
                 "{field}"
             );

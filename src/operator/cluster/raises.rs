@@ -7,8 +7,8 @@ use tidemark_kafka::TopicRecords;
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
 use tidemark_kafka_client::KafkaClient;
 
+use super::connected_cluster::owner;
 use super::connection::connector;
-use super::served_cluster::owner;
 use super::worker::manages;
 use super::{Shared, discovery, stored};
 use crate::backend::kafka::KafkaStorage;

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tidemark_core::contract::Owner;
 
 use super::KafkaClusters;
-use super::served_cluster::ServedCluster;
+use super::connected_cluster::ConnectedCluster;
 use crate::api_server::unlisted::{Unlisted, UnlistedNamespaces};
 use crate::backend::storage::Storage as _;
 use crate::resource::kafka_cluster::KafkaCluster;
@@ -76,15 +76,15 @@ fn is_trusted(cluster: &KafkaCluster, trusted: &[String]) -> bool {
 pub(super) struct Route {
     pub key: Key,
     pub resource: Arc<KafkaCluster>,
-    pub served: Option<Arc<ServedCluster>>,
+    pub connected: Option<Arc<ConnectedCluster>>,
     pub is_trusted: bool,
 }
 
 impl Route {
     /// `None` until its brokers have answered once.
     pub fn cluster_id(&self) -> Option<String> {
-        let served = self.served.as_ref();
-        let id = served.and_then(|served| served.reconciler.storage().topics().cluster_id());
+        let connected = self.connected.as_ref();
+        let id = connected.and_then(|connected| connected.reconciler.storage().topics().cluster_id());
         id.or_else(|| recorded_id(&self.resource))
     }
 
@@ -100,7 +100,7 @@ impl Route {
 
     /// The id of a topic, if it exists and the brokers answer.
     pub async fn topic_id(&self, topic: &str) -> Option<String> {
-        let observed = self.served.as_ref()?.reconciler.storage().observe(topic);
+        let observed = self.connected.as_ref()?.reconciler.storage().observe(topic);
         let found = tokio::time::timeout(ANSWERS_WITHIN, Box::pin(observed)).await;
         Some(found.ok()?.ok()??.id)
     }
@@ -129,7 +129,7 @@ impl KafkaClusters {
             Route {
                 key: key.clone(),
                 is_trusted: is_trusted(&resource, &self.shared.trusted_namespaces),
-                served: run.served(),
+                connected: run.connected(),
                 resource,
             }
         });

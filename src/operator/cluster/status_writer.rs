@@ -30,7 +30,7 @@ impl StatusWriter {
         let mut status = resource.borrow().status.clone().unwrap_or_default();
         let stored = status.pending_deletions.len();
         status.pending_deletions.retain(|topic, record| {
-            let is_read = pending_deletions::recalled(record).is_some();
+            let is_read = pending_deletions::restored(record).is_some();
             if !is_read {
                 tracing::warn!(
                     topic,

@@ -136,7 +136,7 @@ pub(super) fn all_of_cluster(status: &KafkaClusterStatus) -> BTreeMap<String, To
 /// One of those.
 pub(super) fn of_cluster(status: &KafkaClusterStatus, topic: &str) -> TopicRecord {
     let deletion = status.pending_deletions.get(topic);
-    deletion.and_then(pending_deletions::recalled).unwrap_or_else(|| {
+    deletion.and_then(pending_deletions::restored).unwrap_or_else(|| {
         let owner = status
             .topic_owners
             .get(topic)

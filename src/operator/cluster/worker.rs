@@ -1,4 +1,4 @@
-//! Serves one KafkaCluster: reads its Secrets, polls the cluster, writes the status.
+//! The worker of one KafkaCluster: reads its Secrets, polls the cluster, writes the status.
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,12 +21,12 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::connected_cluster::{ConnectedCluster, owner};
 use super::connection::{SecretData, connector};
 use super::discovery::{self, Discovered, KafkaOrError};
 use super::kafka_topics::{self, KafkaTopic};
 use super::records::StatusRecords;
 use super::removal::{self, ClusterFinalizer};
-use super::served_cluster::{ServedCluster, owner};
 use super::status::{Guarding, status};
 use super::status_writer::StatusWriter;
 use super::{ConnectionState, Shared, TopicBackend, WorkerRole, guarding};
@@ -61,10 +61,10 @@ pub struct Worker {
     topics: Vec<Store<Topic>>,
     secrets: SecretData,
     /// The connection settings that are in use, without what Secrets hold.
-    connected_as: Option<KafkaCluster>,
+    connection_spec: Option<KafkaCluster>,
     /// The specs that Topics were last reconciled under: its own, then those of other KafkaClusters of its brokers.
     configured_as: Vec<KafkaClusterSpec>,
-    served: Option<Arc<ServedCluster>>,
+    connected: Option<Arc<ConnectedCluster>>,
     /// Takes lowerings to their end. It is aborted with the worker, so that none goes on without the lease.
     lowering: Option<AbortOnDropHandle<()>>,
     /// What the storage was last given.
@@ -78,7 +78,7 @@ pub struct Worker {
     strimzi: StrimziGuard,
     /// The Kafka that `spec.strimzi` names, as of this poll.
     kafka: Option<KafkaOrError>,
-    /// The metrics of the cluster that is served.
+    /// The metrics of the connected cluster.
     metrics: Option<Arc<ClusterMetrics>>,
     /// The value of [`CLOCK_ANNOTATION`] that was last seen.
     clock_confirmation: Option<String>,
@@ -112,9 +112,9 @@ impl Worker {
             connection,
             topics,
             secrets: SecretData::default(),
-            connected_as: None,
+            connection_spec: None,
             configured_as: Vec::new(),
-            served: None,
+            connected: None,
             lowering: None,
             declarations: Declarations::default(),
             kafka_topics: Vec::new(),
@@ -192,7 +192,7 @@ impl Worker {
         match blocked {
             Some(blocked) => TopicBackend::Unavailable(blocked.clone()),
             None => self
-                .served
+                .connected
                 .clone()
                 .map_or(TopicBackend::Unknown, TopicBackend::Cluster),
         }
@@ -205,19 +205,19 @@ impl Worker {
         guarded: Option<&ListedKafkaTopics>,
         stop: &CancellationToken,
     ) -> Result<Arc<ClusterState>, NotApplied> {
-        let connected = self.connect(cluster, stop).await;
-        let served = self.served_or_blocked(&connected);
+        let attempt = self.connect(cluster, stop).await;
+        let connected = self.connected_or_blocked(&attempt);
         // Before all else, because Strimzi may apply them at any moment.
         if let Some(guarded) = guarded.filter(|_| cluster.strimzi_effect() != StrimziEffect::Warn) {
-            let access = self.backend(served.as_ref().err()).access();
+            let access = self.backend(connected.as_ref().err()).access();
             self.strimzi.unapplied.hold_unsafe(guarded, &access).await;
         }
-        let served = served?;
-        let storage = served.reconciler.storage();
+        let connected = connected?;
+        let storage = connected.reconciler.storage();
         self.configure(cluster, guarded, storage).await;
         let polled = storage.poll().await.map_err(|error| error.not_applied());
-        self.set_connection(ConnectionState::Serving(served));
-        connected.and(polled)
+        self.set_connection(ConnectionState::Connected(connected));
+        attempt.and(polled)
     }
 
     /// The poll of a standby: it reads what an answer needs, and resumes, repairs and reports nothing.
@@ -227,35 +227,35 @@ impl Worker {
         guarded: Option<&ListedKafkaTopics>,
         stop: &CancellationToken,
     ) {
-        let connected = self.connect(cluster, stop).await;
-        let Ok(served) = self.served_or_blocked(&connected) else {
+        let attempt = self.connect(cluster, stop).await;
+        let Ok(connected) = self.connected_or_blocked(&attempt) else {
             return;
         };
-        served.mirror(
+        connected.mirror(
             &cluster.status.clone().unwrap_or_default(),
             self.own_topics(cluster),
         );
-        let storage = served.reconciler.storage();
+        let storage = connected.reconciler.storage();
         // Never in the place of the leader's, which begins before this worker ends.
         if self.shared.storages.get(&self.name()).is_none() {
             self.shared.storages.insert(&self.name(), storage, stop);
         }
         // A cluster that does not answer must not keep the process from being ready.
         storage.set_manages(manages(cluster));
-        self.set_connection(ConnectionState::Serving(Arc::clone(&served)));
+        self.set_connection(ConnectionState::Connected(Arc::clone(&connected)));
         self.configure(cluster, guarded, storage).await;
         if let Err(error) = storage.refresh().await {
             tracing::debug!(cluster = self.name(), %error, "a standby cannot poll the cluster");
         }
     }
 
-    /// One that serves goes on with the credentials that it has.
-    fn served_or_blocked(
+    /// A connected cluster goes on with the credentials that it has.
+    fn connected_or_blocked(
         &self,
-        connected: &Result<(), NotApplied>,
-    ) -> Result<Arc<ServedCluster>, NotApplied> {
-        self.served.clone().ok_or_else(|| {
-            let blocked = connected.clone().err();
+        attempt: &Result<(), NotApplied>,
+    ) -> Result<Arc<ConnectedCluster>, NotApplied> {
+        self.connected.clone().ok_or_else(|| {
+            let blocked = attempt.clone().err();
             let blocked = blocked.unwrap_or_else(|| NotApplied::new(Reason::Progressing, ""));
             self.set_connection(ConnectionState::Blocked(blocked.clone()));
             blocked
@@ -285,14 +285,17 @@ impl Worker {
         }
         self.clock_confirmation = confirmation.cloned();
         // The poll that follows retries pending changes, sooner than their Topics are reconciled.
-        let others = self.served.iter().flat_map(|served| served.ruling_clusters());
+        let others = self
+            .connected
+            .iter()
+            .flat_map(|connected| connected.ruling_clusters());
         let specs = std::iter::once(Arc::clone(cluster)).chain(others);
         let specs: Vec<_> = specs.map(|cluster| cluster.spec.clone()).collect();
         let defaults = |spec: &KafkaClusterSpec| (spec.readers.clone(), spec.rules.clone());
         let before = self.configured_as.iter().map(defaults);
         let has_new_defaults = !self.configured_as.is_empty() && before.ne(specs.iter().map(defaults));
-        if let Some(served) = self.served.as_ref().filter(|_| has_new_defaults) {
-            served.renew_defaults(|| self.own_topics(cluster)).await;
+        if let Some(connected) = self.connected.as_ref().filter(|_| has_new_defaults) {
+            connected.renew_defaults(|| self.own_topics(cluster)).await;
         }
         // A Topic that is deleted, or no longer admitted, may not be reconciled on this cluster again.
         let live = self
@@ -392,7 +395,7 @@ impl Worker {
         let before = std::mem::replace(&mut *self.connection.lock(), connection.clone());
         let same = match (before, connection) {
             (ConnectionState::Blocked(before), ConnectionState::Blocked(now)) => before == now,
-            (ConnectionState::Serving(_), ConnectionState::Serving(_)) => true,
+            (ConnectionState::Connected(_), ConnectionState::Connected(_)) => true,
             _ => false,
         };
         if !same {
@@ -410,7 +413,7 @@ impl Worker {
             cluster: resolved,
             secrets,
         } = discovery::resolve(&self.shared, cluster, self.kafka.as_ref()).await?;
-        let same = self.connected_as.as_ref().is_some_and(|known| {
+        let same = self.connection_spec.as_ref().is_some_and(|known| {
             let (known, spec) = (&known.spec, &resolved.spec);
             known.bootstrap_servers == spec.bootstrap_servers
                 && known.tls == spec.tls
@@ -420,43 +423,43 @@ impl Worker {
             return Ok(());
         }
         let connector = connector(&resolved.spec, &secrets)?;
-        match &self.served {
-            Some(served) => {
+        match &self.connected {
+            Some(connected) => {
                 tracing::info!(
                     cluster = self.name(),
                     "connection settings or credentials changed"
                 );
-                served.reconciler.storage().client().reconnect(connector);
+                connected.reconciler.storage().client().reconnect(connector);
             }
             None => {
                 let id = resolved
                     .status
                     .as_ref()
                     .and_then(|status| status.cluster_id.clone());
-                self.served = Some(
-                    self.serve(cluster, id, KafkaClient::with_connector(connector), stop)
+                self.connected = Some(
+                    self.start_storage(cluster, id, KafkaClient::with_connector(connector), stop)
                         .await,
                 );
             }
         }
         self.secrets = secrets;
-        self.connected_as = Some(resolved);
+        self.connection_spec = Some(resolved);
         Ok(())
     }
 
-    /// Begins to serve, with what the statuses of its Topics have kept. Only a cluster with the `known` id is
+    /// Makes the storage of the cluster, with what the statuses of its Topics have kept. Only a cluster with the `known` id is
     /// taken for this one.
-    async fn serve(
+    async fn start_storage(
         &mut self,
         cluster: &KafkaCluster,
         known: Option<String>,
         client: KafkaClient,
         stop: &CancellationToken,
-    ) -> Arc<ServedCluster> {
+    ) -> Arc<ConnectedCluster> {
         let (clock, resource) = (Arc::clone(&self.shared.clock), self.resource.clone());
         if self.shared.role == WorkerRole::Standby {
             let storage = ClusterStorage::read_only(client, known, clock);
-            return Arc::new(ServedCluster::new(storage, resource, &self.shared));
+            return Arc::new(ConnectedCluster::new(storage, resource, &self.shared));
         }
         let records = StatusRecords {
             client: self.shared.client.clone(),
@@ -473,15 +476,15 @@ impl Worker {
         let storage = ClusterStorage::new(client, topics, clock)
             .with_metrics(metrics)
             .with_leadership(self.shared.leadership.clone());
-        let served = Arc::new(ServedCluster::new(storage, resource, &self.shared));
-        served.restore(&self.status.get().await, self.own_topics(cluster));
+        let connected = Arc::new(ConnectedCluster::new(storage, resource, &self.shared));
+        connected.restore(&self.status.get().await, self.own_topics(cluster));
         self.shared
             .storages
-            .insert(&self.name(), served.reconciler.storage(), stop);
-        let (lowering, until) = (Arc::clone(served.reconciler.storage()), stop.clone());
+            .insert(&self.name(), connected.reconciler.storage(), stop);
+        let (lowering, until) = (Arc::clone(connected.reconciler.storage()), stop.clone());
         let lowering = tokio::spawn(async move { lowering.run_lowerings(until).await });
         self.lowering = Some(AbortOnDropHandle::new(lowering));
-        if let Ok(mut events) = served.reconciler.storage().watch().await {
+        if let Ok(mut events) = connected.reconciler.storage().watch().await {
             let (key, sender, stop) = (self.key.clone(), self.shared.events.clone(), stop.clone());
             let index = Arc::clone(&self.strimzi.index);
             tokio::spawn(async move {
@@ -495,7 +498,7 @@ impl Worker {
                 }
             });
         }
-        served
+        connected
     }
 
     /// Has every Topic of the cluster reconciled.
@@ -515,10 +518,9 @@ impl Worker {
         guarding: Option<Guarding>,
         stays: Option<NotApplied>,
     ) {
-        let interval = self
-            .served
-            .as_ref()
-            .map_or(Ok(0), |served| served.reconciler.storage().check_interval_ms());
+        let interval = self.connected.as_ref().map_or(Ok(0), |connected| {
+            connected.reconciler.storage().check_interval_ms()
+        });
         let interval = interval.map_err(|error| {
             format!("the check interval of the brokers cannot be read, and 5 minutes are assumed: {error}")
         });
@@ -545,11 +547,17 @@ impl Worker {
                 .filter(|why| why.reason == Reason::NotAuthorized);
             status.missing_rights.extend(denied.map(|why| why.message));
         }
-        if let Some(served) = &self.served {
-            status.topic_owners = served.owners();
-            status.topic_min_ages = served.min_ages();
-            status.topic_readers = served.readers();
-            status.overdue_deletions = served.overdue.lock().iter().take(MAX_OVERDUE).cloned().collect();
+        if let Some(connected) = &self.connected {
+            status.topic_owners = connected.owners();
+            status.topic_min_ages = connected.min_ages();
+            status.topic_readers = connected.readers();
+            status.overdue_deletions = connected
+                .overdue
+                .lock()
+                .iter()
+                .take(MAX_OVERDUE)
+                .cloned()
+                .collect();
         }
         let updated = self.status.update(|written| {
             status.pending_deletions = std::mem::take(&mut written.pending_deletions);

@@ -10,7 +10,7 @@ use crate::api_error;
 use crate::api_server::publisher::deleted_topic;
 use crate::api_server::unlisted::Unlisted;
 use crate::backend::storage::Backend;
-use crate::cluster::ServedCluster;
+use crate::cluster::ConnectedCluster;
 use crate::reconcile::due_deletions::{
     DUE_DELETIONS_INTERVAL, DeletionBlocker, report_outcomes, request_due,
 };
@@ -18,14 +18,14 @@ use crate::resource::manifest::Key;
 use crate::resource::overdue_deletion::OverdueDeletion;
 
 /// A KafkaCluster that is served; `None` is the engine.
-type Cluster<'a> = Option<(&'a Key, &'a ServedCluster)>;
+type Cluster<'a> = Option<(&'a Key, &'a ConnectedCluster)>;
 
 /// Runs for ever, from when the Topics have been listed.
 pub(super) async fn keep_deleting<S: Backend>(context: &Context<S>) {
     let overdue_on_engine = Mutex::default();
     loop {
         tokio::time::sleep(DUE_DELETIONS_INTERVAL).await;
-        let clusters = context.clusters.served();
+        let clusters = context.clusters.connected();
         let mut of_clusters = Vec::new();
         for (key, cluster) in &clusters {
             let storage = &**cluster.reconciler.storage();

@@ -57,7 +57,9 @@ use crate::api_server::unlisted::UnlistedNamespaces;
 use crate::api_server::writes;
 use crate::backend::storage::{Backend, NoStorage};
 use crate::backoff::{Backoff, spread};
-use crate::cluster::{Claim, KafkaClusters, RecordWrites, ServedCluster, Shared, TopicBackend, WorkerRole};
+use crate::cluster::{
+    Claim, ConnectedCluster, KafkaClusters, RecordWrites, Shared, TopicBackend, WorkerRole,
+};
 use crate::events::TopicEvent;
 use crate::metrics::{OperatorMetrics, RunningReconciliation};
 use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
@@ -324,7 +326,7 @@ async fn reconcile<S: Backend>(reference: &ObjectRef<Topic>, context: &Context<S
 }
 
 async fn reconcile_on<S: Backend>(
-    cluster: &ServedCluster,
+    cluster: &ConnectedCluster,
     mut latest: Box<LatestTopic>,
     context: &Context<S>,
 ) -> Requeue {

@@ -61,7 +61,7 @@ impl Watches<'_> {
     }
 
     /// Serves the KafkaClusters of the same namespaces and labels as the `topics`, which have been listed.
-    pub async fn keep_clusters(&self, served: &KafkaClusters, topics: &[Store<Topic>]) {
+    pub async fn keep_clusters(&self, workers: &KafkaClusters, topics: &[Store<Topic>]) {
         let Self {
             client,
             settings,
@@ -80,7 +80,7 @@ impl Watches<'_> {
         }
         let mut changes = once_all_are_listed(changes);
         while changes.next().await.is_some() {
-            served.keep(clusters.iter().flat_map(Store::state).collect(), topics);
+            workers.keep(clusters.iter().flat_map(Store::state).collect(), topics);
         }
     }
 }

@@ -29,7 +29,7 @@ const MAX_MIN_AGE_BYTES: usize = 64 << 10;
 const MAX_READER_BYTES: usize = 256 << 10;
 
 /// A cluster that has topics of Topics.
-pub struct ServedCluster {
+pub struct ConnectedCluster {
     /// Reconciles its Topics.
     pub reconciler: Reconciler<ClusterStorage<KafkaClient>>,
     /// Each reconciliation holds it for reading, so that new defaults can wait for those that have begun.
@@ -46,7 +46,7 @@ pub struct ServedCluster {
     pub overdue: Mutex<Vec<OverdueDeletion>>,
 }
 
-impl ServedCluster {
+impl ConnectedCluster {
     pub(super) fn new(
         storage: ClusterStorage<KafkaClient>,
         resource: watch::Receiver<Arc<KafkaCluster>>,
