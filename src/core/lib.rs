@@ -22,6 +22,7 @@ pub mod reason;
 pub mod remembered;
 pub mod retention;
 pub mod settings;
+pub mod sorted_map;
 pub mod spec_rules;
 pub mod state_topics;
 pub mod storage;

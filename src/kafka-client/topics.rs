@@ -1,9 +1,10 @@
 //! Brokers, topics and their replicas.
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafka_protocol::messages::{BrokerId, DescribeClusterResponse, MetadataResponse};
+use tidemark_core::sorted_map::SortedMap;
 use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
@@ -67,7 +68,7 @@ pub struct TopicMetadata {
     /// Kafka's own, such as `__consumer_offsets`.
     pub internal: bool,
     /// Its partitions by number.
-    pub partitions: BTreeMap<i32, PartitionMetadata>,
+    pub partitions: SortedMap<i32, PartitionMetadata>,
 }
 
 /// A partition, its leader and replicas, by node id.

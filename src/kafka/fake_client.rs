@@ -156,7 +156,7 @@ impl ClusterClient for FakeClient {
             Ok(TopicMetadata {
                 id: Uuid::nil(),
                 internal,
-                partitions: BTreeMap::from([(0, partition)]),
+                partitions: [(0, partition)].into_iter().collect(),
             })
         };
         let topics = [("orders", false), ("__consumer_offsets", true)].into_iter();

@@ -1,12 +1,12 @@
 //! Whether a reader runs or has stopped. One that has stopped does not catch up within minutes, so a change has to leave
 //! it its unread records for a day.
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use super::moving::MAX_PAUSE_MS;
 use super::readers::{CountedReader, PositionState, Reading};
 use crate::contract::{ReaderKind, ReadersPolicy};
+use crate::sorted_map::SortedMap;
 use crate::units::{DAY_MS, HOUR_MS};
 
 /// The safety margin of a reader that has stopped, unless `readers.headroom` is set.
@@ -150,7 +150,7 @@ impl PositionState {
 /// The activity of each group that the storage shows on one topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Activities {
-    pub by_group: BTreeMap<Arc<str>, Activity>,
+    pub by_group: SortedMap<Arc<str>, Activity>,
 }
 
 impl Activities {

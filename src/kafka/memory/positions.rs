@@ -11,6 +11,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{KnownPosition, LogBounds, LostOffsets, NextExpiries, Sighting};
 use tidemark_core::retention::{Activities, GroupProgress, LastPosition, Reader, Reading, VanishCause};
+use tidemark_core::sorted_map::SortedMap;
 use tidemark_core::survey::TopicSurvey;
 use tidemark_kafka_client::TopicMetadata;
 
@@ -82,17 +83,17 @@ pub struct PositionNews {
 /// The groups that have committed on one topic.
 #[derive(Debug, Clone, Default)]
 pub struct LastPositions {
-    groups: BTreeMap<Arc<str>, GroupMemory>,
+    groups: SortedMap<Arc<str>, GroupMemory>,
     /// The progress of the groups that were assigned the topic and have never committed on it.
-    uncommitted: BTreeMap<Arc<str>, GroupProgress>,
+    uncommitted: SortedMap<Arc<str>, GroupProgress>,
     /// By partition, the log start at the last poll of this process that had it.
-    starts: BTreeMap<i32, i64>,
+    starts: SortedMap<i32, i64>,
     /// By partition, the last high watermark that is known.
-    ends: BTreeMap<i32, i64>,
+    ends: SortedMap<i32, i64>,
     /// By partition, the high watermark that was known before that one.
-    former_ends: BTreeMap<i32, i64>,
+    former_ends: SortedMap<i32, i64>,
     /// By partition, a leader epoch in or after which all positions were seen. A later leader may have cut the log below them.
-    epochs: BTreeMap<i32, i32>,
+    epochs: SortedMap<i32, i32>,
     /// The most partitions that a poll has shown.
     partitions: Option<i32>,
     /// Where that number is known from.
@@ -121,7 +122,7 @@ impl LastPositions {
             }
         }
         let mut has_skipped = false;
-        for (name, group) in &mut groups {
+        for (name, group) in groups.iter_mut() {
             // The groups that have no name may all be there, and nobody misses a throw-away group.
             let news = match **name == *OTHER_GROUPS || !group.is_followed(name, poll.policy) {
                 true => &mut PositionNews::default(),
@@ -167,7 +168,7 @@ impl LastPositions {
     /// A commit below the start of an empty log means that the group has lost all it had to read, and so is forgotten
     /// with its offsets. If only markers lay between, the group is at the log start, and wants the records that come.
     pub(crate) fn skip_deleted_markers(&mut self, poll: PolledPositions<'_>, markers: &TrailingMarkers) {
-        for (name, group) in &mut self.groups {
+        for (name, group) in self.groups.iter_mut() {
             let reading = reading(name, poll.policy);
             for (partition, log) in poll
                 .logs
@@ -196,11 +197,12 @@ impl LastPositions {
         let (all_shown, logs) = (groups_by_name(poll.readers), self.bounds_of(poll));
         for (&name, shown) in &all_shown {
             if counts(name, poll.policy) {
-                let mut group = self.groups.remove(name).unwrap_or_default();
                 let shown = self.group_poll(name, Some(shown), poll, &logs);
+                let group = self.groups.entry(Arc::clone(name)).or_default();
                 group.widen(&shown, takes_new_commits);
-                self.groups
-                    .extend((!group.positions.is_empty()).then(|| (Arc::clone(name), group)));
+                if group.positions.is_empty() {
+                    self.groups.remove(name);
+                }
             }
         }
         if takes_new_commits {

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::positions::{KnownPosition, SkippedOffsets};
 use tidemark_core::retention::{Activities, Position, PositionState, Reader};
+use tidemark_core::sorted_map::SortedMap;
 use tidemark_core::survey::{ReaderSurvey, restores_table};
 use tidemark_core::telemetry::text::shortened;
 use tidemark_kafka_client::{
@@ -134,7 +135,7 @@ struct GroupPositions {
     name: Arc<str>,
     subscribes: bool,
     /// By partition of one topic.
-    positions: BTreeMap<i32, PositionState>,
+    positions: SortedMap<i32, PositionState>,
 }
 
 impl ClusterGroups {
@@ -476,7 +477,7 @@ fn by_topic(
     let mut by_topic: BTreeMap<Arc<str>, Vec<GroupPositions>> = BTreeMap::new();
     for (name, positions) in groups {
         let listing = listings.get(&name);
-        let mut topics: BTreeMap<Arc<str>, BTreeMap<i32, PositionState>> = BTreeMap::new();
+        let mut topics: BTreeMap<Arc<str>, SortedMap<i32, PositionState>> = BTreeMap::new();
         for (key, known) in positions {
             topics.entry(key.topic).or_default().insert(key.partition, known);
         }
@@ -492,6 +493,7 @@ fn by_topic(
             });
         }
     }
+    by_topic.values_mut().for_each(Vec::shrink_to_fit);
     by_topic
 }
 

@@ -79,6 +79,9 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
                 true => state.groups.members(&reader.name),
                 false => (0, Vec::new()),
             };
+            // The survey of a poll is kept until the next one.
+            let mut positions = Vec::from_iter(positions);
+            positions.shrink_to_fit();
             ReaderSurvey {
                 members,
                 clients,
@@ -87,10 +90,11 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
                 has_come_back: reader.has_come_back,
                 required: counted.required,
                 ignored: ignored.map(|ignored| ignored.reason.clone()),
-                ..ReaderSurvey::new(reader.kind, &reader.name, positions.collect())
+                ..ReaderSurvey::new(reader.kind, &reader.name, positions)
             }
         });
     topic.readers = readers.collect();
+    topic.readers.shrink_to_fit();
     topic
 }
 

@@ -1,10 +1,10 @@
 //! What is remembered of a trimmed topic from poll to poll. None of it is stored: after a start, trim waits for
 //! one headroom.
-use std::collections::BTreeMap;
 
 use tidemark_core::contract::{ObservedTrim, ReadersPolicy, TrimPolicy};
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::LogEnds;
+use tidemark_core::sorted_map::SortedMap;
 use tidemark_core::telemetry::clock::{Clock, millis};
 use tidemark_core::trim::{PartitionFinding, PositionWindow, TrimObstacle, trim_state};
 use tidemark_kafka_client::ClusterError;
@@ -37,7 +37,7 @@ pub struct TrimMemory {
     basis: (TrimPolicy, ReadersPolicy),
     /// As of the last round; `None` before the first.
     pub settings: Option<Result<LifetimeSettings, ClusterError>>,
-    pub partitions: BTreeMap<i32, PartitionMemory>,
+    pub partitions: SortedMap<i32, PartitionMemory>,
     /// By the monotonic clock, for records without a timestamp.
     arrivals: Arrivals,
     /// Polls that have been observed.
@@ -71,7 +71,7 @@ impl TrimMemory {
         Self {
             basis: (trimmed.policy, trimmed.readers.clone()),
             settings: None,
-            partitions: BTreeMap::new(),
+            partitions: SortedMap::new(),
             arrivals: Arrivals::default(),
             polls: 0,
             due_ms: i64::MIN,

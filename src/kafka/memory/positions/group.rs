@@ -12,6 +12,7 @@ use tidemark_core::positions::{KnownPosition, LogBounds, NextExpiries, Sighting,
 use tidemark_core::retention::{
     GroupProgress, LastPosition, PositionState, Reader, Reading, Runs, VanishCause,
 };
+use tidemark_core::sorted_map::SortedMap;
 
 use super::skipped::UnreadAtReturn;
 use super::{PolledPositions, PositionNews};
@@ -44,7 +45,7 @@ pub(super) enum Activity {
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct GroupMemory {
-    pub positions: BTreeMap<i32, KnownPosition>,
+    pub positions: SortedMap<i32, KnownPosition>,
     pub source: Source,
     pub activity: Activity,
     /// It decides on the safety margin of the group, while `activity` decides when the group is stored.
@@ -196,7 +197,7 @@ impl GroupMemory {
     ) -> Vec<LastPosition> {
         let (mut vanished, has_commit) = (Vec::new(), poll.has_commit());
         for (&partition, &log) in poll.logs {
-            let mut before = self.positions.remove(&partition);
+            let mut before = self.positions.get(&partition).cloned();
             let seen = match poll.sighting(partition, has_commit) {
                 Some(seen) => seen,
                 None if has_commit && before.as_ref().is_some_and(has_not_begun) => Sighting::NotBegun,
@@ -214,8 +215,10 @@ impl GroupMemory {
             {
                 *is_certain = false;
             }
-            self.positions
-                .extend(stepped.position.map(|position| (partition, position)));
+            match stepped.position {
+                Some(position) => self.positions.insert(partition, position),
+                None => self.positions.remove(&partition),
+            };
             news.lost.extend(
                 stepped
                     .lost

@@ -13,6 +13,7 @@ use tidemark_core::remembered::{
     RememberedPosition,
 };
 use tidemark_core::retention::{GroupProgress, Reading, Runs};
+use tidemark_core::sorted_map::SortedMap;
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::text::ranges;
 
@@ -95,7 +96,7 @@ impl LastPositions {
         let recalled = |name: &str| GroupMemory {
             expiries: Default::default(),
             returning: BTreeMap::new(),
-            positions: BTreeMap::new(),
+            positions: SortedMap::new(),
             source: Source::Store,
             activity: Activity::Stopped,
             progress: GroupProgress::RECALLED,
@@ -161,7 +162,7 @@ impl LastPositions {
         for (name, mut group) in groups {
             let mut positions = std::mem::take(&mut group.positions);
             let known = self.groups.entry(Arc::from(name)).or_insert(group);
-            positions.append(&mut known.positions);
+            positions.extend(std::mem::take(&mut known.positions));
             known.positions = positions;
         }
     }

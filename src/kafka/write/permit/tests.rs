@@ -13,7 +13,7 @@ fn seen() -> TopicMetadata {
     TopicMetadata {
         id: Uuid::max(),
         internal: false,
-        partitions: BTreeMap::new(),
+        partitions: Default::default(),
     }
 }
 
