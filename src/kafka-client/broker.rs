@@ -9,12 +9,12 @@ use kafka_protocol::protocol::Request;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
-use super::ClusterError;
 use super::connection::BrokerConnection;
 use super::deadline::check_deadline;
 use super::options::Connector;
 use super::requests::{Api, RawResponse, TypedRequest, decode};
 use super::throttle::throttle_time;
+use super::{ClusterError, ClusterErrorKind};
 
 /// How long a connection may take to be ready, credentials included; another broker may answer meanwhile.
 const CONNECT: Duration = Duration::from_secs(10);
@@ -80,7 +80,7 @@ impl BrokerClient {
         connected.await.unwrap_or_else(|| Err(self.no_connection()))
     }
 
-    /// Sends a request in a version of `api` and reads its response. After [`ClusterError::Unsupported`]
+    /// Sends a request in a version of `api` and reads its response. After [`ClusterErrorKind::Unsupported`]
     /// nothing was sent. Only a read is ever sent twice.
     pub async fn send<R: TypedRequest>(
         &self,
@@ -168,7 +168,7 @@ impl BrokerClient {
                 // After an error, or when this call is dropped, what comes next on the connection is not known.
                 match self.converse(&mut connection, connector, api, requests).await {
                     // A load balancer that has dropped an idle connection resets it only when it is used.
-                    Err(ClusterError::Unreachable { .. }) if was_idle && api.is_read() => {}
+                    Err(error) if error.is_unreachable() && was_idle && api.is_read() => {}
                     responses => break (connection, responses?),
                 }
             };
@@ -215,11 +215,11 @@ impl BrokerClient {
 
     /// No response by the deadline.
     pub fn timed_out(&self, api: Api, connector: &Connector) -> ClusterError {
-        ClusterError::TimedOut {
+        ClusterError::from(ClusterErrorKind::TimedOut {
             broker: self.address.clone(),
             api: api.name,
             after_ms: u64::try_from(connector.options.deadline.as_millis()).unwrap_or(u64::MAX),
-        }
+        })
     }
 
     /// Boxes its future, or the type of every caller's would hold a TLS handshake and an HTTP client.
@@ -230,12 +230,12 @@ impl BrokerClient {
             .store(matches!(opened, Ok(Ok(_))), Ordering::Relaxed);
         opened
             .unwrap_or_else(|_| Err(self.no_connection()))
-            .map_err(|error| match (error, self.id) {
-                (ClusterError::Unreachable { broker, problem }, Some(id)) => ClusterError::Unreachable {
+            .map_err(|error| match (error.kind(), self.id) {
+                (ClusterErrorKind::Unreachable { broker, problem }, Some(id)) => ClusterError::unreachable(
                     broker,
-                    problem: format!("{problem} (the cluster advertises this address for broker {id})"),
-                },
-                (error, _) => error,
+                    format!("{problem} (the cluster advertises this address for broker {id})"),
+                ),
+                _ => error,
             })
     }
 
@@ -245,11 +245,11 @@ impl BrokerClient {
 
     /// An answer that cannot be used.
     pub fn invalid(&self, api: &'static str, problem: impl Into<String>) -> ClusterError {
-        ClusterError::Answer {
+        ClusterError::from(ClusterErrorKind::Answer {
             broker: self.address.clone(),
             api,
             problem: problem.into(),
-        }
+        })
     }
 }
 

@@ -145,12 +145,10 @@ impl Routing {
     pub async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
         if id.is_nil() {
             // By name, another topic that took the name since the check could be deleted.
-            return Err(ClusterError::Kafka {
-                code: ErrorCode::UnsupportedVersion.code(),
-                message: Some(
-                    "the cluster has no topic ids; delete the topic with kafka-topics.sh".to_owned(),
-                ),
-            });
+            return Err(ClusterError::explained(
+                ErrorCode::UnsupportedVersion,
+                "the cluster has no topic ids; delete the topic with kafka-topics.sh",
+            ));
         }
         let topic = DeleteTopicState::default().with_name(None).with_topic_id(id);
         let request = m::DeleteTopicsRequest::default()
@@ -208,7 +206,7 @@ fn has_timed_out(response: &Result<m::IncrementalAlterConfigsResponse, ClusterEr
             .responses
             .iter()
             .any(|result| result.error_code == ErrorCode::RequestTimedOut.code()),
-        Err(error) => matches!(error, ClusterError::TimedOut { .. }),
+        Err(error) => error.is_timeout(),
     }
 }
 

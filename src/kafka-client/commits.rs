@@ -85,7 +85,7 @@ impl Routing {
             .with_require_stable(consistency == Consistency::Stable);
         let api = for_groups(OffsetFetchRequest::API.since(BATCHED_OFFSET_FETCH), ids.len());
         match self.send_as(&broker, api, &request).await {
-            Err(ClusterError::Unsupported { .. }) => {
+            Err(error) if error.lacks_api() => {
                 let responses = self.fetch_one_by_one(&broker, &ids, consistency).await?;
                 let commits = responses.into_iter().map(|response| commits_of!(response));
                 Ok(ids.into_iter().zip(commits).collect())
@@ -123,9 +123,7 @@ impl Routing {
                 .await
             {
                 // Not Apache Kafka. A verdict says what could not be checked.
-                Err(ClusterError::Unsupported { .. }) => {
-                    self.lacks_stable_reads.store(true, Ordering::Relaxed)
-                }
+                Err(error) if error.lacks_api() => self.lacks_stable_reads.store(true, Ordering::Relaxed),
                 responses => return responses,
             }
         }

@@ -17,12 +17,12 @@ use tokio::time::{Instant, sleep_until};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use super::ClusterError;
 use super::address::host_of;
 use super::login::Login;
 use super::options::Connector;
 use super::race::first_success;
 use super::requests::{API_VERSIONS, Api, RawResponse, TypedRequest, decode};
+use super::{ClusterError, ClusterErrorKind};
 
 /// How long one of the addresses of a name is tried alone.
 const HEAD_START: Duration = Duration::from_millis(300);
@@ -217,14 +217,14 @@ impl BrokerConnection {
     /// The version in which a request would be sent.
     pub fn version(&self, api: &Api) -> Result<i16, ClusterError> {
         let known = self.versions.get(&api.key).copied();
-        known
-            .and_then(|known| api.negotiate(known))
-            .ok_or_else(|| ClusterError::Unsupported {
+        known.and_then(|known| api.negotiate(known)).ok_or_else(|| {
+            ClusterError::from(ClusterErrorKind::Unsupported {
                 broker: self.broker.clone(),
                 api: api.name,
                 wanted: api.oldest,
                 known,
             })
+        })
     }
 
     /// Sends a request and returns its response as it came.
@@ -273,12 +273,12 @@ impl BrokerConnection {
             ClientError::Length { length, limit } => match other_protocol(length) {
                 Some(problem) => problem.to_owned(),
                 None => {
-                    return ClusterError::TooLarge {
+                    return ClusterError::from(ClusterErrorKind::TooLarge {
                         broker: self.broker.clone(),
                         api: api.name,
                         bytes: length,
                         limit,
-                    };
+                    });
                 }
             },
             error => return self.invalid(api, error.to_string()),
@@ -288,11 +288,11 @@ impl BrokerConnection {
 
     /// An answer that cannot be used.
     pub fn invalid(&self, api: &Api, problem: String) -> ClusterError {
-        ClusterError::Answer {
+        ClusterError::from(ClusterErrorKind::Answer {
             broker: self.broker.clone(),
             api: api.name,
             problem,
-        }
+        })
     }
 
     /// Credentials that were refused.
@@ -304,7 +304,7 @@ impl BrokerConnection {
 
 fn not_logged_in(broker: &str, problem: String) -> ClusterError {
     let broker = broker.to_owned();
-    ClusterError::Authentication { broker, problem }
+    ClusterError::from(ClusterErrorKind::Authentication { broker, problem })
 }
 
 /// Connects to the first address of the name that accepts.

@@ -27,7 +27,7 @@ pub fn has_passed(deadline: Instant) -> bool {
 /// A [refusal](ClusterError::is_refusal), when the call has a deadline and that has passed.
 pub fn check_deadline() -> Result<(), ClusterError> {
     match SEND_BY.try_with(|deadline| has_passed(*deadline)) {
-        Ok(true) => Err(ClusterError::NotSent(
+        Ok(true) => Err(ClusterError::not_sent(
             "the decision expired while it waited for its connection",
         )),
         Ok(false) | Err(_) => Ok(()),

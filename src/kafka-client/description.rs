@@ -43,7 +43,7 @@ impl BrokerClient {
             .send(connector, deadline, DescribeClusterRequest::API, &request)
             .await
         {
-            Err(unsupported @ ClusterError::Unsupported { .. }) => unsupported,
+            Err(unsupported) if unsupported.lacks_api() => unsupported,
             response => return response,
         };
         let request = MetadataRequest::default()
@@ -52,7 +52,7 @@ impl BrokerClient {
             .with_include_cluster_authorized_operations(true);
         let api = MetadataRequest::API.until(METADATA_WITH_OPERATIONS);
         match self.send(connector, deadline, api, &request).await {
-            Err(ClusterError::Unsupported { .. }) => Err(unsupported),
+            Err(error) if error.lacks_api() => Err(unsupported),
             response => response.map(description),
         }
     }

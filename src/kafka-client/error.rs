@@ -1,4 +1,7 @@
 //! Why a cluster gave no answer.
+use std::fmt;
+use std::sync::Arc;
+
 use kafka_protocol::protocol::StrBytes;
 use thiserror::Error;
 use tidemark_core::reason::Reason;
@@ -9,9 +12,16 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::acl::NeededAcl;
 
-/// Why a call, or one partition, group or resource of it, has no answer. `broker` is `host:port`.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum ClusterError {
+/// Why a call, or one partition, group or resource of it, has no answer.
+///
+/// It is one pointer, because every partition of a poll has room for several, and those of one broker share theirs.
+#[derive(Clone, PartialEq, Eq, Error)]
+#[error("{0}")]
+pub struct ClusterError(Arc<ClusterErrorKind>);
+
+/// The causes of a [`ClusterError`]. `broker` is `host:port`.
+#[derive(Debug, PartialEq, Eq, Error)]
+pub enum ClusterErrorKind {
     /// No connection, or it ended before the answer.
     #[error("cannot reach the broker at {broker}: {problem}")]
     Unreachable {
@@ -98,12 +108,21 @@ fn range(known: Option<(i16, i16)>) -> String {
     )
 }
 
+impl fmt::Debug for ClusterError {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.0, formatter)
+    }
+}
+
+impl From<ClusterErrorKind> for ClusterError {
+    fn from(kind: ClusterErrorKind) -> Self {
+        Self(Arc::new(kind))
+    }
+}
+
 impl From<ErrorCode> for ClusterError {
     fn from(code: ErrorCode) -> Self {
-        ClusterError::Kafka {
-            code: code.code(),
-            message: None,
-        }
+        Self::kafka(code.code(), None)
     }
 }
 
@@ -118,10 +137,53 @@ impl From<ClusterError> for StorageError {
 
 impl ClusterError {
     pub(super) fn unreachable(broker: &str, problem: impl ToString) -> Self {
-        Self::Unreachable {
-            broker: broker.to_owned(),
-            problem: problem.to_string(),
-        }
+        let (broker, problem) = (broker.to_owned(), problem.to_string());
+        ClusterErrorKind::Unreachable { broker, problem }.into()
+    }
+
+    pub(super) fn kafka(code: i16, message: Option<String>) -> Self {
+        ClusterErrorKind::Kafka { code, message }.into()
+    }
+
+    /// One of Kafka's errors with a message of ours.
+    pub fn explained(code: ErrorCode, message: impl Into<String>) -> Self {
+        Self::kafka(code.code(), Some(message.into()))
+    }
+
+    /// See [`ClusterErrorKind::BrokerDown`].
+    pub fn broker_down(broker: i32) -> Self {
+        ClusterErrorKind::BrokerDown(broker).into()
+    }
+
+    /// See [`ClusterErrorKind::NotSent`].
+    pub fn not_sent(why: &'static str) -> Self {
+        ClusterErrorKind::NotSent(why).into()
+    }
+
+    /// See [`ClusterErrorKind::Unsettled`].
+    pub fn unsettled(message: String) -> Self {
+        ClusterErrorKind::Unsettled(message).into()
+    }
+
+    pub fn kind(&self) -> &ClusterErrorKind {
+        &self.0
+    }
+
+    pub fn is_unreachable(&self) -> bool {
+        matches!(self.kind(), ClusterErrorKind::Unreachable { .. })
+    }
+
+    pub fn is_timeout(&self) -> bool {
+        matches!(self.kind(), ClusterErrorKind::TimedOut { .. })
+    }
+
+    pub fn is_unsettled(&self) -> bool {
+        matches!(self.kind(), ClusterErrorKind::Unsettled(_))
+    }
+
+    /// Whether the broker lacks the request, or the version of it that is needed.
+    pub fn lacks_api(&self) -> bool {
+        matches!(self.kind(), ClusterErrorKind::Unsupported { .. })
     }
 
     /// An error unless `code` is 0. The broker's message is truncated and made safe for a terminal.
@@ -131,7 +193,7 @@ impl ClusterError {
             return Ok(());
         }
         let message = message.map(|text| escaped(&text.chars().take(MOST).collect::<String>()));
-        Err(ClusterError::Kafka { code, message })
+        Err(Self::kafka(code, message))
     }
 
     /// Whether an ACL is missing.
@@ -149,13 +211,13 @@ impl ClusterError {
     /// The reason of a condition. What a broker only cannot do now counts as a cluster that does not answer: it is
     /// tried again.
     pub fn reason(&self) -> Reason {
-        match self {
-            ClusterError::Authentication { .. } => Reason::NotAuthorized,
-            ClusterError::Unsupported { .. } => Reason::Unsupported,
-            ClusterError::BrokerDown(_) => Reason::ReplicaOffline,
-            ClusterError::NotSent(_) => Reason::Progressing,
-            error if error.is_denied() => Reason::NotAuthorized,
-            error => match error.code() {
+        match self.kind() {
+            ClusterErrorKind::Authentication { .. } => Reason::NotAuthorized,
+            ClusterErrorKind::Unsupported { .. } => Reason::Unsupported,
+            ClusterErrorKind::BrokerDown(_) => Reason::ReplicaOffline,
+            ClusterErrorKind::NotSent(_) => Reason::Progressing,
+            _ if self.is_denied() => Reason::NotAuthorized,
+            _ => match self.code() {
                 Some(ErrorCode::LeaderNotAvailable) => Reason::ReplicaOffline,
                 // The broker that was asked had not heard of it yet.
                 Some(ErrorCode::TopicAlreadyExists) => Reason::Progressing,
@@ -185,12 +247,11 @@ impl ClusterError {
     /// The same error; a denial gets the command that grants `acl`.
     #[must_use]
     pub fn needing(self, acl: NeededAcl<'_>) -> Self {
-        match self {
-            Self::Kafka { code, .. } if self.is_denied() => Self::Kafka {
-                code,
-                message: Some(format!("a permission is missing; {acl}")),
-            },
-            other => other,
+        match self.code() {
+            Some(code) if self.is_denied() => {
+                Self::explained(code, format!("a permission is missing; {acl}"))
+            }
+            _ => self,
         }
     }
 
@@ -198,13 +259,14 @@ impl ClusterError {
     /// be in force.
     pub fn is_refusal(&self) -> bool {
         let unclear = [ErrorCode::RequestTimedOut, ErrorCode::UnknownServerError];
-        matches!(self, Self::NotSent(_)) || self.code().is_some_and(|code| !unclear.contains(&code))
+        matches!(self.kind(), ClusterErrorKind::NotSent(_))
+            || self.code().is_some_and(|code| !unclear.contains(&code))
     }
 
     /// The broker's error code, if it answered one that Kafka 4.4 has.
     pub fn code(&self) -> Option<ErrorCode> {
-        match self {
-            ClusterError::Kafka { code, .. } => error_code::known(*code),
+        match self.kind() {
+            ClusterErrorKind::Kafka { code, .. } => error_code::known(*code),
             _ => None,
         }
     }

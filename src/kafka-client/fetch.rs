@@ -15,7 +15,7 @@ use super::offsets::by_topic;
 use super::requests::{TypedRequest as _, decode};
 use super::routing::{Routing, text};
 use super::throttle::{MAX_THROTTLE, throttle_time};
-use super::{Answers, ClusterError, FetchedBatches, NeededAcl, TopicPartition};
+use super::{Answers, ClusterError, ClusterErrorKind, FetchedBatches, NeededAcl, TopicPartition};
 
 /// Bytes of record batches that may be on their way from all brokers together. A larger batch is alone.
 const BUDGET: usize = 8 << 20;
@@ -60,12 +60,12 @@ impl BatchFetcher {
     pub(crate) fn quota(&self) -> Option<ClusterError> {
         let throttled = self.throttled.lock();
         let (_, broker) = throttled.as_ref().filter(|(at, _)| at.elapsed() < QUOTA_LASTS)?;
-        Some(ClusterError::Kafka {
-            code: ErrorCode::ThrottlingQuotaExceeded.code(),
-            message: Some(format!(
+        Some(ClusterError::explained(
+            ErrorCode::ThrottlingQuotaExceeded,
+            format!(
                 "a quota of the broker at {broker} holds up fetches; raise consumer_byte_rate of this user or client id"
-            )),
-        })
+            ),
+        ))
     }
 
     /// At least one whole batch of a partition, if there is one.
@@ -149,7 +149,8 @@ impl BatchFetcher {
                 .exchange(&connector, routing.deadline(), api, request)
                 .await;
             drop(reservation);
-            if let Err(ClusterError::TooLarge { bytes, .. }) = response
+            if let Err(error) = &response
+                && let ClusterErrorKind::TooLarge { bytes, .. } = *error.kind()
                 && limit < MAX_FETCH_BYTES
             {
                 let announced = usize::try_from(bytes).unwrap_or(usize::MAX);
@@ -174,14 +175,14 @@ impl BatchFetcher {
                 return Ok(response);
             }
             if Instant::now() >= give_up {
-                return Err(ClusterError::Kafka {
-                    code: ErrorCode::ThrottlingQuotaExceeded.code(),
-                    message: Some(format!(
+                return Err(ClusterError::explained(
+                    ErrorCode::ThrottlingQuotaExceeded,
+                    format!(
                         "the broker at {} has sent no records for {} s; raise consumer_byte_rate of this user",
                         broker.address,
                         MAX_THROTTLE.as_secs()
-                    )),
-                });
+                    ),
+                ));
             }
         }
     }

@@ -129,15 +129,12 @@ impl GroupDescription {
         let of_consumers = group.protocol_type.as_str() == "consumer";
         let members = group.members.into_iter().map(|member| {
             let topics = match of_consumers {
-                true => {
-                    assigned_partitions(&member.member_assignment).ok_or_else(|| ClusterError::Kafka {
-                        code: ErrorCode::InconsistentGroupProtocol.code(),
-                        message: Some(format!(
-                            "the assignment of {} is malformed",
-                            escaped(&member.client_id)
-                        )),
-                    })?
-                }
+                true => assigned_partitions(&member.member_assignment).ok_or_else(|| {
+                    ClusterError::explained(
+                        ErrorCode::InconsistentGroupProtocol,
+                        format!("the assignment of {} is malformed", escaped(&member.client_id)),
+                    )
+                })?,
                 false => Vec::new(),
             };
             let topics = topics.iter().map(|(topic, numbers)| (topic.as_str(), numbers));

@@ -123,10 +123,7 @@ async fn an_answer_that_lies_is_an_error_that_names_the_broker() {
 #[tokio::test]
 async fn a_broker_that_never_answers_costs_no_more_than_the_deadline() {
     let error = failure(|_, _| Some(Vec::new())).await;
-    let timed_out = matches!(
-        error,
-        ClusterError::TimedOut { .. } | ClusterError::Unreachable { .. }
-    );
+    let timed_out = error.is_timeout() || error.is_unreachable();
     assert!(timed_out, "{error:?}");
 }
 

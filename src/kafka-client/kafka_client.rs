@@ -21,10 +21,10 @@ use super::routing::{Routing, metadata_request, text};
 use super::settings::{BROKER, TOPIC};
 use super::sizes::{LogDirectory, SizeReader};
 use super::{
-    Answers, Cache, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, ConnectOptions,
-    Connector, FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt,
-    Positions, ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition, Traffic, map_answers,
-    streams_groups,
+    Answers, Cache, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, ClusterErrorKind,
+    ConnectOptions, Connector, FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset,
+    NeededAcl, OffsetAt, Positions, ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition,
+    Traffic, map_answers, streams_groups,
 };
 
 /// Groups, partitions, and topics or brokers in one request.
@@ -107,7 +107,7 @@ impl KafkaClient {
                 let api = m::ListOffsetsRequest::API.since(*version);
                 let request = list_offsets_request(&self.routing, keys, wanted);
                 let response = match self.routing.send_as(broker, api, &request).await {
-                    Err(error @ ClusterError::Unsupported { .. }) => {
+                    Err(error) if error.lacks_api() => {
                         listed.extend(keys.iter().map(|key| (key.clone(), Err(error.clone()))));
                         continue;
                     }
@@ -139,7 +139,10 @@ impl KafkaClient {
                 let count = self.groups_per_request.load(Ordering::Relaxed).min(rest.len());
                 let (now, later) = rest.split_at(count);
                 match ask(Arc::clone(&broker), now.to_vec()).await {
-                    Err(ClusterError::TooLarge { bytes, limit, .. }) if count > 1 => {
+                    Err(error)
+                        if let ClusterErrorKind::TooLarge { bytes, limit, .. } = *error.kind()
+                            && count > 1 =>
+                    {
                         let parts = usize::try_from(bytes).unwrap_or(usize::MAX) / limit.max(1) + 1;
                         self.groups_per_request
                             .fetch_min((count / parts).max(1), Ordering::Relaxed);
@@ -359,7 +362,11 @@ impl ClusterClient for KafkaClient {
             for (kind, ids) in by_type {
                 match self.describe(&broker, kind, ids.clone()).await {
                     Ok(described) => answers.extend(described),
-                    Err(error @ ClusterError::TooLarge { .. }) if ids.len() > 1 => return Err(error),
+                    Err(error)
+                        if matches!(error.kind(), ClusterErrorKind::TooLarge { .. }) && ids.len() > 1 =>
+                    {
+                        return Err(error);
+                    }
                     // An old broker that does not know one type still describes the others.
                     Err(error) => {
                         answers.extend(ids.iter().map(|id| (Arc::from(id.as_str()), Err(error.clone()))));

@@ -56,7 +56,7 @@ pub use changes::ChangeRequest;
 pub use command_config::ClientProperties;
 pub use commits::Commits;
 pub use deadline::{check_deadline, has_passed, send_by};
-pub use error::ClusterError;
+pub use error::{ClusterError, ClusterErrorKind};
 pub use groups::{GroupDescription, GroupListing, GroupMember, GroupType, Positions};
 pub use kafka_client::KafkaClient;
 pub use loaded::{Coordinators, Loaded, OFFSETS_TOPIC};

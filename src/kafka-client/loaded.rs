@@ -18,7 +18,7 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::commits::Consistency;
 use super::routing::{Routing, answer_each, metadata_request};
-use super::{Answers, ClusterError, Commits, GroupListing, NeededAcl};
+use super::{Answers, ClusterError, ClusterErrorKind, Commits, GroupListing, NeededAcl};
 
 /// The topic whose partitions divide the groups among the brokers.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -111,16 +111,14 @@ impl Routing {
 /// its followers have caught up, and then fails every stable read until its next commit. The printed one is on a topic
 /// that Tidemark does not guard, so the group never counts as a reader.
 fn stalled(error: ClusterError, coordinators: &Coordinators, partition: i32, group: &str) -> ClusterError {
-    match (&error, coordinators.get(&partition)) {
-        (ClusterError::Kafka { code, .. }, Some((broker, _))) if error.is_transient() => {
-            ClusterError::Kafka {
-                code: *code,
-                message: Some(format!(
-                    "broker {broker} has not shown that it has the last commit in partition {partition} of {OFFSETS_TOPIC}; \
+    match (error.kind(), coordinators.get(&partition)) {
+        (ClusterErrorKind::Kafka { code, .. }, Some((broker, _))) if error.is_transient() => {
+            let message = format!(
+                "broker {broker} has not shown that it has the last commit in partition {partition} of {OFFSETS_TOPIC}; \
                  if that lasts, one commit there cures it: `kafka-consumer-groups.sh --bootstrap-server HOST:PORT \
                  --group {group} --topic {OFFSETS_TOPIC}:{partition} --reset-offsets --to-latest --execute`"
-                )),
-            }
+            );
+            ClusterError::kafka(*code, Some(message))
         }
         _ => error.needing(NeededAcl::Groups("Describe")),
     }

@@ -22,7 +22,7 @@ use super::broker::BrokerClient;
 use super::options::Connector;
 use super::race::first_success;
 use super::requests::{Api, TypedRequest};
-use super::{Answers, ClusterError, Term, TopicMetadata, TopicPartition, failed_all};
+use super::{Answers, ClusterError, ClusterErrorKind, Term, TopicMetadata, TopicPartition, failed_all};
 
 /// How often a key is asked for again while its broker moves, and the first pause; each pause is
 /// twice the one before.
@@ -241,9 +241,9 @@ impl Routing {
             return Ok(broker);
         }
         self.describe_again(deadline).await?;
-        known(self).ok_or_else(|| ClusterError::Unreachable {
-            broker: format!("an unknown address (broker {id})"),
-            problem: "it is not among the live brokers of the cluster".to_owned(),
+        known(self).ok_or_else(|| {
+            let broker = format!("an unknown address (broker {id})");
+            ClusterError::unreachable(&broker, "it is not among the live brokers of the cluster")
         })
     }
 
@@ -450,7 +450,7 @@ impl Routing {
             .send_as(broker, api.since(BATCHED_COORDINATORS), &request)
             .await
         {
-            Err(ClusterError::Unsupported { .. }) => {
+            Err(error) if error.lacks_api() => {
                 let request = |group: &Arc<str>| FindCoordinatorRequest::default().with_key(text(group));
                 let (api, requests) = (
                     api.until(BATCHED_COORDINATORS - 1),
@@ -489,7 +489,7 @@ struct FailedAttempt {
 
 impl FailedAttempt {
     fn is_refusal(&self) -> bool {
-        matches!(self.error, ClusterError::Authentication { .. })
+        matches!(self.error.kind(), ClusterErrorKind::Authentication { .. })
     }
 }
 
@@ -542,9 +542,8 @@ pub(super) fn text(text: &str) -> StrBytes {
 
 /// Whether another broker, or the same one a moment later, may answer.
 fn has_moved(error: &ClusterError) -> bool {
-    match error {
-        ClusterError::Unreachable { .. } => true,
-        error => matches!(
+    error.is_unreachable()
+        || matches!(
             error.code(),
             Some(
                 ErrorCode::UnknownTopicOrPartition
@@ -558,6 +557,5 @@ fn has_moved(error: &ClusterError) -> bool {
                     | ErrorCode::CoordinatorNotAvailable
                     | ErrorCode::NotCoordinator
             )
-        ),
-    }
+        )
 }

@@ -110,7 +110,7 @@ impl SizeReader {
         let mut support = self.0.lock();
         match &response {
             Ok(_) => *support = SizeSupport::Responds,
-            Err(error @ ClusterError::TimedOut { .. }) if !matches!(*support, SizeSupport::Responds) => {
+            Err(error) if error.is_timeout() && !matches!(*support, SizeSupport::Responds) => {
                 *support = SizeSupport::Silent {
                     since: Instant::now(),
                     error: error.clone(),

@@ -2,7 +2,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use tidemark_kafka_client::{ClientProperties, ClusterClient, ClusterError, KafkaClient};
+use tidemark_kafka_client::{ClientProperties, ClusterClient, ClusterErrorKind, KafkaClient};
 
 use crate::certificates::Certificates;
 use crate::support::kafka::{CLUSTER_ID, Kafka};
@@ -112,7 +112,10 @@ async fn brokers_ask_who_is_there_and_say_what_they_take() {
         let wrong = connected(&sasl, &with_sasl(mechanism, login, "wr0ng"))
             .await
             .unwrap_err();
-        assert!(matches!(wrong, ClusterError::Authentication { .. }), "{wrong:?}");
+        assert!(
+            matches!(wrong.kind(), ClusterErrorKind::Authentication { .. }),
+            "{wrong:?}"
+        );
         assert!(
             wrong.to_string().contains(&sasl) && !wrong.to_string().contains("wr0ng"),
             "{wrong}"
@@ -139,7 +142,7 @@ async fn brokers_ask_who_is_there_and_say_what_they_take() {
         std::fs::write(&token, invalid).unwrap();
         let refused = connected(&sasl, &bearer).await.unwrap_err();
         assert!(
-            matches!(refused, ClusterError::Authentication { .. }),
+            matches!(refused.kind(), ClusterErrorKind::Authentication { .. }),
             "{refused:?}"
         );
     }

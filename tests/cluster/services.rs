@@ -8,7 +8,8 @@ use tidemark_core::contract::Outcome;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::ClusterState;
 use tidemark_kafka_client::{
-    ClusterClient, ClusterError, ConnectOptions, GroupType, KafkaClient, OffsetAt, TopicPartition,
+    ClusterClient, ClusterError, ClusterErrorKind, ConnectOptions, GroupType, KafkaClient, OffsetAt,
+    TopicPartition,
 };
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
@@ -77,7 +78,7 @@ async fn everything_works_on_kafka_2_8() {
     let wanted = BTreeMap::from([(partition("orders", 0), OffsetAt::MaxTimestamp)]);
     let listed = orders.client.list_offsets(&wanted).await.into_values().next();
     assert!(
-        matches!(listed, Some(Err(ClusterError::Unsupported { wanted: 7, .. }))),
+        matches!(&listed, Some(Err(error)) if matches!(error.kind(), ClusterErrorKind::Unsupported { wanted: 7, .. })),
         "{listed:?}"
     );
 }
@@ -329,7 +330,7 @@ async fn dropped_connections(kafka: &Kafka) {
     // Nothing tells whether a write has arrived, so it is not sent again.
     let altered = client.alter_topic("orders", &[], false).await;
     assert!(
-        matches!(altered, Err(ClusterError::Unreachable { .. })),
+        altered.as_ref().is_err_and(ClusterError::is_unreachable),
         "{altered:?}"
     );
 }
@@ -345,7 +346,7 @@ async fn sizes_that_never_come(kafka: &Kafka) {
     let client = KafkaClient::new(options);
     client.list_groups(NODE_ID).await.unwrap();
     let (sizes, groups) = tokio::join!(client.log_directories(NODE_ID, None), client.list_groups(NODE_ID));
-    assert!(matches!(sizes, Err(ClusterError::TimedOut { .. })), "{sizes:?}");
+    assert!(sizes.as_ref().is_err_and(ClusterError::is_timeout), "{sizes:?}");
     groups.unwrap();
     let requests = client.traffic().requests();
     assert_eq!(client.log_directories(NODE_ID, None).await, sizes);

@@ -166,7 +166,8 @@ pub(crate) async fn read_timestamps(
         };
         let largest_ms = match largest.remove(&key) {
             // Kafka 2.8 cannot be asked for it.
-            None | Some(Err(ClusterError::Unsupported { .. })) => Ok(None),
+            None => Ok(None),
+            Some(Err(error)) if error.lacks_api() => Ok(None),
             Some(listed) => listed.map(|listed| listed?.timestamp_ms),
         };
         let timestamps = first_ms.and_then(|first_ms| {

@@ -496,10 +496,10 @@ fn step_result(sent: Result<(), WriteError>, changed: &mut Changed) -> Result<St
 }
 
 pub(crate) fn disagreement() -> ClusterError {
-    ClusterError::Kafka {
-        code: ErrorCode::UnknownServerError.code(),
-        message: Some("the brokers do not confirm the settings of the topic".to_owned()),
-    }
+    ClusterError::explained(
+        ErrorCode::UnknownServerError,
+        "the brokers do not confirm the settings of the topic",
+    )
 }
 
 fn is_safe(verdict: &Verdict) -> bool {

@@ -2,9 +2,8 @@
 use tidemark_core::decision::Doubt;
 use tidemark_core::keys::InvalidValue;
 use tidemark_core::reason::Reason;
+use tidemark_kafka_client::{ClusterError, ClusterErrorKind};
 use tidemark_protocol::error_code::ErrorCode;
-
-use tidemark_kafka_client::ClusterError;
 
 /// Why there is no verdict.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -35,10 +34,10 @@ pub enum PlanError {
 }
 
 fn until(error: &ClusterError) -> String {
-    match error {
-        ClusterError::BrokerDown(_) => "is up again".to_owned(),
-        ClusterError::Unreachable { problem, .. } => format!("answers again: {problem}"),
-        error => format!("answers: {error}"),
+    match error.kind() {
+        ClusterErrorKind::BrokerDown(_) => "is up again".to_owned(),
+        ClusterErrorKind::Unreachable { problem, .. } => format!("answers again: {problem}"),
+        _ => format!("answers: {error}"),
     }
 }
 
@@ -54,11 +53,14 @@ impl PlanError {
             Self::Topic(what, error) if error.reason() == Reason::ReplicaOffline => {
                 (Reason::ReplicaOffline, format!("{what} has no leader"))
             }
-            Self::Topic(what, error @ (ClusterError::Unreachable { .. } | ClusterError::TimedOut { .. })) => {
+            Self::Topic(what, error) if error.is_unreachable() || error.is_timeout() => {
                 (Reason::ReplicaOffline, format!("{what} cannot be read: {error}"))
             }
-            Self::Topic(what, error @ (ClusterError::Kafka { .. } | ClusterError::Unsettled(_)))
-                if error.is_transient() =>
+            Self::Topic(what, error)
+                if matches!(
+                    error.kind(),
+                    ClusterErrorKind::Kafka { .. } | ClusterErrorKind::Unsettled(_)
+                ) && error.is_transient() =>
             {
                 (Reason::LogUnknown, format!("{what} cannot be read: {error}"))
             }

@@ -146,7 +146,7 @@ pub(crate) async fn gather(
     }
     let mut settings = SettingsChange::read(client, topic, &up, edits).await?;
     if let Some(broker) = down.first() {
-        settings.silent = Some((*broker, ClusterError::BrokerDown(*broker)));
+        settings.silent = Some((*broker, ClusterError::broker_down(*broker)));
     }
     let (brokers, tightening) = match change {
         CheckedChange::Proposed(_) => (settings.in_transition(), settings.tightening()?),

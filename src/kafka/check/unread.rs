@@ -178,9 +178,6 @@ impl<'a, C: ClusterClient> RemoteLogReader<'a, C> {
     }
 
     fn invalid(&self, error: &BatchError) -> ClusterError {
-        ClusterError::Kafka {
-            code: ErrorCode::CorruptMessage.code(),
-            message: Some(format!("{}: {error}", self.partition)),
-        }
+        ClusterError::explained(ErrorCode::CorruptMessage, format!("{}: {error}", self.partition))
     }
 }

@@ -87,7 +87,7 @@ impl Reported<'_> {
         let missing = self.topics.iter().filter(|(_, ours)| is_unknown(ours));
         for (topic, _) in missing.filter(|_| witnesses < 2) {
             let error =
-                ClusterError::Unsettled("one broker lacks the topic, and no other one answers".to_owned());
+                ClusterError::unsettled("one broker lacks the topic, and no other one answers".to_owned());
             all.topics.insert(Arc::clone(topic), error);
         }
         all
@@ -193,7 +193,7 @@ pub(crate) async fn confirm_overrides(
 }
 
 fn disagreement(broker: i32, what: &str) -> ClusterError {
-    ClusterError::Unsettled(format!(
+    ClusterError::unsettled(format!(
         "broker {broker} and another broker disagree on {what}; one of them lags behind the controller"
     ))
 }

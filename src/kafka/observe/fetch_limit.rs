@@ -6,9 +6,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
-
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, FetchedBatches, TopicPartition};
+use tokio::time::{Instant, sleep};
 
 /// How long a brief limit lasts.
 const BRIEFLY: Duration = Duration::from_secs(4);
@@ -69,7 +68,7 @@ impl<'a, C: ClusterClient> FetchLimit<'a, C> {
 
     /// Why something was not fetched.
     pub fn error(&self) -> ClusterError {
-        let slow = ClusterError::NotSent("the fetches before it took too long");
+        let slow = ClusterError::not_sent("the fetches before it took too long");
         self.client.fetch_quota().unwrap_or(slow)
     }
 

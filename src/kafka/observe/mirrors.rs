@@ -162,14 +162,11 @@ impl ClusterMirrors {
                 Err(error) => Err(error.clone()),
             };
             let read = read.and_then(|()| match syncs.is_foreign() {
-                true => Err(ClusterError::Kafka {
-                    code: ErrorCode::InvalidRecord.code(),
-                    message: Some(format!(
+                true => Err(ClusterError::explained(ErrorCode::InvalidRecord, format!(
                         "no record of topic {sync_topic} is an offset sync; if no mirror writes it, list {} under \
                          readers.ignored",
                         text::name(&alias)
-                    )),
-                }),
+                    ))),
                 false => Ok(()),
             });
             if let Err(error) = read {

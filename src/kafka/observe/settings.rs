@@ -112,9 +112,11 @@ impl SettingsOnBroker {
     /// Why it is not reported.
     pub fn required(&self, key: &str) -> Result<&str, ClusterError> {
         self.value(key).ok_or_else(|| {
-            self.broker.denied.clone().unwrap_or_else(|| ClusterError::Kafka {
-                code: ErrorCode::InvalidConfig.code(),
-                message: Some(format!("the broker does not return {key}")),
+            self.broker.denied.clone().unwrap_or_else(|| {
+                ClusterError::explained(
+                    ErrorCode::InvalidConfig,
+                    format!("the broker does not return {key}"),
+                )
             })
         })
     }

@@ -47,7 +47,7 @@ impl ClusterState {
 }
 
 fn is_of_election(error: &ClusterError) -> bool {
-    matches!(error, ClusterError::Unsettled(_))
+    error.is_unsettled()
         || matches!(
             error.code(),
             Some(

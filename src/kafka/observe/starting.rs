@@ -18,7 +18,7 @@ const METADATA_LOG: &str = "__cluster_metadata";
 /// Checks a response in which neither the `missing` topics nor `__consumer_offsets` exist.
 ///
 /// # Errors
-/// [`ClusterError::Unsettled`] if that response is not to be believed.
+/// [`ClusterError::unsettled`] if that response is not to be believed.
 pub(super) async fn confirm_absent(
     client: &impl ClusterClient,
     cluster: &ClusterDescription,
@@ -40,7 +40,7 @@ pub(super) async fn confirm_absent(
     missing.insert(Arc::from(OFFSETS_TOPIC));
     let has_come = |topic: &Arc<str>| found.get(topic).is_some_and(Result::is_ok);
     match exists.or_else(|| missing.into_iter().find(has_come)) {
-        Some(topic) => Err(ClusterError::Unsettled(format!(
+        Some(topic) => Err(ClusterError::unsettled(format!(
             "the brokers list no topic although {} exists, as they do while they start",
             tidemark_core::telemetry::text::name(&topic)
         ))),

@@ -289,7 +289,7 @@ async fn read_started(
         }
         let missing = found.topics.keys().cloned().collect();
         match Box::pin(confirm_absent(client, cluster, missing)).await {
-            Err(ClusterError::Unsettled(_)) if Instant::now() < until => tokio::time::sleep(PAUSE).await,
+            Err(error) if error.is_unsettled() && Instant::now() < until => tokio::time::sleep(PAUSE).await,
             confirmed => return confirmed.map(|()| found),
         }
     }
@@ -347,10 +347,10 @@ pub(super) fn is_unknown(metadata: &Result<TopicMetadata, ClusterError>) -> bool
 }
 
 pub(crate) fn leader_changed() -> ClusterError {
-    ClusterError::Kafka {
-        code: ErrorCode::NotLeaderOrFollower.code(),
-        message: Some("its leader changed while it was read".to_owned()),
-    }
+    ClusterError::explained(
+        ErrorCode::NotLeaderOrFollower,
+        "its leader changed while it was read",
+    )
 }
 
 /// The partitions of a topic in their order.

@@ -264,5 +264,5 @@ async fn read_ends(
 
 /// Every release of Apache Kafka that is supported has the request; some other brokers do not.
 pub(crate) fn is_unsupported(error: &ClusterError) -> bool {
-    matches!(error, ClusterError::Unsupported { .. }) || error.code() == Some(ErrorCode::UnsupportedVersion)
+    error.lacks_api() || error.code() == Some(ErrorCode::UnsupportedVersion)
 }

@@ -243,7 +243,8 @@ async fn read_facts(
             first_young: young.remove(key).ok_or_else(leader_changed)??,
             largest_ms: match largest.remove(key) {
                 // Kafka 2.8 cannot be asked for it.
-                None | Some(Err(ClusterError::Unsupported { .. })) => None,
+                None => None,
+                Some(Err(error)) if error.lacks_api() => None,
                 Some(listed) => listed?.and_then(|listed| listed.timestamp_ms),
             },
             next: None,

@@ -126,7 +126,7 @@ impl<C: ClusterClient> Sender<'_, C> {
         let conditions = self.authority.write_conditions(topic);
         permit.admit(&conditions).map_err(WriteError::Refused)?;
         if has_passed(permit.deadline()) {
-            return Err(ClusterError::NotSent("what it rests on was read more than a minute ago").into());
+            return Err(ClusterError::not_sent("what it rests on was read more than a minute ago").into());
         }
         tracing::debug!(%topic, write = ?permit.write(), grounds, "writing");
         Ok(permit.deadline().min(leads_until))
@@ -167,7 +167,7 @@ impl<C: ClusterClient> Sender<'_, C> {
             find_seen(permit, &present)?;
             let deadline = self.admit(permit)?;
             let outdated =
-                || ClusterError::NotSent("another client has changed the settings since they were read");
+                || ClusterError::not_sent("another client has changed the settings since they were read");
             edits.insert(
                 Arc::clone(permit.topic()),
                 replaced.edits(permit).ok_or_else(outdated)?,
@@ -267,6 +267,6 @@ fn find_seen<'a>(
     match present.as_ref().map_err(Clone::clone)?.get(permit.topic()) {
         Some(Ok(now)) if now.id == seen.id => Ok(Some((seen, now))),
         Some(Err(error)) => Err(error.clone().into()),
-        _ => Err(ClusterError::NotSent("the topic was created again since it was read").into()),
+        _ => Err(ClusterError::not_sent("the topic was created again since it was read").into()),
     }
 }

@@ -75,7 +75,7 @@ impl ReplacedValues {
             }
         }
         match values.settings.is_empty() {
-            true => Err(ClusterError::NotSent(
+            true => Err(ClusterError::not_sent(
                 "no broker has reported the settings that it would replace",
             )),
             false => Ok(values),

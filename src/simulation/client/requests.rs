@@ -3,7 +3,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_kafka_client::{Answers, ClusterError, Commits, TopicPartition, check_deadline};
+use tidemark_kafka_client::{
+    Answers, ClusterError, ClusterErrorKind, Commits, TopicPartition, check_deadline,
+};
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::{Instant, sleep};
 
@@ -20,11 +22,11 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn timed_out(broker: i32) -> ClusterError {
-    ClusterError::TimedOut {
+    ClusterError::from(ClusterErrorKind::TimedOut {
         broker: format!("broker-{broker}"),
         api: "a request",
         after_ms: TIMEOUT.as_millis() as u64,
-    }
+    })
 }
 
 impl SimulatedClient {
@@ -78,10 +80,10 @@ impl SimulatedClient {
             let health = self.world.lock().cluster.broker(broker).health;
             match (health, fault) {
                 (Health::Down, _) => {
-                    return Err(ClusterError::Unreachable {
+                    return Err(ClusterError::from(ClusterErrorKind::Unreachable {
                         broker: format!("broker-{broker}"),
                         problem: "connection refused".to_owned(),
-                    });
+                    }));
                 }
                 (Health::Frozen, _) | (_, Some(Fault::Lost)) if Instant::now() >= deadline => {
                     return Err(timed_out(broker));

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use serde_json::json;
-use tidemark_kafka_client::{ClientProperties, ClusterClient as _, ClusterError, KafkaClient};
+use tidemark_kafka_client::{ClientProperties, ClusterClient as _, ClusterErrorKind, KafkaClient};
 use tokio::net::TcpListener;
 
 use crate::support::authority::Authority;
@@ -135,7 +135,7 @@ async fn a_password_is_read_again_after_a_refused_login_and_not_before() {
     for _ in 0..2 {
         let refused = client.describe_cluster().await.unwrap_err();
         assert!(
-            matches!(refused, ClusterError::Authentication { .. }),
+            matches!(refused.kind(), ClusterErrorKind::Authentication { .. }),
             "{refused}"
         );
     }

@@ -214,8 +214,5 @@ async fn log_start(client: &impl ClusterClient, partition: &TopicPartition) -> R
 }
 
 fn unreadable(why: impl ToString) -> ClusterError {
-    ClusterError::Kafka {
-        code: ErrorCode::CorruptMessage.code(),
-        message: Some(why.to_string()),
-    }
+    ClusterError::explained(ErrorCode::CorruptMessage, why.to_string())
 }

@@ -188,7 +188,7 @@ impl ClusterSettings {
         };
         let silent = replicas.iter().find_map(|id| match self.answered.get(id) {
             Some(answered) => Some((*id, answered.clone().err()?)),
-            None => Some((*id, ClusterError::BrokerDown(*id))),
+            None => Some((*id, ClusterError::broker_down(*id))),
         });
         // Where nothing is known of any of them, the other brokers stand in.
         let is_known = replicas.iter().any(|id| self.brokers.contains_key(id));
