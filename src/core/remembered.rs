@@ -1,10 +1,12 @@
 //! What a Kafka cluster forgets about a topic, and Tidemark must not.
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::positions::{SkippedOffsets, UncommittedReader};
+use crate::settings::{Overrides, shared};
 
 /// The most positions that are stored of one topic. A list that is this long may lack some.
 pub const MOST_STORED_POSITIONS: usize = 1_000;
@@ -14,11 +16,13 @@ pub const MOST_STORED_POSITIONS: usize = 1_000;
 #[serde(rename_all = "camelCase")]
 pub struct Remembered {
     /// The declared settings that decide what is deleted, as they were last applied.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub applied: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Overrides::is_empty", with = "shared")]
+    #[schemars(with = "Overrides")]
+    pub applied: Arc<Overrides>,
     /// The brokers' defaults of the main limits, as they were last checked.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub defaults: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Overrides::is_empty", with = "shared")]
+    #[schemars(with = "Overrides")]
+    pub defaults: Arc<Overrides>,
     /// The minAge that was last in force, in ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub min_age_ms: Option<i64>,

@@ -3,10 +3,13 @@
 //! A topic's settings come from Kafka's defaults, the engine's defaults, the topic and the partition; the
 //! later layer wins, key by key. What the engine acts on is typed here once, so that no other place parses a
 //! setting.
+pub(crate) mod shared;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::shared::shared;
 pub use super::keys::TopicSettings;
 pub use super::keys::choices::{CleanupPolicy, CompressionType, TimestampType};
 use super::keys::{self, InvalidValue, TOPIC_KEYS};

@@ -95,7 +95,7 @@ pub(crate) async fn check_overrides(
 ) -> Result<Overrides, StorageError> {
     let read_at = Instant::now();
     let mut present = cluster.newest_overrides(topic).await?;
-    let expected = cluster.settings(topic, |history| history.expected(record, &present.clone().into()));
+    let expected = cluster.settings(topic, |history| history.expected(record, &present));
     let undo = undo_of_drift(&expected, &present, record);
     let admitted = cluster
         .declared()

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ObservedTrim, Outcome, Verdict};
 use tidemark_core::remembered::Remembered;
+use tidemark_core::settings::shared;
 use tidemark_core::survey::{ReaderLoss, Survey};
 use tidemark_kafka_client::ClusterClient as _;
 use tokio::sync::OwnedMutexGuard;
@@ -151,10 +152,10 @@ pub fn to_remember(cluster: &Cluster, topic: &str, record: &TopicRecord) -> Opti
         ))
     })?;
     let defaults = match accepted {
-        None => stored.defaults.clone(),
+        None => Arc::clone(&stored.defaults),
         // Each write of a KafkaTopic wakes Strimzi and GitOps tools, so one with its own limit gets none.
-        Some(accepted) if !has_topic && accepted.overrides().contains_key(RETENTION_MS) => BTreeMap::new(),
-        Some(accepted) => defaults_to_store(&accepted),
+        Some(accepted) if !has_topic && accepted.overrides().contains_key(RETENTION_MS) => Arc::default(),
+        Some(accepted) => shared(&defaults_to_store(&accepted)),
     };
     let due = Remembered {
         defaults,

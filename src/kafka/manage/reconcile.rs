@@ -355,7 +355,11 @@ impl Manager {
         let raised = intent(declared.before, after);
         let verdict = self.changes().send_raise(&mut record, &raised, permit).await?;
         for edit in edits(&raised.before, &raised.after) {
-            restore(&mut record.remembered.applied, &raised.after, &edit.name);
+            restore(
+                Arc::make_mut(&mut record.remembered.applied),
+                &raised.after,
+                &edit.name,
+            );
             record.owned_keys.insert(edit.name);
         }
         cluster.topics().store(topic, &record).await?;

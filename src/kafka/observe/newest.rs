@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{Overrides, shared};
 
 pub(crate) type OverridesByBroker = BTreeMap<i32, Overrides>;
 
@@ -29,7 +29,7 @@ impl ReportedOverrides {
     /// Takes in what the brokers report `now`. `None` if the newest cannot be told.
     pub fn newest(&mut self, now: OverridesByBroker) -> Option<Overrides> {
         let newest = agreed(&now).or_else(|| self.after_changes(&now));
-        let newest = newest.map(|newest| self.shared(newest));
+        let newest = newest.map(shared);
         self.is_disputed = agreed(&now).is_none();
         if self.is_altered && self.is_disputed && newest == self.newest {
             return None;
@@ -39,7 +39,7 @@ impl ReportedOverrides {
             brokers.retain(|broker| !now.contains_key(broker));
         }
         for (broker, overrides) in now {
-            let overrides = self.shared(&overrides);
+            let overrides = shared(&overrides);
             match self.answers.iter_mut().find(|(known, _)| *known == overrides) {
                 Some((_, brokers)) => brokers.push(broker),
                 None => self.answers.push((overrides, vec![broker])),
@@ -49,16 +49,10 @@ impl ReportedOverrides {
         self.newest.as_deref().cloned()
     }
 
-    /// A map takes half a KiB however few its keys are, so equal ones are kept once.
-    fn shared(&self, overrides: &Overrides) -> Arc<Overrides> {
-        let same = self.newest.clone().filter(|newest| **newest == *overrides);
-        same.unwrap_or_else(|| Arc::new(overrides.clone()))
-    }
-
     /// Tidemark has given the topic these `overrides`, so a broker that does not change lags.
     pub fn expect(&mut self, overrides: &Overrides) -> Arc<Overrides> {
         self.is_altered |= self.newest.as_deref() != Some(overrides);
-        self.shared(overrides)
+        shared(overrides)
     }
 
     /// Whether no read has shown Tidemark's last alteration. Until one does, a later change cannot be told from an

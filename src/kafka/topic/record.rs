@@ -7,7 +7,7 @@ use tidemark_core::contract::{
 };
 use tidemark_core::keys::effects::{LIMIT_KEYS, decide_alike, is_deciding, keeps_as_long};
 use tidemark_core::remembered::Remembered;
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{Overrides, shared};
 use tidemark_core::write_intent::WriteIntent;
 
 use super::change::{Change, Phase};
@@ -162,7 +162,7 @@ impl TopicRecord {
         }
         if !exists || self.guarded_for().is_none() {
             // The defaults at its creation or adoption count.
-            self.remembered.defaults.clear();
+            self.remembered.defaults = Arc::default();
         }
         self.lifecycle = desired.owner.clone().map_or(Lifecycle::Unowned, Lifecycle::Owned);
         (self.policy, self.paused) = (self.shared_policy(desired), desired.paused);
@@ -262,8 +262,9 @@ impl TopicRecord {
     /// These declared settings are in force.
     pub(crate) fn own(&mut self, declared: &Overrides) {
         self.owned_keys = declared.keys().cloned().collect();
-        self.remembered.applied = declared.clone();
-        self.remembered.applied.retain(|key, _| is_deciding(key));
+        let mut applied = declared.clone();
+        applied.retain(|key, _| is_deciding(key));
+        self.remembered.applied = shared(&applied);
     }
 
     /// The overrides that a topic with the `present` ones would have if nobody else had changed them.
@@ -284,7 +285,7 @@ impl TopicRecord {
                     left.insert(key.clone(), from.clone());
                 }
             }
-            let applied = self.remembered.applied.clone().into_iter();
+            let applied = Overrides::clone(&self.remembered.applied).into_iter();
             left.extend(
                 applied.filter(|(key, _)| self.change.clamp.is_none() || !LIMIT_KEYS.contains(&key.as_str())),
             );

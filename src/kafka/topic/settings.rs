@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{Overrides, shared};
 
 use super::record::TopicRecord;
 use crate::observe::newest::ReportedOverrides;
@@ -73,14 +73,9 @@ impl SettingsHistory {
     }
 
     /// The overrides that the topic should have. Until any are known, these follow from the `present` ones.
-    pub fn expected(&mut self, record: &TopicRecord, present: &Arc<Overrides>) -> Arc<Overrides> {
-        Arc::clone(
-            self.expected
-                .get_or_insert_with(|| match record.as_left(present) {
-                    left if left == **present => Arc::clone(present),
-                    left => left.into(),
-                }),
-        )
+    pub fn expected(&mut self, record: &TopicRecord, present: &Overrides) -> Arc<Overrides> {
+        let left = || shared(&record.as_left(present));
+        Arc::clone(self.expected.get_or_insert_with(left))
     }
 
     /// Gives the topic its first defaults: those that an earlier process has `stored`, or else those of `settings`.

@@ -1,6 +1,5 @@
 //! Trim and `maxAge` of a KafkaTopic: what it declares, and how their state is written back. Strimzi owns its
 //! status, so the two conditions are annotations.
-use std::collections::BTreeMap;
 
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
@@ -92,7 +91,7 @@ pub(crate) fn unreadable_memory() -> String {
 pub(crate) fn remembered(object: &DynamicObject) -> Option<Remembered> {
     let stored: Remembered = serde_json::from_str(object.annotations().get(REMEMBERED_ANNOTATION)?).ok()?;
     Some(Remembered {
-        applied: BTreeMap::new(),
+        applied: Default::default(),
         was_compacted: false,
         ..stored
     })

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use tidemark_core::keys::effects::deciding_keys;
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{Overrides, shared};
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, Setting};
 use tidemark_protocol::admin::ConfigResource;
 use tidemark_protocol::error_code::ErrorCode;
@@ -312,13 +312,6 @@ async fn read_broker(
         let of_broker = last(&mut client.settings(broker, &[ConfigResource::Broker], &keys).await?);
         response.broker = BrokerSettings::new(&of_broker, as_of_topic(&of_broker).iter());
     }
-    // A map takes half a KiB however few its keys are, and many topics have the same settings.
-    let mut distinct = BTreeSet::new();
-    let mut shared = |overrides: Overrides| {
-        let shared: Arc<Overrides> = distinct.take(&overrides).unwrap_or_else(|| overrides.into());
-        distinct.insert(Arc::clone(&shared));
-        shared
-    };
     for topics in topics.chunks(MAX_TOPICS) {
         let mut resources = topic_resources(topics);
         resources.push(ConfigResource::Broker);
@@ -329,7 +322,7 @@ async fn read_broker(
         response.broker = found;
         let own = described
             .into_iter()
-            .map(|settings| Ok(shared(overrides(&settings?))));
+            .map(|settings| Ok(shared(&overrides(&settings?))));
         response.overrides.extend(topics.iter().cloned().zip(own));
     }
     Ok(response)
