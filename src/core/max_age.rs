@@ -70,23 +70,19 @@ impl AgeSettings {
     /// From canonical values by Kafka's keys, as a broker describes them. An absent key has Kafka's default;
     /// a value that cannot be read counts as unlimited.
     pub fn from_values(values: &Overrides, check_interval_ms: i64) -> Self {
+        Self::parse(|key| Some(values.get(key)?.trim()), check_interval_ms)
+    }
+
+    /// The same from the trimmed `value` of each key.
+    pub fn parse<'a>(value: impl Fn(&str) -> Option<&'a str>, check_interval_ms: i64) -> Self {
         let text = |key: &str| {
-            let value = values.get(key).map(|value| value.trim());
-            value
+            value(key)
                 .or_else(|| keys::topic_key(key)?.default)
                 .unwrap_or_default()
         };
         let number = |key: &str| text(key).parse().unwrap_or(-1);
-        let has_policy = |name: &str| {
-            text("cleanup.policy")
-                .split(',')
-                .any(|policy| policy.trim() == name)
-        };
         Self {
-            cleanup_policy: CleanupPolicy {
-                delete: has_policy("delete"),
-                compact: has_policy("compact"),
-            },
+            cleanup_policy: CleanupPolicy::parse(text("cleanup.policy")),
             tiered: text("remote.storage.enable").eq_ignore_ascii_case("true"),
             retention_ms: number("retention.ms"),
             segment_ms: number("segment.ms"),

@@ -5,6 +5,7 @@ use super::{Action, Alteration, Decision, Facts, Rule, Unchecked, WarningKind};
 use crate::contract::{Explanation, MOST_READERS_LISTED, Outcome, ReaderTotal, SettingChange, Verdict};
 use crate::keys::effects::LIMIT_KEYS;
 use crate::reason::Reason;
+use crate::settings::CleanupPolicy;
 use crate::telemetry::text;
 use crate::units::show_duration_ms;
 
@@ -194,7 +195,9 @@ impl Facts {
 /// Whether the limits of the partition that decides can show this change.
 fn is_of_limits(change: &SettingChange) -> bool {
     match change.key.as_str() {
-        "cleanup.policy" => !change.from.contains("compact") && !change.to.contains("compact"),
+        "cleanup.policy" => {
+            !CleanupPolicy::parse(&change.from).compact && !CleanupPolicy::parse(&change.to).compact
+        }
         key => LIMIT_KEYS.contains(&key) || key.starts_with("tidemark."),
     }
 }

@@ -17,6 +17,15 @@ impl CleanupPolicy {
         compact: false,
     };
 
+    /// Reads a value of `cleanup.policy`. A member that Kafka does not have selects no rule.
+    pub fn parse(text: &str) -> Self {
+        let has = |policy| text.split(',').any(|member| member.trim() == policy);
+        Self {
+            delete: has("delete"),
+            compact: has("compact"),
+        }
+    }
+
     /// The rules that delete under one of two policies.
     #[must_use]
     pub fn either(self, other: Self) -> Self {
@@ -31,11 +40,7 @@ impl FromStr for CleanupPolicy {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
-        let has = |policy| text.split(',').any(|member| member == policy);
-        Ok(Self {
-            delete: has("delete"),
-            compact: has("compact"),
-        })
+        Ok(Self::parse(text))
     }
 }
 

@@ -7,7 +7,7 @@ use crate::decision::meant_in_seconds;
 use crate::keys::effects::keeps_as_long;
 use crate::min_age::below_min_age_on;
 use crate::reason::Reason;
-use crate::settings::Overrides;
+use crate::settings::{CleanupPolicy, Overrides};
 use crate::telemetry::short_names::ShortNames;
 use crate::telemetry::text;
 use crate::trim::is_kept_for_gone_reader;
@@ -254,7 +254,7 @@ pub fn has_gaps(verdict: &Verdict) -> bool {
     std::iter::once(&verdict.in_force.config)
         .chain(of_partitions)
         .filter_map(|config| config.get("cleanup.policy"))
-        .any(|policy| policy.value.contains("compact"))
+        .any(|policy| CleanupPolicy::parse(&policy.value).compact)
 }
 
 /// Whether a partition is compacted after the apply that has this verdict.
@@ -263,7 +263,7 @@ pub(super) fn is_compacted_after(verdict: &Verdict) -> bool {
     let mut policies = changes.filter(|change| change.key == "cleanup.policy");
     let ends_compaction =
         verdict.verdict == Outcome::Applied && policies.clone().any(|change| change.partition.is_none());
-    policies.any(|change| change.to.contains("compact")) || (has_gaps(verdict) && !ends_compaction)
+    policies.any(|change| CleanupPolicy::parse(&change.to).compact) || (has_gaps(verdict) && !ends_compaction)
 }
 
 /// Marks losses on a compacted log as upper bounds: only one of the offsets that a reader loses there is

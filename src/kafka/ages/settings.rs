@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tidemark_core::max_age::AgeSettings;
 use tidemark_core::settings::Overrides;
+use tidemark_core::sorted_map::SortedMap;
 use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;
 
@@ -24,7 +25,7 @@ pub struct LifetimeSettings {
     /// An entry for each broker that differs; never empty.
     pub brokers: Vec<AgeSettings>,
     /// `retention.bytes` and `segment.bytes` of the first broker.
-    pub sizes: Overrides,
+    pub sizes: SortedMap<String, String>,
     /// The shortest `offsets.retention.minutes` that was reported, ms.
     pub offsets_retention_ms: Option<i64>,
     /// A broker with a replica that did not answer, and why.
@@ -83,10 +84,15 @@ impl LifetimeSettings {
     fn add(&mut self, settings: &SettingsOnBroker) -> Result<(), ClusterError> {
         settings.required(POLICY)?;
         settings.required(AGE)?;
-        let mut values = settings.values();
         let ahead_ms = settings.number(AHEAD).filter(|ms| *ms != i64::MAX);
-        let ahead_ms = ahead_ms.or(settings.number(DIFFERENCE)).unwrap_or(i64::MAX);
-        values.insert(AHEAD.to_owned(), ahead_ms.to_string());
+        let ahead_ms = ahead_ms
+            .or(settings.number(DIFFERENCE))
+            .unwrap_or(i64::MAX)
+            .to_string();
+        let value = |key: &str| match key {
+            AHEAD => Some(ahead_ms.as_str()),
+            key => settings.value(key),
+        };
         let broker = &settings.broker;
         let offsets_ms = broker.offsets_retention_ms;
         self.offsets_retention_ms = self.offsets_retention_ms.into_iter().chain(offsets_ms).min();
@@ -95,11 +101,11 @@ impl LifetimeSettings {
         let ages = AgeSettings {
             is_of_broker: true,
             lacks_ahead_key: settings.number(AHEAD).is_none() && settings.number(DIFFERENCE).is_some(),
-            ..AgeSettings::from_values(&values, broker.assumed_interval_ms())
+            ..AgeSettings::parse(value, broker.assumed_interval_ms())
         };
         if self.brokers.is_empty() {
-            values.retain(|key, _| key == SIZE || key == SEGMENT_SIZE);
-            self.sizes = values;
+            let size = |key: &str| Some((key.to_owned(), settings.value(key)?.to_owned()));
+            self.sizes = [SIZE, SEGMENT_SIZE].into_iter().filter_map(size).collect();
         }
         if !self.brokers.contains(&ages) {
             self.brokers.push(ages);

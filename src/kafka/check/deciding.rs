@@ -4,7 +4,7 @@
 //! the broker does not report is never taken to have Kafka's default.
 use tidemark_core::keys::InvalidValue;
 use tidemark_core::retention::{KeyRetention, Rules, is_lower};
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{CleanupPolicy, Overrides};
 use tidemark_core::telemetry::text::shortened;
 
 use super::lowering::ReplicaSettings;
@@ -75,7 +75,11 @@ impl DecidingSettings {
                 .get(key)
                 .is_some_and(|text| text.trim().eq_ignore_ascii_case(word))
         };
-        let (delete, compact) = values.get(POLICY).map_or(Ok((true, true)), |text| policy(text))?;
+        let either = CleanupPolicy {
+            delete: true,
+            compact: true,
+        };
+        let CleanupPolicy { delete, compact } = values.get(POLICY).map_or(Ok(either), |text| policy(text))?;
         let mut segment_ms = number("segment.ms", i64::MAX)?;
         if compact {
             segment_ms = segment_ms.min(number("max.compaction.lag.ms", i64::MAX)?);
@@ -119,14 +123,12 @@ impl DecidingSettings {
     }
 }
 
-/// Whether a `cleanup.policy` has `delete`, and whether it has `compact`.
-fn policy(text: &str) -> Result<(bool, bool), InvalidValue> {
-    let members = || text.split(',').map(str::trim).filter(|member| !member.is_empty());
-    if members().any(|member| member != "delete" && member != "compact") {
+fn policy(text: &str) -> Result<CleanupPolicy, InvalidValue> {
+    let mut members = text.split(',').map(str::trim).filter(|member| !member.is_empty());
+    if members.any(|member| member != "delete" && member != "compact") {
         return Err(invalid(POLICY, text, "String must be one of: compact, delete"));
     }
-    let has = |policy| members().any(|member| member == policy);
-    Ok((has("delete"), has("compact")))
+    Ok(CleanupPolicy::parse(text))
 }
 
 fn invalid(key: &'static str, text: &str, bound: &str) -> InvalidValue {

@@ -1,6 +1,5 @@
 //! Whether a change of settings can delete anything sooner, and under which limits it is to be checked then.
 use tidemark_core::retention::Rules;
-use tidemark_core::settings::{TimestampType, TopicSettings};
 
 /// A topic's effective settings on one broker that holds a replica of it: defaults differ from broker to
 /// broker.
@@ -14,18 +13,6 @@ pub struct ReplicaSettings {
     pub log_append_time: bool,
     /// Whether `remote.storage.enable` is on.
     pub remote: bool,
-}
-
-impl ReplicaSettings {
-    /// From the settings of a topic on one broker; `remote` is its `remote.storage.enable`.
-    pub fn new(settings: &TopicSettings, remote: bool) -> Self {
-        Self {
-            rules: Rules::from(settings),
-            compact: settings.cleanup_policy.compact,
-            log_append_time: settings.message_timestamp_type == TimestampType::LogAppendTime,
-            remote,
-        }
-    }
 }
 
 /// A change that can delete records sooner than the settings in effect: the tightest of the limits after it,

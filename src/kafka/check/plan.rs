@@ -6,7 +6,7 @@ use tidemark_core::contract::{DesiredTopic, ReaderKind, ReadersPolicy, Verdict};
 use tidemark_core::decision::{Decision, Facts, Fate, decide};
 use tidemark_core::keys::effects::keeps_as_long;
 use tidemark_core::reason::Reason;
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{CleanupPolicy, Overrides};
 use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
@@ -62,9 +62,12 @@ pub fn can_clamp(verdict: &Verdict) -> bool {
     let is_beyond_limits = verdict.changes.iter().any(|change| match change.key.as_str() {
         COMPACTION_LAG | TOMBSTONES => change.to.trim().parse::<i64>().ok() < change.from.parse().ok(),
         "cleanup.policy" => {
-            let has = |policy| (change.from.contains(policy), change.to.contains(policy));
+            let (from, to) = (
+                CleanupPolicy::parse(&change.from),
+                CleanupPolicy::parse(&change.to),
+            );
             // A clamp would put a limit in force that is declared for a topic without `delete`.
-            has("compact") == (false, true) || has("delete") == (true, false)
+            (to.compact && !from.compact) || (from.delete && !to.delete)
         }
         _ => false,
     });

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tidemark_core::contract::{EventKind, OnLoss, Outcome};
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::reason::Reason;
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{CleanupPolicy, Overrides};
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
 use tidemark_kafka_client::ClusterClient;
@@ -394,7 +394,7 @@ fn compacts_otherwise(settings: &SettingsByBroker, undo: &[ConfigEdit]) -> bool 
         .brokers
         .iter()
         .filter_map(|broker| broker.value(CLEANUP_POLICY));
-    policies.any(|policy| policy.contains("compact"))
+    policies.any(|policy| CleanupPolicy::parse(policy).compact)
         && undo
             .iter()
             .any(|edit| matches!(edit.name.as_str(), CLEANUP_POLICY | COMPACTION_LAG | TOMBSTONES))

@@ -106,6 +106,12 @@ impl SettingsOnBroker {
         self.value(key)?.parse().ok()
     }
 
+    /// Whether a switch is reported to be on.
+    pub(crate) fn is_on(&self, key: &str) -> bool {
+        self.value(key)
+            .is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
     /// The value in force of a key without which nothing can be said.
     ///
     /// # Errors

@@ -1,6 +1,7 @@
 //! The limits by which brokers delete records of each topic.
 use std::sync::Arc;
 
+use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::survey::{DiskSettings, RemoteStorage, RetentionLimits};
 use tidemark_core::units::DAY_MS;
 use tidemark_kafka_client::{Answers, ClusterError};
@@ -54,9 +55,9 @@ impl EffectiveRetention {
                 found
                     .limits
                     .or_tighter(RetentionLimits::from_settings(policy, limit(AGE)?, limit(SIZE)?));
-            found.disk.deletes |= policy.contains("delete");
-            found.compacted |= policy.contains("compact");
-            if is_on(broker, "remote.storage.enable") {
+            found.disk.deletes |= CleanupPolicy::parse(policy).delete;
+            found.compacted |= CleanupPolicy::parse(policy).compact;
+            if broker.is_on("remote.storage.enable") {
                 found.tiered = true;
                 found.local_age_ms = found
                     .local_age_ms
@@ -81,12 +82,6 @@ fn largest(settings: &SettingsByBroker, key: &str, usual: i64) -> i64 {
         one.number(key).unwrap_or(0).max(default.unwrap_or(usual))
     });
     values.max().unwrap_or(usual)
-}
-
-fn is_on(broker: &SettingsOnBroker, key: &str) -> bool {
-    broker
-        .value(key)
-        .is_some_and(|value| value.eq_ignore_ascii_case("true"))
 }
 
 /// All but whether the topic deletes.
@@ -121,17 +116,19 @@ fn disk_settings(settings: &SettingsByBroker) -> DiskSettings {
 fn remote_storage(broker: &SettingsOnBroker) -> Option<RemoteStorage> {
     /// The `local.retention.ms` that stands for `retention.ms`.
     const AS_RETENTION: i64 = -2;
-    if let Some((_, local_key)) = FOREIGN_TIERING.into_iter().find(|(key, _)| is_on(broker, key)) {
+    if let Some((_, local_key)) = FOREIGN_TIERING.into_iter().find(|(key, _)| broker.is_on(key)) {
         let local_key = local_key.to_owned();
         return Some(RemoteStorage::Foreign { local_key });
     }
     let local_ms = broker
         .number("local.retention.ms")
         .filter(|ms| *ms != AS_RETENTION);
-    is_on(broker, "remote.storage.enable").then(|| RemoteStorage::Tiered {
-        local_age_ms: local_ms.or(broker.number(AGE)).filter(|ms| *ms >= 0),
-        is_copy_disabled: is_on(broker, "remote.log.copy.disable"),
-    })
+    broker
+        .is_on("remote.storage.enable")
+        .then(|| RemoteStorage::Tiered {
+            local_age_ms: local_ms.or(broker.number(AGE)).filter(|ms| *ms >= 0),
+            is_copy_disabled: broker.is_on("remote.log.copy.disable"),
+        })
 }
 
 /// The limits of the topics of one survey.

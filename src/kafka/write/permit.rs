@@ -12,7 +12,7 @@ use tidemark_core::contract::NotApplied;
 use tidemark_core::decision::{Action, Decision};
 use tidemark_core::keys::effects::only_raises;
 use tidemark_core::reason::Reason;
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{CleanupPolicy, Overrides};
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::write_intent::WriteIntent;
 use tidemark_kafka_client::TopicMetadata;
@@ -207,7 +207,7 @@ impl Permit {
     ) -> Result<Option<(Self, Overrides)>, PlanError> {
         let mut wanted = edits(&change.before, &change.after);
         // Compaction ends only with a whole change, which remembers that the topic was a table.
-        let compacts = |policy: &String| policy.contains("compact");
+        let compacts = |policy: &String| CleanupPolicy::parse(policy).compact;
         wanted.retain(|edit| edit.name != CLEANUP_POLICY || edit.value.as_ref().is_some_and(compacts));
         let after = with_raises(settings, &change.before, &wanted)?;
         let write = Write::Alter(AlterKind::Raise, edits(&change.before, &after));
