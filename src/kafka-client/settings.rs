@@ -1,5 +1,6 @@
 //! Settings of topics and brokers.
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+use tidemark_core::keys::{RETENTION_MS, SEGMENT_MS};
 use tidemark_protocol::admin::{ConfigSource, ConfigSynonym};
 
 /// A setting as one broker has it.
@@ -27,9 +28,9 @@ const OF_THE_TOPIC: i8 = 1;
 /// Keys of a broker that stand for a key of topics in another unit, the one that applies first. Kafka does
 /// not list them among the synonyms of the topic's key.
 pub const DEFAULTS_IN_OTHER_UNITS: [(&str, &str); 3] = [
-    ("log.retention.minutes", "retention.ms"),
-    ("log.retention.hours", "retention.ms"),
-    ("log.roll.hours", "segment.ms"),
+    ("log.retention.minutes", RETENTION_MS),
+    ("log.retention.hours", RETENTION_MS),
+    ("log.roll.hours", SEGMENT_MS),
 ];
 
 impl Setting {

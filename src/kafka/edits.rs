@@ -1,10 +1,9 @@
 //! Changes of overrides, and their form as the edits of an `IncrementalAlterConfigs` request.
 use tidemark_core::decision::{self, Edits};
+use tidemark_core::keys::CLEANUP_POLICY;
 use tidemark_core::keys::effects::{deciding_keys, keeps_as_long, rank};
 use tidemark_core::settings::Overrides;
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation};
-
-pub(crate) const CLEANUP_POLICY: &str = "cleanup.policy";
 
 /// The edits that turn one set of overrides into another.
 pub fn edits(from: &Overrides, to: &Overrides) -> Vec<ConfigEdit> {

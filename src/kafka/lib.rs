@@ -28,7 +28,6 @@ pub(crate) use check::clamp::least_retention_ms;
 pub use check::error::PlanError;
 pub use check::lowering::{Lowering, ReplicaSettings};
 pub use check::plan::{CheckedChange, can_clamp, check, plan};
-pub use check::prover::RETENTION_MS;
 pub use edits::edits;
 pub use event_facts::{EventFacts, EventListener};
 pub use leadership::Leadership;

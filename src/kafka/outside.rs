@@ -3,6 +3,10 @@ use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::keys::effects::{KeyEffect, deciding_keys, effect, keeps_as_long, rank};
+use tidemark_core::keys::{
+    CLEANUP_POLICY, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES,
+    SEGMENT_MS,
+};
 use tidemark_core::positions::add_gone;
 use tidemark_core::retention::{CountedPosition, Reader, counted_readers};
 use tidemark_core::settings::Overrides;
@@ -61,13 +65,13 @@ pub(crate) fn lowered_defaults(before: &SettingsByBroker, now: &SettingsByBroker
 
 /// The defaults of these settings are stored, so that a lowering is noticed across a restart.
 const STORED_DEFAULTS: [&str; 7] = [
-    "cleanup.policy",
-    "delete.retention.ms",
-    "min.compaction.lag.ms",
-    "retention.bytes",
-    "retention.ms",
-    "segment.bytes",
-    "segment.ms",
+    CLEANUP_POLICY,
+    DELETE_RETENTION_MS,
+    MIN_COMPACTION_LAG_MS,
+    RETENTION_BYTES,
+    RETENTION_MS,
+    SEGMENT_BYTES,
+    SEGMENT_MS,
 ];
 
 /// Returns, for each stored setting, the default that keeps least among the brokers of a topic. Brokers that merely

@@ -8,6 +8,7 @@ use tidemark_core::contract::{
     DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy, SettingChange, Verdict,
 };
 use tidemark_core::decision::{Action, Alteration, Facts, Fate, TableLoss, decide};
+use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES};
 use tidemark_core::names;
 use tidemark_core::positions::forgotten_by_ignoring;
 use tidemark_core::reason::Reason;
@@ -445,12 +446,7 @@ fn changes(settings: &[Setting], edits: &[ConfigEdit]) -> Vec<SettingChange> {
 
 /// The settings that bound what a topic holds.
 fn limits_in_force(settings: &[Setting]) -> EffectiveConfig {
-    let keys = [
-        "cleanup.policy",
-        "retention.bytes",
-        "retention.ms",
-        "segment.bytes",
-    ];
+    let keys = [CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES];
     let limits = settings
         .iter()
         .filter(|setting| keys.contains(&setting.name.as_str()));

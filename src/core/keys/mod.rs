@@ -13,7 +13,9 @@ use crate::telemetry::text::shortened;
 
 pub(crate) mod choices;
 pub mod effects;
+mod names;
 mod table;
+pub use names::*;
 pub use table::{TOPIC_KEYS, TopicSettings};
 
 /// The type of a setting's value, with the numbers of Kafka's `DescribeConfigsResponse.ConfigType`.

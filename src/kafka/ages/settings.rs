@@ -2,6 +2,11 @@
 //! defaults differ between brokers.
 use std::sync::Arc;
 
+use tidemark_core::keys::{
+    CLEANUP_POLICY, FILE_DELETE_DELAY_MS, MESSAGE_TIMESTAMP_AFTER_MAX_MS,
+    MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS, REMOTE_STORAGE_ENABLE, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES,
+    SEGMENT_MS,
+};
 use tidemark_core::max_age::AgeSettings;
 use tidemark_core::settings::Overrides;
 use tidemark_core::sorted_map::SortedMap;
@@ -10,14 +15,6 @@ use tidemark_protocol::admin::ConfigEdit;
 
 use crate::observe::settings::{CHECK_INTERVAL_MS, ClusterSettings, SettingsByBroker, SettingsOnBroker};
 use crate::observe::state::ClusterState;
-
-const POLICY: &str = "cleanup.policy";
-const AGE: &str = "retention.ms";
-const SIZE: &str = "retention.bytes";
-const SEGMENT_SIZE: &str = "segment.bytes";
-const AHEAD: &str = "message.timestamp.after.max.ms";
-/// What [`AHEAD`] was before Kafka 3.6. Up to 3.9 it applies while the newer key has its default.
-const DIFFERENCE: &str = "message.timestamp.difference.max.ms";
 
 /// The settings of one topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -82,30 +79,36 @@ impl LifetimeSettings {
     }
 
     fn add(&mut self, settings: &SettingsOnBroker) -> Result<(), ClusterError> {
-        settings.required(POLICY)?;
-        settings.required(AGE)?;
-        let ahead_ms = settings.number(AHEAD).filter(|ms| *ms != i64::MAX);
+        settings.required(CLEANUP_POLICY)?;
+        settings.required(RETENTION_MS)?;
+        let ahead_ms = settings
+            .number(MESSAGE_TIMESTAMP_AFTER_MAX_MS)
+            .filter(|ms| *ms != i64::MAX);
         let ahead_ms = ahead_ms
-            .or(settings.number(DIFFERENCE))
+            .or(settings.number(MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS))
             .unwrap_or(i64::MAX)
             .to_string();
         let value = |key: &str| match key {
-            AHEAD => Some(ahead_ms.as_str()),
+            MESSAGE_TIMESTAMP_AFTER_MAX_MS => Some(ahead_ms.as_str()),
             key => settings.value(key),
         };
         let broker = &settings.broker;
         let offsets_ms = broker.offsets_retention_ms;
         self.offsets_retention_ms = self.offsets_retention_ms.into_iter().chain(offsets_ms).min();
-        self.inherits_retention |= !settings.overrides.contains_key(AGE);
+        self.inherits_retention |= !settings.overrides.contains_key(RETENTION_MS);
         self.assumes_interval |= broker.check_interval_ms.is_none();
         let ages = AgeSettings {
             is_of_broker: true,
-            lacks_ahead_key: settings.number(AHEAD).is_none() && settings.number(DIFFERENCE).is_some(),
+            lacks_ahead_key: settings.number(MESSAGE_TIMESTAMP_AFTER_MAX_MS).is_none()
+                && settings.number(MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS).is_some(),
             ..AgeSettings::parse(value, broker.assumed_interval_ms())
         };
         if self.brokers.is_empty() {
             let size = |key: &str| Some((key.to_owned(), settings.value(key)?.to_owned()));
-            self.sizes = [SIZE, SEGMENT_SIZE].into_iter().filter_map(size).collect();
+            self.sizes = [RETENTION_BYTES, SEGMENT_BYTES]
+                .into_iter()
+                .filter_map(size)
+                .collect();
         }
         if !self.brokers.contains(&ages) {
             self.brokers.push(ages);
@@ -132,12 +135,12 @@ impl LifetimeSettings {
             let declared = AgeSettings::from_values(config, present.check_interval_ms);
             let of = |is_declared: bool| if is_declared { declared } else { *present };
             AgeSettings {
-                cleanup_policy: of(has(POLICY)).cleanup_policy,
-                tiered: of(has("remote.storage.enable")).tiered,
-                retention_ms: of(has(AGE)).retention_ms,
-                segment_ms: of(has("segment.ms")).segment_ms,
-                ahead_ms: of(has(AHEAD) || declared.ahead_ms == 0).ahead_ms,
-                file_delete_delay_ms: of(has("file.delete.delay.ms")).file_delete_delay_ms,
+                cleanup_policy: of(has(CLEANUP_POLICY)).cleanup_policy,
+                tiered: of(has(REMOTE_STORAGE_ENABLE)).tiered,
+                retention_ms: of(has(RETENTION_MS)).retention_ms,
+                segment_ms: of(has(SEGMENT_MS)).segment_ms,
+                ahead_ms: of(has(MESSAGE_TIMESTAMP_AFTER_MAX_MS) || declared.ahead_ms == 0).ahead_ms,
+                file_delete_delay_ms: of(has(FILE_DELETE_DELAY_MS)).file_delete_delay_ms,
                 ..*present
             }
         };

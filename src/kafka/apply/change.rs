@@ -7,6 +7,7 @@ use futures::future::try_join_all;
 use tidemark_core::contract::{OnLoss, Outcome, Verdict};
 use tidemark_core::decision::{Decision, decide};
 use tidemark_core::keys::effects::is_deciding;
+use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_MS};
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::defences::Defence;
@@ -23,7 +24,6 @@ use super::steps::{Apply, ApplyOutcome, Step, StepResult, Verification};
 use crate::check::error::PlanError;
 use crate::check::plan::{CheckedChange, gather, verdict_on};
 use crate::check::settings::SettingsChange;
-use crate::edits::CLEANUP_POLICY;
 use crate::edits::edits;
 use crate::observe::newest::{OverridesByBroker, agreed};
 use crate::observe::settings::overrides;
@@ -269,7 +269,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         let limits: Option<Vec<i64>> = defaults
             .brokers
             .iter()
-            .map(|one| one.number("retention.ms"))
+            .map(|one| one.number(RETENTION_MS))
             .collect();
         Ok(limits.map(|limits| limits.into_iter().filter(|limit| *limit >= 0).min().unwrap_or(-1)))
     }

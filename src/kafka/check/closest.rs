@@ -1,10 +1,11 @@
 //! The reader that a lowering brings closest to a loss. Pure.
 use tidemark_core::contract::{ClosestReader, ReaderKind};
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::retention::{Activity, is_short_headroom};
 
 use super::bounds::Proof;
 use super::facts::{CheckedPartition, ObservedChange};
-use super::prover::{Grounds, Prover, RETENTION_MS};
+use super::prover::{Grounds, Prover};
 
 impl ObservedChange<'_> {
     pub(super) fn closest_reader(

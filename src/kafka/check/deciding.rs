@@ -2,15 +2,16 @@
 //!
 //! Only what the guard needs is parsed, and no range is checked: the broker judges the rest. A setting that
 //! the broker does not report is never taken to have Kafka's default.
-use tidemark_core::keys::InvalidValue;
+use tidemark_core::keys::{
+    CLEANUP_POLICY, DELETE_RETENTION_MS, InvalidValue, LOCAL_RETENTION_MS, MAX_COMPACTION_LAG_MS,
+    MESSAGE_TIMESTAMP_TYPE, MIN_COMPACTION_LAG_MS, REMOTE_STORAGE_ENABLE, RETENTION_BYTES, RETENTION_MS,
+    SEGMENT_BYTES, SEGMENT_MS,
+};
 use tidemark_core::retention::{KeyRetention, Rules, is_lower};
 use tidemark_core::settings::{CleanupPolicy, Overrides};
 use tidemark_core::telemetry::text::shortened;
 
 use super::lowering::ReplicaSettings;
-
-pub(crate) const REMOTE: &str = "remote.storage.enable";
-const POLICY: &str = "cleanup.policy";
 
 /// What one broker deletes of a topic. A limit that it does not report is here as none, so that any value for
 /// it is a lowering.
@@ -79,45 +80,47 @@ impl DecidingSettings {
             delete: true,
             compact: true,
         };
-        let CleanupPolicy { delete, compact } = values.get(POLICY).map_or(Ok(either), |text| policy(text))?;
-        let mut segment_ms = number("segment.ms", i64::MAX)?;
+        let CleanupPolicy { delete, compact } = values
+            .get(CLEANUP_POLICY)
+            .map_or(Ok(either), |text| policy(text))?;
+        let mut segment_ms = number(SEGMENT_MS, i64::MAX)?;
         if compact {
-            segment_ms = segment_ms.min(number("max.compaction.lag.ms", i64::MAX)?);
+            segment_ms = segment_ms.min(number(MAX_COMPACTION_LAG_MS, i64::MAX)?);
         }
         let rules = Rules {
             delete,
-            retention_ms: number("retention.ms", -1)?,
-            retention_bytes: number("retention.bytes", -1)?,
+            retention_ms: number(RETENTION_MS, -1)?,
+            retention_bytes: number(RETENTION_BYTES, -1)?,
             segment_ms,
-            segment_bytes: number("internal.segment.bytes", number("segment.bytes", i64::MAX)?)?,
+            segment_bytes: number("internal.segment.bytes", number(SEGMENT_BYTES, i64::MAX)?)?,
             ..Rules::default()
         };
         let needed = [
-            (POLICY, true),
-            ("retention.ms", delete),
-            ("retention.bytes", delete),
-            ("min.compaction.lag.ms", compact),
-            ("delete.retention.ms", compact),
+            (CLEANUP_POLICY, true),
+            (RETENTION_MS, delete),
+            (RETENTION_BYTES, delete),
+            (MIN_COMPACTION_LAG_MS, compact),
+            (DELETE_RETENTION_MS, compact),
         ];
         let unreported = needed
             .into_iter()
             .find(|(key, acts)| *acts && !values.contains_key(*key));
         // Kafka before 3.6 has no tiered storage, and reports none of its settings.
         let predates_remote =
-            values.contains_key("message.format.version") && !values.contains_key("local.retention.ms");
+            values.contains_key("message.format.version") && !values.contains_key(LOCAL_RETENTION_MS);
         Ok(Self {
             replica: ReplicaSettings {
                 rules,
                 compact,
-                log_append_time: is("message.timestamp.type", "LogAppendTime"),
-                remote: is(REMOTE, "true"),
+                log_append_time: is(MESSAGE_TIMESTAMP_TYPE, "LogAppendTime"),
+                remote: is(REMOTE_STORAGE_ENABLE, "true"),
             },
-            compaction_lag_ms: compact.then_some(number("min.compaction.lag.ms", i64::MAX)?),
-            tombstones_ms: compact.then_some(number("delete.retention.ms", i64::MAX)?),
+            compaction_lag_ms: compact.then_some(number(MIN_COMPACTION_LAG_MS, i64::MAX)?),
+            tombstones_ms: compact.then_some(number(DELETE_RETENTION_MS, i64::MAX)?),
             jitter_ms: number("segment.jitter.ms", 0)?,
             index_bytes: number("segment.index.bytes", i64::MAX)?,
             index_interval_bytes: number("index.interval.bytes", i64::MAX)?,
-            remote_unreported: !values.contains_key(REMOTE) && !predates_remote,
+            remote_unreported: !values.contains_key(REMOTE_STORAGE_ENABLE) && !predates_remote,
             unreported: unreported.map(|(key, _)| key),
         })
     }
@@ -126,7 +129,11 @@ impl DecidingSettings {
 fn policy(text: &str) -> Result<CleanupPolicy, InvalidValue> {
     let mut members = text.split(',').map(str::trim).filter(|member| !member.is_empty());
     if members.any(|member| member != "delete" && member != "compact") {
-        return Err(invalid(POLICY, text, "String must be one of: compact, delete"));
+        return Err(invalid(
+            CLEANUP_POLICY,
+            text,
+            "String must be one of: compact, delete",
+        ));
     }
     Ok(CleanupPolicy::parse(text))
 }

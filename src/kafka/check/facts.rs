@@ -10,6 +10,7 @@ use tidemark_core::decision::{
     WITHOUT_COMMITS,
 };
 use tidemark_core::keys::effects::{KeyEffect, effect};
+use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::newtypes::Millis;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{
@@ -29,7 +30,7 @@ use super::missing_proof::MissingProof;
 use super::partition::PartitionOutcome;
 use super::partition_logs::ObservedLog;
 use super::plan::CheckedChange;
-use super::prover::{Prover, RETENTION_BYTES, RETENTION_MS};
+use super::prover::Prover;
 use super::settings::SettingsChange;
 use super::stopped::StoppedOutcome;
 use super::tightening::Tightening;

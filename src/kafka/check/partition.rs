@@ -1,13 +1,14 @@
 //! The check of one partition: whether its slowest reader is safe, and then the figures of the verdict.
 use std::collections::BTreeSet;
 
+use tidemark_core::keys::MIN_COMPACTION_LAG_MS;
 use tidemark_core::retention::Headroom;
 use tidemark_kafka_client::ClusterClient;
 
 use super::error::PlanError;
 use super::missing_proof::MissingProof;
 use super::probe::{FetchBudget, PartitionProbe, ProofTarget};
-use super::prover::{COMPACTION_LAG, Evidence, Grounds, Prover};
+use super::prover::{Evidence, Grounds, Prover};
 use super::unread::NextBatch;
 
 /// Positions of readers that are tried on a partition, slowest first. One proof at the slowest settles it; the
@@ -313,7 +314,7 @@ impl<C: ClusterClient> PartitionCheck<'_, C> {
                 .size_limit_bytes
                 .map(|limit| limit.saturating_sub(unread_bytes).max(1)),
         };
-        let cleaned = left(next_ms, prover.change.compaction_lag_ms).map(|ms| (ms, COMPACTION_LAG));
+        let cleaned = left(next_ms, prover.change.compaction_lag_ms).map(|ms| (ms, MIN_COMPACTION_LAG_MS));
         Ok(headroom
             .time_left(log.bytes_per_second)
             .into_iter()

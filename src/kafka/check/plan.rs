@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{DesiredTopic, ReaderKind, ReadersPolicy, Verdict};
 use tidemark_core::decision::{Decision, Facts, Fate, decide};
 use tidemark_core::keys::effects::keeps_as_long;
+use tidemark_core::keys::{CLEANUP_POLICY, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::{CleanupPolicy, Overrides};
 use tidemark_kafka_client::{ClusterClient, ClusterError};
@@ -13,7 +14,6 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::error::PlanError;
 use super::facts::ObservedChange;
-use super::prover::{COMPACTION_LAG, RETENTION_BYTES, TOMBSTONES};
 use super::settings::SettingsChange;
 use super::support::check_support;
 use super::tightening::Tightening;
@@ -60,8 +60,10 @@ pub async fn plan(
 /// start, `onLoss: Clamp` acts as `Refuse`.
 pub fn can_clamp(verdict: &Verdict) -> bool {
     let is_beyond_limits = verdict.changes.iter().any(|change| match change.key.as_str() {
-        COMPACTION_LAG | TOMBSTONES => change.to.trim().parse::<i64>().ok() < change.from.parse().ok(),
-        "cleanup.policy" => {
+        MIN_COMPACTION_LAG_MS | DELETE_RETENTION_MS => {
+            change.to.trim().parse::<i64>().ok() < change.from.parse().ok()
+        }
+        CLEANUP_POLICY => {
             let (from, to) = (
                 CleanupPolicy::parse(&change.from),
                 CleanupPolicy::parse(&change.to),

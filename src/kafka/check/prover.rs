@@ -5,17 +5,14 @@
 //! two interact. The time rule and the cleaner both stop at the first young segment. So a young next batch
 //! protects all unread records as long as it stays; where the size rule or the cleaner can take it, every unread
 //! record must be young itself.
+use tidemark_core::keys::{DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_MS};
+
 use super::bounds::{Proof, ReaderCheck, SizeProof, TimeProof, Unread};
 use super::missing_proof::MissingProof;
 use super::partition_logs::ObservedLog;
 use super::survey::LogSamples;
 use super::tightening::Tightening;
 use super::unread::NextBatch;
-
-pub const RETENTION_MS: &str = "retention.ms";
-pub const RETENTION_BYTES: &str = "retention.bytes";
-pub(crate) const COMPACTION_LAG: &str = "min.compaction.lag.ms";
-pub(crate) const TOMBSTONES: &str = "delete.retention.ms";
 
 /// At least so many young unread bytes stand for all, where the change can cost the reader a record only after
 /// an earlier cleaning has passed every one of them, or brokers no longer stamp in order.
@@ -190,8 +187,8 @@ impl Prover {
             // Without a lag the cleaner does not look at timestamps. A tombstone's time counts from its first
             // cleaning, whatever it is stamped.
             let limits = [
-                (COMPACTION_LAG, self.change.compaction_lag_ms, 1),
-                (TOMBSTONES, self.change.tombstones_ms, self.headroom_ms),
+                (MIN_COMPACTION_LAG_MS, self.change.compaction_lag_ms, 1),
+                (DELETE_RETENTION_MS, self.change.tombstones_ms, self.headroom_ms),
             ];
             for (key, limit_ms, least_ms) in limits {
                 let Some(limit_ms) = limit_ms else { continue };
@@ -201,7 +198,7 @@ impl Prover {
                 let cutoff_ms = self.cutoff_ms(limit_ms);
                 self.next_is_young(evidence, key, cutoff_ms)?;
                 // The cleaner passes a young segment that it has cleaned before, and the size rule may take it.
-                if key == COMPACTION_LAG {
+                if key == MIN_COMPACTION_LAG_MS {
                     all_are_young(evidence, key, cutoff_ms, self.young_bytes(evidence))?;
                 }
             }

@@ -5,15 +5,18 @@ use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::contract::SettingChange;
 use tidemark_core::decision::{Action, Alteration, Edits, Facts};
 use tidemark_core::keys;
-use tidemark_core::keys::InvalidValue;
 use tidemark_core::keys::effects::is_deciding;
+use tidemark_core::keys::{
+    CLEANUP_POLICY, DELETE_RETENTION_MS, InvalidValue, MIN_COMPACTION_LAG_MS, REMOTE_STORAGE_ENABLE,
+    RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS,
+};
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::settings::Overrides;
 use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 
-use super::deciding::{DecidingSettings, REMOTE};
+use super::deciding::DecidingSettings;
 use super::error::PlanError;
 use super::lowering::Lowering;
 use super::tightening::Tightening;
@@ -24,13 +27,13 @@ const MIN_IN_SYNC: &str = "min.insync.replicas";
 
 /// The deciding keys that have a default on the broker, each with the value that deletes least.
 const UNLIMITED: [(&str, &str); 7] = [
-    ("cleanup.policy", ""),
-    ("delete.retention.ms", "9223372036854775807"),
-    ("min.compaction.lag.ms", "9223372036854775807"),
-    ("retention.bytes", "-1"),
-    ("retention.ms", "-1"),
-    ("segment.bytes", "2147483647"),
-    ("segment.ms", "9223372036854775807"),
+    (CLEANUP_POLICY, ""),
+    (DELETE_RETENTION_MS, "9223372036854775807"),
+    (MIN_COMPACTION_LAG_MS, "9223372036854775807"),
+    (RETENTION_BYTES, "-1"),
+    (RETENTION_MS, "-1"),
+    (SEGMENT_BYTES, "2147483647"),
+    (SEGMENT_MS, "9223372036854775807"),
 ];
 
 /// A change of a topic's settings on the brokers that hold replicas of it.
@@ -150,9 +153,9 @@ impl SettingsChange {
             }
         }
         // It has no default on the broker.
-        if before.contains_key(REMOTE) {
+        if before.contains_key(REMOTE_STORAGE_ENABLE) {
             after
-                .entry(REMOTE.to_owned())
+                .entry(REMOTE_STORAGE_ENABLE.to_owned())
                 .or_insert_with(|| "false".to_owned());
         }
         let min_in_sync = settings

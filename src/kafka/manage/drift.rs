@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tidemark_core::contract::{EventKind, OnLoss, Outcome};
 use tidemark_core::keys::effects::is_deciding;
+use tidemark_core::keys::{CLEANUP_POLICY, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::{CleanupPolicy, Overrides};
 use tidemark_core::storage::StorageError;
@@ -14,10 +15,9 @@ use tidemark_protocol::admin::ConfigEdit;
 use tokio::time::Instant;
 
 use super::cluster::Cluster;
-use super::decide::{CLEANUP_POLICY, OutsideFacts, RepairAction, decide_repair};
+use super::decide::{OutsideFacts, RepairAction, decide_repair};
 use super::describe;
 use crate::apply::rollback::describe_losses;
-use crate::check::prover::{COMPACTION_LAG, TOMBSTONES};
 use crate::check::settings::SettingsChange;
 use crate::edits::edits;
 use crate::observe::settings::SettingsByBroker;
@@ -395,9 +395,12 @@ fn compacts_otherwise(settings: &SettingsByBroker, undo: &[ConfigEdit]) -> bool 
         .iter()
         .filter_map(|broker| broker.value(CLEANUP_POLICY));
     policies.any(|policy| CleanupPolicy::parse(policy).compact)
-        && undo
-            .iter()
-            .any(|edit| matches!(edit.name.as_str(), CLEANUP_POLICY | COMPACTION_LAG | TOMBSTONES))
+        && undo.iter().any(|edit| {
+            matches!(
+                edit.name.as_str(),
+                CLEANUP_POLICY | MIN_COMPACTION_LAG_MS | DELETE_RETENTION_MS
+            )
+        })
 }
 
 /// The edits that take back what others changed of the keys that are declared or decide what is deleted.

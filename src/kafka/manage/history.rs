@@ -3,6 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, ObservedTrim, Outcome, Verdict};
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::shared;
 use tidemark_core::survey::{ReaderLoss, Survey};
@@ -14,7 +15,6 @@ use super::declarations::PolledTopics;
 use super::side_by_side;
 use crate::ClusterState;
 use crate::ages::LifetimeSettings;
-use crate::check::prover::RETENTION_MS;
 use crate::event_facts::TopicEvent;
 use crate::memory::purges::log_passed;
 use crate::memory::{DeletedBy, PolledTopic, TopicNews};

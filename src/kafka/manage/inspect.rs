@@ -9,6 +9,7 @@ use tidemark_core::contract::{
     ReaderList, ReaderOverview, ReaderOverviews, ReaderQuery, SafeLimit, TopicFigures, TopicList,
     TopicOverview, TopicOverviews, TopicQuery, Verdict,
 };
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::StorageError;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected, TopicDeclaration};
@@ -417,7 +418,7 @@ impl InspectStorage for Manager {
                 .await?;
             // No bound is known for the size rule, so there is a safe value only if the age alone changes.
             if let [change] = verdict.changes.as_slice()
-                && change.key == "retention.ms"
+                && change.key == RETENTION_MS
                 && verdict.lowest_safe.is_empty()
                 && !verdict.readers_at_risk.is_empty()
                 && let Ok(value) = least_retention_ms(client, state, topic, &desired.readers, now_ms).await

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::{MappedMutexGuard, Mutex};
 use tidemark_core::contract::{ObservedTrim, ReaderKind};
+use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_MS};
 use tidemark_core::reason::Reason;
 use tidemark_core::survey::{Survey, TopicSurvey};
 use tidemark_core::telemetry::clock::Clock;
@@ -70,7 +71,7 @@ impl TrimRound {
     async fn confirm_settings(&mut self, client: &impl ClusterClient, snapshot: &Snapshot) {
         let deleting = self.0.iter().filter(|(_, round)| !round.deletions.is_empty());
         let topics = Vec::from_iter(deleting.map(|(topic, _)| Arc::clone(topic)));
-        let keys = ["retention.ms", "cleanup.policy"];
+        let keys = [RETENTION_MS, CLEANUP_POLICY];
         for (topic, error) in confirm_overrides(client, snapshot, &topics, &keys).await {
             if let Some(round) = self.0.get_mut(&topic)
                 && let Some(partition) = std::mem::take(&mut round.deletions).into_keys().next()

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures::StreamExt as _;
 use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, ReaderKind, ReadersPolicy};
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::retention::{Activity, STOPPED_MARGIN_MS};
 use tidemark_core::survey::{
     NoSafeValue, PartitionSurvey, PositionSurvey, RetentionAdvice, Survey, TopicSurvey, TrimAdvice,
@@ -122,7 +123,7 @@ pub async fn blocked(
 ) -> BTreeMap<Arc<str>, String> {
     let checks = futures::stream::iter(proposals).map(|(topic, lowest_ms, policy)| async move {
         let desired = DesiredTopic {
-            config: [("retention.ms".to_owned(), lowest_ms.to_string())].into(),
+            config: [(RETENTION_MS.to_owned(), lowest_ms.to_string())].into(),
             readers: ReadersPolicy {
                 on_loss: OnLoss::Refuse,
                 ..policy

@@ -3,6 +3,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{ObservedTrim, ReadersPolicy};
 use tidemark_core::decision::Facts;
+use tidemark_core::keys::RETENTION_BYTES;
 use tidemark_core::survey::{MIN_DIAGNOSED_BYTES, PartitionSurvey, Survey, TopicSurvey};
 use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
@@ -16,7 +17,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
     /// Cuts the bytes that a lowering frees down to whole segments.
     pub(crate) async fn count_whole_segments(&self, topic: &Arc<str>, facts: &mut Facts) -> Option<()> {
         let mut changes = facts.alteration()?.changes.iter();
-        let size_limit = changes.find(|change| change.key == "retention.bytes");
+        let size_limit = changes.find(|change| change.key == RETENTION_BYTES);
         let size_limit = size_limit
             .and_then(|change| change.to.parse().ok())
             .filter(|bytes: &i64| *bytes >= 0);

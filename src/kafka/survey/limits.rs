@@ -1,6 +1,10 @@
 //! The limits by which brokers delete records of each topic.
 use std::sync::Arc;
 
+use tidemark_core::keys::{
+    CLEANUP_POLICY, FILE_DELETE_DELAY_MS, LOCAL_RETENTION_MS, REMOTE_STORAGE_ENABLE, RETENTION_BYTES,
+    RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS,
+};
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::survey::{DiskSettings, RemoteStorage, RetentionLimits};
 use tidemark_core::units::DAY_MS;
@@ -8,10 +12,6 @@ use tidemark_kafka_client::{Answers, ClusterError};
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::observe::settings::{ClusterSettings, FOREIGN_TIERING, SettingsByBroker, SettingsOnBroker};
-
-const POLICY: &str = "cleanup.policy";
-const AGE: &str = "retention.ms";
-const SIZE: &str = "retention.bytes";
 
 /// The settings of a topic that a survey needs: the tightest of any broker that holds a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,8 +38,8 @@ impl EffectiveRetention {
             local_age_ms: 0,
             disk: disk_settings(settings),
             largest_segment: SegmentLimits {
-                bytes: largest(settings, "segment.bytes", 1 << 30),
-                ms: largest(settings, "segment.ms", 7 * DAY_MS),
+                bytes: largest(settings, SEGMENT_BYTES, 1 << 30),
+                ms: largest(settings, SEGMENT_MS, 7 * DAY_MS),
             },
             headroom_ms: settings.headroom_ms(),
         };
@@ -50,18 +50,19 @@ impl EffectiveRetention {
                     .parse()
                     .map_err(|_| ErrorCode::InvalidConfig.into())
             };
-            let policy = broker.required(POLICY)?;
-            found.limits =
-                found
-                    .limits
-                    .or_tighter(RetentionLimits::from_settings(policy, limit(AGE)?, limit(SIZE)?));
+            let policy = broker.required(CLEANUP_POLICY)?;
+            found.limits = found.limits.or_tighter(RetentionLimits::from_settings(
+                policy,
+                limit(RETENTION_MS)?,
+                limit(RETENTION_BYTES)?,
+            ));
             found.disk.deletes |= CleanupPolicy::parse(policy).delete;
             found.compacted |= CleanupPolicy::parse(policy).compact;
-            if broker.is_on("remote.storage.enable") {
+            if broker.is_on(REMOTE_STORAGE_ENABLE) {
                 found.tiered = true;
                 found.local_age_ms = found
                     .local_age_ms
-                    .max(broker.number("local.retention.ms").unwrap_or(0));
+                    .max(broker.number(LOCAL_RETENTION_MS).unwrap_or(0));
             }
         }
         Ok(found)
@@ -94,7 +95,7 @@ fn disk_settings(settings: &SettingsByBroker) -> DiskSettings {
             .unwrap_or(i64::MAX)
     };
     let passes = brokers().map(|one| {
-        let delay_ms = one.number("file.delete.delay.ms")?;
+        let delay_ms = one.number(FILE_DELETE_DELAY_MS)?;
         Some(one.broker.check_interval_ms?.saturating_add(delay_ms))
     });
     let overrides = settings.overrides();
@@ -102,8 +103,8 @@ fn disk_settings(settings: &SettingsByBroker) -> DiskSettings {
         .into_iter()
         .filter(|key| !overrides.contains_key(*key));
     DiskSettings {
-        segment_bytes: least("segment.bytes"),
-        segment_ms: least("segment.ms"),
+        segment_bytes: least(SEGMENT_BYTES),
+        segment_ms: least(SEGMENT_MS),
         pass_within_ms: passes
             .collect::<Option<Vec<i64>>>()
             .and_then(|all| all.into_iter().max()),
@@ -120,13 +121,11 @@ fn remote_storage(broker: &SettingsOnBroker) -> Option<RemoteStorage> {
         let local_key = local_key.to_owned();
         return Some(RemoteStorage::Foreign { local_key });
     }
-    let local_ms = broker
-        .number("local.retention.ms")
-        .filter(|ms| *ms != AS_RETENTION);
+    let local_ms = broker.number(LOCAL_RETENTION_MS).filter(|ms| *ms != AS_RETENTION);
     broker
-        .is_on("remote.storage.enable")
+        .is_on(REMOTE_STORAGE_ENABLE)
         .then(|| RemoteStorage::Tiered {
-            local_age_ms: local_ms.or(broker.number(AGE)).filter(|ms| *ms >= 0),
+            local_age_ms: local_ms.or(broker.number(RETENTION_MS)).filter(|ms| *ms >= 0),
             is_copy_disabled: broker.is_on("remote.log.copy.disable"),
         })
 }
@@ -195,7 +194,7 @@ mod tests {
         let mut settings = SettingsByBroker::of_words("", &[""]);
         Arc::make_mut(&mut settings.brokers[0].broker)
             .defaults
-            .remove(AGE);
+            .remove(RETENTION_MS);
         let error = EffectiveRetention::from_settings(&settings).unwrap_err();
         assert!(
             error.to_string().contains("does not return retention.ms"),

@@ -2,6 +2,7 @@
 //! longer compacted does not show that it was.
 use std::sync::Arc;
 
+use tidemark_core::keys::CLEANUP_POLICY;
 use tidemark_core::retention::TableChange;
 use tidemark_core::settings::Overrides;
 use tidemark_kafka_client::ClusterClient;
@@ -28,7 +29,7 @@ pub struct TableEdit<'a> {
 impl TableEdit<'_> {
     /// Whether [`effect`](Self::effect) can be anything.
     pub(crate) fn may_matter(&self) -> bool {
-        self.was_compacted || self.edits.iter().any(|edit| edit.name == "cleanup.policy")
+        self.was_compacted || self.edits.iter().any(|edit| edit.name == CLEANUP_POLICY)
     }
 
     /// Returns what the edit does to the topic. The first limit of one that is still compacted is left to the check of

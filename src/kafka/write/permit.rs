@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tidemark_core::contract::NotApplied;
 use tidemark_core::decision::{Action, Decision};
+use tidemark_core::keys::CLEANUP_POLICY;
 use tidemark_core::keys::effects::only_raises;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::{CleanupPolicy, Overrides};
@@ -21,7 +22,7 @@ use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tokio::time::Instant;
 
 use crate::check::settings::{SettingsChange, with_raises};
-use crate::edits::{CLEANUP_POLICY, config_edits, edits, restore_policy};
+use crate::edits::{config_edits, edits, restore_policy};
 use crate::observe::settings::SettingsByBroker;
 use crate::topic::settings::CompetingWriter;
 use crate::trim::topic::TrimSpec;

@@ -8,14 +8,13 @@ use std::time::Duration;
 
 use futures::stream::{FuturesUnordered, StreamExt};
 use tidemark_core::keys::effects::{is_deciding, keeps_as_long};
+use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_kafka_client::{ClusterClient, ClusterDescription, ClusterError, Setting};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource, ConfigSource};
 use tokio::time::{Instant, timeout_at};
 
 use super::permit::{AlterKind, Permit, Write};
-use crate::check::prover::{RETENTION_BYTES, RETENTION_MS};
-use crate::edits::CLEANUP_POLICY;
 
 /// How long a broker may take to report the values. A raise or a rollback is most needed when brokers are in trouble,
 /// so it goes on without the word of a slower one, once any broker has responded.

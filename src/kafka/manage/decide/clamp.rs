@@ -1,10 +1,10 @@
 //! The steps of a clamped change (`onLoss: Clamp`), and the limits that return when it ends.
 use tidemark_core::contract::Verdict;
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::keys::effects::{LIMIT_KEYS, rank};
 use tidemark_core::settings::Overrides;
 use tidemark_core::write_intent::WriteIntent;
 
-use crate::RETENTION_MS;
 use crate::apply::clamp_mark::{is_clamp, marked};
 use crate::edits::{edits, restore};
 use crate::topic::change::ClampedLimits;

@@ -4,6 +4,11 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use tidemark_core::keys::effects::deciding_keys;
+use tidemark_core::keys::{
+    CLEANUP_POLICY, DELETE_RETENTION_MS, FILE_DELETE_DELAY_MS, LOCAL_RETENTION_MS, MAX_COMPACTION_LAG_MS,
+    MESSAGE_TIMESTAMP_AFTER_MAX_MS, MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS, MESSAGE_TIMESTAMP_TYPE,
+    MIN_COMPACTION_LAG_MS, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS,
+};
 use tidemark_core::settings::{Overrides, shared};
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, Setting};
 use tidemark_protocol::admin::ConfigResource;
@@ -23,35 +28,35 @@ const OTHER_KEYS: [&str; 8] = [
     FOREIGN_TIERING[0].0,
     FOREIGN_TIERING[1].0,
     "remote.log.copy.disable",
-    "file.delete.delay.ms",
-    "local.retention.ms",
-    "message.timestamp.after.max.ms",
-    "message.timestamp.difference.max.ms",
+    FILE_DELETE_DELAY_MS,
+    LOCAL_RETENTION_MS,
+    MESSAGE_TIMESTAMP_AFTER_MAX_MS,
+    MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS,
 ];
 
 /// Keys of topics, each with the key of its default on a broker (`ServerTopicConfigSynonyms`). They are needed
 /// where no topic exists that would show the default.
 const DEFAULT_KEYS: [(&str, &str); 14] = [
-    ("cleanup.policy", "log.cleanup.policy"),
-    ("delete.retention.ms", "log.cleaner.delete.retention.ms"),
-    ("file.delete.delay.ms", "log.segment.delete.delay.ms"),
+    (CLEANUP_POLICY, "log.cleanup.policy"),
+    (DELETE_RETENTION_MS, "log.cleaner.delete.retention.ms"),
+    (FILE_DELETE_DELAY_MS, "log.segment.delete.delay.ms"),
     ("index.interval.bytes", "log.index.interval.bytes"),
-    ("max.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
+    (MAX_COMPACTION_LAG_MS, "log.cleaner.max.compaction.lag.ms"),
     (
-        "message.timestamp.after.max.ms",
+        MESSAGE_TIMESTAMP_AFTER_MAX_MS,
         "log.message.timestamp.after.max.ms",
     ),
     (
-        "message.timestamp.difference.max.ms",
+        MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS,
         "log.message.timestamp.difference.max.ms",
     ),
-    ("message.timestamp.type", "log.message.timestamp.type"),
-    ("min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms"),
-    ("retention.bytes", "log.retention.bytes"),
-    ("retention.ms", "log.retention.ms"),
-    ("segment.bytes", "log.segment.bytes"),
+    (MESSAGE_TIMESTAMP_TYPE, "log.message.timestamp.type"),
+    (MIN_COMPACTION_LAG_MS, "log.cleaner.min.compaction.lag.ms"),
+    (RETENTION_BYTES, "log.retention.bytes"),
+    (RETENTION_MS, "log.retention.ms"),
+    (SEGMENT_BYTES, "log.segment.bytes"),
     ("segment.index.bytes", "log.index.size.max.bytes"),
-    ("segment.ms", "log.roll.ms"),
+    (SEGMENT_MS, "log.roll.ms"),
 ];
 
 /// The settings that decide how long records stay, as one poll found them.

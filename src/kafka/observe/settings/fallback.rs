@@ -5,13 +5,12 @@
 //! brokers whose defaults differ.
 use std::sync::Arc;
 
-use tidemark_core::keys::TOPIC_KEYS;
+use tidemark_core::keys::{RETENTION_MS, TOPIC_KEYS};
 use tidemark_core::settings::Overrides;
 use tidemark_kafka_client::{ClusterClient, ClusterError, Setting};
 use tidemark_protocol::admin::{ConfigResource, ConfigSource};
 
 use super::{BrokerSettings, SettingsOnBroker, last};
-use crate::check::prover::RETENTION_MS;
 
 /// The `retention.ms` to which such a broker falls back.
 pub const FALLBACK_RETENTION_MS: &str = "604800000";
