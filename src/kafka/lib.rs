@@ -6,6 +6,7 @@ mod ages;
 pub mod apply;
 mod check;
 mod edits;
+mod error;
 mod event_facts;
 pub mod exporter;
 #[cfg(test)]
@@ -25,16 +26,17 @@ pub use check::bounds::{
     ClusterLog, Proof, ReaderCheck, ReaderVerdict, SizeProof, TimeProof, Unread, arrivals_bytes,
 };
 pub(crate) use check::clamp::least_retention_ms;
-pub use check::error::PlanError;
 pub use check::lowering::{Lowering, ReplicaSettings};
 pub use check::plan::{CheckedChange, can_clamp, check, plan};
 pub use edits::edits;
+pub use error::PlanError;
 pub use event_facts::{EventFacts, EventListener};
 pub use leadership::Leadership;
 pub use observe::assumptions::{Assumption, assumptions};
 pub(crate) use observe::groups::ClusterGroups;
 pub use observe::groups::ReadersIncomplete;
 pub use observe::settings::CHECK_INTERVAL;
+pub use observe::snapshot::{POLL_INTERVAL, until_next_poll};
 pub use observe::state::ClusterState;
 pub(crate) use observe::state::LogOffsets;
 pub use topic::change::ClampedLimits;

@@ -12,11 +12,11 @@ use tidemark_core::retention::{CountedPosition, Reader, counted_readers};
 use tidemark_core::settings::Overrides;
 use tidemark_core::write_intent::NotedLog;
 
-use crate::apply::rollback::{DeletedUnread, lost_by};
 use crate::check::tightening::Tightening;
+use crate::memory::deleted_unread::{DeletedUnread, lost_by};
+use crate::memory::markers::TrailingMarkers;
 use crate::observe::settings::SettingsByBroker;
 use crate::observe::state::ClusterState;
-use crate::survey::markers::TrailingMarkers;
 
 /// Defaults that a topic inherits and that were lowered. They show in the settings of no topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -22,11 +22,11 @@ use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigEdit, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 
+use crate::check::blockers::describe_readers;
 use crate::check::plan::{gather, mark_clamped, verdict_on};
 use crate::edits::edits;
 use crate::observe::settings::{describe_topic, overrides, source};
 use crate::observe::truncation::is_unsupported;
-use crate::survey::in_the_way::describe_readers;
 use crate::topic::record::TopicRecord;
 use crate::trim::compacted::TableEdit;
 use crate::{CheckedChange, ClusterState, PlanError, can_clamp};
@@ -94,11 +94,6 @@ pub fn replicas(metadata: &TopicMetadata) -> Option<i16> {
         .values()
         .map(|partition| partition.replicas.len());
     i16::try_from(counts.min()?).ok()
-}
-
-/// The number of partitions; 0 for a topic that is missing or cannot be looked up.
-pub(crate) fn partition_count(state: &ClusterState, topic: &str) -> usize {
-    state.metadata(topic).map_or(0, |found| found.partitions.len())
 }
 
 /// The request that creates a topic as it is declared.
@@ -277,7 +272,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             self.in_doubt(topic, action, &policy, error)
         });
         let mut verdict = self.validated((topic, &edits), (&policy, known), checked).await?;
-        let count = partition_count(self.state, topic);
+        let count = self.state.partition_count(topic);
         if !known.is_applied_by_others
             && usize::try_from(review.partitions).is_ok_and(|wanted| wanted > count)
             && let Some(error) = self.lacking(ChangeRequest::CreatePartitions).await
@@ -305,7 +300,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let mirrors = Vec::from_iter(
             self.state
                 .mirrors
-                .readers(topic, partition_count(self.state, topic)),
+                .readers(topic, self.state.partition_count(topic)),
         );
         let mut readers = self.state.discovered_readers(topic);
         readers.retain(|reader| {
@@ -322,7 +317,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         topic: &Arc<str>,
         partitions: i32,
     ) -> Result<Option<String>, ClusterError> {
-        let count = partition_count(self.state, topic);
+        let count = self.state.partition_count(topic);
         if usize::try_from(partitions).unwrap_or(0) <= count {
             return Ok(None);
         }

@@ -10,7 +10,7 @@ use tidemark_core::storage::Storage as _;
 use tidemark_kafka::Leadership;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
-use tidemark_kafka::observe::observer::{POLL_INTERVAL, until_next_poll};
+use tidemark_kafka::{POLL_INTERVAL, until_next_poll};
 use tidemark_kafka::{StoredTopic, TopicRecords};
 use tidemark_operator::reconcile::due_deletions::{DUE_DELETIONS_INTERVAL, DeletionBlocker, request_due};
 use tidemark_operator::reconcile::{Existence, Finalizer, Next, Owners, Reconciler, Removal};

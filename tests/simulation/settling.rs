@@ -1,7 +1,7 @@
 //! The end of a random history has to leave Tidemark a chance to apply what is declared.
 use std::collections::BTreeSet;
 
-use tidemark_kafka::observe::observer::POLL_INTERVAL;
+use tidemark_kafka::POLL_INTERVAL;
 use tidemark_simulation::Spec;
 use tidemark_simulation::history::{Step, settle};
 

@@ -19,12 +19,12 @@ use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
 use super::lockstep::{Lockstep, Member};
-use super::rollback::{RollbackRetry, lost_since, noted_logs};
 use super::steps::{Apply, ApplyOutcome, Step, StepResult, Verification};
-use crate::check::error::PlanError;
 use crate::check::plan::{CheckedChange, gather, verdict_on};
 use crate::check::settings::SettingsChange;
 use crate::edits::edits;
+use crate::error::PlanError;
+use crate::memory::deleted_unread::{lost_since, noted_logs};
 use crate::observe::newest::{OverridesByBroker, agreed};
 use crate::observe::settings::overrides;
 use crate::observe::settings::{SettingsByBroker, describe_topic};
@@ -34,6 +34,7 @@ use crate::topic::record::TopicRecord;
 use crate::topic::store::TopicRecords;
 use crate::write::error::ChangeError;
 use crate::write::permit::Permit;
+use crate::write::retry::RollbackRetry;
 use crate::write::{Sender, WriteError};
 
 /// How long the brokers of a topic may take to have the same settings.
@@ -341,11 +342,11 @@ impl<C: ClusterClient> Changing<'_, C> {
     async fn observe(&self, topics: Vec<Arc<str>>) -> Vec<Result<Arc<ClusterState>, ClusterError>> {
         let count = topics.len();
         let topics: BTreeSet<Arc<str>> = topics.into_iter().collect();
-        let state = ClusterState::read(self.client, Polled::Named(&topics), &self.topics.states)
+        let state = ClusterState::read(self.client, Polled::Named(&topics), Some(&self.topics.states))
             .await
             .map(|mut state| {
                 state.verdicts = Arc::clone(self.verdicts);
-                state.recall(&self.topics.states, self.clock.wall_ms());
+                self.topics.states.complete(&mut state, self.clock.wall_ms());
                 Arc::new(state)
             });
         vec![state; count]

@@ -2,5 +2,4 @@
 pub(crate) mod change;
 pub mod clamp_mark;
 mod lockstep;
-pub(crate) mod rollback;
 pub(crate) mod steps;

@@ -9,10 +9,10 @@ use tidemark_kafka_client::{ClusterClient, ClusterError, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::bounds::ReaderCheck;
-use super::error::PlanError;
 use super::lowering::Lowering;
 use super::settings::SettingsChange;
 use super::unread::{NextBatch, RemoteLogReader};
+use crate::error::PlanError;
 use crate::observe::state::ClusterState;
 
 /// Partitions that are checked in one batch.

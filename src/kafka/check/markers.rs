@@ -9,8 +9,6 @@ use tidemark_core::retention::{Activity, CountedReader, Membership, PositionStat
 use tidemark_core::telemetry::text;
 use tidemark_kafka_client::ClusterClient;
 
-use super::aborted::MARKER_BYTES;
-use super::error::PlanError;
 use super::facts::{CheckedPartition, ObservedChange};
 use super::next_batches::next_batches;
 use super::partition_logs::ObservedLog;
@@ -19,6 +17,8 @@ use super::probe::PartitionProbe;
 use super::prover::Prover;
 use super::topic::TopicCheck;
 use super::unread::NextBatch;
+use crate::error::PlanError;
+use crate::observe::aborted::MARKER_BYTES;
 use crate::observe::fetch_limit::FetchLimit;
 
 /// The positions of one partition that are fetched, the slowest first.

@@ -3,12 +3,11 @@
 //! [`settings`] works out what the change does on each broker, and [`tightening`] says which rules delete sooner by
 //! it. For each partition, the pure [`prover`] names the proof or the next fetch, [`probe`] fetches, and
 //! [`partition`] bounds the new log start. [`facts`] hands all that to the shared decision.
-pub(crate) mod aborted;
+pub(crate) mod blockers;
 pub(crate) mod bounds;
 pub(crate) mod clamp;
 mod closest;
 pub(crate) mod deciding;
-pub(crate) mod error;
 pub(crate) mod facts;
 pub(crate) mod lowering;
 mod markers;
@@ -22,7 +21,6 @@ pub(crate) mod prover;
 pub(crate) mod settings;
 mod stopped;
 pub(crate) mod support;
-pub(crate) mod survey;
 pub(crate) mod tightening;
 pub(crate) mod topic;
 pub(crate) mod unread;

@@ -5,11 +5,11 @@ use tidemark_core::keys::MIN_COMPACTION_LAG_MS;
 use tidemark_core::retention::Headroom;
 use tidemark_kafka_client::ClusterClient;
 
-use super::error::PlanError;
 use super::missing_proof::MissingProof;
 use super::probe::{FetchBudget, PartitionProbe, ProofTarget};
 use super::prover::{Evidence, Grounds, Prover};
 use super::unread::NextBatch;
+use crate::error::PlanError;
 
 /// Positions of readers that are tried on a partition, slowest first. One proof at the slowest settles it; the
 /// others only narrow the bound.

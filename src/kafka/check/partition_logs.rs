@@ -11,11 +11,11 @@ use tidemark_kafka_client::{
 use tokio::time::Instant;
 
 use super::bounds::{ClusterLog, arrivals_bytes};
-use super::error::PlanError;
 use super::facts::ObservedChange;
 use super::prover::Prover;
 use super::topic::TopicCheck;
 use super::unread::RemoteLogReader;
+use crate::error::PlanError;
 use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::growth::{Growth, Stamped};

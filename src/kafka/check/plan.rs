@@ -12,15 +12,14 @@ use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 
-use super::error::PlanError;
 use super::facts::ObservedChange;
 use super::settings::SettingsChange;
 use super::support::check_support;
 use super::tightening::Tightening;
 use super::topic::TopicCheck;
 use crate::edits::edits;
+use crate::error::PlanError;
 use crate::observe::state::ClusterState;
-use crate::planned::partition_count;
 
 /// The way around the block of an edit that [`SettingsChange::in_transition`] makes a lowering.
 const POLICY_FIRST: &str = "Remove delete from cleanup.policy first, and change the limit in a later edit: a retention \
@@ -117,7 +116,7 @@ pub(crate) fn verdict_on(decision: &Decision, state: &ClusterState) -> Verdict {
         .alteration()
         .map(|one| one.changes.clone())
         .unwrap_or_default();
-    verdict.partition_count = i32::try_from(partition_count(state, &facts.topic)).unwrap_or(i32::MAX);
+    verdict.partition_count = i32::try_from(state.partition_count(&facts.topic)).unwrap_or(i32::MAX);
     verdict
 }
 

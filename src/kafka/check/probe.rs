@@ -5,13 +5,13 @@ use std::ops::Range;
 use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::error_code::ErrorCode;
 
-use super::error::PlanError;
 use super::missing_proof::MissingProof;
 use super::partition_logs::ObservedLog;
 use super::prover::{Evidence, Grounds, Prover, Unproved};
-use super::survey::LogSamples;
 use super::unread::{NextBatch, RemoteLogReader};
+use crate::error::PlanError;
 use crate::observe::fetch_limit::FetchLimit;
+use crate::observe::samples::LogSamples;
 
 /// Bytes that one fetch of a scan asks for.
 const SCAN_BYTES: i32 = 1 << 20;

@@ -10,17 +10,16 @@ use tidemark_core::keys::{DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_
 use super::bounds::{Proof, ReaderCheck, SizeProof, TimeProof, Unread};
 use super::missing_proof::MissingProof;
 use super::partition_logs::ObservedLog;
-use super::survey::LogSamples;
 use super::tightening::Tightening;
 use super::unread::NextBatch;
+use crate::observe::growth::CLOCK_AHEAD_MS;
+use crate::observe::samples::LogSamples;
 
 /// At least so many young unread bytes stand for all, where the change can cost the reader a record only after
 /// an earlier cleaning has passed every one of them, or brokers no longer stamp in order.
 pub(crate) const YOUNG_BYTES: i64 = 16 << 20;
 /// Counting so few bytes is cheaper than to trust an estimate.
 const FEW_BYTES: i64 = 8 << 20;
-/// How far the clock of a producer may be ahead, ms.
-pub(crate) const CLOCK_AHEAD_MS: i64 = 60_000;
 
 /// Why a change leaves a reader what it has not read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

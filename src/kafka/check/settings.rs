@@ -17,9 +17,9 @@ use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::deciding::DecidingSettings;
-use super::error::PlanError;
 use super::lowering::Lowering;
 use super::tightening::Tightening;
+use crate::error::PlanError;
 use crate::observe::assumptions::foreign_key;
 use crate::observe::settings::{SettingsByBroker, SettingsOnBroker};
 

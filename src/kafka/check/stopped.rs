@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use tidemark_core::retention::{Activity, CheckPeriod, CountedReader, IdleReader};
 use tidemark_kafka_client::{Answers, ClusterClient, ListedOffset, OffsetAt, TopicPartition};
 
-use super::error::PlanError;
 use super::partition::{PartitionCheck, PartitionOutcome};
 use super::partition_logs::{ObservedLog, offsets};
 use super::plan::CheckedChange;
@@ -14,6 +13,7 @@ use super::probe::{FetchBudget, PartitionProbe};
 use super::prover::Prover;
 use super::topic::TopicCheck;
 use super::unread::NextBatch;
+use crate::error::PlanError;
 
 /// The jobs of one partition whose next record is fetched for its age, the slowest first. The first that has stopped
 /// blocks the change; the others only complete the verdict.

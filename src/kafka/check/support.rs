@@ -1,7 +1,7 @@
 //! What a Topic may ask of a Kafka cluster besides settings.
 use tidemark_core::contract::DesiredTopic;
 
-use super::error::PlanError;
+use crate::error::PlanError;
 
 /// Refuses what only Tidemark's own engine can do.
 ///

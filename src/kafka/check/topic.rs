@@ -12,9 +12,8 @@ use tidemark_core::retention::{Activity, CountedReader, Reader, counted_readers,
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata};
 
-use super::bounds::ReaderVerdict;
+use super::blockers::describe_readers;
 use super::deciding::DecidingSettings;
-use super::error::PlanError;
 use super::facts::{CheckedPartition, ObservedChange};
 use super::partition::PartitionCheck;
 use super::partition_logs::{MAX_CONCURRENT_FETCHES, ObservedLog};
@@ -22,13 +21,13 @@ use super::plan::CheckedChange;
 use super::probe::{FetchBudget, PartitionProbe};
 use super::prover::Prover;
 use super::stopped::StoppedCheck;
-use super::survey::LogSamples;
 use super::tightening::Tightening;
 use super::unread::RemoteLogReader;
-use crate::memory::arrivals::Arrivals;
+use crate::error::PlanError;
+use crate::observe::arrivals::Arrivals;
 use crate::observe::declared::locate;
 use crate::observe::memory::LogMemory;
-use crate::survey::in_the_way::describe_readers;
+use crate::observe::samples::LogSamples;
 
 /// Bytes that one check fetches for the proofs of a topic, and that all checks fetch for one partition.
 const MAX_PROOF_BYTES: i64 = 1 << 30;
@@ -297,12 +296,12 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let (outcome, stopped) = (outcome?, stopped?);
         let verdicts = &observed.state.verdicts;
         match outcome.slowest {
-            Ok(_) if stopped.is_some() => verdicts.add(ReaderVerdict::MayLose),
-            Ok(grounds) => verdicts.add_safe(grounds),
+            Ok(_) if stopped.is_some() => verdicts.add_loss(false),
+            Ok(grounds) => verdicts.add_safe(grounds.as_str()),
             Err(_) if slowest.map_or(bounds.log_start, |(position, _)| position) < outcome.start_at_least => {
-                verdicts.add(ReaderVerdict::Loses(outcome.start_at_least));
+                verdicts.add_loss(true);
             }
-            Err(_) => verdicts.add(ReaderVerdict::MayLose),
+            Err(_) => verdicts.add_loss(false),
         }
         Ok(CheckedPartition {
             log,

@@ -4,8 +4,8 @@ use tidemark_log::record::batch::{BatchError, BatchSlice, batches};
 use tidemark_log::record::records::OpenBatch;
 use tidemark_protocol::error_code::ErrorCode;
 
-use super::aborted::{MARKER_BYTES, are_aborted, is_abort_marker};
-use super::survey::BatchRun;
+use crate::observe::aborted::{MARKER_BYTES, are_aborted, is_abort_marker};
+use crate::observe::samples::BatchRun;
 
 /// Bytes that a fetch asks for where only the next record matters; a larger batch comes whole.
 const PEEK_BYTES: i32 = 1 << 14;

@@ -9,8 +9,8 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::trim::TrimObstacle;
 
+use super::observer::PollScope;
 use crate::observe::declared::DeclaredByTopic;
-use crate::observe::observer::PollScope;
 use crate::observe::state::ClusterState;
 use crate::topic::record::TopicRecord;
 use crate::topic::store::TopicRecords;

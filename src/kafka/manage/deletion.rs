@@ -61,7 +61,7 @@ pub(super) async fn delete(
     if let Some(copy) = copy {
         // What the copy remembers of readers counts for this check, and for no later poll.
         let noted = cluster.states().read(topic, |known| known.noted_with(copy));
-        Arc::make_mut(&mut state).recall_topic(topic, &noted, cluster.now_ms());
+        noted.add_to(Arc::make_mut(&mut state), topic, cluster.now_ms());
     }
     cluster.mode.identify(cluster.client(), &state).await?;
     if let Some(why) = why_kept(cluster, topic) {

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::ClusterStorage;
 use super::declarations::Undeclared;
 use crate::exporter::metrics::ClusterMetrics;
-use crate::observe::observer::until_next_poll;
+use crate::observe::snapshot::until_next_poll;
 
 /// Polls a cluster for its metrics.
 #[derive(Debug)]

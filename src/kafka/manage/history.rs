@@ -12,6 +12,7 @@ use tokio::sync::OwnedMutexGuard;
 
 use super::cluster::{Cluster, UnsurveyedLosses};
 use super::declarations::PolledTopics;
+use super::observer::PollScope as _;
 use super::side_by_side;
 use crate::ClusterState;
 use crate::ages::LifetimeSettings;
@@ -19,7 +20,6 @@ use crate::event_facts::TopicEvent;
 use crate::memory::purges::log_passed;
 use crate::memory::{DeletedBy, PolledTopic, TopicNews};
 use crate::observe::agreement::confirm_missing;
-use crate::observe::observer::PollScope as _;
 use crate::observe::snapshot::Snapshot;
 use crate::outside::defaults_to_store;
 use crate::topic::record::TopicRecord;

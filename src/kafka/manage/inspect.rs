@@ -19,9 +19,9 @@ use tokio::sync::Mutex;
 use super::Manager;
 use super::declarations::PolledTopics;
 use super::objections::held_back;
-use crate::observe::observed::{Sizes, observed};
+use super::observed::{Sizes, observed};
 use crate::observe::snapshot::Snapshot;
-use crate::planned::{KnownSpec, TopicPlanner, partition_count};
+use crate::planned::{KnownSpec, TopicPlanner};
 use crate::survey::disks::directories;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 use crate::topic::record::TopicRecord;
@@ -248,7 +248,7 @@ async fn page(manager: &Manager, query: &SurveyQuery) -> Result<SurveyPage, Stor
             more = true;
             break;
         }
-        entries += partition_count(state, topic) * (1 + state.readers(topic).len());
+        entries += state.partition_count(topic) * (1 + state.readers(topic).len());
         topics.insert(Arc::clone(topic));
     }
     let mut survey = survey_topics(manager, &now, topics, query).await;

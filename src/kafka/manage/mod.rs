@@ -36,6 +36,8 @@ mod history;
 mod inspect;
 mod mode;
 mod objections;
+mod observed;
+mod observer;
 pub mod once;
 mod poller;
 mod queue;

@@ -27,15 +27,15 @@ use super::decide::DeclaredSettings;
 use super::queue::MAX_CONCURRENT_CHANGES;
 use super::{ClusterStorage, TrimTerms, WatchedTopic, describe, known_topic};
 use crate::ages::LifetimeSettings;
-pub use crate::apply::rollback::RetriedRollbacks;
+pub use crate::write::retry::RetriedRollbacks;
 use tidemark_kafka_client::ClusterClient;
 
-use crate::apply::rollback::RollbackRetry;
 use crate::edits::edits;
-use crate::observe::observer::POLL_INTERVAL;
+use crate::observe::snapshot::POLL_INTERVAL;
 use crate::topic::record::TopicRecord;
 use crate::topic::store::TopicRecords;
 use crate::write::error::confirm_cluster;
+use crate::write::retry::RollbackRetry;
 
 /// The polls that a trim gives an obstacle to pass, once its safety margin is over.
 const ATTEMPTS: u32 = 3;

@@ -27,7 +27,7 @@ use super::declarations::{Declarations, Undeclared};
 use super::events::ClusterEvents;
 use super::{Manager, history, inspect};
 use crate::exporter::metrics::ClusterMetrics;
-use crate::observe::observer::{POLL_INTERVAL, until_next_poll};
+use crate::observe::snapshot::{POLL_INTERVAL, until_next_poll};
 use crate::observe::state::Polled;
 use crate::topic::reported::LifetimeReport;
 use crate::topic::store::{NotDurable, TopicRecords, Unstored};
@@ -194,9 +194,15 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// # Errors
     /// When the cluster as a whole cannot be asked.
     pub async fn observe_now(&self, topics: &BTreeSet<Arc<str>>) -> Result<ClusterState, ClusterError> {
-        let mut state =
-            ClusterState::read(self.client(), Polled::Named(topics), self.cluster().states()).await?;
-        state.recall(self.cluster().states(), self.cluster().now_ms());
+        let mut state = ClusterState::read(
+            self.client(),
+            Polled::Named(topics),
+            Some(self.cluster().states()),
+        )
+        .await?;
+        self.cluster()
+            .states()
+            .complete(&mut state, self.cluster().now_ms());
         Ok(state)
     }
 
@@ -210,7 +216,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
                 readers.noted(&Arc::new(policy.clone().into()))
             })
         });
-        state.recall_topic(&Arc::from(topic), &noted, self.cluster().now_ms());
+        noted.add_to(state, &Arc::from(topic), self.cluster().now_ms());
     }
 
     /// The topics, as they are stored.

@@ -9,8 +9,8 @@ use tidemark_core::reason::Reason;
 use tidemark_core::storage::{Storage, StorageError};
 use tidemark_kafka_client::ClusterClient;
 
+use super::observed::Sizes;
 use super::{ClusterStorage, Manager, deletion};
-use crate::observe::observed::Sizes;
 use crate::topic::record::TopicRecord;
 
 /// A cluster on which the topic that is asked about has this record. It answers plans and dry runs only.

@@ -1,12 +1,13 @@
 //! What a cluster forgets between two polls, and Tidemark must not: the offsets of groups, topics that others have
 //! deleted, and when records arrived. Pure: a [`TopicMemory`] takes a poll in, and returns what is to be reported.
-pub(crate) mod arrivals;
+pub(crate) mod deleted_unread;
 mod due;
 mod losses;
+pub(crate) mod markers;
 pub(crate) mod mirrors;
+pub(crate) mod noted;
 pub(crate) mod positions;
 pub(crate) mod purges;
-pub(crate) mod sent;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,17 +24,18 @@ use tidemark_core::units::{DAY_MS, MINUTE_MS};
 use tidemark_kafka_client::TopicMetadata;
 use tidemark_log::fs::checkpoints::format_id;
 
-use self::arrivals::Arrivals;
 use self::losses::{describe_unread, loss, lost_with_topic};
+use self::markers::TrailingMarkers;
 use self::mirrors::GoneMirrors;
+use self::noted::NotedTopic;
 use self::positions::{LastPositions, PolledPositions};
 use self::purges::TopicPurges;
 use crate::event_facts::{EventFacts, TopicEvent};
-use crate::observe::noted::NotedTopic;
-use crate::survey::expiring::COMMIT_EXPECTED_MS;
-use crate::survey::markers::TrailingMarkers;
+use crate::observe::arrivals::Arrivals;
 use crate::{ClusterState, LogOffsets};
 
+/// How long a process that polls waits for a commit of a group that never had members, ms.
+pub(crate) const COMMIT_EXPECTED_MS: i64 = 10 * MINUTE_MS;
 /// Positions are stored at least this often within `offsets.retention.minutes`. So the last commit of a group is stored
 /// before it expires.
 const STORES_UNTIL_EXPIRY: i64 = 4;

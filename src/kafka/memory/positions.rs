@@ -16,8 +16,8 @@ use tidemark_core::survey::TopicSurvey;
 use tidemark_kafka_client::TopicMetadata;
 
 use self::group::{GroupMemory, GroupPoll, Source};
+use super::markers::TrailingMarkers;
 use super::stopped_after_ms;
-use crate::survey::markers::TrailingMarkers;
 use crate::{ClusterGroups, LogOffsets};
 
 /// The most commits that are followed on one topic after they are gone.

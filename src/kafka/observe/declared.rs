@@ -7,10 +7,10 @@ use tidemark_core::retention::{Position, PositionState, Reader};
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
 
+use super::arrivals::Arrivals;
 use super::state::ClusterState;
 use super::timeline::at_times;
 use super::truncation::is_unsupported;
-use crate::memory::arrivals::Arrivals;
 
 /// Declared readers by topic.
 pub type DeclaredByTopic = BTreeMap<Arc<str>, Vec<DeclaredReader>>;

@@ -22,10 +22,10 @@ use tidemark_kafka_client::{
 use tidemark_protocol::error_code::ErrorCode;
 
 use self::listing::{list_loaded, read_commits};
+use super::arrivals::Arrivals;
 use super::memory::LogMemory;
 use super::state::LogOffsets;
 use super::truncation::EpochCommit;
-use crate::memory::arrivals::Arrivals;
 
 /// Why a group may be missing from the list, or its position from the group.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -359,7 +359,7 @@ impl ClusterGroups {
     }
 
     /// Makes a position unknown if it is still this commit, which lay beyond the end of its log.
-    pub(super) fn doubt(&mut self, topic: &str, group: &str, partition: i32, truncated: &KnownPosition) {
+    pub(crate) fn doubt(&mut self, topic: &str, group: &str, partition: i32, truncated: &KnownPosition) {
         if let Some(position) = self.position_mut(topic, group, partition)
             && let PositionState::At(offset) | PositionState::BeyondEpoch(offset) = *position
             && truncated.may_be_commit(offset)

@@ -7,10 +7,11 @@ use std::time::Duration;
 use tidemark_kafka_client::{Answers, ClusterClient, OffsetAt, TopicMetadata, TopicPartition};
 use tokio::time::Instant;
 
-use crate::check::prover::CLOCK_AHEAD_MS;
 use crate::observe::memory::{GrowthSample, LogMemory, MIN_WINDOW, SAMPLE_INTERVAL};
 use crate::observe::state::{ClusterState, log_offsets, partition_keys, remember};
 
+/// How far the clock of a producer may be ahead, ms.
+pub(crate) const CLOCK_AHEAD_MS: i64 = 60_000;
 /// How far back timestamps are taken as a sign of growth, seconds. A few seconds of samples can miss a producer
 /// that writes in bursts; timestamps can only raise the rate.
 const STAMPED_WITHIN_S: i64 = 600;

@@ -11,11 +11,11 @@ use uuid::Uuid;
 
 use super::deleted_bytes::DeletedBytesMemory;
 use super::mirrors::MirrorMemory;
+use super::next_records::NextRecords;
 use super::outdated_epochs::OutdatedEpochs;
+use super::samples::LogSamples;
 use super::settled_ids::SettledIds;
 use super::truncation::EpochEnds;
-use crate::check::survey::LogSamples;
-use crate::survey::next_records::NextRecords;
 
 /// The shortest time over which growth is measured.
 pub(crate) const MIN_WINDOW: Duration = Duration::from_secs(2);

@@ -1,5 +1,7 @@
 //! What a poll finds on a Kafka cluster: logs, groups, mirrors, declared readers, settings and sizes.
+pub(crate) mod aborted;
 pub(crate) mod agreement;
+pub(crate) mod arrivals;
 pub(crate) mod assumptions;
 pub(crate) mod declared;
 pub(crate) mod deleted_bytes;
@@ -9,10 +11,11 @@ pub(crate) mod growth;
 pub(crate) mod memory;
 pub(crate) mod mirrors;
 pub(crate) mod newest;
-pub(crate) mod noted;
-pub(crate) mod observed;
-pub mod observer;
+pub(crate) mod next_records;
 mod outdated_epochs;
+pub(crate) mod positions;
+pub(crate) mod progress;
+pub(crate) mod samples;
 pub mod settings;
 mod settled_ids;
 mod settling;

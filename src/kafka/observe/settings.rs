@@ -17,7 +17,7 @@ use tidemark_kafka_client::{ClusterClient, ClusterError, DEFAULTS_IN_OTHER_UNITS
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, ConfigSource};
 use tidemark_protocol::error_code::ErrorCode;
 
-use crate::check::error::PlanError;
+use crate::error::PlanError;
 
 /// Kafka's key of a broker's check interval.
 pub const CHECK_INTERVAL: &str = "log.retention.check.interval.ms";

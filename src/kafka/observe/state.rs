@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::ReadersPolicy;
-use tidemark_core::positions::{add_gone, recall_expired};
+use tidemark_core::positions::{SkippedOffsets, add_gone, recall_expired};
 use tidemark_core::retention::Reader;
 use tidemark_kafka_client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, ListedOffset, OFFSETS_TOPIC, OffsetAt, Term,
@@ -21,9 +21,8 @@ use super::mirrors::{ClusterMirrors, is_sync_topic};
 use super::settled_ids::SettledIds;
 use super::settling::{PAUSE, SETTLES_WITHIN};
 use super::starting::confirm_absent;
-use super::truncation::doubt_truncated;
+use super::truncation::{GoneCommits, doubt_truncated};
 use super::verdict_counts::VerdictCounts;
-use crate::topic::state::TopicStates;
 
 /// How often a poll is made before partitions whose leader changes under it count as unknown.
 const ATTEMPTS: usize = 3;
@@ -67,19 +66,14 @@ impl ClusterState {
         client: &impl ClusterClient,
         topics: Option<&BTreeSet<Arc<str>>>,
     ) -> Result<Self, ClusterError> {
-        Self::read(
-            client,
-            topics.map_or(Polled::Listed, Polled::Named),
-            &TopicStates::default(),
-        )
-        .await
+        Self::read(client, topics.map_or(Polled::Listed, Polled::Named), None).await
     }
 
     /// It also asks whether logs were cut below the positions that are `remembered`.
     pub(crate) async fn read(
         client: &impl ClusterClient,
         topics: Polled<'_>,
-        remembered: &TopicStates,
+        remembered: Option<&dyn GoneCommits>,
     ) -> Result<Self, ClusterError> {
         let cluster = client.describe_cluster().await?;
         let memory = LogMemory::of(client);
@@ -165,6 +159,11 @@ impl ClusterState {
         self.topics.get(topic)?.as_ref().ok()
     }
 
+    /// The number of partitions; 0 for a topic that is missing or cannot be looked up.
+    pub(crate) fn partition_count(&self, topic: &str) -> usize {
+        self.metadata(topic).map_or(0, |found| found.partitions.len())
+    }
+
     /// The partitions of a topic in their order, which begins at 0; none if it was not found.
     pub(crate) fn partitions_of<'a>(&'a self, topic: &'a Arc<str>) -> impl Iterator<Item = TopicPartition> {
         let found = self.metadata(topic).into_iter();
@@ -221,6 +220,41 @@ impl ClusterState {
         let mut readers = self.groups.readers(topic, metadata.partitions.len());
         readers.extend(self.mirrors.readers(topic, metadata.partitions.len()));
         readers
+    }
+
+    /// Whether a group is remembered on a topic only by its assignment.
+    pub(crate) fn has_never_committed(&self, topic: &str, group: &str) -> bool {
+        let groups = self.groups.uncommitted.get(topic);
+        groups.is_some_and(|groups| groups.contains(group))
+    }
+
+    /// The offsets of a topic that groups may have skipped.
+    pub(crate) fn skipped(&self, topic: &str) -> &[SkippedOffsets] {
+        self.groups.skipped.get(topic).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether a group may have skipped offsets of a partition.
+    pub(crate) fn has_skipped(&self, topic: &str, group: &str, partition: i32) -> bool {
+        let mut skipped = self.skipped(topic).iter();
+        skipped.any(|one| one.partition == partition && one.group == group)
+    }
+
+    /// The `readers` of a topic as a change has to spare them: each group before what it may have skipped.
+    pub(crate) fn before_skips(
+        &self,
+        mut readers: Vec<Reader>,
+        topic: &str,
+        policy: &ReadersPolicy,
+    ) -> Vec<Reader> {
+        self.skipped(topic)
+            .iter()
+            .for_each(|one| one.rewind(&mut readers, policy));
+        readers
+    }
+
+    /// Whether it has the readers of a topic that are gone. The poll of a command has not.
+    pub(crate) fn is_recalled(&self, topic: &str) -> bool {
+        self.groups.gone.contains_key(topic)
     }
 }
 

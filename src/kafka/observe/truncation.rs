@@ -18,10 +18,20 @@ use super::groups::ClusterGroups;
 use super::outdated_epochs::SeenCommit;
 use super::state::{ClusterState, LogOffsets, answered, is_unknown};
 use crate::observe::memory::LogMemory;
-use crate::topic::state::TopicStates;
 
 /// The most ends that are remembered; beyond that all are requested anew.
 const MAX_ENDS: usize = 100_000;
+
+/// Knows of positions whose commits a cluster no longer has.
+pub(crate) trait GoneCommits: Sync {
+    /// By partition, the past leader epoch in which such a position was seen.
+    fn past_epochs(
+        &self,
+        topic: &Arc<str>,
+        metadata: &TopicMetadata,
+        groups: &ClusterGroups,
+    ) -> BTreeMap<i32, i32>;
+}
 
 /// A commit that has a leader epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -115,7 +125,7 @@ pub(super) async fn doubt_truncated(
     topics: &Answers<Arc<str>, TopicMetadata>,
     groups: &mut ClusterGroups,
     logs: &mut Answers<TopicPartition, LogOffsets>,
-    remembered: &TopicStates,
+    remembered: Option<&dyn GoneCommits>,
     began: Instant,
 ) -> Vec<SeenCommit> {
     let (mut commits, mut sightings) = (Vec::new(), Vec::new());
@@ -137,7 +147,7 @@ pub(super) async fn doubt_truncated(
         }
         commits.push((commit, past, made_in.is_some()));
     }
-    let of_gone = epochs_of_gone(remembered, topics, groups, logs);
+    let of_gone = remembered.map_or_else(Vec::new, |gone| epochs_of_gone(gone, topics, groups, logs));
     for (partition, past) in &of_gone {
         wanted.entry(partition.clone()).or_default().insert(*past);
     }
@@ -179,18 +189,14 @@ pub(super) async fn doubt_truncated(
 
 /// The past epochs of the `remembered` positions whose commits are gone.
 fn epochs_of_gone(
-    remembered: &TopicStates,
+    remembered: &dyn GoneCommits,
     topics: &Answers<Arc<str>, TopicMetadata>,
     groups: &ClusterGroups,
     logs: &Answers<TopicPartition, LogOffsets>,
 ) -> Vec<(TopicPartition, PastEpoch)> {
-    let (states, mut wanted) = (remembered.lock(), Vec::new());
+    let mut wanted = Vec::new();
     for (topic, metadata) in answered(topics) {
-        let noted = states.get(&**topic).and_then(|state| state.noted.as_ref());
-        for (partition, epoch) in noted
-            .iter()
-            .flat_map(|noted| noted.positions.past_epochs(topic, metadata, groups))
-        {
+        for (partition, epoch) in remembered.past_epochs(topic, metadata, groups) {
             let key = TopicPartition::new(topic, partition);
             wanted.extend(past_epoch(&key, (epoch, i64::MAX), topics, logs).map(|past| (key, past)));
         }

@@ -3,27 +3,23 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use crate::check::bounds::ReaderVerdict;
-use crate::check::prover::Grounds;
-
 /// Verdicts on single positions.
 #[derive(Debug, Default)]
 pub struct VerdictCounts(Mutex<BTreeMap<(&'static str, &'static str), u64>>);
 
 impl VerdictCounts {
-    /// Counts one.
-    pub fn add(&self, verdict: ReaderVerdict) {
-        let labels = match verdict {
-            ReaderVerdict::Safe(proof) => ("Safe", proof.as_str()),
-            ReaderVerdict::Loses(_) => ("Loses", ""),
-            ReaderVerdict::MayLose => ("MayLose", ""),
-        };
-        *self.0.lock().entry(labels).or_default() += 1;
+    /// Counts a position that is safe by this proof.
+    pub(crate) fn add_safe(&self, proof: &'static str) {
+        self.add(("Safe", proof));
     }
 
-    /// Counts a position that is safe.
-    pub(crate) fn add_safe(&self, grounds: Grounds) {
-        *self.0.lock().entry(("Safe", grounds.as_str())).or_default() += 1;
+    /// Counts a position whose reader loses records, or may.
+    pub(crate) fn add_loss(&self, is_certain: bool) {
+        self.add((if is_certain { "Loses" } else { "MayLose" }, ""));
+    }
+
+    fn add(&self, labels: (&'static str, &'static str)) {
+        *self.0.lock().entry(labels).or_default() += 1;
     }
 
     /// All since the beginning, by verdict and proof.

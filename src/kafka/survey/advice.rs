@@ -14,8 +14,9 @@ use tidemark_core::telemetry::text;
 use tidemark_core::units::show_duration_ms;
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicPartition};
 
+use super::cut_off;
 use super::limits::{EffectiveRetention, TopicLimits};
-use super::{cut_off, find};
+use crate::observe::positions::find;
 use crate::observe::state::ClusterState;
 
 /// Topics that the guard checks at a time.

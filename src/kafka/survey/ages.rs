@@ -6,10 +6,11 @@ use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::survey::{PositionSurvey, Survey, TopicSurvey, UnknownCause};
 use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
-use super::next_records::{NextRecord, NextRecords, UnreadFrom};
-use super::{SurveyRequest, Surveyor, others, positions, unread_from};
+use super::{SurveyRequest, Surveyor, others};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::memory::LogMemory;
+use crate::observe::next_records::{NextRecord, NextRecords, UnreadFrom};
+use crate::observe::positions::{self, unread_from};
 use crate::observe::state::ClusterState;
 
 /// The bytes of records that the first poll may fetch, and each later one on average.

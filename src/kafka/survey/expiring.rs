@@ -8,18 +8,15 @@ use std::sync::Arc;
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::retention::Reading;
 use tidemark_core::survey::{ReaderSurvey, Survey};
-use tidemark_core::units::{HOUR_MS, MINUTE_MS};
+use tidemark_core::units::HOUR_MS;
 use tidemark_kafka_client::{ClusterClient, TopicPartition};
 use tokio::time::Instant;
 
-use super::positions::{commit_of, reader_names};
 use crate::ages::LifetimeSettings;
 use crate::observe::memory::MIN_WINDOW;
+use crate::observe::positions::{commit_of, reader_names};
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
-
-/// How long a process that polls waits for a commit of a group that never had members, ms.
-pub(crate) const COMMIT_EXPECTED_MS: i64 = 10 * MINUTE_MS;
 
 /// By topic and group, where it stands without members.
 #[derive(Debug, Default)]

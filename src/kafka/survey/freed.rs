@@ -8,8 +8,9 @@ use tidemark_core::survey::{MIN_DIAGNOSED_BYTES, PartitionSurvey, Survey, TopicS
 use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
 use super::limits::TopicLimits;
-use super::{SurveyDepth, Surveyor, advice, cut_off, deleted, positions, segments};
+use super::{SurveyDepth, Surveyor, advice, cut_off, deleted, segments};
 use crate::observe::fetch_limit::FetchLimit;
+use crate::observe::positions;
 use crate::observe::settings::ClusterSettings;
 use crate::planned::TopicPlanner;
 

@@ -10,11 +10,7 @@ mod details;
 pub(crate) mod disks;
 pub(crate) mod expiring;
 mod freed;
-pub(crate) mod in_the_way;
 mod limits;
-pub(crate) mod markers;
-pub(crate) mod next_records;
-pub(crate) mod positions;
 mod scan;
 mod segments;
 
@@ -28,21 +24,22 @@ use tidemark_core::survey::{
     TopicSurvey, UnknownCause, scaled,
 };
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-pub(crate) use self::ages::SurveyPace;
-pub(crate) use self::ages::add_next_records;
-use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata, TopicPartition};
-
+pub(crate) use self::ages::{SurveyPace, add_next_records};
 use self::deleted::add_deleted_bytes;
-use self::expiring::{COMMIT_EXPECTED_MS, StoppedGroups};
+use self::expiring::StoppedGroups;
 use self::limits::TopicLimits;
-use self::markers::{MarkersByTopic, TrailingMarkers};
-use self::next_records::{NextRecords, UnreadFrom};
 use crate::ages::LifetimeSettings;
+use crate::memory::COMMIT_EXPECTED_MS;
+use crate::memory::markers::{MarkersByTopic, TrailingMarkers};
 use crate::observe::assumptions::{Assumption, assumptions};
 use crate::observe::growth;
+use crate::observe::next_records::NextRecords;
+use crate::observe::positions::{self, find};
+use crate::observe::progress::SurveyProgress;
 use crate::observe::settings::fallback::FALLBACK_WARNING;
 use crate::observe::settings::{ClusterSettings, SettingsOnBroker};
 use crate::observe::sizes::{PartitionSizes, Replicas, UnknownSize};
@@ -61,22 +58,6 @@ pub enum SurveyDepth {
     Topics,
     /// Also the other values, the timestamps at both ends of each log, savings, and the diagnosis.
     Full,
-}
-
-/// The step that a survey is at, for a terminal.
-#[derive(Debug, Clone, Default)]
-pub struct SurveyProgress(Arc<Mutex<String>>);
-
-impl SurveyProgress {
-    /// The step in a few words, which "from the Kafka cluster" can follow.
-    pub fn get(&self) -> String {
-        self.0.lock().clone()
-    }
-
-    /// Names the next step.
-    pub fn set(&self, step: impl Into<String>) {
-        *self.0.lock() = step.into();
-    }
 }
 
 /// What one survey reads.
@@ -172,11 +153,7 @@ impl Surveyor {
             .topics
             .as_ref()
             .map_or(Polled::ExternalAnd(&none), Polled::Named);
-        let nothing = Default::default();
-        let mut state = Box::pin(ClusterState::settled(|| {
-            ClusterState::read(client, topics, &nothing)
-        }))
-        .await?;
+        let mut state = Box::pin(ClusterState::settled(|| ClusterState::read(client, topics, None))).await?;
         let polled_at = Instant::now();
         for topic in request.topics.iter().flatten() {
             match state.topics.get(topic) {
@@ -525,25 +502,6 @@ fn is_filling(topic: &TopicSurvey) -> bool {
 /// The time before which records are older than `age_ms`, ms. Kafka takes no negative one.
 fn cut_off(now_ms: i64, age_ms: i64) -> i64 {
     now_ms.saturating_sub(age_ms).max(0)
-}
-
-fn find<'a>(partitions: &'a [PartitionSurvey], position: &PositionSurvey) -> Option<&'a PartitionSurvey> {
-    let index = partitions.binary_search_by_key(&position.partition, |one| one.partition);
-    partitions.get(index.ok()?)
-}
-
-/// The offset from which the guard counts records as unread; `None` where there are none, or the log is unknown.
-fn unread_from(
-    topic: &Arc<str>,
-    partitions: &[PartitionSurvey],
-    position: &PositionSurvey,
-) -> Option<UnreadFrom> {
-    let offsets = find(partitions, position)?.offsets.as_ref().ok()?;
-    (position.unread > 0).then(|| UnreadFrom {
-        partition: TopicPartition::new(topic, position.partition),
-        offset: position.position.unwrap_or(0).max(offsets.log_start),
-        high_watermark: offsets.high_watermark,
-    })
 }
 
 fn others(count: usize) -> String {

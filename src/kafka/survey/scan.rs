@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
-use crate::check::survey::BatchRun;
 use crate::check::unread::RemoteLogReader;
 use crate::observe::fetch_limit::FetchLimit;
+use crate::observe::samples::BatchRun;
 
 /// The most bytes of one fetch from one log. A batch of the default `max.message.bytes` fits.
 const FETCH_BYTES: i64 = 2 << 20;

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tidemark_core::contract::{ReadersPolicy, Verdict};
 use tidemark_core::remembered::Remembered;
+use tidemark_kafka_client::TopicMetadata;
 use uuid::Uuid;
 
 use super::record::TopicRecord;
@@ -12,7 +13,10 @@ use super::reported::{LifetimeReport, PollSummary};
 use super::settings::{CompetingWriter, SettingsHistory};
 use crate::ages::TopicAges;
 use crate::memory::TopicMemory;
-use crate::observe::noted::NotedTopic;
+use crate::memory::noted::NotedTopic;
+use crate::observe::groups::ClusterGroups;
+use crate::observe::state::ClusterState;
+use crate::observe::truncation::GoneCommits;
 use crate::trim::TrimCounters;
 use crate::trim::memory::TrimMemory;
 
@@ -148,6 +152,16 @@ impl TopicStates {
         MutexGuard::try_map(self.lock(), |topics| part(topics.get_mut(topic)?)).ok()
     }
 
+    /// Adds to a poll what is remembered of the readers of its topics.
+    pub(crate) fn complete(&self, poll: &mut ClusterState, now_ms: i64) {
+        let states = self.lock();
+        for topic in Vec::from_iter(poll.topics.keys().cloned()) {
+            if let Some(noted) = states.get(&*topic).and_then(|state| state.noted.as_ref()) {
+                noted.add_to(poll, &topic, now_ms);
+            }
+        }
+    }
+
     /// Returns the topics whose readers are remembered.
     pub fn remembered(&self) -> Vec<String> {
         let topics = self.lock();
@@ -169,6 +183,21 @@ impl TopicStates {
             let turn = state.turn.upgrade().unwrap_or_default();
             state.turn = Arc::downgrade(&turn);
             turn
+        })
+    }
+}
+
+impl GoneCommits for TopicStates {
+    fn past_epochs(
+        &self,
+        topic: &Arc<str>,
+        metadata: &TopicMetadata,
+        groups: &ClusterGroups,
+    ) -> BTreeMap<i32, i32> {
+        let states = self.lock();
+        let noted = states.get(&**topic).and_then(|state| state.noted.as_ref());
+        noted.map_or_else(BTreeMap::new, |noted| {
+            noted.positions.past_epochs(topic, metadata, groups)
         })
     }
 }

@@ -11,10 +11,10 @@ use crate::check::unread::NextBatch;
 use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::memory::LogMemory;
+use crate::observe::next_records::{NextRecord, UnreadFrom};
 use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
 use crate::observe::timeline::{Milestone, Precision, Timelines, Wanted};
-use crate::survey::next_records::{NextRecord, UnreadFrom};
 
 /// So few offsets at the end of a log may all be transaction markers, which no reader commits past.
 const MAX_MARKERS: i64 = 64;

@@ -12,7 +12,7 @@ use tidemark_kafka_client::ClusterError;
 use super::examine::ExaminedPartition;
 use super::topic::{TrimReaders, TrimmedTopic};
 use crate::ages::LifetimeSettings;
-use crate::memory::arrivals::Arrivals;
+use crate::observe::arrivals::Arrivals;
 use crate::observe::settings::CHECK_INTERVAL_MS;
 
 /// One moment by both clocks, ms.

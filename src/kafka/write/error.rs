@@ -2,7 +2,7 @@
 use tidemark_core::telemetry::text::shortened;
 use tidemark_kafka_client::ClusterError;
 
-use crate::check::error::PlanError;
+use crate::error::PlanError;
 use crate::topic::store::{NotDurable, TopicRecords};
 
 /// Why a change could not be ended.

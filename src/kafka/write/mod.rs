@@ -7,6 +7,8 @@
 pub(crate) mod error;
 pub(crate) mod permit;
 mod replaced;
+pub(crate) mod retry;
+pub(crate) mod sent;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,9 +30,9 @@ use tokio::time::Instant;
 use self::error::{ChangeError, confirm_cluster};
 use self::permit::{Permit, Write, WriteConditions};
 use self::replaced::ReplacedValues;
-use crate::apply::rollback::RollbackRetry;
+use self::retry::RollbackRetry;
+use self::sent::SentWrites;
 use crate::leadership::Leadership;
-use crate::memory::sent::SentWrites;
 use crate::observe::state::leader_changed;
 use crate::topic::store::TopicRecords;
 

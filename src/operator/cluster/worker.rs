@@ -14,7 +14,7 @@ use tidemark_kafka::ClusterState;
 use tidemark_kafka::TopicRecords;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
-use tidemark_kafka::observe::observer::{POLL_INTERVAL, until_next_poll};
+use tidemark_kafka::{POLL_INTERVAL, until_next_poll};
 use tidemark_kafka_client::KafkaClient;
 use tokio::sync::watch;
 use tokio::time::Instant;

@@ -4,7 +4,7 @@ use tidemark_core::settings::Overrides;
 use super::*;
 use crate::ClusterLog;
 use crate::check::deciding::DecidingSettings;
-use crate::check::survey::BatchRun;
+use crate::observe::samples::BatchRun;
 
 const NOW: i64 = 1_700_000_000_000;
 const MIB: i64 = 1 << 20;
@@ -16,8 +16,8 @@ fn settings(values: &[(&str, i64)], policy: &str) -> DecidingSettings {
     let defaults = [
         ("retention.ms", -1),
         ("retention.bytes", -1),
-        (COMPACTION_LAG, 0),
-        (TOMBSTONES, 86_400_000),
+        (MIN_COMPACTION_LAG_MS, 0),
+        (DELETE_RETENTION_MS, 86_400_000),
     ];
     let values = defaults.iter().chain(values);
     let mut values: Overrides = values
@@ -250,19 +250,19 @@ fn a_follower_may_be_less_compacted_than_the_leader() {
 fn a_timestamp_in_the_future_does_not_stop_a_cleaner_without_a_lag() {
     let batches = [(NOW + 1_000_000, 100); 2];
     let missing = |key, value| {
-        let before = settings(&[(COMPACTION_LAG, 5_000)], "compact");
-        let after = settings(&[(COMPACTION_LAG, 5_000), (key, value)], "compact");
+        let before = settings(&[(MIN_COMPACTION_LAG_MS, 5_000)], "compact");
+        let after = settings(&[(MIN_COMPACTION_LAG_MS, 5_000), (key, value)], "compact");
         let prover = prover(before, after, 1_000).unwrap();
         proved(&prover, &log(&prover, &batches), &batches, 0).0.err()
     };
     assert_eq!(
-        missing(COMPACTION_LAG, 0),
-        Some(MissingProof::BelowHeadroom(COMPACTION_LAG))
+        missing(MIN_COMPACTION_LAG_MS, 0),
+        Some(MissingProof::BelowHeadroom(MIN_COMPACTION_LAG_MS))
     );
-    assert_eq!(missing(COMPACTION_LAG, 1), None);
+    assert_eq!(missing(MIN_COMPACTION_LAG_MS, 1), None);
     assert_eq!(
-        missing(TOMBSTONES, 999),
-        Some(MissingProof::BelowHeadroom(TOMBSTONES))
+        missing(DELETE_RETENTION_MS, 999),
+        Some(MissingProof::BelowHeadroom(DELETE_RETENTION_MS))
     );
-    assert_eq!(missing(TOMBSTONES, 1_000), None);
+    assert_eq!(missing(DELETE_RETENTION_MS, 1_000), None);
 }

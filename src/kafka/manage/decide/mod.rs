@@ -11,7 +11,6 @@ use tidemark_core::settings::Overrides;
 
 pub(crate) use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp};
 use crate::can_clamp;
-pub(super) use crate::edits::CLEANUP_POLICY;
 use crate::topic::change::Phase;
 use crate::topic::record::TopicRecord;
 use crate::topic::settings::CompetingWriter;

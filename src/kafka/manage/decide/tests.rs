@@ -1,4 +1,5 @@
 use tidemark_core::contract::SettingChange;
+use tidemark_core::keys::CLEANUP_POLICY;
 
 use super::*;
 use crate::apply::clamp_mark::MARK_MS;

@@ -8,7 +8,7 @@ use tidemark_log::record::records::OpenBatch;
 
 use super::progress::{GapContent, Progress};
 use super::syncs::MAX_BATCH_BYTES;
-use crate::check::aborted::is_abort;
+use crate::observe::aborted::is_abort;
 
 /// Bytes that one fetch asks for.
 const FETCH_BYTES: i32 = 256 << 10;

@@ -19,7 +19,7 @@ use super::{
     last, overrides, topic_resources,
 };
 use crate::observe::memory::LogMemory;
-use crate::observe::observer::POLL_INTERVAL;
+use crate::observe::snapshot::POLL_INTERVAL;
 use crate::observe::state::{ClusterState, answered};
 
 /// What is read beside the deciding keys: `maxAge`, the lowest safe value and the diagnosis depend on them.

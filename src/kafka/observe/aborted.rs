@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use tidemark_core::contract::OpenTransaction;
+use tidemark_kafka_client::{ClusterClient, ClusterError, TopicPartition};
 use tidemark_log::record::batch::{BatchSlice, batches};
 use tidemark_log::record::records::end_txn_marker;
-
-use tidemark_kafka_client::{ClusterClient, ClusterError, TopicPartition};
 
 /// Bytes that are fetched for the last batch of a log: a marker has 78.
 pub(crate) const MARKER_BYTES: i32 = 128;

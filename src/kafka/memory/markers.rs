@@ -105,7 +105,7 @@ impl TrailingMarkers {
 
 /// The markers of the surveyed topics, by name and id.
 #[derive(Debug, Default)]
-pub(super) struct MarkersByTopic(BTreeMap<(Arc<str>, Uuid), TrailingMarkers>);
+pub(crate) struct MarkersByTopic(BTreeMap<(Arc<str>, Uuid), TrailingMarkers>);
 
 impl MarkersByTopic {
     /// Takes in a survey of `state`, and corrects its losses.

@@ -11,15 +11,13 @@ use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka_client::{Batcher, BatchingClient};
 use tokio::time::Instant;
 
-use super::declared::DeclaredByTopic;
-use super::settings::ClusterSettings;
-use super::snapshot::Snapshot;
-use super::state::{ClusterState, Polled};
-use super::verdict_counts::VerdictCounts;
+use crate::observe::declared::DeclaredByTopic;
+use crate::observe::settings::ClusterSettings;
+use crate::observe::snapshot::{POLL_INTERVAL, Snapshot};
+use crate::observe::state::{ClusterState, Polled};
+use crate::observe::verdict_counts::VerdictCounts;
 use crate::topic::state::TopicStates;
 
-/// How often a cluster is polled by default, and how old a poll may be for a status.
-pub const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a failed poll answers for those that come after it: a cluster that is away costs its deadline
 /// once, not once a topic.
 const FAILED_FOR: Duration = Duration::from_secs(3);
@@ -30,12 +28,6 @@ const WIDE_FOR: Duration = Duration::from_secs(60);
 const MAX_LOOKUPS: usize = 16;
 
 type StateOrError = Result<Arc<ClusterState>, StorageError>;
-
-/// Returns when the poll after one that `began` then is due. Polls begin at even intervals, with a pause between
-/// those that take longer.
-pub async fn until_next_poll(began: Instant, interval: Duration) {
-    tokio::time::sleep(interval.saturating_sub(began.elapsed()).max(interval / 2)).await;
-}
 
 /// What the polls of a cluster are about.
 pub(crate) trait PollScope: Sync {
@@ -245,12 +237,12 @@ impl<S: PollScope> Observer<S> {
             true => Polled::ExternalAnd(&topics),
             false => Polled::Named(&topics),
         };
-        let mut state = Box::pin(ClusterState::read(&self.client, polled, &self.states)).await?;
+        let mut state = Box::pin(ClusterState::read(&self.client, polled, Some(&self.states))).await?;
         self.scope.confirm_cluster(&state.cluster.id).await?;
         state.verdicts = Arc::clone(&self.verdicts);
         let now_ms = self.clock.wall_ms();
         state.groups.located_ms = now_ms;
-        state.recall(&self.states, now_ms);
+        self.states.complete(&mut state, now_ms);
         state.read_declared(&self.client, &declared, now_ms).await;
         Ok(Arc::new(state))
     }

@@ -12,11 +12,11 @@ use tidemark_log::record::next_timestamps::NextTimestamps;
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
-use super::SurveyProgress;
-use crate::check::aborted::{MARKER_BYTES, are_aborted, is_abort, is_abort_marker, transaction_at};
-use crate::observe::fetch_limit::FetchLimit;
-use crate::observe::state::{ClusterState, answered};
-use crate::observe::timeline::{Precision, Timelines, Wanted};
+use super::aborted::{MARKER_BYTES, are_aborted, is_abort, is_abort_marker, transaction_at};
+use super::fetch_limit::FetchLimit;
+use super::progress::SurveyProgress;
+use super::state::{ClusterState, answered};
+use super::timeline::{Precision, Timelines, Wanted};
 
 /// Bytes that are fetched from each position at first: a batch of Java's default `batch.size` fits.
 const PEEK_BYTES: i32 = 17 << 10;

@@ -19,7 +19,7 @@ pub struct BatchRun {
 }
 
 impl BatchRun {
-    pub(super) fn has_data(&self) -> bool {
+    pub(crate) fn has_data(&self) -> bool {
         self.oldest_ms < i64::MAX
     }
 

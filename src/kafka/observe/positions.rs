@@ -9,8 +9,8 @@ use tidemark_core::survey::{
 };
 use tidemark_kafka_client::{Answers, ClusterClient, Positions, TopicPartition};
 
-use super::find;
-use crate::observe::state::ClusterState;
+use super::next_records::UnreadFrom;
+use super::state::ClusterState;
 
 /// A topic with offsets and positions. Its lags are spans of offsets so far.
 pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> TopicSurvey {
@@ -138,7 +138,7 @@ fn position(reader: &CountedReader, partition: &PartitionSurvey) -> Option<Posit
 }
 
 /// The names of the readers that are `wanted` on any topic.
-pub(super) fn reader_names(
+pub(crate) fn reader_names(
     survey: &Survey,
     wanted: impl Fn(&str, &ReaderSurvey) -> bool,
 ) -> BTreeSet<Arc<str>> {
@@ -151,7 +151,7 @@ pub(super) fn reader_names(
 }
 
 /// The commit of a group on a partition, if it has one that was read.
-pub(super) fn commit_of(
+pub(crate) fn commit_of(
     committed: &Answers<Arc<str>, Positions>,
     group: &str,
     key: &TopicPartition,
@@ -160,7 +160,7 @@ pub(super) fn commit_of(
 }
 
 /// Moves live groups on to their present commits, at the positions on a topic that are doubted.
-pub(super) async fn read_again(
+pub(crate) async fn read_again(
     client: &impl ClusterClient,
     survey: &mut Survey,
     policies: &[ReadersPolicy],
@@ -194,4 +194,26 @@ pub(super) async fn read_again(
             }
         }
     }
+}
+
+pub(crate) fn find<'a>(
+    partitions: &'a [PartitionSurvey],
+    position: &PositionSurvey,
+) -> Option<&'a PartitionSurvey> {
+    let index = partitions.binary_search_by_key(&position.partition, |one| one.partition);
+    partitions.get(index.ok()?)
+}
+
+/// The offset from which the guard counts records as unread; `None` where there are none, or the log is unknown.
+pub(crate) fn unread_from(
+    topic: &Arc<str>,
+    partitions: &[PartitionSurvey],
+    position: &PositionSurvey,
+) -> Option<UnreadFrom> {
+    let offsets = find(partitions, position)?.offsets.as_ref().ok()?;
+    (position.unread > 0).then(|| UnreadFrom {
+        partition: TopicPartition::new(topic, position.partition),
+        offset: position.position.unwrap_or(0).max(offsets.log_start),
+        high_watermark: offsets.high_watermark,
+    })
 }

@@ -7,9 +7,10 @@ use tidemark_core::decision::Facts;
 use tidemark_core::retention::Activity;
 use tidemark_kafka_client::ClusterClient;
 
-use super::next_records::{NextRecord, NextRecords, UnreadFrom};
-use super::{SurveyProgress, positions, unread_from};
 use crate::observe::fetch_limit::FetchLimit;
+use crate::observe::next_records::{NextRecord, NextRecords, UnreadFrom};
+use crate::observe::positions::{self, unread_from};
+use crate::observe::progress::SurveyProgress;
 use crate::observe::state::ClusterState;
 
 /// Adds that to `facts`. What cannot be fetched stays unknown.

@@ -11,11 +11,12 @@ use tidemark_core::settings::Overrides;
 use tidemark_kafka_client::{ClusterClient, ClusterError, Setting, TopicMetadata, TopicPartition};
 use tidemark_log::fs::checkpoints::format_id;
 
-use super::memory::LogMemory;
-use super::settings::{describe_topic, overrides, source};
-use super::sizes::{PartitionSizes, Replicas};
-use super::state::ClusterState;
-use crate::survey::{add_next_records, positions};
+use crate::observe::memory::LogMemory;
+use crate::observe::positions;
+use crate::observe::settings::{describe_topic, overrides, source};
+use crate::observe::sizes::{PartitionSizes, Replicas};
+use crate::observe::state::ClusterState;
+use crate::survey::add_next_records;
 use crate::topic::record::TopicRecord;
 
 /// Whether an observation has the sizes of the partitions, which cost a `DescribeLogDirs`.
