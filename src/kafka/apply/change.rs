@@ -28,7 +28,7 @@ use crate::memory::deleted_unread::{lost_since, noted_logs};
 use crate::observe::newest::{OverridesByBroker, agreed};
 use crate::observe::settings::overrides;
 use crate::observe::settings::{SettingsByBroker, describe_topic};
-use crate::observe::state::{ClusterState, Polled};
+use crate::observe::state::ClusterState;
 use crate::observe::verdict_counts::VerdictCounts;
 use crate::topic::record::TopicRecord;
 use crate::topic::store::TopicRecords;
@@ -342,13 +342,11 @@ impl<C: ClusterClient> Changing<'_, C> {
     async fn observe(&self, topics: Vec<Arc<str>>) -> Vec<Result<Arc<ClusterState>, ClusterError>> {
         let count = topics.len();
         let topics: BTreeSet<Arc<str>> = topics.into_iter().collect();
-        let state = ClusterState::read(self.client, Polled::Named(&topics), Some(&self.topics.states))
-            .await
-            .map(|mut state| {
-                state.verdicts = Arc::clone(self.verdicts);
-                self.topics.states.complete(&mut state, self.clock.wall_ms());
-                Arc::new(state)
-            });
+        let state = self.topics.states.poll(self.client, &topics, self.clock).await;
+        let state = state.map(|mut state| {
+            state.verdicts = Arc::clone(self.verdicts);
+            Arc::new(state)
+        });
         vec![state; count]
     }
 

@@ -49,7 +49,7 @@ pub(super) struct UnsurveyedLosses {
 #[derive(Debug)]
 pub(super) struct Cluster {
     /// Recent polls, for statuses and plans.
-    pub observer: Observer<DeclaredTopics>,
+    pub observer: Observer,
     /// New polls, for the checks around a change.
     pub checks: SharedPolls,
     pub surveyor: Surveyor,

@@ -9,7 +9,6 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::trim::TrimObstacle;
 
-use super::observer::PollScope;
 use crate::observe::declared::DeclaredByTopic;
 use crate::observe::state::ClusterState;
 use crate::topic::record::TopicRecord;
@@ -193,31 +192,33 @@ impl DeclaredTopics {
     pub(crate) fn shows_all(&self) -> bool {
         !matches!(self.undeclared, Undeclared::Hidden)
     }
-}
 
-impl PollScope for DeclaredTopics {
-    fn topics(&self) -> DeclaredByTopic {
+    /// The topics that every poll has, each with its declared readers.
+    pub(super) fn topics(&self) -> DeclaredByTopic {
         let topics = self.all().into_iter();
         topics
             .map(|(topic, record)| (topic.into(), record.policy.readers.declared.clone()))
             .collect()
     }
 
-    fn is_wide(&self) -> bool {
+    /// Whether every poll has all other topics too.
+    pub(super) fn is_wide(&self) -> bool {
         matches!(self.undeclared, Undeclared::Watched(_))
     }
 
-    fn declared_keys(&self) -> BTreeSet<String> {
+    /// The settings that are declared for any topic.
+    pub(super) fn declared_keys(&self) -> BTreeSet<String> {
         let records = self.records.all();
         let keys = BTreeSet::from_iter(records.values().flat_map(|record| &record.owned_keys));
         keys.into_iter().cloned().collect()
     }
 
-    fn declared_readers(&self, topic: &str) -> Vec<DeclaredReader> {
+    pub(super) fn declared_readers(&self, topic: &str) -> Vec<DeclaredReader> {
         self.get(topic).policy.readers.declared.clone()
     }
 
-    async fn confirm_cluster(&self, id: &str) -> Result<(), StorageError> {
+    /// Checks that this is the id of the cluster that is meant.
+    pub(super) async fn confirm_cluster(&self, id: &str) -> Result<(), StorageError> {
         // Who declares nothing has no topics that could be mistaken for those of another cluster.
         if self.is_wide() {
             return Ok(());

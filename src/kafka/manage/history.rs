@@ -12,7 +12,6 @@ use tokio::sync::OwnedMutexGuard;
 
 use super::cluster::{Cluster, UnsurveyedLosses};
 use super::declarations::PolledTopics;
-use super::observer::PollScope as _;
 use super::side_by_side;
 use crate::ClusterState;
 use crate::ages::LifetimeSettings;

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidemark_core::contract::DeclaredReader;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka_client::{Batcher, BatchingClient};
 use tokio::time::Instant;
 
+use super::declarations::DeclaredTopics;
 use crate::observe::declared::DeclaredByTopic;
 use crate::observe::settings::ClusterSettings;
 use crate::observe::snapshot::{POLL_INTERVAL, Snapshot};
@@ -29,28 +29,11 @@ const MAX_LOOKUPS: usize = 16;
 
 type StateOrError = Result<Arc<ClusterState>, StorageError>;
 
-/// What the polls of a cluster are about.
-pub(crate) trait PollScope: Sync {
-    /// The topics that every poll has, each with its declared readers.
-    fn topics(&self) -> DeclaredByTopic;
-
-    /// Whether every poll has all other topics too.
-    fn is_wide(&self) -> bool;
-
-    /// The settings that are declared for any topic.
-    fn declared_keys(&self) -> BTreeSet<String>;
-
-    fn declared_readers(&self, topic: &str) -> Vec<DeclaredReader>;
-
-    /// Checks that this is the id of the cluster that is meant.
-    fn confirm_cluster(&self, id: &str) -> impl Future<Output = Result<(), StorageError>> + Send;
-}
-
 #[derive(Debug)]
-pub(crate) struct Observer<S> {
+pub(crate) struct Observer {
     pub client: BatchingClient,
     pub clock: Arc<dyn Clock>,
-    pub scope: S,
+    pub scope: DeclaredTopics,
     /// Where the checks on its polls count what they find.
     pub verdicts: Arc<VerdictCounts>,
     states: TopicStates,
@@ -98,8 +81,13 @@ enum Also<'a> {
     AllTopics,
 }
 
-impl<S: PollScope> Observer<S> {
-    pub fn new(client: BatchingClient, scope: S, states: TopicStates, clock: Arc<dyn Clock>) -> Self {
+impl Observer {
+    pub fn new(
+        client: BatchingClient,
+        scope: DeclaredTopics,
+        states: TopicStates,
+        clock: Arc<dyn Clock>,
+    ) -> Self {
         Self {
             states,
             client,

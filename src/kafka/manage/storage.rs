@@ -28,7 +28,6 @@ use super::events::ClusterEvents;
 use super::{Manager, history, inspect};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::snapshot::{POLL_INTERVAL, until_next_poll};
-use crate::observe::state::Polled;
 use crate::topic::reported::LifetimeReport;
 use crate::topic::store::{NotDurable, TopicRecords, Unstored};
 use crate::{ClusterState, EventListener, Leadership};
@@ -194,16 +193,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
     /// # Errors
     /// When the cluster as a whole cannot be asked.
     pub async fn observe_now(&self, topics: &BTreeSet<Arc<str>>) -> Result<ClusterState, ClusterError> {
-        let mut state = ClusterState::read(
-            self.client(),
-            Polled::Named(topics),
-            Some(self.cluster().states()),
-        )
-        .await?;
-        self.cluster()
+        let cluster = self.cluster();
+        cluster
             .states()
-            .complete(&mut state, self.cluster().now_ms());
-        Ok(state)
+            .poll(self.client(), topics, &*cluster.observer.clock)
+            .await
     }
 
     /// Adds to a poll what the resource of a topic has `stored`, which no poll of this process may have read yet.

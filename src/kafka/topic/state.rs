@@ -1,11 +1,12 @@
 //! One state for each topic, in one map under one lock.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tidemark_core::contract::{ReadersPolicy, Verdict};
 use tidemark_core::remembered::Remembered;
-use tidemark_kafka_client::TopicMetadata;
+use tidemark_core::telemetry::clock::Clock;
+use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata};
 use uuid::Uuid;
 
 use super::record::TopicRecord;
@@ -15,7 +16,7 @@ use crate::ages::TopicAges;
 use crate::memory::TopicMemory;
 use crate::memory::noted::NotedTopic;
 use crate::observe::groups::ClusterGroups;
-use crate::observe::state::ClusterState;
+use crate::observe::state::{ClusterState, Polled};
 use crate::observe::truncation::GoneCommits;
 use crate::trim::TrimCounters;
 use crate::trim::memory::TrimMemory;
@@ -150,6 +151,18 @@ impl TopicStates {
         part: impl FnOnce(&mut TopicState) -> Option<&mut T>,
     ) -> Option<MappedMutexGuard<'_, T>> {
         MutexGuard::try_map(self.lock(), |topics| part(topics.get_mut(topic)?)).ok()
+    }
+
+    /// A new poll of these topics, with what is remembered of their readers at its end.
+    pub(crate) async fn poll(
+        &self,
+        client: &impl ClusterClient,
+        topics: &BTreeSet<Arc<str>>,
+        clock: &dyn Clock,
+    ) -> Result<ClusterState, ClusterError> {
+        let mut poll = ClusterState::read(client, Polled::Named(topics), Some(self)).await?;
+        self.complete(&mut poll, clock.wall_ms());
+        Ok(poll)
     }
 
     /// Adds to a poll what is remembered of the readers of its topics.
