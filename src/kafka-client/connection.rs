@@ -76,7 +76,7 @@ impl BrokerConnection {
         let stream = stream.map_err(|problem| ClusterError::unreachable(broker, problem))?;
         // A broker that refuses a certificate may just hang up, so every failure from here on counts as a refusal.
         let opened = Self::log_in(broker, stream, &connector.renewed()).await;
-        opened.inspect_err(|_| connector.note_refusal())
+        opened.inspect_err(|_| connector.record_refusal())
     }
 
     async fn log_in(broker: &str, stream: TcpStream, connector: &Connector) -> Result<Self, ClusterError> {
@@ -201,7 +201,7 @@ impl BrokerConnection {
 
     async fn authenticate_again(&mut self, connector: &Connector) -> Result<(), ClusterError> {
         let authenticated = self.authenticate(&connector.renewed()).await;
-        authenticated.inspect_err(|_| connector.note_refusal())
+        authenticated.inspect_err(|_| connector.record_refusal())
     }
 
     /// The broker reads no request for so long.

@@ -28,7 +28,7 @@ impl CredentialFile {
         }
     }
 
-    pub(crate) fn note_refusal(&self) {
+    pub(crate) fn record_refusal(&self) {
         self.state.lock().is_refused = true;
     }
 

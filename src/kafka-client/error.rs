@@ -188,11 +188,11 @@ impl ClusterError {
 
     /// An error unless `code` is 0. The broker's message is truncated and made safe for a terminal.
     pub(super) fn check(code: i16, message: Option<&StrBytes>) -> Result<(), Self> {
-        const MOST: usize = 1000;
+        const MAX_CHARS: usize = 1000;
         if code == 0 {
             return Ok(());
         }
-        let message = message.map(|text| escaped(&text.chars().take(MOST).collect::<String>()));
+        let message = message.map(|text| escaped(&text.chars().take(MAX_CHARS).collect::<String>()));
         Err(Self::kafka(code, message))
     }
 

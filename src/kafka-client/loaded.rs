@@ -27,7 +27,7 @@ pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 pub type Coordinators = BTreeMap<i32, (i32, i32)>;
 
 /// Names that are tried for each partition on average, at most.
-const MOST_TRIES: usize = 1_000;
+const MAX_TRIES: usize = 1_000;
 
 /// The coordinators that have loaded their groups. A new one has another epoch, and so has one that was
 /// started again.
@@ -141,7 +141,7 @@ fn probes<'a>(
         }
     }
     let mut names = BTreeMap::new();
-    let tries = 0..coordinators.len().saturating_mul(MOST_TRIES);
+    let tries = 0..coordinators.len().saturating_mul(MAX_TRIES);
     for name in tries.map(|number| format!("tidemark-{number}")) {
         if missing.is_empty() {
             break;

@@ -94,9 +94,9 @@ impl Connector {
         renewed.map_or(Cow::Borrowed(self), Cow::Owned)
     }
 
-    pub(super) fn note_refusal(&self) {
+    pub(super) fn record_refusal(&self) {
         if let Some(file) = &self.file {
-            file.note_refusal();
+            file.record_refusal();
         }
     }
 

@@ -11,14 +11,14 @@ type Sources<'a> = BTreeMap<&'a str, Vec<&'a str>>;
 
 /// Memory for the assignments of one answer. Each is topics times partitions, so a short answer can name
 /// billions.
-const MOST_ASSIGNED_BYTES: usize = 32 << 20;
+const MAX_ASSIGNED_BYTES: usize = 32 << 20;
 
 /// Reads an answer of version 0.
 pub(super) fn read(body: &[u8]) -> Result<Answers<Arc<str>, GroupDescription>, MalformedRequest> {
     let mut reader = ByteReader::new(body, true);
     reader.int32()?; // throttle_time_ms
     let mut groups = Answers::new();
-    let mut budget = MOST_ASSIGNED_BYTES;
+    let mut budget = MAX_ASSIGNED_BYTES;
     for _ in 0..reader.array_length()? {
         let code = reader.int16()?;
         reader.nullable_string()?; // error_message
@@ -146,7 +146,7 @@ fn assignment(
         for topic in sources.get(subtopology).into_iter().flatten() {
             let bytes = (partitions.len() + 1) * size_of::<TopicPartition>() + topic.len();
             *budget = budget.checked_sub(bytes).ok_or(MalformedRequest::TooMany {
-                limit: MOST_ASSIGNED_BYTES / size_of::<TopicPartition>(),
+                limit: MAX_ASSIGNED_BYTES / size_of::<TopicPartition>(),
             })?;
             let topic: Arc<str> = Arc::from(*topic);
             assigned.extend(

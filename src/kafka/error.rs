@@ -25,7 +25,7 @@ pub enum PlanError {
         "nothing is lowered or reset until broker {broker}, which has a replica, {}",
         until(error)
     )]
-    ReplicaAway {
+    ReplicaUnreachable {
         /// Its node id.
         broker: i32,
         /// What is wrong with it.
@@ -45,7 +45,7 @@ impl PlanError {
     /// The same as a doubt that blocks one topic, if the cluster answers and the trouble is that topic's alone.
     pub(crate) fn doubt(&self) -> Option<Doubt> {
         let (reason, why) = match self {
-            Self::ReplicaAway { .. } => (Reason::ReplicaOffline, self.to_string()),
+            Self::ReplicaUnreachable { .. } => (Reason::ReplicaOffline, self.to_string()),
             Self::Topic(_, error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => (
                 Reason::TopicMissing,
                 "the topic was deleted during the check".to_owned(),

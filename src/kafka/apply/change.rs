@@ -24,7 +24,7 @@ use crate::check::plan::{CheckedChange, gather, verdict_on};
 use crate::check::settings::SettingsChange;
 use crate::edits::edits;
 use crate::error::PlanError;
-use crate::memory::deleted_unread::{lost_since, noted_logs};
+use crate::memory::deleted_unread::{checked_logs, lost_since};
 use crate::observe::newest::{OverridesByBroker, agreed};
 use crate::observe::settings::overrides;
 use crate::observe::settings::{SettingsByBroker, describe_topic};
@@ -78,7 +78,7 @@ struct Run<'a, C> {
 pub struct Changing<'a, C> {
     /// The cluster.
     pub client: &'a C,
-    /// Where the change is noted.
+    /// Where the intent is stored.
     pub topics: &'a TopicRecords,
     /// The clock of the check.
     pub clock: &'a dyn Clock,
@@ -89,10 +89,10 @@ pub struct Changing<'a, C> {
 }
 
 impl<C: ClusterClient> Changing<'_, C> {
-    /// Takes a change to its end, side by side with the others that use `polls`. `managed` is stored with every step.
+    /// Takes a change to its end, side by side with the others that use `polls`. `record` is stored with every step.
     ///
     /// # Errors
-    /// When the cluster does not take the change, or a rollback keeps failing. If the change was noted
+    /// When the cluster does not take the change, or a rollback keeps failing. If its intent was stored
     /// by then, it still is, and [`Apply::resume`] goes on with it.
     pub(crate) async fn run(
         &self,
@@ -109,7 +109,7 @@ impl<C: ClusterClient> Changing<'_, C> {
                 .change
                 .intent
                 .as_ref()
-                .map(|note| note.logs.clone())
+                .map(|intent| intent.logs.clone())
                 .unwrap_or_default(),
             cause: None,
         };
@@ -129,7 +129,7 @@ impl<C: ClusterClient> Changing<'_, C> {
                 };
             }
             // Only these steps and what follows them are ever repeated.
-            if matches!(step, Step::RollBack(_) | Step::DropNote) {
+            if matches!(step, Step::RollBack(_) | Step::ClearIntent) {
                 since.get_or_insert_with(Instant::now);
             }
             let result = match Box::pin(self.take(&mut run, &change, record, &mut changed)).await {
@@ -166,7 +166,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         match change.next() {
             Step::Finish(_) => {}
             Step::Wait(ms) => tokio::time::sleep(Duration::from_millis(ms)).await,
-            Step::Ask(edits) => self.client.validate_edits(self.topic, &edits).await?,
+            Step::Validate(edits) => self.client.validate_edits(self.topic, &edits).await?,
             Step::Check => {
                 member.wait_for_others().await;
                 let (edits, checked_at) = (change.edits(), Instant::now());
@@ -175,14 +175,18 @@ impl<C: ClusterClient> Changing<'_, C> {
                     .decision(polls, CheckedChange::Proposed(&edits), record, now_ms)
                     .await?;
                 let verdict = verdict_on(&decision, &state);
-                changed.logs = noted_logs(&state, self.topic, &verdict);
-                run.permit = Permit::lower(&decision, &state, &change.note().before, checked_at);
+                changed.logs = checked_logs(&state, self.topic, &verdict);
+                run.permit = Permit::lower(&decision, &state, &change.intent().before, checked_at);
                 changed.verdict = Some(verdict);
                 return Ok(StepResult::Checked(run.permit.is_some()));
             }
-            Step::Store(note) => {
+            Step::Store(intent) => {
                 let (at_ms, logs) = (self.clock.wall_ms(), changed.logs.clone());
-                record.change.intent = Some(Box::new(WriteIntent { at_ms, logs, ..note }));
+                record.change.intent = Some(Box::new(WriteIntent {
+                    at_ms,
+                    logs,
+                    ..intent
+                }));
                 self.topics.store(self.topic, record).await?;
             }
             Step::Alter(edits) => {
@@ -204,16 +208,16 @@ impl<C: ClusterClient> Changing<'_, C> {
                 ));
             }
             Step::RollBack(edits) => {
-                let Some(permit) = Permit::restore(self.topic, change.note(), edits, Instant::now()) else {
+                let Some(permit) = Permit::restore(self.topic, change.intent(), edits, Instant::now()) else {
                     return Ok(StepResult::Refused);
                 };
                 let restored = self.send(run.sender, permit).await;
-                let since_ms = record.change.intent.as_ref().map(|note| note.at_ms);
+                let since_ms = record.change.intent.as_ref().map(|intent| intent.at_ms);
                 changed.in_force_ms =
                     since_ms.map_or(0, |since_ms| self.clock.wall_ms().saturating_sub(since_ms));
                 return step_result(restored, changed);
             }
-            Step::DropNote => {
+            Step::ClearIntent => {
                 let end = change.clone().report(&StepResult::Done).next();
                 record.clear_intent(end == Step::Finish(ApplyOutcome::Applied));
                 self.topics.store(self.topic, record).await?;
@@ -258,9 +262,9 @@ impl<C: ClusterClient> Changing<'_, C> {
     /// When one of these does not answer.
     pub(crate) async fn inherited_retention_ms(&self) -> Result<Option<i64>, ClusterError> {
         let settings = self.settings().await.map_err(|error| match error {
-            PlanError::Topic(_, error) | PlanError::Cluster(error) | PlanError::ReplicaAway { error, .. } => {
-                error
-            }
+            PlanError::Topic(_, error)
+            | PlanError::Cluster(error)
+            | PlanError::ReplicaUnreachable { error, .. } => error,
             PlanError::Settings(_) | PlanError::Unsupported(_) => ErrorCode::InvalidConfig.into(),
         })?;
         if let Some((_, error)) = settings.silent {
@@ -361,7 +365,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         let edits = change.edits();
         let keys = BTreeSet::from_iter(keys_of(&edits).into_iter().chain([CLEANUP_POLICY]));
         let overrides = self.agreed_overrides(&Vec::from_iter(keys), |_| true).await;
-        let policy = change.note().after.get(CLEANUP_POLICY);
+        let policy = change.intent().after.get(CLEANUP_POLICY);
         let has_other_policy = !edits.iter().any(|edit| edit.name == CLEANUP_POLICY)
             && overrides
                 .as_ref()

@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// How long a change waits for the others, for each of them. It can delay a rollback by as much.
-const PATIENCE_PER_MEMBER: Duration = Duration::from_millis(3);
+const MAX_WAIT_PER_MEMBER: Duration = Duration::from_millis(3);
 
 /// A barrier whose members come and go, and at which none waits for long.
 #[derive(Debug, Default)]
@@ -37,7 +37,7 @@ impl Lockstep {
 }
 
 impl Member<'_> {
-    /// Returns when all members wait here, or when one of them has run out of patience.
+    /// Returns when all members wait here, or when one of them has waited too long.
     pub(crate) async fn wait_for_others(&self) {
         let lockstep = self.0;
         let released = {
@@ -46,7 +46,7 @@ impl Member<'_> {
             if counts.waiting >= counts.members {
                 return lockstep.release(&mut counts);
             }
-            tokio::time::timeout(PATIENCE_PER_MEMBER * counts.members, lockstep.released.notified())
+            tokio::time::timeout(MAX_WAIT_PER_MEMBER * counts.members, lockstep.released.notified())
         };
         if released.await.is_err() {
             lockstep.release(&mut lockstep.counts.lock());
@@ -92,7 +92,7 @@ mod tests {
         let (first, second, _hanging) = (lockstep.join(), lockstep.join(), lockstep.join());
         let (mut early, mut late) = (first.wait_for_others().boxed(), second.wait_for_others().boxed());
         assert_eq!((&mut early).now_or_never(), None);
-        tokio::time::advance(PATIENCE_PER_MEMBER * 2).await;
+        tokio::time::advance(MAX_WAIT_PER_MEMBER * 2).await;
         assert_eq!((&mut late).now_or_never(), None);
         early.await;
         assert_eq!(late.now_or_never(), Some(()));

@@ -1,4 +1,4 @@
-//! Applies a lowering to a cluster, where check and change are not atomic: check, note, alter, verify, and
+//! Applies a lowering to a cluster, where check and change are not atomic: check, store the intent, alter, verify, and
 //! roll back where a reader moved in between.
 //!
 //! Pure: [`Apply::next`] names the step to take, [`Apply::report`] takes its result. The [`WriteIntent`] is stored
@@ -14,10 +14,10 @@ use crate::edits::edits;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
     /// Ask the cluster whether it would take these edits (`validate_only`): rights, policies, values.
-    Ask(Vec<ConfigEdit>),
+    Validate(Vec<ConfigEdit>),
     /// Check every reader under the new settings.
     Check,
-    /// Store this note.
+    /// Store this intent.
     Store(WriteIntent),
     /// Alter the topic: all edits in one request, of which Kafka takes all or none.
     Alter(Vec<ConfigEdit>),
@@ -27,8 +27,8 @@ pub enum Step {
     Verify,
     /// Set these overrides back.
     RollBack(Vec<ConfigEdit>),
-    /// Remove the stored note.
-    DropNote,
+    /// Remove the stored intent.
+    ClearIntent,
     /// There is nothing left to do.
     Finish(ApplyOutcome),
 }
@@ -44,7 +44,7 @@ pub enum ApplyOutcome {
     Rejected,
     /// It was in force for a moment, and was rolled back.
     RolledBack,
-    /// It did not arrive at the cluster, or could not be noted. It stays pending.
+    /// It did not arrive at the cluster, or its intent could not be stored. It stays pending.
     NotApplied,
 }
 
@@ -78,13 +78,13 @@ const VERIFY_AGAIN_MS: u64 = 1_000;
 /// A lowering on its way to a cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Apply {
-    note: WriteIntent,
+    intent: WriteIntent,
     state: State,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum State {
-    Asking,
+    Validating,
     Checking,
     Storing,
     Altering,
@@ -98,53 +98,53 @@ enum State {
     /// No broker shows the change, but they may lag behind the controller: it is overwritten.
     Withdrawing(Vec<ConfigEdit>),
     ConfirmingRollback,
-    Dropping(ApplyOutcome),
+    Clearing(ApplyOutcome),
     Finished(ApplyOutcome),
 }
 
 impl Apply {
     /// A change that was not begun.
-    pub fn new(note: WriteIntent) -> Self {
+    pub fn new(intent: WriteIntent) -> Self {
         Self {
-            note,
-            state: State::Asking,
+            intent,
+            state: State::Validating,
         }
     }
 
-    /// A change whose note was found at a start: it may be in force.
-    pub fn resume(note: WriteIntent) -> Self {
+    /// A change whose intent was found at a start: it may be in force.
+    pub fn resume(intent: WriteIntent) -> Self {
         Self {
-            note,
+            intent,
             state: State::Verifying { again: false },
         }
     }
 
-    pub(crate) fn note(&self) -> &WriteIntent {
-        &self.note
+    pub(crate) fn intent(&self) -> &WriteIntent {
+        &self.intent
     }
 
     /// The edits that make the change.
     pub fn edits(&self) -> Vec<ConfigEdit> {
-        edits(&self.note.before, &self.note.after)
+        edits(&self.intent.before, &self.intent.after)
     }
 
     /// The edits that would take all of it back.
     pub(crate) fn undo(&self) -> Vec<ConfigEdit> {
-        edits(&self.note.after, &self.note.before)
+        edits(&self.intent.after, &self.intent.before)
     }
 
     /// The step to take now.
     pub fn next(&self) -> Step {
         match &self.state {
-            State::Asking => Step::Ask(self.edits()),
+            State::Validating => Step::Validate(self.edits()),
             State::Checking => Step::Check,
-            State::Storing => Step::Store(self.note.clone()),
+            State::Storing => Step::Store(self.intent.clone()),
             State::Altering => Step::Alter(self.edits()),
             State::Verifying { .. } | State::ConfirmingRollback => Step::Verify,
             State::Backoff => Step::Wait(VERIFY_AGAIN_MS),
             State::RollingBack { from } => Step::RollBack(self.edits_back(from)),
             State::Withdrawing(edits) => Step::RollBack(edits.clone()),
-            State::Dropping(_) => Step::DropNote,
+            State::Clearing(_) => Step::ClearIntent,
             State::Finished(outcome) => Step::Finish(*outcome),
         }
     }
@@ -153,25 +153,25 @@ impl Apply {
     #[must_use]
     pub fn report(self, result: &StepResult) -> Self {
         let state = match (&self.state, result) {
-            (State::Asking, StepResult::Done) => State::Checking,
-            (State::Asking, StepResult::Refused) => State::Finished(ApplyOutcome::Rejected),
-            (State::Asking | State::Checking, StepResult::Failed) => {
+            (State::Validating, StepResult::Done) => State::Checking,
+            (State::Validating, StepResult::Refused) => State::Finished(ApplyOutcome::Rejected),
+            (State::Validating | State::Checking, StepResult::Failed) => {
                 State::Finished(ApplyOutcome::NotApplied)
             }
             (State::Checking, StepResult::Checked(true)) => State::Storing,
             (State::Checking, StepResult::Checked(false)) => State::Finished(ApplyOutcome::Blocked),
             (State::Storing, StepResult::Done) => State::Altering,
             // It may be stored all the same.
-            (State::Storing, _) => State::Dropping(ApplyOutcome::NotApplied),
-            (State::Altering, StepResult::Refused) => State::Dropping(ApplyOutcome::Rejected),
+            (State::Storing, _) => State::Clearing(ApplyOutcome::NotApplied),
+            (State::Altering, StepResult::Refused) => State::Clearing(ApplyOutcome::Rejected),
             // After a lost response the change may be in force.
             (State::Altering, _) => State::Verifying { again: false },
             (State::Verifying { again }, StepResult::Verified(found)) => self.verified(*again, found),
             (State::Backoff, _) => State::Verifying { again: true },
             (State::RollingBack { .. }, StepResult::Done) => State::ConfirmingRollback,
-            (State::Withdrawing(_), StepResult::Done) => State::Dropping(ApplyOutcome::NotApplied),
+            (State::Withdrawing(_), StepResult::Done) => State::Clearing(ApplyOutcome::NotApplied),
             (State::ConfirmingRollback, StepResult::Verified(found)) => self.rolled_back(found),
-            (State::Dropping(outcome), StepResult::Done) => State::Finished(*outcome),
+            (State::Clearing(outcome), StepResult::Done) => State::Finished(*outcome),
             // Whatever failed is repeated.
             (state, _) => state.clone(),
         };
@@ -183,14 +183,14 @@ impl Apply {
             // A check that cannot be made is as bad as a reader at risk: the settings from before cost no
             // reader anything.
             return State::RollingBack {
-                from: self.note.after.clone(),
+                from: self.intent.after.clone(),
             };
         };
         if self.edits_back(overrides).is_empty() {
             let mut undo = self.undo();
             undo.retain(|edit| overrides.get(&edit.name) == edit.value.as_ref());
             return match undo.is_empty() {
-                true => State::Dropping(ApplyOutcome::NotApplied),
+                true => State::Clearing(ApplyOutcome::NotApplied),
                 false => State::Withdrawing(undo),
             };
         }
@@ -201,14 +201,14 @@ impl Apply {
                 from: overrides.clone(),
             },
             (true, false) => State::Backoff,
-            (true, true) => State::Dropping(ApplyOutcome::Applied),
+            (true, true) => State::Clearing(ApplyOutcome::Applied),
         }
     }
 
     fn rolled_back(&self, found: &Verification) -> State {
         match &found.overrides {
             Some(overrides) if self.edits_back(overrides).is_empty() => {
-                State::Dropping(ApplyOutcome::RolledBack)
+                State::Clearing(ApplyOutcome::RolledBack)
             }
             Some(overrides) => State::RollingBack {
                 from: overrides.clone(),
@@ -221,7 +221,7 @@ impl Apply {
     /// ours any more stays.
     fn edits_back(&self, now: &Overrides) -> Vec<ConfigEdit> {
         let mut back = self.undo();
-        back.retain(|edit| now.get(&edit.name) == self.note.after.get(&edit.name));
+        back.retain(|edit| now.get(&edit.name) == self.intent.after.get(&edit.name));
         back
     }
 }

@@ -224,7 +224,7 @@ impl SettingsChange {
         let Some((broker, error)) = &self.silent else {
             return Ok(());
         };
-        Err(PlanError::ReplicaAway {
+        Err(PlanError::ReplicaUnreachable {
             broker: *broker,
             error: error.clone(),
         })

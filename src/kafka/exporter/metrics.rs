@@ -25,7 +25,7 @@ use super::lifetimes::{LifetimeFigures, LifetimeSeries};
 use crate::observe::verdict_counts::VerdictCounts;
 
 /// Positions that one poll fetches from at most, 16 KiB or a whole batch each.
-pub(crate) const MOST_FETCHES: usize = 1_000;
+pub(crate) const MAX_FETCHES: usize = 1_000;
 /// How long the counters of a reader that is gone outlast its last loss, ms, so that an alert sees them rise.
 const LOSS_SHOWN_FOR_MS: i64 = 3_600_000;
 

@@ -21,7 +21,7 @@ use crate::check::plan::{gather, verdict_on};
 use crate::memory::DeletedBy;
 use crate::topic::record::TopicRecord;
 use crate::topic::settings::CompetingWriter;
-use crate::write::permit::{DeletionEvidence, DeletionObstacle, Permit};
+use crate::write::permit::{DeletionBlocked, DeletionEvidence, Permit};
 use crate::{CheckedChange, ClusterState};
 
 /// Deletes a topic once a delay is over and every reader has read all of it, or takes its owner off it.
@@ -125,7 +125,7 @@ pub(super) async fn delete(
         is_clock_trusted,
     };
     let allowed_since_ms = match Permit::delete_topic(&decision, metadata, evidence) {
-        Err(DeletionObstacle::NotDue(due_ms)) => {
+        Err(DeletionBlocked::NotDue(due_ms)) => {
             let message = format!("{topic}: {}", describe_pending(due_ms, now_ms));
             return Ok(Verdict::of(
                 Outcome::Refused,
@@ -133,8 +133,8 @@ pub(super) async fn delete(
                 message,
             ));
         }
-        Err(DeletionObstacle::Blocked) => None,
-        Err(DeletionObstacle::ReadToEndSince(since_ms)) => {
+        Err(DeletionBlocked::Blocked) => None,
+        Err(DeletionBlocked::ReadToEndSince(since_ms)) => {
             if let (Some(blocked), None) = (&record.deletion.pending, record.deletion.allowed_since_ms) {
                 cluster.report_absent(topic, &record, &blocked.verdict, &state);
             }

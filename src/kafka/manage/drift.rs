@@ -254,7 +254,7 @@ async fn check_outside(
     let lowers = SettingsChange::from_edits(newest.as_ref().unwrap_or(&settings), &undo)
         .map_err(PlanError::from)?
         .raises();
-    let repair = Permit::repair(topic, (change.former, present), &undo, &settings, change.read_at)?;
+    let repair = Permit::repair(topic, change.former, present, &undo, &settings, change.read_at)?;
     if has_laggard && !lowers && repair.is_none() {
         return Ok(None);
     }
@@ -316,7 +316,7 @@ async fn check_outside(
         });
     }
     if compacts {
-        cluster.surveyor.note_compaction(topic, cluster.now_ms());
+        cluster.surveyor.record_compaction(topic, cluster.now_ms());
     }
     Ok(altered?)
 }

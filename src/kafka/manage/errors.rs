@@ -23,7 +23,9 @@ impl From<PlanError> for StorageError {
                 Reason::ClusterUnreachable => Self::ClusterUnreachable(error.to_string()),
                 reason => Self::refused_for(reason, error.to_string()),
             },
-            PlanError::ReplicaAway { .. } => Self::refused_for(Reason::ReplicaOffline, error.to_string()),
+            PlanError::ReplicaUnreachable { .. } => {
+                Self::refused_for(Reason::ReplicaOffline, error.to_string())
+            }
             PlanError::Settings(_) => Self::refused(ProblemCode::Invalid, error.to_string()),
             PlanError::Unsupported(_) => Self::refused_for(Reason::Unsupported, error.to_string()),
         }

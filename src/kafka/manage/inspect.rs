@@ -326,14 +326,8 @@ impl InspectStorage for Manager {
                 }));
             }
             let client = self.cluster.client();
-            let mut observed = observed(
-                client,
-                &state,
-                (&Arc::from(topic), metadata),
-                &record,
-                Sizes::Read,
-            )
-            .await?;
+            let mut observed =
+                observed(client, &state, &Arc::from(topic), metadata, &record, Sizes::Read).await?;
             self.trim_controller()
                 .add_to(&mut observed, &record, &state)
                 .await;

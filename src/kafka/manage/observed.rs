@@ -34,7 +34,8 @@ pub enum Sizes {
 pub async fn observed(
     client: &impl ClusterClient,
     state: &ClusterState,
-    (topic, metadata): (&Arc<str>, &TopicMetadata),
+    topic: &Arc<str>,
+    metadata: &TopicMetadata,
     record: &TopicRecord,
     sizes: Sizes,
 ) -> Result<ObservedTopic, ClusterError> {

@@ -17,7 +17,7 @@ use super::declarations::PolledTopics;
 use super::history;
 use super::trimming::TrimController;
 use crate::event_facts::{EventFacts, TopicEvent};
-use crate::exporter::metrics::MOST_FETCHES;
+use crate::exporter::metrics::MAX_FETCHES;
 use crate::observe::snapshot::Snapshot;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 
@@ -87,7 +87,7 @@ impl ReaderEvents {
             .filter(|(topic, record)| cluster.declared().is_guarded(topic, record));
         let request = SurveyRequest {
             topics: Some(guarded.map(|(topic, _)| Arc::from(topic.as_str())).collect()),
-            max_fetches: MOST_FETCHES,
+            max_fetches: MAX_FETCHES,
             pace: SurveyPace::Poll,
             ..SurveyRequest::new(SurveyDepth::Topics, cluster.now_ms())
         };

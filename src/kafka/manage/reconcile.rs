@@ -159,7 +159,7 @@ impl Manager {
             return Ok(None);
         };
         let client = self.cluster.client();
-        let mut observed = Box::pin(observed(client, state, (topic, metadata), record, sizes)).await?;
+        let mut observed = Box::pin(observed(client, state, topic, metadata, record, sizes)).await?;
         observed.readers_policy.min_age_ms = record.last_min_age_ms();
         Ok(Some(observed))
     }

@@ -40,8 +40,8 @@ pub(crate) fn describe_losses(lost: &[DeletedUnread]) -> String {
     format!("unread records were deleted: {}", largest.join("; "))
 }
 
-/// What has to be noted of a check for [`lost_since`].
-pub(crate) fn noted_logs(state: &ClusterState, topic: &Arc<str>, verdict: &Verdict) -> Vec<NotedLog> {
+/// What has to be stored of a check for [`lost_since`].
+pub(crate) fn checked_logs(state: &ClusterState, topic: &Arc<str>, verdict: &Verdict) -> Vec<NotedLog> {
     let bounds = verdict
         .partitions
         .iter()
@@ -54,17 +54,17 @@ pub(crate) fn noted_logs(state: &ClusterState, topic: &Arc<str>, verdict: &Verdi
     logs.collect()
 }
 
-/// What was deleted behind the readers of `topic` since its logs were `noted`, the most first; `None` where a
+/// What was deleted behind the readers of `topic` since its logs were `checked`, the most first; `None` where a
 /// reader or a log is unknown.
 pub(crate) fn lost_since(
-    noted: &[NotedLog],
+    checked: &[NotedLog],
     state: &ClusterState,
     topic: &Arc<str>,
     policy: &ReadersPolicy,
 ) -> Option<Vec<DeletedUnread>> {
     lost_by(
         state.readers(topic),
-        (noted, &TrailingMarkers::default()),
+        (checked, &TrailingMarkers::default()),
         state,
         topic,
         policy,
@@ -74,7 +74,7 @@ pub(crate) fn lost_since(
 /// As [`lost_since`], for these readers, and without the offsets that are known to be `markers`.
 pub(crate) fn lost_by(
     readers: Vec<Reader>,
-    (noted, markers): (&[NotedLog], &TrailingMarkers),
+    (checked, markers): (&[NotedLog], &TrailingMarkers),
     state: &ClusterState,
     topic: &Arc<str>,
     policy: &ReadersPolicy,
@@ -82,7 +82,7 @@ pub(crate) fn lost_by(
     let readers = counted_readers(readers, policy);
     let logs: BTreeMap<_, _> = state.logs_of(topic).into_iter().collect();
     let mut lost = Vec::new();
-    for (partition, before) in (0..).zip(noted) {
+    for (partition, before) in (0..).zip(checked) {
         let log = logs.get(&partition)?;
         if log.log_start > before.log_start && !state.groups.incomplete.is_empty() {
             return None;
@@ -104,5 +104,5 @@ pub(crate) fn lost_by(
         }));
     }
     lost.sort_by_key(|lost| std::cmp::Reverse(lost.records));
-    (!noted.is_empty()).then_some(lost)
+    (!checked.is_empty()).then_some(lost)
 }

@@ -127,7 +127,7 @@ impl<'p> PolledTopic<'p> {
     /// The readers that the cluster shows.
     fn readers(&self) -> Vec<Reader> {
         self.state
-            .doubting_last_read(self.state.shown_readers(self.topic), self.topic, self.policy)
+            .with_last_read_checked(self.state.shown_readers(self.topic), self.topic, self.policy)
     }
 
     pub(crate) fn positions<'a>(

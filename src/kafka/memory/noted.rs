@@ -38,7 +38,7 @@ impl NotedTopic {
             return;
         };
         for (group, partition, commit) in self.positions.truncated() {
-            state.groups.doubt(topic, group, partition, commit);
+            state.groups.mark_truncated(topic, group, partition, commit);
         }
         if !self.arrivals.0.is_empty() {
             state

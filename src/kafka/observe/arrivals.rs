@@ -6,27 +6,27 @@ use tidemark_core::remembered::LogEnds;
 /// The moments that are kept within the longest delay of a reader.
 const STEPS: usize = 16;
 /// A topic of many partitions has fewer, so that about this many offsets are kept.
-const MOST_OFFSETS: usize = 4_000;
+const MAX_OFFSETS: usize = 4_000;
 
 /// The ends of the logs of one topic, the earliest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Arrivals(pub Vec<LogEnds>);
 
 impl Arrivals {
-    /// Notes the ends of a poll, and thins out those from more than `longest_ms` ago.
+    /// Records the ends of a poll, and thins out those from more than `longest_ms` ago.
     pub fn observe(&mut self, now: LogEnds, longest_ms: i64) {
         let spare = steps(&now) / 2;
-        self.note(now, longest_ms, spare);
+        self.record(now, longest_ms, spare);
     }
 
     /// The same while no reader is declared. The ages of all moments grow geometrically, which places a reader that is
     /// declared later with any delay.
     pub(crate) fn observe_ahead(&mut self, now: LogEnds) {
         let spare = steps(&now) * 3 / 2;
-        self.note(now, 0, spare);
+        self.record(now, 0, spare);
     }
 
-    fn note(&mut self, now: LogEnds, longest_ms: i64, spare: usize) {
+    fn record(&mut self, now: LogEnds, longest_ms: i64, spare: usize) {
         // A log that has shrunk has other records at those offsets, and a clock may have been set back.
         for earlier in &mut self.0 {
             earlier.at_ms = earlier.at_ms.min(now.at_ms);
@@ -116,7 +116,7 @@ impl Arrivals {
 
 /// The number of moments for a topic with so many partitions.
 fn steps(ends: &LogEnds) -> usize {
-    (MOST_OFFSETS / ends.offsets.len().max(1)).clamp(1, STEPS)
+    (MAX_OFFSETS / ends.offsets.len().max(1)).clamp(1, STEPS)
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 /// How long a brief limit lasts.
 const BRIEFLY: Duration = Duration::from_secs(4);
 /// How often a fetch that is under way is checked against the limit.
-const CHECK_EVERY: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The fetches of one job.
 #[derive(Debug)]
@@ -79,7 +79,7 @@ impl<'a, C: ClusterClient> FetchLimit<'a, C> {
         }
         let over = async {
             while !self.is_over() {
-                sleep(CHECK_EVERY).await;
+                sleep(CHECK_INTERVAL).await;
             }
         };
         tokio::select! {

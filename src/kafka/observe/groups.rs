@@ -342,7 +342,7 @@ impl ClusterGroups {
             .filter_map(|(lacks, what)| lacks.then_some(what))
     }
 
-    /// Notes where a group may have been missed: `before` and `after` are the coordinators around the
+    /// Records where a group may have been missed: `before` and `after` are the coordinators around the
     /// listing.
     pub(crate) fn check_coordinators(
         &mut self,
@@ -359,7 +359,13 @@ impl ClusterGroups {
     }
 
     /// Makes a position unknown if it is still this commit, which lay beyond the end of its log.
-    pub(crate) fn doubt(&mut self, topic: &str, group: &str, partition: i32, truncated: &KnownPosition) {
+    pub(crate) fn mark_truncated(
+        &mut self,
+        topic: &str,
+        group: &str,
+        partition: i32,
+        truncated: &KnownPosition,
+    ) {
         if let Some(position) = self.position_mut(topic, group, partition)
             && let PositionState::At(offset) | PositionState::BeyondEpoch(offset) = *position
             && truncated.may_be_commit(offset)
@@ -369,7 +375,7 @@ impl ClusterGroups {
     }
 
     /// Makes the position of a commit unknown that lies beyond the end of its leader epoch.
-    pub(super) fn doubt_epoch(&mut self, commit: &EpochCommit) {
+    pub(super) fn mark_beyond_epoch(&mut self, commit: &EpochCommit) {
         let TopicPartition { topic, partition } = &commit.partition;
         if let Some(position) = self.position_mut(topic, &commit.group, *partition) {
             *position = PositionState::BeyondEpoch(commit.offset);

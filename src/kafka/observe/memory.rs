@@ -84,7 +84,7 @@ impl LogMemory {
         self.first_used.get_or_init(Instant::now).elapsed()
     }
 
-    /// Notes the high watermarks of a topic, which were read just now.
+    /// Records the high watermarks of a topic, which were read just now.
     pub(crate) fn record(&self, topic: &Arc<str>, id: Uuid, high_watermarks: Arc<[i64]>) {
         let at = Instant::now();
         let mut topics = self.topics.lock();

@@ -75,8 +75,8 @@ impl MirrorMemory {
         (Instant::now() < *until).then(|| topics.clone())
     }
 
-    /// Notes a list of all topics.
-    pub(crate) fn note_listed(&self, all: &Answers<Arc<str>, TopicMetadata>) {
+    /// Records a list of all topics.
+    pub(crate) fn record_listed(&self, all: &Answers<Arc<str>, TopicMetadata>) {
         let partitions: usize = all.values().flatten().map(|topic| topic.partitions.len()).sum();
         let lasts = LISTED_FOR_EACH_PARTITION * u32::try_from(partitions).unwrap_or(0);
         let topics = all.keys().filter(|topic| is_sync_topic(topic));

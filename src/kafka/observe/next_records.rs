@@ -16,7 +16,7 @@ use super::aborted::{MARKER_BYTES, are_aborted, is_abort, is_abort_marker, trans
 use super::fetch_limit::FetchLimit;
 use super::progress::SurveyProgress;
 use super::state::{ClusterState, answered};
-use super::timeline::{Precision, Timelines, Wanted};
+use super::timeline::{Precision, TimeQuery, Timelines};
 
 /// Bytes that are fetched from each position at first: a batch of Java's default `batch.size` fits.
 const PEEK_BYTES: i32 = 17 << 10;
@@ -67,17 +67,17 @@ pub struct NextRecords {
     known: BTreeMap<TopicPartition, BTreeMap<i64, NextRecord>>,
     /// The ids of the topics that those are of.
     topic_ids: BTreeMap<Arc<str>, Uuid>,
-    /// The topics that were seen with compaction, and when their records were last doubted, ms. One stays here after
+    /// The topics that were seen with compaction, and when their records last became stale, ms. One stays here after
     /// its policy is set back, because a cleaning that has begun goes on.
     compacted: BTreeMap<Arc<str>, i64>,
     /// Known positions that are to be fetched from again.
-    doubted: BTreeSet<(TopicPartition, i64)>,
+    stale: BTreeSet<(TopicPartition, i64)>,
     /// The last stable offsets of the partitions with an undecided next record, at the last fetch.
     stable_offsets: BTreeMap<TopicPartition, i64>,
     /// What bounds the ages at the positions that were not fetched from.
     timelines: Timelines,
     /// The positions that were not fetched from, at the last search.
-    searched: Wanted,
+    searched: TimeQuery,
     /// The topics that have batches which a first fetch does not bring.
     large: BTreeSet<Arc<str>>,
     /// Why the last fetch from a partition failed.
@@ -176,7 +176,7 @@ impl NextRecords {
                 .get(key)
                 .is_some_and(|known| known.contains_key(offset))
         };
-        self.doubted.retain(is_kept);
+        self.stale.retain(is_kept);
         for (topic, since_ms) in &mut self.compacted {
             if since_ms.abs_diff(now_ms) < COMPACTED_VALID_MS {
                 continue;
@@ -189,7 +189,7 @@ impl NextRecords {
                 let records = known
                     .iter()
                     .filter(|(_, next)| matches!(next, NextRecord::Stamped { .. }));
-                self.doubted
+                self.stale
                     .extend(records.map(|(offset, _)| (key.clone(), *offset)));
             }
         }
@@ -206,7 +206,7 @@ impl NextRecords {
     }
 
     /// Fetches what is not known of these positions, `most` of them at most: first where a reader has stopped or nothing
-    /// is known, then where the record that stands for the next one is oldest, then the doubted, last where a fetch has
+    /// is known, then where the record that stands for the next one is oldest, then the stale, last where a fetch has
     /// failed. Forgets the other positions on the `surveyed` topics.
     pub(crate) async fn fetch(
         &mut self,
@@ -228,7 +228,7 @@ impl NextRecords {
         missing.sort_by_cached_key(|from| {
             (
                 self.failures.contains_key(&from.partition),
-                self.is_doubted(from),
+                self.is_stale(from),
                 !self.has_stopped(from),
                 self.assumed_ms(from),
             )
@@ -262,7 +262,7 @@ impl NextRecords {
         now_ms: i64,
         rounds: usize,
     ) {
-        let mut unknown = Wanted::new();
+        let mut unknown = TimeQuery::new();
         for from in wanted.iter().filter(|from| !self.is_known(from)) {
             let (positions, end) = unknown.entry(from.partition.clone()).or_default();
             positions.insert(from.offset);
@@ -284,13 +284,13 @@ impl NextRecords {
     }
 
     fn is_missing(&self, from: &UnreadFrom) -> bool {
-        !self.is_known(from) || self.is_doubted(from)
+        !self.is_known(from) || self.is_stale(from)
     }
 
     /// Whether a reader was at this position at the last search too.
     fn has_stopped(&self, from: &UnreadFrom) -> bool {
         let searched = self.searched.get(&from.partition);
-        self.is_doubted(from) || searched.is_some_and(|(positions, _)| positions.contains(&from.offset))
+        self.is_stale(from) || searched.is_some_and(|(positions, _)| positions.contains(&from.offset))
     }
 
     /// Finds out which undecided records are still open, and which are aborted with all that follows them: two small
@@ -420,7 +420,7 @@ impl NextRecords {
     }
 
     fn insert(&mut self, from: &UnreadFrom, record: NextRecord) {
-        self.doubted.remove(&(from.partition.clone(), from.offset));
+        self.stale.remove(&(from.partition.clone(), from.offset));
         self.known
             .entry(from.partition.clone())
             .or_default()
@@ -432,8 +432,8 @@ impl NextRecords {
         known.is_some_and(|(at, record)| at == from.offset || matches!(record, NextRecord::NothingBelow(_)))
     }
 
-    fn is_doubted(&self, from: &UnreadFrom) -> bool {
-        self.doubted.contains(&(from.partition.clone(), from.offset))
+    fn is_stale(&self, from: &UnreadFrom) -> bool {
+        self.stale.contains(&(from.partition.clone(), from.offset))
     }
 
     fn assumed_ms(&self, from: &UnreadFrom) -> i64 {

@@ -16,7 +16,7 @@ use super::agreement::Reported;
 /// The most ids that are remembered; beyond that all are compared anew.
 const MAX_IDS: usize = 1_000_000;
 /// How long the comparison before a poll may take. A broker that is frozen must not cost each poll another deadline.
-const PATIENCE: Duration = Duration::from_secs(2);
+const MAX_WAIT: Duration = Duration::from_secs(2);
 
 type Topics = Answers<Arc<str>, TopicMetadata>;
 
@@ -43,7 +43,7 @@ impl SettledIds {
             topics: &new,
         };
         let confirmed =
-            tokio::time::timeout(PATIENCE, Box::pin(reported.confirm(client, cluster, None))).await;
+            tokio::time::timeout(MAX_WAIT, Box::pin(reported.confirm(client, cluster, None))).await;
         match confirmed {
             Ok(unconfirmed) if unconfirmed.coordinators.is_none() => {
                 new.retain(|topic, _| !unconfirmed.topics.contains_key(topic));

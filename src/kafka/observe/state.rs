@@ -21,7 +21,7 @@ use super::mirrors::{ClusterMirrors, is_sync_topic};
 use super::settled_ids::SettledIds;
 use super::settling::{PAUSE, SETTLES_WITHIN};
 use super::starting::confirm_absent;
-use super::truncation::{GoneCommits, doubt_truncated};
+use super::truncation::{GoneCommits, mark_truncated};
 use super::verdict_counts::VerdictCounts;
 
 /// How often a poll is made before partitions whose leader changes under it count as unknown.
@@ -95,7 +95,7 @@ impl ClusterState {
                 ))
             );
             let mut logs = log_offsets(client, &before.topics).await;
-            let doubted = doubt_truncated(client, &before.topics, &mut groups, &mut logs, remembered, began);
+            let doubted = mark_truncated(client, &before.topics, &mut groups, &mut logs, remembered, began);
             let mut sightings = Box::pin(doubted).await;
             let sync_topics = Some(before.sync_topics.keys().cloned().collect());
             let mut after = read_started(client, &cluster, topics, sync_topics).await?;
@@ -345,7 +345,7 @@ async fn read_topics(
         _ => {
             let all = client.metadata(None).await?;
             if let Some(memory) = LogMemory::of(client) {
-                memory.mirrors.note_listed(&all);
+                memory.mirrors.record_listed(&all);
             }
             (all, BTreeSet::new())
         }
@@ -426,7 +426,7 @@ fn moved(
     moved
 }
 
-/// Notes high watermarks that were read just now, for the rate at which the logs grow.
+/// Records high watermarks that were read just now, for the rate at which the logs grow.
 pub(crate) fn remember(
     memory: &LogMemory,
     topics: &Answers<Arc<str>, TopicMetadata>,

@@ -30,7 +30,7 @@ pub(crate) struct Precision {
 }
 
 /// The positions on a partition whose milestones are wanted, and the high watermark.
-pub(crate) type Wanted = BTreeMap<TopicPartition, (BTreeSet<i64>, i64)>;
+pub(crate) type TimeQuery = BTreeMap<TopicPartition, (BTreeSet<i64>, i64)>;
 
 /// What searches have found in each log.
 #[derive(Debug, Clone, Default)]
@@ -77,7 +77,7 @@ impl Timelines {
     pub async fn search(
         &mut self,
         client: &impl ClusterClient,
-        mut wanted: Wanted,
+        mut wanted: TimeQuery,
         now_ms: i64,
         precision: Precision,
     ) {

@@ -90,11 +90,11 @@ impl EpochEnds {
 impl ClusterState {
     /// The discovered readers of a topic, as a policy reads their commits.
     pub(crate) fn discovered_readers_under(&self, topic: &Arc<str>, policy: &ReadersPolicy) -> Vec<Reader> {
-        self.doubting_last_read(self.discovered_readers(topic), topic, policy)
+        self.with_last_read_checked(self.discovered_readers(topic), topic, policy)
     }
 
     /// A group under `commitLastRead` is one further than its commit, so it is beyond an epoch that ends there.
-    pub(crate) fn doubting_last_read(
+    pub(crate) fn with_last_read_checked(
         &self,
         mut readers: Vec<Reader>,
         topic: &Arc<str>,
@@ -120,7 +120,7 @@ impl ClusterState {
 
 /// Makes the positions unknown that lie beyond the end of their epoch, in a poll that `began` then. Where a leader fails
 /// to report that end, its log becomes unknown. Returns the commits that later polls compare theirs with.
-pub(super) async fn doubt_truncated(
+pub(super) async fn mark_truncated(
     client: &impl ClusterClient,
     topics: &Answers<Arc<str>, TopicMetadata>,
     groups: &mut ClusterGroups,
@@ -133,7 +133,8 @@ pub(super) async fn doubt_truncated(
     for commit in std::mem::take(&mut groups.epoch_commits) {
         let Some(mut past) = past_epoch(
             &commit.partition,
-            (commit.leader_epoch, commit.offset),
+            commit.leader_epoch,
+            commit.offset,
             topics,
             logs,
         ) else {
@@ -165,7 +166,7 @@ pub(super) async fn doubt_truncated(
                 groups.at_epoch_end.push(commit.clone())
             }
             Some(Ok(Some(end))) if *end < commit.offset && !Defence::Epochs.is_removed() => {
-                groups.doubt_epoch(&commit);
+                groups.mark_beyond_epoch(&commit);
                 is_watched = true;
             }
             _ => {}
@@ -198,7 +199,7 @@ fn epochs_of_gone(
     for (topic, metadata) in answered(topics) {
         for (partition, epoch) in remembered.past_epochs(topic, metadata, groups) {
             let key = TopicPartition::new(topic, partition);
-            wanted.extend(past_epoch(&key, (epoch, i64::MAX), topics, logs).map(|past| (key, past)));
+            wanted.extend(past_epoch(&key, epoch, i64::MAX, topics, logs).map(|past| (key, past)));
         }
     }
     wanted
@@ -207,7 +208,8 @@ fn epochs_of_gone(
 /// The epoch of a commit, if a later leader may have cut the log before a record that the commit passes or names.
 fn past_epoch(
     key: &TopicPartition,
-    (epoch, offset): (i32, i64),
+    epoch: i32,
+    offset: i64,
     topics: &Answers<Arc<str>, TopicMetadata>,
     logs: &Answers<TopicPartition, LogOffsets>,
 ) -> Option<PastEpoch> {

@@ -99,7 +99,8 @@ impl Standstill {
 /// seconds after the poll. Those that have advanced are live.
 pub(super) async fn find_live(
     client: &impl ClusterClient,
-    (state, polled_at): (&ClusterState, Instant),
+    state: &ClusterState,
+    polled_at: Instant,
     survey: &mut Survey,
     policy: impl Fn(&str) -> ReadersPolicy,
 ) {

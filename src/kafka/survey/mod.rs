@@ -116,8 +116,8 @@ impl Surveyor {
         self.progress.clone()
     }
 
-    /// Notes that a topic was compacted, for a time that no survey may have seen.
-    pub(crate) fn note_compaction(&self, topic: &str, now_ms: i64) {
+    /// Records that a topic was compacted, for a time that no survey may have seen.
+    pub(crate) fn record_compaction(&self, topic: &str, now_ms: i64) {
         Arc::make_mut(&mut self.memory.lock().next_records).follow_compaction([topic], now_ms);
     }
 
@@ -179,7 +179,7 @@ impl Surveyor {
         .await?;
         request.now_ms = clock.wall_ms();
         let mut survey = self.survey_expecting(client, &now, &request, &policy, 0).await;
-        expiring::find_live(client, (&now.state, polled_at), &mut survey, policy).await;
+        expiring::find_live(client, &now.state, polled_at, &mut survey, policy).await;
         Ok((survey, now))
     }
 

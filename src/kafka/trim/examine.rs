@@ -14,7 +14,7 @@ use crate::observe::memory::LogMemory;
 use crate::observe::next_records::{NextRecord, UnreadFrom};
 use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
-use crate::observe::timeline::{Milestone, Precision, Timelines, Wanted};
+use crate::observe::timeline::{Milestone, Precision, TimeQuery, Timelines};
 
 /// So few offsets at the end of a log may all be transaction markers, which no reader commits past.
 const MAX_MARKERS: i64 = 64;
@@ -171,7 +171,7 @@ async fn milestones(
     facts: &Answers<TopicPartition, TrimmableLog>,
     offsets: Vec<(TopicPartition, i64)>,
 ) -> Vec<(TopicPartition, Option<Milestone>)> {
-    let (mut wanted, mut latest_ms) = (Wanted::new(), 0);
+    let (mut wanted, mut latest_ms) = (TimeQuery::new(), 0);
     for (key, offset) in &offsets {
         if let Some(Ok(facts)) = facts.get(key) {
             wanted.insert(key.clone(), ([*offset].into(), facts.high_watermark));

@@ -17,7 +17,7 @@ pub enum ChangeError {
     /// The address leads to the cluster with this id by now.
     #[error("this address leads to the cluster {0}, but the managed topics belong to another cluster")]
     OtherCluster(String),
-    /// It cannot be noted.
+    /// Its intent cannot be stored.
     #[error(transparent)]
     Durable(#[from] NotDurable),
 }

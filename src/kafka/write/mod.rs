@@ -250,7 +250,7 @@ impl<C: ClusterClient> Sender<'_, C> {
         for (key, result) in send_by(deadline, self.client.delete_records_at(leader, &below)).await {
             if let (Some(id), Some(offset)) = (ids.get(&key.topic), below.get(&key)) {
                 let mut sent = self.writer.sent.lock();
-                sent.trimmed((&key, *id), *offset, &result, Instant::now());
+                sent.trimmed(&key, *id, *offset, &result, Instant::now());
             }
             trimmed.insert(key, result.map_err(WriteError::from));
         }

@@ -111,7 +111,7 @@ pub struct DeletionEvidence {
 
 /// Why a topic is not deleted yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DeletionObstacle {
+pub enum DeletionBlocked {
     /// Its delay lasts until this time, ms, or the clock that says otherwise is in doubt.
     NotDue(i64),
     Blocked,
@@ -149,7 +149,8 @@ impl Permit {
     fn decided(
         decision: &Decision,
         seen: &TopicMetadata,
-        (write, grounds): (Write, &'static str),
+        write: Write,
+        grounds: &'static str,
         read_at: Instant,
     ) -> Option<Self> {
         let facts = decision.facts();
@@ -207,7 +208,7 @@ impl Permit {
         read_at: Instant,
     ) -> Result<Option<(Self, Overrides)>, PlanError> {
         let mut wanted = edits(&change.before, &change.after);
-        // Compaction ends only with a whole change, which remembers that the topic was a table.
+        // Compaction ends only with a whole change, which remembers that the topic was compacted.
         let compacts = |policy: &String| CleanupPolicy::parse(policy).compact;
         wanted.retain(|edit| edit.name != CLEANUP_POLICY || edit.value.as_ref().is_some_and(compacts));
         let after = with_raises(settings, &change.before, &wanted)?;
@@ -232,7 +233,7 @@ impl Permit {
         };
         let write = Write::Alter(AlterKind::Lower, config_edits(&alteration.edits));
         let seen = state.metadata(&facts.topic)?;
-        Some(Self::decided(decision, seen, (write, grounds), checked_at)?.replacing(present))
+        Some(Self::decided(decision, seen, write, grounds, checked_at)?.replacing(present))
     }
 
     /// Sets back those changes of another client that `undo` takes back and that keep less under the `settings`, and the
@@ -243,7 +244,8 @@ impl Permit {
     /// When a value is invalid.
     pub(crate) fn repair(
         topic: &Arc<str>,
-        (former, present): (&Overrides, &Overrides),
+        former: &Overrides,
+        present: &Overrides,
         undo: &[ConfigEdit],
         settings: &SettingsByBroker,
         read_at: Instant,
@@ -256,17 +258,17 @@ impl Permit {
         Ok((restored != *present).then_some((permit, restored)))
     }
 
-    /// `None` unless each edit gives a key the value from before the change of `note`.
+    /// `None` unless each edit gives a key the value from before the change of `intent`.
     pub fn restore(
         topic: &Arc<str>,
-        note: &WriteIntent,
+        intent: &WriteIntent,
         edits: Vec<ConfigEdit>,
         now: Instant,
     ) -> Option<Self> {
         let grounds = "our own change is not verified, and these are the values from before it";
-        let is_former = |edit: &ConfigEdit| note.before.get(&edit.name) == edit.value.as_ref();
+        let is_former = |edit: &ConfigEdit| intent.before.get(&edit.name) == edit.value.as_ref();
         (edits.iter().all(is_former)).then(|| {
-            Self::new(topic, Write::Alter(AlterKind::Restore, edits), grounds, now).replacing(&note.after)
+            Self::new(topic, Write::Alter(AlterKind::Restore, edits), grounds, now).replacing(&intent.after)
         })
     }
 
@@ -287,7 +289,7 @@ impl Permit {
         let seen = seen.ok_or_else(|| refusal(Reason::Unsupported, "the id of the topic is unknown"))?;
         let write = Write::Trim(below.clone(), Box::new(evidence.spec.clone()));
         let grounds = "the records are older than olderThan, and every counted reader has read them";
-        Self::decided(decision, seen, (write, grounds), evidence.polled_at).ok_or_else(blocked)
+        Self::decided(decision, seen, write, grounds, evidence.polled_at).ok_or_else(blocked)
     }
 
     /// # Errors
@@ -296,20 +298,20 @@ impl Permit {
         decision: &Decision,
         seen: &TopicMetadata,
         evidence: DeletionEvidence,
-    ) -> Result<Self, DeletionObstacle> {
+    ) -> Result<Self, DeletionBlocked> {
         let (now_ms, checked_at) = (evidence.now_ms, evidence.checked_at);
         let since_ms = evidence.read_to_end_since_ms.unwrap_or(now_ms).min(now_ms);
         let is_to_come = |due_ms: &i64| now_ms < *due_ms || !evidence.is_clock_trusted;
         if let Some(due_ms) = evidence.due_ms.filter(is_to_come) {
-            return Err(DeletionObstacle::NotDue(due_ms));
+            return Err(DeletionBlocked::NotDue(due_ms));
         }
         let grounds =
             "its Topic is deleted with the policy Delete, and the guard has allowed that for a minute";
-        let permit = Self::decided(decision, seen, (Write::DeleteTopic, grounds), checked_at);
+        let permit = Self::decided(decision, seen, Write::DeleteTopic, grounds, checked_at);
         match permit.filter(|_| decision.facts().action == Action::DeleteTopic) {
-            None => Err(DeletionObstacle::Blocked),
+            None => Err(DeletionBlocked::Blocked),
             Some(_) if now_ms.saturating_sub(since_ms) < READ_TO_END_FOR_MS => {
-                Err(DeletionObstacle::ReadToEndSince(since_ms))
+                Err(DeletionBlocked::ReadToEndSince(since_ms))
             }
             Some(permit) => Ok(permit),
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-/// A manager retries for this long. The change then stays noted, and the next poll resumes it.
+/// A manager retries for this long. The intent then stays stored, and the next poll resumes it.
 const RETRY_FOR: Duration = Duration::from_secs(15);
 /// A command retries for at least this long, which outlasts the restart of a broker.
 const COMMAND_RETRIES_FOR: Duration = Duration::from_secs(120);

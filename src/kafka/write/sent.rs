@@ -75,7 +75,8 @@ impl SentWrites {
 
     pub fn trimmed(
         &mut self,
-        (key, id): (&TopicPartition, Uuid),
+        key: &TopicPartition,
+        id: Uuid,
         offset: i64,
         result: &Result<(), ClusterError>,
         now: Instant,

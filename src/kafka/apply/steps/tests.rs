@@ -42,7 +42,7 @@ fn fault() -> impl Strategy<Value = Fault> {
 
 struct Cluster {
     overrides: Overrides,
-    note: Option<WriteIntent>,
+    intent: Option<WriteIntent>,
     is_behind: bool,
     /// A reset since the last verification: the moment that no protocol covers.
     is_reset: bool,
@@ -67,9 +67,9 @@ impl Cluster {
 
     fn take(&mut self, step: &Step, after: &Overrides) -> StepResult {
         match step {
-            Step::Ask(_) | Step::Wait(_) | Step::Finish(_) => {}
+            Step::Validate(_) | Step::Wait(_) | Step::Finish(_) => {}
             Step::Check => return StepResult::Checked(self.are_readers_safe(after)),
-            Step::Store(note) => self.note = Some(note.clone()),
+            Step::Store(intent) => self.intent = Some(intent.clone()),
             Step::Alter(edits) | Step::RollBack(edits) => self.alter(edits),
             Step::Verify => {
                 self.is_reset = false;
@@ -78,7 +78,7 @@ impl Cluster {
                     overrides: Some(self.overrides.clone()),
                 });
             }
-            Step::DropNote => self.note = None,
+            Step::ClearIntent => self.intent = None,
         }
         StepResult::Done
     }
@@ -94,16 +94,16 @@ fn overrides(pairs: &[(&str, &str)]) -> Overrides {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 5_000, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// However it ends, no note is left, and the lower limit is in force only where the reader is safe.
+    /// However it ends, no intent is left, and the lower limit is in force only where the reader is safe.
     #[test]
-    fn no_interruption_leaves_a_note_or_a_reader_at_risk(
+    fn no_interruption_leaves_an_intent_or_a_reader_at_risk(
         faults in prop::collection::vec(fault(), 0..30),
         is_behind in any::<bool>(),
     ) {
         let before = overrides(&[("retention.ms", "1000"), ("segment.ms", "7")]);
         let after = overrides(&[("retention.ms", "100"), ("flush.ms", "9")]);
         let change = WriteIntent { request_id: "1".to_owned(), before: before.clone(), after: after.clone(), ..WriteIntent::default() };
-        let mut cluster = Cluster { overrides: before.clone(), note: None, is_behind, is_reset: false };
+        let mut cluster = Cluster { overrides: before.clone(), intent: None, is_behind, is_reset: false };
         let mut apply = Apply::new(change.clone());
         let mut faults = faults.into_iter();
         let outcome = loop {
@@ -133,8 +133,8 @@ proptest! {
                 _ => cluster.take(&step, &after),
             };
             if is_killed || matches!(fault, Fault::KilledAfter) {
-                apply = match cluster.note.clone() {
-                    Some(note) => Apply::resume(note),
+                apply = match cluster.intent.clone() {
+                    Some(intent) => Apply::resume(intent),
                     None => break ApplyOutcome::NotApplied,
                 };
                 continue;
@@ -142,7 +142,7 @@ proptest! {
             let result = if matches!(fault, Fault::ReplyLost) { StepResult::Failed } else { result };
             apply = apply.report(&result);
         };
-        prop_assert_eq!(&cluster.note, &None);
+        prop_assert_eq!(&cluster.intent, &None);
         let is_in_force = cluster.overrides.get("retention.ms") == after.get("retention.ms");
         prop_assert!(is_in_force || outcome != ApplyOutcome::Applied);
         prop_assert!(!is_in_force || !cluster.is_behind || cluster.is_reset, "{:?}", outcome);
@@ -155,14 +155,14 @@ proptest! {
 
 #[test]
 fn only_our_own_keys_are_set_back() {
-    let note = WriteIntent {
+    let intent = WriteIntent {
         request_id: String::new(),
         at_ms: 0,
         logs: Vec::new(),
         before: overrides(&[("retention.ms", "1000")]),
         after: overrides(&[("retention.ms", "100"), ("retention.bytes", "5")]),
     };
-    let apply = Apply::resume(note);
+    let apply = Apply::resume(intent);
     let now = overrides(&[("retention.ms", "100"), ("retention.bytes", "7")]);
     let back: Vec<String> = apply.edits_back(&now).into_iter().map(|edit| edit.name).collect();
     assert_eq!(back, ["retention.ms"]);
@@ -170,7 +170,7 @@ fn only_our_own_keys_are_set_back() {
 
 #[test]
 fn a_reader_that_moved_back_in_between_gets_the_old_limit_again() {
-    let note = WriteIntent {
+    let intent = WriteIntent {
         request_id: String::new(),
         at_ms: 0,
         logs: Vec::new(),
@@ -183,7 +183,7 @@ fn a_reader_that_moved_back_in_between_gets_the_old_limit_again() {
             readers_are_safe,
         })
     };
-    let apply = Apply::new(note)
+    let apply = Apply::new(intent)
         .report(&StepResult::Done)
         .report(&StepResult::Checked(true))
         .report(&StepResult::Done)
@@ -202,16 +202,16 @@ fn a_reader_that_moved_back_in_between_gets_the_old_limit_again() {
 #[test]
 fn a_change_that_is_partly_in_force_is_rolled_back() {
     let lag = ("min.compaction.lag.ms", "70");
-    let note = WriteIntent {
+    let intent = WriteIntent {
         after: overrides(&[("cleanup.policy", "compact"), lag]),
         ..WriteIntent::default()
     };
-    let unanswered = Apply::new(note.clone())
+    let unanswered = Apply::new(intent.clone())
         .report(&StepResult::Done)
         .report(&StepResult::Checked(true))
         .report(&StepResult::Done)
         .report(&StepResult::Failed);
-    for apply in [Apply::resume(note), unanswered] {
+    for apply in [Apply::resume(intent), unanswered] {
         let apply = apply.report(&StepResult::Verified(Verification {
             overrides: Some(overrides(&[lag])),
             readers_are_safe: true,

@@ -23,7 +23,7 @@ fn obstacle(
     topic_id: Uuid,
     outcome: Outcome,
     evidence: DeletionEvidence,
-) -> Option<DeletionObstacle> {
+) -> Option<DeletionBlocked> {
     let policy = ReadersPolicy::default();
     let losses = check_readers(&[], &[], &policy, &mut |_, _| None).on("orders");
     let mut facts = Facts::new(format_id(topic_id), action, &policy, losses);
@@ -41,7 +41,7 @@ fn a_decision_permits_nothing_else_and_nothing_on_another_topic() {
         (Action::DeleteTopic, Uuid::nil()),
     ] {
         let found = obstacle(action, topic_id, Outcome::Applied, read_to_end());
-        assert_eq!(found, Some(DeletionObstacle::Blocked));
+        assert_eq!(found, Some(DeletionBlocked::Blocked));
     }
 }
 
@@ -52,7 +52,7 @@ fn change(before: &str, after: &str) -> WriteIntent {
 
 #[test]
 fn a_topic_is_deleted_after_a_minute_without_unread_records() {
-    use DeletionObstacle::*;
+    use DeletionBlocked::*;
     for (checked, since_ms, expected) in [
         (Outcome::Refused, Some(NOW_MS - 60_000), Some(Blocked)),
         (Outcome::Applied, None, Some(ReadToEndSince(NOW_MS))),
@@ -97,7 +97,7 @@ fn a_delay_ends_by_a_clock_that_is_trusted() {
             ..read_to_end()
         };
         let found = obstacle(Action::DeleteTopic, seen().id, Outcome::Applied, evidence);
-        assert_eq!(found, (!is_due).then_some(DeletionObstacle::NotDue(due_ms)));
+        assert_eq!(found, (!is_due).then_some(DeletionBlocked::NotDue(due_ms)));
     }
 }
 
