@@ -26,31 +26,25 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt, stream};
 use kafka_protocol::messages::FindCoordinatorRequest;
 use kafka_protocol::protocol::StrBytes;
+use support::kafka::{Kafka, NODE_ID};
+use support::manual_clock::ManualClock;
+use support::many_topics::{addresses, commit_all, create_topics, produce};
+use support::temp::TempDir;
 use tidemark_core::contract::{DesiredTopic, IgnoredReader, Owner, TrimPolicy, WhenNone};
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_core::telemetry::exposition::Exposition;
-use tidemark_kafka::edits;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::manage::Exporter;
-use tidemark_kafka::observe::settings::overrides;
-use tidemark_kafka::{ClusterState, plan};
-use tidemark_kafka::{TopicRecord, TopicRecords};
+use tidemark_kafka::{ClusterState, TopicRecord, TopicRecords, edits, overrides, plan};
 use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, TopicPartition, Traffic};
 use tidemark_operator::backend::storage::Backend as _;
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource, Reporter};
 use tidemark_protocol::admin::ConfigResource;
 use tidemark_protocol::client::{Client, ClientRecord};
-
-use tokio_util::sync::CancellationToken;
-
 use tidemark_testkit as support;
-
-use support::kafka::{Kafka, NODE_ID};
-use support::manual_clock::ManualClock;
-use support::many_topics::{addresses, commit_all, create_topics, produce};
-use support::temp::TempDir;
+use tokio_util::sync::CancellationToken;
 
 const PARTITIONS: i32 = 12;
 /// Requests of a poll besides fetches.

@@ -4,9 +4,7 @@ use std::time::{Duration, Instant};
 
 use futures::{StreamExt as _, stream};
 use tidemark_core::units::DAY_MS;
-use tidemark_kafka::edits;
-use tidemark_kafka::observe::settings::describe_topic;
-use tidemark_kafka::observe::settings::overrides;
+use tidemark_kafka::{describe_topic, edits, overrides};
 use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 
 use crate::moving::{BATCH, append};

@@ -3,7 +3,7 @@
 //! Two things are weaker here than on the engine, because no disk and no lock are at hand: the would-be log
 //! start is an upper bound, and check and change are not atomic.
 mod ages;
-pub mod apply;
+mod apply;
 mod check;
 mod edits;
 mod error;
@@ -14,7 +14,7 @@ mod fake_client;
 mod leadership;
 pub mod manage;
 mod memory;
-pub mod observe;
+mod observe;
 mod outside;
 pub mod planned;
 pub mod survey;
@@ -22,6 +22,7 @@ mod topic;
 mod trim;
 mod write;
 
+pub use apply::clamp_mark;
 pub use check::bounds::{
     ClusterLog, Proof, ReaderCheck, ReaderVerdict, SizeProof, TimeProof, Unread, arrivals_bytes,
 };
@@ -35,7 +36,8 @@ pub use leadership::Leadership;
 pub use observe::assumptions::{Assumption, assumptions};
 pub(crate) use observe::groups::ClusterGroups;
 pub use observe::groups::ReadersIncomplete;
-pub use observe::settings::CHECK_INTERVAL;
+pub use observe::settings::fallback::{FALLBACK_RETENTION_MS, FALLBACK_WARNING, FallbackRisk};
+pub use observe::settings::{describe, describe_broker, describe_topic, overrides};
 pub use observe::snapshot::{POLL_INTERVAL, until_next_poll};
 pub use observe::state::ClusterState;
 pub(crate) use observe::state::LogOffsets;

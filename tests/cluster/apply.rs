@@ -7,7 +7,7 @@ use serde_json::Value;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_engine::upkeep::health::file_system;
-use tidemark_kafka::observe::settings::{describe_topic, overrides};
+use tidemark_kafka::{describe_topic, overrides};
 use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::{Client, ClientRecord};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
-use tidemark_kafka::observe::settings::overrides;
+use tidemark_kafka::overrides;
 use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource};
 use tidemark_protocol::client::{Client, ClientRecord};

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::TopicRecords;
-use tidemark_kafka::observe::settings::overrides;
+use tidemark_kafka::{TopicRecords, overrides};
 use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::observe::settings::overrides;
+use tidemark_kafka::overrides;
 use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource};
 use tidemark_protocol::client::{Client, ClientRecord};

@@ -3,7 +3,7 @@
 use axum::http::Method;
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka::observe::settings::overrides;
+use tidemark_kafka::overrides;
 use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
 use tidemark_protocol::admin::ConfigResource;
 use tidemark_protocol::client::{Client, ClientRecord};

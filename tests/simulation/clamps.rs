@@ -2,7 +2,7 @@
 use tidemark_core::contract::EventKind;
 use tidemark_core::contract::OnLoss;
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::apply::clamp_mark::{is_clamp, marked};
+use tidemark_kafka::clamp_mark::{is_clamp, marked};
 use tidemark_simulation::cluster::ORDERS;
 use tidemark_simulation::log::{DAY_MS, RECORD_BYTES, RETENTION_BYTES, RETENTION_MS};
 use tidemark_simulation::{Simulation, Spec};

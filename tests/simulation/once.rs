@@ -4,7 +4,7 @@ use std::time::Duration;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::apply::clamp_mark::marked;
+use tidemark_kafka::clamp_mark::marked;
 use tidemark_kafka::manage::once::ChangeEnd;
 use tidemark_simulation::cluster::{Health, ORDERS, PARTITIONS};
 use tidemark_simulation::log::{DAY_MS, RETENTION_MS, SEGMENT_MS};

@@ -8,7 +8,7 @@ use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::keys::{BrokerName, TOPIC_KEYS, TopicKey};
 use tidemark_core::suggestions;
 use tidemark_core::telemetry::text::shortened;
-use tidemark_kafka::observe::settings::fallback::FALLBACK_RETENTION_MS;
+use tidemark_kafka::FALLBACK_RETENTION_MS;
 use tidemark_operator::resource::target::Target;
 use tidemark_protocol::admin::{ConfigSource, ConfigSynonym};
 

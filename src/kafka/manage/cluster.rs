@@ -146,7 +146,7 @@ impl Cluster {
     }
 
     /// The watch on the wall clock, which has just seen it.
-    pub fn watched_clock(&self) -> MutexGuard<'_, ClockWatch> {
+    pub(crate) fn watched_clock(&self) -> MutexGuard<'_, ClockWatch> {
         let mut watch = self.clock_watch.lock();
         watch.observe(TrimTime::now(self.clock()));
         watch
@@ -158,7 +158,7 @@ impl Cluster {
     }
 
     /// Whether the wall clock is right, and was when `state` was read. One that was ahead has declared readers too far on.
-    pub fn trusts_clock(&self, state: &ClusterState) -> bool {
+    pub(crate) fn trusts_clock(&self, state: &ClusterState) -> bool {
         self.clock_doubted_until_ms().is_none() && !was_ahead(state.groups.located_ms, self.now_ms())
     }
 

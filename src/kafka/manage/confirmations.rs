@@ -38,7 +38,7 @@ impl Confirmations {
     }
 
     /// Whether the Topic has confirmed the trim and the readers of this record.
-    pub fn confirms_trim(&self, topic: &str, owner: &Owner, record: &TopicRecord) -> bool {
+    pub(crate) fn confirms_trim(&self, topic: &str, owner: &Owner, record: &TopicRecord) -> bool {
         self.has_declared(owner, |confirmed| {
             confirmed.topic == topic
                 && confirmed.policy.trim == record.policy.trim

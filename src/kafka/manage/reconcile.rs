@@ -63,7 +63,7 @@ impl Manager {
         }
     }
 
-    pub fn trim_controller(&self) -> TrimController<'_> {
+    pub(crate) fn trim_controller(&self) -> TrimController<'_> {
         TrimController {
             cluster: &self.cluster,
             memory: &self.trim,

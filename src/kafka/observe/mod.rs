@@ -16,7 +16,7 @@ mod outdated_epochs;
 pub(crate) mod positions;
 pub(crate) mod progress;
 pub(crate) mod samples;
-pub mod settings;
+pub(crate) mod settings;
 mod settled_ids;
 mod settling;
 pub(crate) mod sizes;

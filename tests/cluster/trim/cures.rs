@@ -1,5 +1,5 @@
 //! Trouble that blocks one topic or group, and the commands that are printed to end it.
-use tidemark_kafka::observe::settings::{describe_topic, overrides};
+use tidemark_kafka::{describe_topic, overrides};
 use tidemark_kafka_client::ClusterClient as _;
 
 use super::peers::{OFFSETS_TOPIC, now_ms};

@@ -1,6 +1,6 @@
 //! The engine or a broker, as a Kafka client sees it.
 use tidemark_core::settings::Overrides;
-use tidemark_kafka::observe::settings::overrides;
+use tidemark_kafka::overrides;
 use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};

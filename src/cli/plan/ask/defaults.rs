@@ -12,7 +12,7 @@ use tidemark_core::keys::{self, RETENTION_MS, TopicKey};
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::text;
 use tidemark_core::telemetry::text::shortened;
-use tidemark_kafka::observe::settings::fallback::{FALLBACK_WARNING, FallbackRisk};
+use tidemark_kafka::{FALLBACK_WARNING, FallbackRisk};
 use tidemark_operator::preview;
 use tidemark_operator::resource::target::Target;
 use tidemark_operator::resource::waiver::Waiver;

@@ -10,11 +10,10 @@ use tidemark_core::keys::TopicKey;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
-use tidemark_kafka::TopicRecord;
-use tidemark_kafka::observe::settings::fallback::FallbackRisk;
-use tidemark_kafka::observe::settings::{describe_broker, describe_topic, overrides};
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner, is_missing, replicas};
-use tidemark_kafka::{ClusterState, PlanError};
+use tidemark_kafka::{
+    ClusterState, FallbackRisk, PlanError, TopicRecord, describe_broker, describe_topic, overrides,
+};
 use tidemark_kafka_client::{ClusterClient, TopicMetadata};
 use tidemark_operator::backend::kafka::manifests::{self, AppliedManifest, EarlierManifest, ManifestVersion};
 use tidemark_operator::resource::target::Target;

@@ -79,7 +79,7 @@ impl GroupMemory {
     }
 
     /// Its progress with a poll that its positions have not taken in yet.
-    pub fn progress_after(&self, poll: &GroupPoll<'_>) -> GroupProgress {
+    pub(crate) fn progress_after(&self, poll: &GroupPoll<'_>) -> GroupProgress {
         self.progress.after(self.sighting(poll), poll.topic.now_ms)
     }
 
