@@ -12,9 +12,9 @@ use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
-use crate::batcher::Batcher;
-use crate::dynamic::DynClient;
-use crate::{
+use super::batcher::Batcher;
+use super::dynamic::DynClient;
+use super::{
     Answers, Cache, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators,
     FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, LogDirectory, OffsetAt,
     Positions, ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition,

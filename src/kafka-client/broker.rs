@@ -10,8 +10,8 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::connection::BrokerConnection;
+use super::connector::Connector;
 use super::deadline::check_deadline;
-use super::options::Connector;
 use super::requests::{Api, RawResponse, TypedRequest, decode};
 use super::throttle::throttle_time;
 use super::{ClusterError, ClusterErrorKind};

@@ -15,8 +15,8 @@ use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::broker::BrokerClient;
-use super::requests::{CREATE_TOPICS, TypedRequest as _};
-use super::routing::{Routing, text};
+use super::requests::{CREATE_TOPICS, TypedRequest as _, text};
+use super::routing::Routing;
 use super::settings::TOPIC;
 use super::throttle::MAX_THROTTLE;
 use super::topics::created;

@@ -11,10 +11,10 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{
 use kafka_protocol::messages::{GroupId, OffsetFetchRequest, OffsetForLeaderEpochRequest, TopicName};
 
 use super::broker::BrokerClient;
-use super::kafka_client::{MAX_PARTITIONS, for_groups};
 use super::offsets::by_topic;
 use super::requests::TypedRequest as _;
-use super::routing::{Routing, text};
+use super::requests::{MAX_PARTITIONS, for_groups, text};
+use super::routing::Routing;
 use super::{Answers, ClusterError, Positions, TopicPartition};
 
 /// The first version of `OffsetFetch` that has `require_stable` (KIP-447).

@@ -18,8 +18,8 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::address::host_of;
+use super::connector::Connector;
 use super::login::Login;
-use super::options::Connector;
 use super::race::first_success;
 use super::requests::{API_VERSIONS, Api, RawResponse, TypedRequest, decode};
 use super::{ClusterError, ClusterErrorKind};

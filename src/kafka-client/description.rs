@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::ClusterError;
 use super::broker::BrokerClient;
-use super::options::Connector;
+use super::connector::Connector;
 use super::requests::TypedRequest as _;
 
 /// The last version of `Metadata` that has what a client may do to the cluster; KIP-700 moved that into

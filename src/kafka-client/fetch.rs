@@ -12,8 +12,8 @@ use tokio::time::{Instant, sleep};
 
 use super::broker::BrokerClient;
 use super::offsets::by_topic;
-use super::requests::{TypedRequest as _, decode};
-use super::routing::{Routing, text};
+use super::requests::{TypedRequest as _, decode, text};
+use super::routing::Routing;
 use super::throttle::{MAX_THROTTLE, throttle_time};
 use super::{Answers, ClusterError, ClusterErrorKind, FetchedBatches, NeededAcl, TopicPartition};
 

@@ -16,8 +16,8 @@ use super::commits::{Commits, Consistency};
 use super::fetch::BatchFetcher;
 use super::loaded::{Coordinators, Loaded};
 use super::offsets::by_topic;
-use super::requests::{Api, STREAMS_GROUP_DESCRIBE, TypedRequest};
-use super::routing::{Routing, metadata_request, text};
+use super::requests::{MAX_PARTITIONS, STREAMS_GROUP_DESCRIBE, TypedRequest, for_groups, text};
+use super::routing::{Routing, metadata_request};
 use super::settings::{BROKER, TOPIC};
 use super::sizes::{LogDirectory, SizeReader};
 use super::{
@@ -27,13 +27,9 @@ use super::{
     Traffic, map_answers, streams_groups,
 };
 
-/// Groups, partitions, and topics or brokers in one request.
+/// Groups, and topics or brokers in one request.
 const MAX_GROUPS: usize = 250;
-pub(super) const MAX_PARTITIONS: usize = 50_000;
 const MAX_RESOURCES: usize = 1_000;
-
-/// The size of a response for several groups, bytes; beyond it, fewer are requested at once.
-const MAX_BYTES_OF_GROUPS: usize = 2 << 20;
 
 /// A client of one cluster. It keeps a connection to each broker that it needs, and others for fetches and sizes.
 #[derive(Debug)]
@@ -490,15 +486,6 @@ impl ClusterClient for KafkaClient {
         below: &BTreeMap<TopicPartition, i64>,
     ) -> Answers<TopicPartition, ()> {
         self.routing.delete_records(Some(leader), below).await
-    }
-}
-
-/// One group cannot be split, and has the usual limit.
-pub(super) fn for_groups(api: Api, groups: usize) -> Api {
-    if groups > 1 {
-        api.limited_to(MAX_BYTES_OF_GROUPS)
-    } else {
-        api
     }
 }
 

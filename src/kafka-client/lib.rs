@@ -10,10 +10,9 @@ mod batching_client;
 mod broker;
 mod cache;
 mod changes;
-mod command_config;
 mod commits;
 mod connection;
-mod credential_file;
+mod connector;
 mod deadline;
 mod description;
 mod dynamic;
@@ -26,13 +25,10 @@ mod kafka_client;
 mod loaded;
 mod login;
 mod offsets;
-mod options;
-mod properties;
 mod race;
 mod record_deletion;
 mod requests;
 mod routing;
-mod sasl;
 mod settings;
 mod share_groups;
 #[cfg(test)]
@@ -53,21 +49,20 @@ pub use batcher::Batcher;
 pub use batching_client::BatchingClient;
 pub use cache::Cache;
 pub use changes::ChangeRequest;
-pub use command_config::ClientProperties;
 pub use commits::Commits;
+pub use connector::command_config::ClientProperties;
+pub use connector::{ConnectOptions, Connector};
 pub use deadline::{check_deadline, has_passed, send_by};
 pub use error::{ClusterError, ClusterErrorKind};
 pub use groups::{GroupDescription, GroupListing, GroupMember, GroupType, Positions};
 pub use kafka_client::KafkaClient;
 pub use loaded::{Coordinators, Loaded, OFFSETS_TOPIC};
+pub use login::sasl::{Credentials, PasswordMechanism};
 pub use login::{
     AwsCredentials, AwsIdentity, ClientCredentials, Extensions, Login, MskSigner, TokenEndpoint, TokenSource,
     msk_region,
 };
 pub use offsets::{FetchedBatches, ListedOffset, OffsetAt, TopicPartition};
-pub use options::{ConnectOptions, Connector};
-pub use requests::read_as_any_answer;
-pub use sasl::{Credentials, PasswordMechanism};
 pub use settings::DEFAULTS_IN_OTHER_UNITS;
 pub use settings::Setting;
 pub use share_groups::ShareProgress;
@@ -375,6 +370,14 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
     ) -> impl Future<Output = Answers<TopicPartition, ()>> + Send {
         self.delete_records(below)
     }
+}
+
+/// Reads `body` as the response to each request in each version, and returns to how many requests it is one; for
+/// hostile input.
+pub fn read_as_any_answer(body: &[u8]) -> usize {
+    let streams = streams_groups::read(body).is_ok();
+    let shares = (0..=1).filter(|version| share_groups::read(body, *version).is_ok());
+    requests::count_decoded(body) + usize::from(streams) + shares.count().min(1)
 }
 
 fn unsupported<'a, V>(partitions: impl Iterator<Item = &'a TopicPartition>) -> Answers<TopicPartition, V> {

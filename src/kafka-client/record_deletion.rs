@@ -8,9 +8,10 @@ use kafka_protocol::messages::{DeleteRecordsRequest, TopicName};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::broker::BrokerClient;
-use super::kafka_client::{MAX_PARTITIONS, list_offsets_request};
+use super::kafka_client::list_offsets_request;
 use super::offsets::by_topic;
-use super::routing::{Routing, text};
+use super::requests::{MAX_PARTITIONS, text};
+use super::routing::Routing;
 use super::{Answers, ClusterError, ListedOffset, NeededAcl, TopicPartition};
 
 /// Kafka's `IsolationLevel.READ_COMMITTED`.

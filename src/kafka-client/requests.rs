@@ -1,10 +1,8 @@
 //! The requests that are sent, the versions in which each can be, and how responses are read.
 use bytes::Bytes;
 use kafka_protocol::messages as m;
-use kafka_protocol::protocol::{Decodable, Request};
+use kafka_protocol::protocol::{Decodable, Request, StrBytes};
 use tidemark_protocol::schema::{Schema, responses, walk};
-
-use super::{share_groups, streams_groups};
 
 /// Array elements that one response may hold; decoded they take about 100 bytes each.
 pub(super) const MAX_ELEMENTS: usize = 500_000;
@@ -12,6 +10,12 @@ pub(super) const MAX_ELEMENTS: usize = 500_000;
 /// Array elements that a metadata response may hold, which cannot be requested in parts. A partition with
 /// three replicas has seven elements, six of them of four bytes.
 const MAX_METADATA_ELEMENTS: usize = 2_500_000;
+
+/// Partitions in one request.
+pub(super) const MAX_PARTITIONS: usize = 50_000;
+
+/// The size of a response for several groups, bytes; beyond it, fewer are requested at once.
+const MAX_BYTES_OF_GROUPS: usize = 2 << 20;
 
 /// The size of a response without records, bytes.
 pub(super) const MAX_RESPONSE_BYTES: usize = 32 << 20;
@@ -125,6 +129,20 @@ pub(super) fn decode<R: TypedRequest>(response: RawResponse) -> Result<R::Respon
     R::Response::decode(&mut body, version).map_err(|error| error.to_string())
 }
 
+/// One group cannot be split, and has the usual limit.
+pub(super) fn for_groups(api: Api, groups: usize) -> Api {
+    if groups > 1 {
+        api.limited_to(MAX_BYTES_OF_GROUPS)
+    } else {
+        api
+    }
+}
+
+/// Text as the protocol crate holds it.
+pub(super) fn text(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
+}
+
 macro_rules! requests {
     ($($name:literal $request:ident $oldest:literal $newest:literal $response:ident,)*) => {
         $(impl TypedRequest for m::$request {
@@ -132,16 +150,11 @@ macro_rules! requests {
             const RESPONSE: Schema = responses::$response;
         })*
 
-        /// Reads `body` as the response to each request in each version, and returns to how many requests it is
-        /// one; for hostile input.
-        pub fn read_as_any_answer(body: &[u8]) -> usize {
-            let streams = streams_groups::read(body).is_ok();
-            let shares = (0..=1).filter(|version| share_groups::read(body, *version).is_ok()).count() > 0;
+        /// To how many of the typed requests `body` is a response, in any version.
+        pub(super) fn count_decoded(body: &[u8]) -> usize {
             let body = Bytes::copy_from_slice(body);
             let response = |version| RawResponse { version, body: body.clone() };
             let read = [
-                streams,
-                shares,
                 $(($oldest..=$newest).filter(|version| decode::<m::$request>(response(*version)).is_ok()).count() > 0,)*
             ];
             read.into_iter().filter(|read| *read).count()

@@ -12,16 +12,15 @@ use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
     DescribeClusterResponse, FindCoordinatorRequest, MetadataRequest, MetadataResponse, TopicName,
 };
-use kafka_protocol::protocol::StrBytes;
 use parking_lot::Mutex;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::{Instant, sleep};
 
 use super::address::{address, bootstrap_addresses};
 use super::broker::BrokerClient;
-use super::options::Connector;
+use super::connector::Connector;
 use super::race::first_success;
-use super::requests::{Api, TypedRequest};
+use super::requests::{Api, TypedRequest, text};
 use super::{Answers, ClusterError, ClusterErrorKind, Term, TopicMetadata, TopicPartition, failed_all};
 
 /// How often a key is asked for again while its broker moves, and the first pause; each pause is
@@ -533,11 +532,6 @@ pub(super) fn metadata_request(topics: Option<&BTreeSet<Arc<str>>>) -> MetadataR
     MetadataRequest::default()
         .with_topics(topics.map(|topics| topics.iter().map(named).collect()))
         .with_allow_auto_topic_creation(false)
-}
-
-/// Text as the protocol crate holds it.
-pub(super) fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
 }
 
 /// Whether another broker, or the same one a moment later, may answer.

@@ -7,9 +7,8 @@ use kafka_protocol::messages::{DescribeShareGroupOffsetsRequest, GroupId};
 use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
 
 use super::broker::BrokerClient;
-use super::kafka_client::for_groups;
-use super::requests::{DESCRIBE_SHARE_GROUP_OFFSETS, MAX_ELEMENTS};
-use super::routing::{Routing, text};
+use super::requests::{DESCRIBE_SHARE_GROUP_OFFSETS, MAX_ELEMENTS, for_groups, text};
+use super::routing::Routing;
 use super::{Answers, ClusterError, Positions, TopicPartition};
 
 /// Where a share group is.

@@ -11,7 +11,7 @@ use kafka_protocol::protocol::{Decodable, Encodable};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::routing::text;
+use super::requests::text;
 use super::*;
 
 async fn serve(mut stream: TcpStream) -> std::io::Result<()> {

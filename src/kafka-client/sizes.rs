@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 use tidemark_protocol::error_code::ErrorCode;
 use tokio::time::Instant;
 
-use super::routing::{Routing, text};
+use super::requests::text;
+use super::routing::Routing;
 use super::{Answers, ClusterError, NeededAcl, ReplicaOnDisk, TopicPartition};
 
 /// How long sizes are not requested from a cluster that has only ever let the request time out.

@@ -9,8 +9,7 @@ use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
-use super::requests::RawResponse;
-use super::routing::text;
+use super::requests::{RawResponse, text};
 use super::{Answers, ClusterError, NeededAcl, TopicPartition};
 
 /// Bit of Kafka's `AclOperation.DESCRIBE` in a set of authorized operations.

@@ -23,7 +23,7 @@ const LONGEST_FILE: usize = 1_000;
 const MAY_HAVE_CYCLES: [&str; 2] = ["broker", "log"];
 
 /// The other crates that still have a cycle. The list is exact, so a crate that loses its last one leaves it.
-const STILL_HAVE_CYCLES: &[&str] = &["core", "kafka-client"];
+const STILL_HAVE_CYCLES: &[&str] = &["core"];
 
 fn rust_files(directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();

@@ -4,6 +4,7 @@ mod cached;
 mod endpoints;
 mod msk;
 mod oauth;
+pub(crate) mod sasl;
 #[cfg(test)]
 mod tests;
 
@@ -20,7 +21,7 @@ use tidemark_net::secret::{Secret, read_token};
 pub use self::aws_identity::{AwsCredentials, AwsIdentity};
 pub use self::msk::{MskSigner, msk_region};
 pub use self::oauth::{ClientCredentials, TokenEndpoint};
-use super::sasl::{Credentials, PasswordMechanism};
+use self::sasl::{Credentials, PasswordMechanism};
 
 /// Who a client is, by SASL.
 #[derive(Debug, Clone)]

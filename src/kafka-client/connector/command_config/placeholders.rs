@@ -5,7 +5,7 @@ use std::path::Path;
 use tidemark_net::text::{decode, without_blank_lines};
 
 use super::ConfigFiles;
-use crate::properties::{Property, properties};
+use crate::connector::properties::{Property, properties};
 
 const PACKAGE: &str = "org.apache.kafka.common.config.provider";
 

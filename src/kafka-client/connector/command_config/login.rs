@@ -9,7 +9,7 @@ use tidemark_net::tls::store;
 
 use super::tls::read_location;
 use super::{CommandConfigError, UnusedProperties, jaas};
-use crate::properties::Property;
+use crate::connector::properties::Property;
 use crate::{
     AwsCredentials, AwsIdentity, ClientCredentials, Extensions, Login, MskSigner, PasswordMechanism,
     TokenEndpoint, TokenSource, msk_region,

@@ -3,8 +3,8 @@ use std::path::PathBuf;
 
 use parking_lot::Mutex;
 
+use super::Connector;
 use super::command_config::ClientProperties;
-use super::options::Connector;
 
 /// A properties file that is read again, with the stores and files that it names, after a broker has refused a login.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tidemark_net::secret::Secret;
 use tidemark_protocol::scram_client::ScramClient;
 
-use super::login::{Login, expiry_hint};
+use super::{Login, expiry_hint};
 
 /// How a password is shown to a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,14 +47,14 @@ pub enum Credentials {
 }
 
 /// What is left to send.
-pub(super) enum Exchange {
+pub(crate) enum Exchange {
     Plain,
     Bearer(Secret),
     Scram(Box<ScramClient>),
 }
 
 impl Login {
-    pub(super) fn mechanism(&self) -> &'static str {
+    pub(crate) fn mechanism(&self) -> &'static str {
         match self {
             Self::Password { mechanism, .. } => mechanism.name(),
             Self::Bearer { .. } => "OAUTHBEARER",
@@ -62,7 +62,7 @@ impl Login {
     }
 
     /// Whether others on the way to `peer` could read the password where there is no TLS.
-    pub(super) fn is_readable_on_the_way_to(&self, peer: IpAddr) -> bool {
+    pub(crate) fn is_readable_on_the_way_to(&self, peer: IpAddr) -> bool {
         let is_plain = matches!(
             self,
             Self::Password {
@@ -73,7 +73,7 @@ impl Login {
         is_plain && !peer.to_canonical().is_loopback()
     }
 
-    pub(super) async fn start(&self) -> Result<(Exchange, Bytes), String> {
+    pub(crate) async fn start(&self) -> Result<(Exchange, Bytes), String> {
         match self {
             Self::Password {
                 mechanism: PasswordMechanism::Plain,
@@ -113,7 +113,7 @@ impl Login {
 
 impl Exchange {
     /// The `reason` for which the broker refused, without the token, and with what to do about it.
-    pub(super) fn explain_refusal(&self, reason: &str) -> String {
+    pub(crate) fn explain_refusal(&self, reason: &str) -> String {
         match self {
             Exchange::Bearer(token) => {
                 let hint = expiry_hint(token.expose());
@@ -127,7 +127,7 @@ impl Exchange {
     }
 
     /// What to send after this challenge; `None` when the broker has proved and accepted all.
-    pub(super) fn next(&mut self, challenge: &[u8]) -> Result<Option<Bytes>, String> {
+    pub(crate) fn next(&mut self, challenge: &[u8]) -> Result<Option<Bytes>, String> {
         match self {
             Exchange::Plain => Ok(None),
             // A challenge is the reason of a refusal; the broker sends the error itself after this (RFC 7628,

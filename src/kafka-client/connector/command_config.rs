@@ -15,10 +15,10 @@ use tidemark_core::telemetry::text::escaped;
 
 pub(super) use self::files::ConfigFiles;
 use self::placeholders::Providers;
-use super::address::bootstrap_addresses;
-use super::login::Login;
-use super::options::{ConnectOptions, Connector};
 use super::properties::{Property, properties};
+use super::{ConnectOptions, Connector};
+use crate::address::bootstrap_addresses;
+use crate::login::Login;
 
 /// The longest `default.api.timeout.ms`, as in Java.
 const MAX_TIMEOUT_MS: u64 = i32::MAX as u64;

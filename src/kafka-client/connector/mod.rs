@@ -1,4 +1,8 @@
 //! Where a cluster is and how to connect to it.
+pub(crate) mod command_config;
+mod credential_file;
+mod properties;
+
 use std::borrow::Cow;
 use std::path::Path;
 use std::sync::Arc;
@@ -6,12 +10,12 @@ use std::time::Duration;
 
 use tokio_rustls::TlsConnector;
 
-use super::command_config::ConfigFiles;
-use super::credential_file::CredentialFile;
-use super::login::Login;
-use super::sasl::Credentials;
-use super::throttle::Throttle;
-use super::traffic::Traffic;
+use self::command_config::ConfigFiles;
+use self::credential_file::CredentialFile;
+use crate::login::Login;
+use crate::login::sasl::Credentials;
+use crate::throttle::Throttle;
+use crate::traffic::Traffic;
 
 /// The default timeout of a call.
 const DEADLINE: Duration = Duration::from_secs(30);
@@ -64,7 +68,7 @@ pub struct Connector {
     /// Who this client is.
     pub login: Option<Login>,
     pub(super) throttle: Arc<Throttle>,
-    pub(super) config_files: Arc<ConfigFiles>,
+    config_files: Arc<ConfigFiles>,
     file: Option<Arc<CredentialFile>>,
 }
 

@@ -8,7 +8,7 @@ use tidemark_net::tls::store::{self, KeyAndChain, KeystoreError, Passwords};
 use tokio_rustls::TlsConnector;
 
 use super::{CommandConfigError, ConfigFiles, UnusedProperties};
-use crate::properties::Property;
+use crate::connector::properties::Property;
 
 /// Files of a directory of CAs that are read.
 const MAX_CA_FILES: usize = 2_000;
