@@ -61,7 +61,7 @@ impl SeenCommits {
         let logs = Vec::from_iter((0..record.partitions).map(|partition| offsets(topic, partition)));
         let mut by_topic = self.by_topic.lock();
         let before = by_topic.remove(&record.id).unwrap_or_default();
-        let (mut seen, mut activities) = (SeenGroups::new(), Activities::default());
+        let (mut seen, mut activities) = (SeenGroups::new(), Vec::new());
         for group in groups {
             let (sum, committed_ms) = commits(group, record.id);
             let known = before.get(&group.group);
@@ -82,13 +82,13 @@ impl SeenCommits {
             };
             let progress = earlier.after(sighting, now_ms);
             seen.insert(Arc::clone(&group.group), (sum, progress));
-            activities.by_group.insert(
-                Arc::clone(&group.group),
-                progress.activity(sighting.membership, now_ms),
-            );
+            let activity = progress.activity(sighting.membership, now_ms);
+            activities.push((Arc::clone(&group.group), activity));
         }
         by_topic.extend((!seen.is_empty()).then_some((record.id, seen)));
-        activities
+        Activities {
+            by_group: activities.into_iter().collect(),
+        }
     }
 }
 

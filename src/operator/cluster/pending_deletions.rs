@@ -1,5 +1,6 @@
 //! `status.pendingDeletions` of a KafkaCluster: what is stored of a topic whose Topic is gone, until it goes too.
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::jiff::Timestamp;
@@ -24,9 +25,7 @@ pub(super) fn stored(record: &TopicRecord) -> Option<PendingDeletion> {
     let mut remembered = record.remembered().clone();
     // All records share one status, and `readers` has the `minAge`.
     remembered.min_age_ms = None;
-    remembered
-        .defaults
-        .retain(|key, _| effect(key) == Some(KeyEffect::Segments));
+    Arc::make_mut(&mut remembered.defaults).retain(|key, _| effect(key) == Some(KeyEffect::Segments));
     Some(PendingDeletion {
         owner: format!("{}/{}", owner.namespace, owner.name),
         uid: owner.uid.clone(),

@@ -1,7 +1,6 @@
 //! Tidies up the KafkaTopics that no KafkaCluster guards any more.
 use std::sync::Arc;
 
-use tidemark_kafka::POLL_INTERVAL;
 use tokio::sync::watch;
 
 use super::writer::KafkaTopicWriter;
