@@ -4,7 +4,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use kafka_protocol::messages::{DescribeLogDirsRequest, FetchRequest};
+use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
+use kafka_protocol::messages::{
+    DescribeClusterRequest, DescribeClusterResponse, DescribeLogDirsRequest, FetchRequest, MetadataRequest,
+    MetadataResponse,
+};
 use kafka_protocol::protocol::Request;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
@@ -16,6 +20,9 @@ use super::requests::{Api, RawResponse, TypedRequest, decode};
 use super::throttle::throttle_time;
 use super::{ClusterError, ClusterErrorKind};
 
+/// The last version of `Metadata` that has what a client may do to the cluster; KIP-700 moved that into
+/// `DescribeCluster`.
+const METADATA_WITH_OPERATIONS: i16 = 10;
 /// How long a connection may take to be ready, credentials included; another broker may answer meanwhile.
 const CONNECT: Duration = Duration::from_secs(10);
 
@@ -251,6 +258,48 @@ impl BrokerClient {
             problem: problem.into(),
         })
     }
+
+    /// By `DescribeCluster`, or by `Metadata` where the broker lacks that.
+    pub async fn describe_cluster(
+        &self,
+        connector: &Connector,
+        deadline: Instant,
+    ) -> Result<DescribeClusterResponse, ClusterError> {
+        let description = self.ask_for_description(connector, deadline).await?;
+        if description.error_code == 0 && description.brokers.is_empty() {
+            return Err(self.is_starting());
+        }
+        Ok(description)
+    }
+
+    /// The error of a response without brokers. A broker with ZooKeeper sends those until it hears from the controller.
+    pub fn is_starting(&self) -> ClusterError {
+        ClusterError::unreachable(&self.address, "it is starting, and knows no broker yet")
+    }
+
+    async fn ask_for_description(
+        &self,
+        connector: &Connector,
+        deadline: Instant,
+    ) -> Result<DescribeClusterResponse, ClusterError> {
+        let request = DescribeClusterRequest::default().with_include_cluster_authorized_operations(true);
+        let unsupported = match self
+            .send(connector, deadline, DescribeClusterRequest::API, &request)
+            .await
+        {
+            Err(unsupported) if unsupported.lacks_api() => unsupported,
+            response => return response,
+        };
+        let request = MetadataRequest::default()
+            .with_topics(Some(Vec::new()))
+            .with_allow_auto_topic_creation(false)
+            .with_include_cluster_authorized_operations(true);
+        let api = MetadataRequest::API.until(METADATA_WITH_OPERATIONS);
+        match self.send(connector, deadline, api, &request).await {
+            Err(error) if error.lacks_api() => Err(unsupported),
+            response => response.map(description),
+        }
+    }
 }
 
 /// The connection, if it can take a request.
@@ -258,4 +307,18 @@ async fn usable(connection: Option<BrokerConnection>, connector: &Connector) -> 
     let mut connection = connection?;
     let is_usable = connection.is_usable(connector).boxed().await;
     is_usable.then_some(connection)
+}
+
+fn description(metadata: MetadataResponse) -> DescribeClusterResponse {
+    let brokers = metadata.brokers.into_iter().map(|broker| {
+        DescribeClusterBroker::default()
+            .with_broker_id(broker.node_id)
+            .with_host(broker.host)
+            .with_port(broker.port)
+    });
+    DescribeClusterResponse::default()
+        .with_cluster_id(metadata.cluster_id.unwrap_or_default())
+        .with_controller_id(metadata.controller_id)
+        .with_brokers(brokers.collect())
+        .with_cluster_authorized_operations(metadata.cluster_authorized_operations)
 }

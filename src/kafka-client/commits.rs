@@ -66,93 +66,92 @@ pub(super) enum Consistency {
     Stable,
 }
 
-impl Routing {
-    /// The commits of groups at their coordinator.
-    pub(crate) async fn commits_at(
-        &self,
-        broker: Arc<BrokerClient>,
-        ids: Vec<Arc<str>>,
-        consistency: Consistency,
-    ) -> Result<Answers<Arc<str>, Commits>, ClusterError> {
-        let group = |id: &Arc<str>| {
-            OffsetFetchRequestGroup::default()
-                .with_group_id(GroupId(text(id)))
-                .with_member_epoch(-1)
-                .with_topics(None)
-        };
+/// The commits of groups at their coordinator.
+pub(super) async fn commits_at(
+    routing: &Routing,
+    broker: Arc<BrokerClient>,
+    ids: Vec<Arc<str>>,
+    consistency: Consistency,
+) -> Result<Answers<Arc<str>, Commits>, ClusterError> {
+    let group = |id: &Arc<str>| {
+        OffsetFetchRequestGroup::default()
+            .with_group_id(GroupId(text(id)))
+            .with_member_epoch(-1)
+            .with_topics(None)
+    };
+    let request = OffsetFetchRequest::default()
+        .with_groups(ids.iter().map(group).collect())
+        .with_require_stable(consistency == Consistency::Stable);
+    let api = for_groups(OffsetFetchRequest::API.since(BATCHED_OFFSET_FETCH), ids.len());
+    match routing.send_as(&broker, api, &request).await {
+        Err(error) if error.lacks_api() => {
+            let responses = fetch_one_by_one(routing, &broker, &ids, consistency).await?;
+            let commits = responses.into_iter().map(|response| commits_of!(response));
+            Ok(ids.into_iter().zip(commits).collect())
+        }
+        response => {
+            let groups = response?.groups.into_iter();
+            Ok(groups
+                .map(|group| (Arc::from(group.group_id.as_str()), commits_of!(group)))
+                .collect())
+        }
+    }
+}
+
+/// For brokers that take one group a request.
+async fn fetch_one_by_one(
+    routing: &Routing,
+    broker: &BrokerClient,
+    ids: &[Arc<str>],
+    consistency: Consistency,
+) -> Result<Vec<OffsetFetchResponse>, ClusterError> {
+    let connector = routing.connector();
+    let api = OffsetFetchRequest::API.until(BATCHED_OFFSET_FETCH - 1);
+    let requests = |is_stable: bool| {
         let request = OffsetFetchRequest::default()
-            .with_groups(ids.iter().map(group).collect())
-            .with_require_stable(consistency == Consistency::Stable);
-        let api = for_groups(OffsetFetchRequest::API.since(BATCHED_OFFSET_FETCH), ids.len());
-        match self.send_as(&broker, api, &request).await {
-            Err(error) if error.lacks_api() => {
-                let responses = self.fetch_one_by_one(&broker, &ids, consistency).await?;
-                let commits = responses.into_iter().map(|response| commits_of!(response));
-                Ok(ids.into_iter().zip(commits).collect())
-            }
-            response => {
-                let groups = response?.groups.into_iter();
-                Ok(groups
-                    .map(|group| (Arc::from(group.group_id.as_str()), commits_of!(group)))
-                    .collect())
-            }
+            .with_topics(None)
+            .with_require_stable(is_stable);
+        Vec::from_iter(
+            ids.iter()
+                .map(|id| request.clone().with_group_id(GroupId(text(id)))),
+        )
+    };
+    if consistency == Consistency::Stable {
+        match broker
+            .send_all(&connector, api.since(STABLE_OFFSET_FETCH), &requests(true))
+            .await
+        {
+            // Not Apache Kafka. A verdict says what could not be checked.
+            Err(error) if error.lacks_api() => routing.lacks_stable_reads.store(true, Ordering::Relaxed),
+            responses => return responses,
         }
     }
+    broker.send_all(&connector, api, &requests(false)).await
+}
 
-    /// For brokers that take one group a request.
-    async fn fetch_one_by_one(
-        &self,
-        broker: &BrokerClient,
-        ids: &[Arc<str>],
-        consistency: Consistency,
-    ) -> Result<Vec<OffsetFetchResponse>, ClusterError> {
-        let connector = self.connector();
-        let api = OffsetFetchRequest::API.until(BATCHED_OFFSET_FETCH - 1);
-        let requests = |is_stable: bool| {
-            let request = OffsetFetchRequest::default()
-                .with_topics(None)
-                .with_require_stable(is_stable);
-            Vec::from_iter(
-                ids.iter()
-                    .map(|id| request.clone().with_group_id(GroupId(text(id)))),
-            )
-        };
-        if consistency == Consistency::Stable {
-            match broker
-                .send_all(&connector, api.since(STABLE_OFFSET_FETCH), &requests(true))
-                .await
-            {
-                // Not Apache Kafka. A verdict says what could not be checked.
-                Err(error) if error.lacks_api() => self.lacks_stable_reads.store(true, Ordering::Relaxed),
-                responses => return responses,
-            }
-        }
-        broker.send_all(&connector, api, &requests(false)).await
-    }
-
-    pub async fn epoch_ends(
-        &self,
-        epochs: &BTreeMap<TopicPartition, i32>,
-    ) -> Answers<TopicPartition, Option<i64>> {
-        let route = |keys, refresh| self.leaders(keys, refresh);
-        let send = async |broker: Arc<BrokerClient>, keys: Vec<TopicPartition>| {
-            let mut ends = Answers::new();
-            for keys in keys.chunks(MAX_PARTITIONS) {
-                let request = epoch_request(self, keys, epochs);
-                for topic in self.send(&broker, &request).await?.topics {
-                    let name: Arc<str> = Arc::from(topic.topic.as_str());
-                    for found in topic.partitions {
-                        let end = ClusterError::check(found.error_code, None)
-                            .map(|()| (found.end_offset >= 0).then_some(found.end_offset));
-                        ends.insert(TopicPartition::new(&name, found.partition), end);
-                    }
+pub(super) async fn epoch_ends(
+    routing: &Routing,
+    epochs: &BTreeMap<TopicPartition, i32>,
+) -> Answers<TopicPartition, Option<i64>> {
+    let route = |keys, refresh| routing.leaders(keys, refresh);
+    let send = async |broker: Arc<BrokerClient>, keys: Vec<TopicPartition>| {
+        let mut ends = Answers::new();
+        for keys in keys.chunks(MAX_PARTITIONS) {
+            let request = epoch_request(routing, keys, epochs);
+            for topic in routing.send(&broker, &request).await?.topics {
+                let name: Arc<str> = Arc::from(topic.topic.as_str());
+                for found in topic.partitions {
+                    let end = ClusterError::check(found.error_code, None)
+                        .map(|()| (found.end_offset >= 0).then_some(found.end_offset));
+                    ends.insert(TopicPartition::new(&name, found.partition), end);
                 }
             }
-            Ok(ends)
-        };
-        self.by_broker(epochs.keys().cloned().collect(), route, send)
-            .await
-    }
+        }
+        Ok(ends)
+    };
+    routing
+        .by_broker(epochs.keys().cloned().collect(), route, send)
+        .await
 }
 
 fn epoch_request(

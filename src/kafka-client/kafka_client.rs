@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use kafka_protocol::messages as m;
+use kafka_protocol::messages::GroupId;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::{GroupId, TopicName};
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, NewTopic};
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
@@ -15,16 +14,15 @@ use super::broker::BrokerClient;
 use super::commits::{Commits, Consistency};
 use super::fetch::BatchFetcher;
 use super::loaded::{Coordinators, Loaded};
-use super::offsets::by_topic;
 use super::requests::{MAX_PARTITIONS, STREAMS_GROUP_DESCRIBE, TypedRequest, for_groups, text};
-use super::routing::{Routing, metadata_request};
+use super::routing::{Routing, list_offsets_request, metadata_request};
 use super::settings::{BROKER, TOPIC};
 use super::sizes::{LogDirectory, SizeReader};
 use super::{
     Answers, Cache, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, ClusterErrorKind,
     ConnectOptions, Connector, FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset,
     NeededAcl, OffsetAt, Positions, ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition,
-    Traffic, map_answers, streams_groups,
+    Traffic, changes, commits, loaded, map_answers, record_deletion, share_groups, streams_groups,
 };
 
 /// Groups, and topics or brokers in one request.
@@ -339,7 +337,7 @@ impl ClusterClient for KafkaClient {
         coordinators: &Coordinators,
         listed: &[(i32, GroupListing)],
     ) -> Result<bool, ClusterError> {
-        let read_stable = |groups| self.routing.read_stable(coordinators, groups);
+        let read_stable = |groups| loaded::read_stable(&self.routing, coordinators, groups);
         self.loaded.pass(coordinators, listed, read_stable).await
     }
 
@@ -379,12 +377,12 @@ impl ClusterClient for KafkaClient {
     }
 
     async fn commits(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits> {
-        let ask = |broker, ids| self.routing.commits_at(broker, ids, Consistency::AsItIs);
+        let ask = |broker, ids| commits::commits_at(&self.routing, broker, ids, Consistency::AsItIs);
         self.by_coordinator(groups.iter().cloned().collect(), ask).await
     }
 
     async fn stable_commits(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits> {
-        let ask = |broker, ids| self.routing.commits_at(broker, ids, Consistency::Stable);
+        let ask = |broker, ids| commits::commits_at(&self.routing, broker, ids, Consistency::Stable);
         self.by_coordinator(groups.iter().cloned().collect(), ask).await
     }
 
@@ -393,14 +391,14 @@ impl ClusterClient for KafkaClient {
     }
 
     async fn check_request(&self, request: ChangeRequest) -> Result<(), ClusterError> {
-        self.routing.check_request(request).await
+        changes::check_request(&self.routing, request).await
     }
 
     async fn epoch_ends(
         &self,
         epochs: &BTreeMap<TopicPartition, i32>,
     ) -> Answers<TopicPartition, Option<i64>> {
-        self.routing.epoch_ends(epochs).await
+        commits::epoch_ends(&self.routing, epochs).await
     }
 
     async fn share_group_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
@@ -408,7 +406,7 @@ impl ClusterClient for KafkaClient {
     }
 
     async fn share_group_progress(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, ShareProgress> {
-        let ask = |broker, ids| self.routing.share_progress_at(broker, ids);
+        let ask = |broker, ids| share_groups::share_progress_at(&self.routing, broker, ids);
         self.by_coordinator(groups.iter().cloned().collect(), ask).await
     }
 
@@ -450,34 +448,36 @@ impl ClusterClient for KafkaClient {
         edits: &BTreeMap<Arc<str>, Vec<ConfigEdit>>,
         validate_only: bool,
     ) -> Answers<Arc<str>, ()> {
-        self.routing.alter_topics(edits, validate_only).await
+        changes::alter_topics(&self.routing, edits, validate_only).await
     }
 
     async fn create_topic(&self, topic: &NewTopic, replicas: Option<i16>) -> Result<Uuid, ClusterError> {
-        self.routing.create_topic(topic, replicas, false).await
+        changes::create_topic(&self.routing, topic, replicas, false).await
     }
 
     async fn validate_topic(&self, topic: &NewTopic, replicas: Option<i16>) -> Result<(), ClusterError> {
-        self.routing.create_topic(topic, replicas, true).await.map(drop)
+        changes::create_topic(&self.routing, topic, replicas, true)
+            .await
+            .map(drop)
     }
 
     async fn create_partitions(&self, topic: &str, count: i32) -> Result<(), ClusterError> {
-        self.routing.create_partitions(topic, count).await
+        changes::create_partitions(&self.routing, topic, count).await
     }
 
     async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
-        self.routing.delete_topic(id).await
+        changes::delete_topic(&self.routing, id).await
     }
 
     async fn last_stable_offsets(
         &self,
         partitions: &BTreeSet<TopicPartition>,
     ) -> Answers<TopicPartition, i64> {
-        self.routing.last_stable_offsets(partitions).await
+        record_deletion::last_stable_offsets(&self.routing, partitions).await
     }
 
     async fn delete_records(&self, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()> {
-        self.routing.delete_records(None, below).await
+        record_deletion::delete_records(&self.routing, None, below).await
     }
 
     async fn delete_records_at(
@@ -485,28 +485,6 @@ impl ClusterClient for KafkaClient {
         leader: i32,
         below: &BTreeMap<TopicPartition, i64>,
     ) -> Answers<TopicPartition, ()> {
-        self.routing.delete_records(Some(leader), below).await
+        record_deletion::delete_records(&self.routing, Some(leader), below).await
     }
-}
-
-pub(super) fn list_offsets_request(
-    routing: &Routing,
-    keys: &[TopicPartition],
-    wanted: &BTreeMap<TopicPartition, OffsetAt>,
-) -> m::ListOffsetsRequest {
-    let topics = by_topic(keys, |key| {
-        let at = wanted.get(key).and_then(|at| at.timestamp()).unwrap_or(-1);
-        ListOffsetsPartition::default()
-            .with_partition_index(key.partition)
-            .with_current_leader_epoch(routing.leader_epoch(key))
-            .with_timestamp(at)
-    });
-    let topics = topics.into_iter().map(|(topic, partitions)| {
-        ListOffsetsTopic::default()
-            .with_name(TopicName(text(&topic)))
-            .with_partitions(partitions)
-    });
-    m::ListOffsetsRequest::default()
-        .with_replica_id((-1).into())
-        .with_topics(topics.collect())
 }

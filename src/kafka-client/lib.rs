@@ -14,7 +14,6 @@ mod commits;
 mod connection;
 mod connector;
 mod deadline;
-mod description;
 mod dynamic;
 mod error;
 mod fetch;

@@ -18,7 +18,7 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::commits::Consistency;
 use super::routing::{Routing, answer_each, metadata_request};
-use super::{Answers, ClusterError, ClusterErrorKind, Commits, GroupListing, NeededAcl};
+use super::{Answers, ClusterError, ClusterErrorKind, Commits, GroupListing, NeededAcl, commits};
 
 /// The topic whose partitions divide the groups among the brokers.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -65,46 +65,46 @@ impl Loaded {
     }
 }
 
-impl Routing {
-    /// Reads the commits of these `groups`, each given with its partition, once their coordinators are current.
-    pub async fn read_stable(
-        &self,
-        coordinators: &Coordinators,
-        groups: BTreeMap<Arc<str>, i32>,
-    ) -> Answers<Arc<str>, Commits> {
-        let route = async |names: Vec<Arc<str>>, is_retry: bool| {
-            let found = if is_retry {
-                self.coordinators_under(coordinators, &names).await
-            } else {
-                Ok(Answers::new())
-            };
-            let leader = |group: &Arc<str>| coordinators.get(groups.get(group)?).map(|(leader, _)| *leader);
-            let unknown = || ErrorCode::CoordinatorNotAvailable.into();
-            answer_each(names, found, |group| leader(group).ok_or_else(unknown))
+/// Reads the commits of these `groups`, each given with its partition, once their coordinators are current.
+pub(super) async fn read_stable(
+    routing: &Routing,
+    coordinators: &Coordinators,
+    groups: BTreeMap<Arc<str>, i32>,
+) -> Answers<Arc<str>, Commits> {
+    let route = async |names: Vec<Arc<str>>, is_retry: bool| {
+        let found = if is_retry {
+            coordinators_under(routing, coordinators, &names).await
+        } else {
+            Ok(Answers::new())
         };
-        let ask = |broker, names| self.commits_at(broker, names, Consistency::Stable);
-        self.by_broker(groups.keys().cloned().collect(), route, ask).await
-    }
+        let leader = |group: &Arc<str>| coordinators.get(groups.get(group)?).map(|(leader, _)| *leader);
+        let unknown = || ErrorCode::CoordinatorNotAvailable.into();
+        answer_each(names, found, |group| leader(group).ok_or_else(unknown))
+    };
+    let ask = |broker, names| commits::commits_at(routing, broker, names, Consistency::Stable);
+    routing
+        .by_broker(groups.keys().cloned().collect(), route, ask)
+        .await
+}
 
-    /// The coordinator of each group, from a broker that knows of these `coordinators`. One that lags behind would
-    /// name the former coordinator, whose response proves nothing about the new one.
-    async fn coordinators_under(
-        &self,
-        coordinators: &Coordinators,
-        groups: &[Arc<str>],
-    ) -> Result<Answers<Arc<str>, i32>, ClusterError> {
-        let broker = self.connected(self.deadline()).await?;
-        let request = metadata_request(Some(&[Arc::from(OFFSETS_TOPIC)].into()));
-        let topics = self.send(&broker, &request).await?.topics;
-        let partitions = topics.iter().flat_map(|topic| &topic.partitions);
-        let known: Coordinators = partitions
-            .map(|one| (one.partition_index, (one.leader_id.0, one.leader_epoch)))
-            .collect();
-        if known != *coordinators {
-            return Err(ErrorCode::NotCoordinator.into());
-        }
-        self.find_coordinators(&broker, groups).await
+/// The coordinator of each group, from a broker that knows of these `coordinators`. One that lags behind would
+/// name the former coordinator, whose response proves nothing about the new one.
+async fn coordinators_under(
+    routing: &Routing,
+    coordinators: &Coordinators,
+    groups: &[Arc<str>],
+) -> Result<Answers<Arc<str>, i32>, ClusterError> {
+    let broker = routing.connected(routing.deadline()).await?;
+    let request = metadata_request(Some(&[Arc::from(OFFSETS_TOPIC)].into()));
+    let topics = routing.send(&broker, &request).await?.topics;
+    let partitions = topics.iter().flat_map(|topic| &topic.partitions);
+    let known: Coordinators = partitions
+        .map(|one| (one.partition_index, (one.leader_id.0, one.leader_epoch)))
+        .collect();
+    if known != *coordinators {
+        return Err(ErrorCode::NotCoordinator.into());
     }
+    routing.find_coordinators(&broker, groups).await
 }
 
 /// The error of the probe `group`, with its partition and the cure. A new coordinator of an idle partition can miss that

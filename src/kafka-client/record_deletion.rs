@@ -8,10 +8,9 @@ use kafka_protocol::messages::{DeleteRecordsRequest, TopicName};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::broker::BrokerClient;
-use super::kafka_client::list_offsets_request;
 use super::offsets::by_topic;
 use super::requests::{MAX_PARTITIONS, text};
-use super::routing::Routing;
+use super::routing::{Routing, list_offsets_request};
 use super::{Answers, ClusterError, ListedOffset, NeededAcl, TopicPartition};
 
 /// Kafka's `IsolationLevel.READ_COMMITTED`.
@@ -21,87 +20,86 @@ const READ_COMMITTED: i8 = 1;
 /// nothing else meanwhile.
 const FOLLOWERS_TIMEOUT_MS: i32 = 1_000;
 
-impl Routing {
-    pub async fn last_stable_offsets(
-        &self,
-        partitions: &BTreeSet<TopicPartition>,
-    ) -> Answers<TopicPartition, i64> {
-        let route = |keys, refresh| self.leaders(keys, refresh);
-        let send = async |broker: Arc<BrokerClient>, keys: Vec<TopicPartition>| {
-            let mut stable = Answers::new();
-            for keys in keys.chunks(MAX_PARTITIONS) {
-                let request =
-                    list_offsets_request(self, keys, &BTreeMap::new()).with_isolation_level(READ_COMMITTED);
-                for topic in self.send(&broker, &request).await?.topics {
-                    let name: Arc<str> = Arc::from(topic.name.as_str());
-                    for found in &topic.partitions {
-                        let offset = ListedOffset::found(found)
-                            .and_then(|listed| Ok(listed.ok_or(ErrorCode::OffsetNotAvailable)?.offset));
-                        stable.insert(TopicPartition::new(&name, found.partition_index), offset);
-                    }
+pub(super) async fn last_stable_offsets(
+    routing: &Routing,
+    partitions: &BTreeSet<TopicPartition>,
+) -> Answers<TopicPartition, i64> {
+    let route = |keys, refresh| routing.leaders(keys, refresh);
+    let send = async |broker: Arc<BrokerClient>, keys: Vec<TopicPartition>| {
+        let mut stable = Answers::new();
+        for keys in keys.chunks(MAX_PARTITIONS) {
+            let request =
+                list_offsets_request(routing, keys, &BTreeMap::new()).with_isolation_level(READ_COMMITTED);
+            for topic in routing.send(&broker, &request).await?.topics {
+                let name: Arc<str> = Arc::from(topic.name.as_str());
+                for found in &topic.partitions {
+                    let offset = ListedOffset::found(found)
+                        .and_then(|listed| Ok(listed.ok_or(ErrorCode::OffsetNotAvailable)?.offset));
+                    stable.insert(TopicPartition::new(&name, found.partition_index), offset);
                 }
             }
-            Ok(stable)
-        };
-        self.by_broker(partitions.iter().cloned().collect(), route, send)
-            .await
-    }
+        }
+        Ok(stable)
+    };
+    routing
+        .by_broker(partitions.iter().cloned().collect(), route, send)
+        .await
+}
 
-    /// Sends to `broker`, or else to the leader of each partition.
-    pub async fn delete_records(
-        &self,
-        broker: Option<i32>,
-        below: &BTreeMap<TopicPartition, i64>,
-    ) -> Answers<TopicPartition, ()> {
-        let keys = below.keys().cloned();
-        let leaders = match broker {
-            Some(broker) => keys.map(|key| (key, Ok(broker))).collect(),
-            None => self.leaders(keys.collect(), false).await,
-        };
-        let mut deleted = Answers::new();
-        let mut by_leader: BTreeMap<i32, Vec<TopicPartition>> = BTreeMap::new();
-        for (key, leader) in leaders {
-            // To Kafka, −1 is the high watermark.
-            let is_offset = below.get(&key).is_some_and(|offset| *offset >= 0);
-            match leader {
-                Ok(leader) if is_offset => by_leader.entry(leader).or_default().push(key),
-                Ok(_) => _ = deleted.insert(key, Err(ErrorCode::OffsetOutOfRange.into())),
-                Err(error) => _ = deleted.insert(key, Err(error)),
-            }
+/// Sends to `broker`, or else to the leader of each partition.
+pub(super) async fn delete_records(
+    routing: &Routing,
+    broker: Option<i32>,
+    below: &BTreeMap<TopicPartition, i64>,
+) -> Answers<TopicPartition, ()> {
+    let keys = below.keys().cloned();
+    let leaders = match broker {
+        Some(broker) => keys.map(|key| (key, Ok(broker))).collect(),
+        None => routing.leaders(keys.collect(), false).await,
+    };
+    let mut deleted = Answers::new();
+    let mut by_leader: BTreeMap<i32, Vec<TopicPartition>> = BTreeMap::new();
+    for (key, leader) in leaders {
+        // To Kafka, −1 is the high watermark.
+        let is_offset = below.get(&key).is_some_and(|offset| *offset >= 0);
+        match leader {
+            Ok(leader) if is_offset => by_leader.entry(leader).or_default().push(key),
+            Ok(_) => _ = deleted.insert(key, Err(ErrorCode::OffsetOutOfRange.into())),
+            Err(error) => _ = deleted.insert(key, Err(error)),
         }
-        let mut requests = Vec::new();
-        for (leader, keys) in &by_leader {
-            for keys in keys.chunks(MAX_PARTITIONS) {
-                requests.push(self.delete_at_leader(*leader, keys, below));
-            }
-        }
-        deleted.extend(join_all(requests).await.into_iter().flatten());
-        deleted
     }
+    let mut requests = Vec::new();
+    for (leader, keys) in &by_leader {
+        for keys in keys.chunks(MAX_PARTITIONS) {
+            requests.push(delete_at_leader(routing, *leader, keys, below));
+        }
+    }
+    deleted.extend(join_all(requests).await.into_iter().flatten());
+    deleted
+}
 
-    async fn delete_at_leader(
-        &self,
-        leader: i32,
-        keys: &[TopicPartition],
-        below: &BTreeMap<TopicPartition, i64>,
-    ) -> Answers<TopicPartition, ()> {
-        let response = self.send_to_node(leader, &request(keys, below)).await;
-        let mut codes = BTreeMap::new();
-        for topic in response.iter().flat_map(|response| &response.topics) {
-            for result in &topic.partitions {
-                codes.insert((topic.name.as_str(), result.partition_index), result.error_code);
-            }
+async fn delete_at_leader(
+    routing: &Routing,
+    leader: i32,
+    keys: &[TopicPartition],
+    below: &BTreeMap<TopicPartition, i64>,
+) -> Answers<TopicPartition, ()> {
+    let response = routing.send_to_node(leader, &request(keys, below)).await;
+    let mut codes = BTreeMap::new();
+    for topic in response.iter().flat_map(|response| &response.topics) {
+        for result in &topic.partitions {
+            codes.insert((topic.name.as_str(), result.partition_index), result.error_code);
         }
-        let result = |key: &TopicPartition| match (&response, codes.get(&(&*key.topic, key.partition))) {
-            (Err(error), _) => Err(error.clone()),
-            // Followers take the log start over with their next fetch.
-            (_, Some(code)) if *code == ErrorCode::RequestTimedOut.code() => Ok(()),
-            (_, Some(code)) => ClusterError::check(*code, None)
-                .map_err(|error| error.needing(NeededAcl::Topic("Delete", &key.topic))),
-            (_, None) => Err(ErrorCode::UnknownServerError.into()),
-        };
-        keys.iter().map(|key| (key.clone(), result(key))).collect()
     }
+    let result = |key: &TopicPartition| match (&response, codes.get(&(&*key.topic, key.partition))) {
+        (Err(error), _) => Err(error.clone()),
+        // Followers take the log start over with their next fetch.
+        (_, Some(code)) if *code == ErrorCode::RequestTimedOut.code() => Ok(()),
+        (_, Some(code)) => ClusterError::check(*code, None)
+            .map_err(|error| error.needing(NeededAcl::Topic("Delete", &key.topic))),
+        (_, None) => Err(ErrorCode::UnknownServerError.into()),
+    };
+    keys.iter().map(|key| (key.clone(), result(key))).collect()
 }
 
 fn request(keys: &[TopicPartition], below: &BTreeMap<TopicPartition, i64>) -> DeleteRecordsRequest {

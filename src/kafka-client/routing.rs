@@ -8,9 +8,11 @@ use std::time::Duration;
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use futures::FutureExt as _;
 use futures::future::join_all;
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
-    DescribeClusterResponse, FindCoordinatorRequest, MetadataRequest, MetadataResponse, TopicName,
+    DescribeClusterResponse, FindCoordinatorRequest, ListOffsetsRequest, MetadataRequest, MetadataResponse,
+    TopicName,
 };
 use parking_lot::Mutex;
 use tidemark_protocol::error_code::ErrorCode;
@@ -19,9 +21,12 @@ use tokio::time::{Instant, sleep};
 use super::address::{address, bootstrap_addresses};
 use super::broker::BrokerClient;
 use super::connector::Connector;
+use super::offsets::by_topic;
 use super::race::first_success;
 use super::requests::{Api, TypedRequest, text};
-use super::{Answers, ClusterError, ClusterErrorKind, Term, TopicMetadata, TopicPartition, failed_all};
+use super::{
+    Answers, ClusterError, ClusterErrorKind, OffsetAt, Term, TopicMetadata, TopicPartition, failed_all,
+};
 
 /// How often a key is asked for again while its broker moves, and the first pause; each pause is
 /// twice the one before.
@@ -552,4 +557,26 @@ fn has_moved(error: &ClusterError) -> bool {
                     | ErrorCode::NotCoordinator
             )
         )
+}
+
+pub(super) fn list_offsets_request(
+    routing: &Routing,
+    keys: &[TopicPartition],
+    wanted: &BTreeMap<TopicPartition, OffsetAt>,
+) -> ListOffsetsRequest {
+    let topics = by_topic(keys, |key| {
+        let at = wanted.get(key).and_then(|at| at.timestamp()).unwrap_or(-1);
+        ListOffsetsPartition::default()
+            .with_partition_index(key.partition)
+            .with_current_leader_epoch(routing.leader_epoch(key))
+            .with_timestamp(at)
+    });
+    let topics = topics.into_iter().map(|(topic, partitions)| {
+        ListOffsetsTopic::default()
+            .with_name(TopicName(text(&topic)))
+            .with_partitions(partitions)
+    });
+    ListOffsetsRequest::default()
+        .with_replica_id((-1).into())
+        .with_topics(topics.collect())
 }

@@ -20,26 +20,23 @@ pub struct ShareProgress {
     pub lags: BTreeMap<TopicPartition, i64>,
 }
 
-impl Routing {
-    /// Share groups at their coordinator.
-    pub(crate) async fn share_progress_at(
-        &self,
-        broker: Arc<BrokerClient>,
-        ids: Vec<Arc<str>>,
-    ) -> Result<Answers<Arc<str>, ShareProgress>, ClusterError> {
-        let group = |id: &Arc<str>| {
-            DescribeShareGroupOffsetsRequestGroup::default()
-                .with_group_id(GroupId(text(id)))
-                .with_topics(None)
-        };
-        let request =
-            DescribeShareGroupOffsetsRequest::default().with_groups(ids.iter().map(group).collect());
-        let api = for_groups(DESCRIBE_SHARE_GROUP_OFFSETS, ids.len());
-        let response = broker
-            .exchange(&self.connector(), self.deadline(), api, &request)
-            .await?;
-        read(&response.body, response.version).map_err(|error| broker.invalid(api.name, error.to_string()))
-    }
+/// Share groups at their coordinator.
+pub(super) async fn share_progress_at(
+    routing: &Routing,
+    broker: Arc<BrokerClient>,
+    ids: Vec<Arc<str>>,
+) -> Result<Answers<Arc<str>, ShareProgress>, ClusterError> {
+    let group = |id: &Arc<str>| {
+        DescribeShareGroupOffsetsRequestGroup::default()
+            .with_group_id(GroupId(text(id)))
+            .with_topics(None)
+    };
+    let request = DescribeShareGroupOffsetsRequest::default().with_groups(ids.iter().map(group).collect());
+    let api = for_groups(DESCRIBE_SHARE_GROUP_OFFSETS, ids.len());
+    let response = broker
+        .exchange(&routing.connector(), routing.deadline(), api, &request)
+        .await?;
+    read(&response.body, response.version).map_err(|error| broker.invalid(api.name, error.to_string()))
 }
 
 pub(super) fn read(body: &[u8], version: i16) -> Result<Answers<Arc<str>, ShareProgress>, MalformedRequest> {

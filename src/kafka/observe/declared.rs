@@ -15,18 +15,6 @@ use super::truncation::is_unsupported;
 /// Declared readers by topic.
 pub type DeclaredByTopic = BTreeMap<Arc<str>, Vec<DeclaredReader>>;
 
-impl ClusterState {
-    /// Finds out where the declared readers of these topics are.
-    pub async fn read_declared(
-        &mut self,
-        client: &impl ClusterClient,
-        declared: &DeclaredByTopic,
-        now_ms: i64,
-    ) {
-        self.declared = declared_readers(client, self, declared, now_ms).await;
-    }
-}
-
 /// Where they are: at the first record that is not older than `behindAtMost`, at the high watermark where
 /// there is none, and at the log start for -1. A backfill that a manager has seen arrive is unread too. One request a
 /// broker for each place in the lists, however many topics there are.

@@ -18,7 +18,6 @@ pub(crate) mod progress;
 pub(crate) mod samples;
 pub(crate) mod settings;
 mod settled_ids;
-mod settling;
 pub(crate) mod sizes;
 pub(crate) mod snapshot;
 mod starting;

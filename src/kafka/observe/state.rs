@@ -2,10 +2,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::positions::{SkippedOffsets, add_gone, recall_expired};
-use tidemark_core::retention::Reader;
+use tidemark_core::retention::{PositionState, Reader, Reading};
 use tidemark_kafka_client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, ListedOffset, OFFSETS_TOPIC, OffsetAt, Term,
     TopicMetadata, TopicPartition,
@@ -15,15 +16,18 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::agreement::Reported;
+use super::declared::{DeclaredByTopic, declared_readers};
 use super::groups::{ClusterGroups, CoordinatorsOrError, ReadersIncomplete, coordinators};
 use super::memory::LogMemory;
 use super::mirrors::{ClusterMirrors, is_sync_topic};
 use super::settled_ids::SettledIds;
-use super::settling::{PAUSE, SETTLES_WITHIN};
 use super::starting::confirm_absent;
 use super::truncation::{GoneCommits, mark_truncated};
 use super::verdict_counts::VerdictCounts;
 
+/// Redpanda spreads new leaders every 3 s, and Kafka's consumers commit every 5 s.
+const SETTLES_WITHIN: Duration = Duration::from_secs(6);
+const PAUSE: Duration = Duration::from_millis(750);
 /// How often a poll is made before partitions whose leader changes under it count as unknown.
 const ATTEMPTS: usize = 3;
 
@@ -256,6 +260,77 @@ impl ClusterState {
     pub(crate) fn is_recalled(&self, topic: &str) -> bool {
         self.groups.gone.contains_key(topic)
     }
+
+    /// The discovered readers of a topic, as a policy reads their commits.
+    pub(crate) fn discovered_readers_under(&self, topic: &Arc<str>, policy: &ReadersPolicy) -> Vec<Reader> {
+        self.with_last_read_checked(self.discovered_readers(topic), topic, policy)
+    }
+
+    /// A group under `commitLastRead` is one further than its commit, so it is beyond an epoch that ends there.
+    pub(crate) fn with_last_read_checked(
+        &self,
+        mut readers: Vec<Reader>,
+        topic: &Arc<str>,
+        policy: &ReadersPolicy,
+    ) -> Vec<Reader> {
+        for reader in &mut readers {
+            if Reading::named(reader.kind, &reader.name, policy) != Reading::LastRead {
+                continue;
+            }
+            for commit in &self.groups.at_epoch_end {
+                if (&commit.group, &commit.partition.topic) == (&reader.name, topic)
+                    && let Ok(partition) = usize::try_from(commit.partition.partition)
+                    && let Some(position) = reader.positions.get_mut(partition)
+                    && position.state == PositionState::At(commit.offset)
+                {
+                    position.state = PositionState::BeyondEpoch(commit.offset);
+                }
+            }
+        }
+        readers
+    }
+
+    /// Finds out where the declared readers of these topics are.
+    pub async fn read_declared(
+        &mut self,
+        client: &impl ClusterClient,
+        declared: &DeclaredByTopic,
+        now_ms: i64,
+    ) {
+        self.declared = declared_readers(client, self, declared, now_ms).await;
+    }
+
+    /// Polls again, for a few seconds at most, while brokers disagree, leaders move, or a further commit could show
+    /// where a group is. It is for a command that has only one poll: a manager leaves that to its next one.
+    ///
+    /// # Errors
+    /// When `poll` fails.
+    pub async fn settled<F>(poll: impl Fn() -> F) -> Result<Self, ClusterError>
+    where
+        F: Future<Output = Result<Self, ClusterError>>,
+    {
+        let until = Instant::now() + SETTLES_WITHIN;
+        loop {
+            let state = poll().await?;
+            if !state.may_settle() || Instant::now() >= until {
+                return Ok(state);
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    fn may_settle(&self) -> bool {
+        let of_groups = self.groups.incomplete.iter().any(|why| match why {
+            ReadersIncomplete::Moved => true,
+            ReadersIncomplete::Coordinators(error) | ReadersIncomplete::Group { error, .. } => {
+                is_of_election(error)
+            }
+            _ => false,
+        });
+        let topics = self.topics.values().filter_map(|topic| topic.as_ref().err());
+        let mut errors = topics.chain(self.logs.values().filter_map(|log| log.as_ref().err()));
+        of_groups || errors.any(is_of_election) || self.groups.awaits_commit()
+    }
 }
 
 /// The topics of a poll.
@@ -460,4 +535,20 @@ pub(crate) async fn log_offsets(
         (partition, offsets)
     });
     logs.collect()
+}
+
+fn is_of_election(error: &ClusterError) -> bool {
+    error.is_unsettled()
+        || matches!(
+            error.code(),
+            Some(
+                ErrorCode::LeaderNotAvailable
+                    | ErrorCode::NotLeaderOrFollower
+                    | ErrorCode::FencedLeaderEpoch
+                    | ErrorCode::UnknownLeaderEpoch
+                    | ErrorCode::OffsetNotAvailable
+                    | ErrorCode::CoordinatorLoadInProgress
+                    | ErrorCode::NotCoordinator
+            )
+        )
 }

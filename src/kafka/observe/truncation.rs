@@ -6,8 +6,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemark_core::contract::ReadersPolicy;
-use tidemark_core::retention::{PositionState, Reader, Reading};
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use tidemark_protocol::error_code::ErrorCode;
@@ -16,7 +14,7 @@ use uuid::Uuid;
 
 use super::groups::ClusterGroups;
 use super::outdated_epochs::SeenCommit;
-use super::state::{ClusterState, LogOffsets, answered, is_unknown};
+use super::state::{LogOffsets, answered, is_unknown};
 use crate::observe::memory::LogMemory;
 
 /// The most ends that are remembered; beyond that all are requested anew.
@@ -84,37 +82,6 @@ impl EpochEnds {
             .filter_map(|(key, _)| Some((topics.get(&key.topic)?.as_ref().ok()?.id, key.partition)))
             .collect();
         known.retain(|past, _| !unknown.contains(&(past.topic_id, past.partition)));
-    }
-}
-
-impl ClusterState {
-    /// The discovered readers of a topic, as a policy reads their commits.
-    pub(crate) fn discovered_readers_under(&self, topic: &Arc<str>, policy: &ReadersPolicy) -> Vec<Reader> {
-        self.with_last_read_checked(self.discovered_readers(topic), topic, policy)
-    }
-
-    /// A group under `commitLastRead` is one further than its commit, so it is beyond an epoch that ends there.
-    pub(crate) fn with_last_read_checked(
-        &self,
-        mut readers: Vec<Reader>,
-        topic: &Arc<str>,
-        policy: &ReadersPolicy,
-    ) -> Vec<Reader> {
-        for reader in &mut readers {
-            if Reading::named(reader.kind, &reader.name, policy) != Reading::LastRead {
-                continue;
-            }
-            for commit in &self.groups.at_epoch_end {
-                if (&commit.group, &commit.partition.topic) == (&reader.name, topic)
-                    && let Ok(partition) = usize::try_from(commit.partition.partition)
-                    && let Some(position) = reader.positions.get_mut(partition)
-                    && position.state == PositionState::At(commit.offset)
-                {
-                    position.state = PositionState::BeyondEpoch(commit.offset);
-                }
-            }
-        }
-        readers
     }
 }
 
