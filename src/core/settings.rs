@@ -10,12 +10,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use self::shared::shared;
-pub use super::keys::TopicSettings;
 pub use super::keys::choices::{CleanupPolicy, CompressionType, TimestampType};
 use super::keys::{self, InvalidValue, TOPIC_KEYS};
-
-/// Settings of one layer: Kafka's key to its canonical text.
-pub type Overrides = BTreeMap<String, String>;
+pub use super::keys::{Overrides, TopicSettings};
 
 /// Where the value in force comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -4,7 +4,7 @@
 //! A setting without a row here is reported as not checked; it is never taken to be harmless.
 use std::collections::BTreeSet;
 
-use crate::settings::Overrides;
+use super::Overrides;
 
 /// What a change of a topic setting can delete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,6 +4,7 @@
 //! One table drives the schema of the Topic resource, the wire's config APIs, the engine's settings and the
 //! hints in error messages. Names, types, defaults and ranges are those of `LogConfig`; broker names those of
 //! `ServerTopicConfigSynonyms`.
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use thiserror::Error;
@@ -17,6 +18,9 @@ mod names;
 mod table;
 pub use names::*;
 pub use table::{TOPIC_KEYS, TopicSettings};
+
+/// Settings of one layer: Kafka's key to its canonical text.
+pub type Overrides = BTreeMap<String, String>;
 
 /// The type of a setting's value, with the numbers of Kafka's `DescribeConfigsResponse.ConfigType`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
