@@ -90,6 +90,11 @@ impl LogMemory {
         let mut topics = self.topics.lock();
         topics.sweep(at);
         let samples = &mut topics.entry(topic, id).samples;
+        // The samples of an idle topic share their offsets.
+        let same = samples
+            .back()
+            .filter(|last| last.high_watermarks == high_watermarks);
+        let high_watermarks = same.map_or(high_watermarks, |last| Arc::clone(&last.high_watermarks));
         let sample = GrowthSample { at, high_watermarks };
         let is_repeated = |last: &GrowthSample| at - last.at < MIN_WINDOW && !sample.knows_more_than(last);
         if samples.back().is_some_and(is_repeated) {
