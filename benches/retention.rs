@@ -4,10 +4,12 @@
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::contract::{Outcome, ReaderKind, ReadersPolicy};
+use tidemark_core::decision::test_support::check_readers;
+use tidemark_core::reason::Reason;
 use tidemark_core::retention::{
-    CheckPeriod, Decision, PartitionView, PassView, PositionState, ProjectedPartition, Proposed, Reader,
-    Rules, SegmentFacts, SegmentProfile, Watch, check_readers,
+    CheckPeriod, PartitionView, PassView, PositionState, ProjectedPartition, Proposed, Reader, Rules,
+    SegmentFacts, SegmentProfile, Watch,
 };
 
 const NOW: i64 = 1_700_000_000_000;
@@ -93,11 +95,11 @@ fn verdict(partitions: usize, readers: usize, behind: bool, goal: &str) {
         })
     };
     let (expected, how) = if behind {
-        (Decision::Refuse, "all behind")
+        (Outcome::Refused, "all behind")
     } else {
-        (Decision::Apply, "all caught up")
+        (Outcome::Applied, "all caught up")
     };
-    assert_eq!(run_check().decision, expected);
+    assert_eq!(run_check().outcome, expected);
     let what = format!(
         "verdict, {partitions} partitions x {} readers, {how}",
         readers.len()
@@ -106,7 +108,7 @@ fn verdict(partitions: usize, readers: usize, behind: bool, goal: &str) {
         black_box(run_check());
     });
     if behind {
-        let mut watch = Watch::until_safe(&run_check());
+        let mut watch = Watch::until_safe(&run_check(), Reason::SlowReader);
         measure(
             "  a million commits that change nothing, while it waits",
             "O(1) each",

@@ -5,7 +5,7 @@ use clap::{Args, ValueEnum};
 use futures::future::try_join_all;
 use futures::{StreamExt as _, stream};
 use tidemark_core::contract::{EngineEvent, EventKind, EventList, TopicList};
-use tidemark_core::retention::matches;
+use tidemark_core::names::matches;
 use tidemark_core::telemetry::text;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::storage::Storage as _;

@@ -216,3 +216,6 @@ pub fn prefix(pattern: &str) -> Option<&str> {
 fn matches(pattern: &str, name: &str) -> bool {
     prefix(pattern).map_or(pattern == name, |prefix| name.starts_with(prefix))
 }
+
+/// The annotation by which a Topic has `spec.access` on purpose before the engine enforces it.
+pub const UNENFORCED_ACCESS_ANNOTATION: &str = "tidemark.dev/accept-unenforced-access";

@@ -5,7 +5,6 @@ use std::fmt;
 use crate::contract::NotApplied;
 use crate::reason::Reason;
 use crate::retention::is_lower;
-use crate::survey::RetentionLimits;
 use crate::units::{about_duration_ms, show_bytes, show_duration_ms};
 
 /// The ages from which the settings of a partition delete records, ms.
@@ -40,6 +39,11 @@ impl MinAgeBreach {
     }
 }
 
+/// The limit by age that these values of `cleanup.policy` and `retention.ms` make.
+pub(crate) fn age_limit_ms(policy: &str, retention_ms: i64) -> Option<i64> {
+    (policy.contains("delete") && retention_ms >= 0).then_some(retention_ms)
+}
+
 /// Why a topic whose `retention.ms` is in force does not keep its `minAge`, if it does not.
 pub fn below_min_age(min_age_ms: Option<i64>, retention_ms: Option<i64>) -> Option<NotApplied> {
     let (min_age_ms, retention_ms) = min_age_ms
@@ -62,7 +66,7 @@ pub fn below_min_age_on<'a>(
     let retention_ms = |partition: i32| {
         // The engine leaves Kafka's default out of what is in force.
         let policy = value(partition, "cleanup.policy").unwrap_or("delete");
-        RetentionLimits::from_settings(policy, value(partition, "retention.ms")?.parse().ok()?, -1).age_ms
+        age_limit_ms(policy, value(partition, "retention.ms")?.parse().ok()?)
     };
     let limits = Vec::from_iter(min_age_ms.map(|_| 0..partitions.max(1))?.map(retention_ms));
     let (partition, mut below) = (0..)
@@ -82,27 +86,6 @@ pub enum MinAgeCut {
 }
 
 impl MinAgeCut {
-    /// On a partition of `size_bytes` whose oldest record is `age_ms` old, where those are known. The size rule
-    /// leaves a log that has at least its limit, so a smaller one has lost nothing to it.
-    pub fn find(
-        min_age_ms: i64,
-        limits: RetentionLimits,
-        size_bytes: Option<i64>,
-        age_ms: Option<i64>,
-    ) -> Option<Self> {
-        if let Some(retention_ms) = limits.age_ms.filter(|ms| *ms < min_age_ms) {
-            return Some(Self::ByAge {
-                retention_ms,
-                min_age_ms,
-            });
-        }
-        let retention_bytes = limits.size_bytes?;
-        (size_bytes? >= retention_bytes && age_ms? < min_age_ms).then_some(Self::BySize {
-            retention_bytes,
-            min_age_ms,
-        })
-    }
-
     /// What is so, without figures that change.
     pub fn finding(self) -> String {
         match self {
@@ -160,15 +143,5 @@ mod tests {
             of(limits(None, None), limits(None, Some(99))),
             Some(MinAgeBreach::Compaction)
         );
-    }
-
-    #[test]
-    fn a_size_limit_cuts_into_it_once_a_young_log_is_full() {
-        let limits = RetentionLimits {
-            age_ms: None,
-            size_bytes: Some(1_000),
-        };
-        let cuts = |size, age| MinAgeCut::find(100, limits, Some(size), Some(age)).is_some();
-        assert!(cuts(1_000, 99) && !cuts(999, 99) && !cuts(1_000, 100));
     }
 }

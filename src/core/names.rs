@@ -90,6 +90,23 @@ pub fn collide(one: &str, other: &str) -> bool {
             .all(|(a, b)| a == b || (matches!(a, b'.' | b'_') && matches!(b, b'.' | b'_')))
 }
 
+/// Whether `pattern`, in which `*` matches any characters, matches the whole `name`.
+pub fn matches(pattern: &str, name: &str) -> bool {
+    let is_star = |byte: u8| byte == b'*';
+    let (Some(first), Some(last)) = (
+        pattern.bytes().position(is_star),
+        pattern.bytes().rposition(is_star),
+    ) else {
+        return pattern == name;
+    };
+    let between = name
+        .strip_prefix(&pattern[..first])
+        .and_then(|rest| rest.strip_suffix(&pattern[last + 1..]));
+    let Some(mut rest) = between else { return false };
+    let mut parts = pattern[first..last].split('*').skip(1);
+    parts.all(|part| rest.split_once(part).map(|(_, after)| rest = after).is_some())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,8 +1,9 @@
 //! The topics in which other programs keep their state, and the settings that those programs require of them.
 //!
-//! Only names tell them apart. The patterns here are narrower than those by which a topic merely looks like state,
+//! Only names tell them apart. The patterns of an owner are narrower than those by which a topic merely looks like state,
 //! because they lead to advice. A name never lifts a block.
-use crate::retention::matches;
+use crate::contract::Warning;
+use crate::names::matches;
 use crate::settings::Overrides;
 use crate::units::DAY_MS;
 
@@ -11,7 +12,7 @@ const POLICY: &str = "cleanup.policy";
 const DEBEZIUM_MIN_MS: i64 = 5 * 365 * DAY_MS;
 
 /// The names that people give to a schema history of Debezium.
-pub(crate) const SCHEMA_HISTORIES: [&str; 5] = [
+const SCHEMA_HISTORIES: [&str; 5] = [
     "*schema-history*",
     "*schema_history*",
     "*schemahistory*",
@@ -99,14 +100,77 @@ impl StateOwner {
     }
 
     /// A clause on the `unmet` settings; `None` without any.
-    pub(crate) fn complaint(self, unmet: &[String]) -> Option<String> {
-        let what = match self {
+    pub(crate) fn complaint(self, unmet: &[String]) -> Option<Warning> {
+        let topic_of = match self {
             Self::SchemaRegistry => "the topic of a schema registry",
             Self::Connect => "a topic of Kafka Connect",
             Self::Debezium => "a schema history of Debezium",
         };
-        let needs = unmet.join(" and ");
-        (!unmet.is_empty()).then(|| format!("it is named like {what}, which needs {needs} to keep its state"))
+        (!unmet.is_empty()).then(|| Warning::UnmetRequirement {
+            topic_of,
+            needs: unmet.to_vec(),
+        })
+    }
+}
+
+/// The names that other programs give to topics which they read again from the start, and what each is.
+const STATE_TOPICS: [(&[&str], &str); 5] = [
+    (
+        &[
+            "*dlq*",
+            "*.dlt",
+            "*-dlt",
+            "*_dlt",
+            "*dead*letter*",
+            "*parking*lot*",
+            "*error",
+            "*errors",
+            "*failed",
+        ],
+        "it is named like a topic of dead letters",
+    ),
+    (&["*-changelog"], "it is named like a changelog of Kafka Streams"),
+    (
+        &["_schemas*", "kafkasql-*"],
+        "it is named like the topic of a schema registry",
+    ),
+    (
+        &[
+            "*connect*config*",
+            "*connect*offset*",
+            "*connect*status*",
+            "mm2-*",
+        ],
+        "it is named like a topic of Kafka Connect",
+    ),
+    (&SCHEMA_HISTORIES, "it is named like a schema history of Debezium"),
+];
+
+/// The ends of the client ids by which Kafka Streams reads a table from its start.
+const TABLE_CLIENTS: [&str; 2] = ["-global-consumer", "-restore-consumer"];
+
+/// Whether a reader or client of this name reads a table from its start.
+pub fn restores_table(name: &str) -> bool {
+    TABLE_CLIENTS.iter().any(|end| name.contains(end))
+}
+
+/// `for_ever` is the limit by age, if that is one which keeps records for ever.
+pub(crate) fn looks_like_state(
+    name: &str,
+    is_compacted: bool,
+    for_ever: Option<Option<i64>>,
+) -> Option<&'static str> {
+    let name = name.to_ascii_lowercase();
+    let named = STATE_TOPICS
+        .iter()
+        .find(|(patterns, _)| patterns.iter().any(|pattern| matches(pattern, &name)));
+    match named {
+        _ if is_compacted => Some("it is compacted"),
+        Some((_, what)) => Some(what),
+        None => for_ever.map(|limit_ms| match limit_ms {
+            None => "it has no limit by age",
+            Some(_) => "it keeps records for a year or more",
+        }),
     }
 }
 

@@ -320,5 +320,11 @@ pub fn about_bytes(bytes: i64) -> String {
     }
 }
 
+/// `value × numerator / denominator`, saturating; a denominator below 1 counts as 1.
+pub fn scaled(value: i64, numerator: i64, denominator: i64) -> i64 {
+    let scaled = i128::from(value) * i128::from(numerator) / i128::from(denominator.max(1));
+    i64::try_from(scaled).unwrap_or(i64::MAX)
+}
+
 #[cfg(test)]
 mod tests;

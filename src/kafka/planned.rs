@@ -5,9 +5,10 @@ mod trim;
 use std::sync::Arc;
 
 use tidemark_core::contract::{
-    DesiredTopic, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy, SettingChange, Verdict,
+    DesiredTopic, Disposition, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy,
+    SettingChange, Verdict, Warning,
 };
-use tidemark_core::decision::{Action, Alteration, Facts, Fate, TableLoss, decide};
+use tidemark_core::decision::{Action, Alteration, Facts, TableLoss, decide};
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES};
 use tidemark_core::names;
 use tidemark_core::positions::forgotten_by_ignoring;
@@ -295,7 +296,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
     }
 
     /// The warning where `policy` ignores readers that are only remembered. The syncs of a mirror stay on the cluster.
-    fn forgotten(&self, topic: &Arc<str>, policy: &ReadersPolicy) -> Option<String> {
+    fn forgotten(&self, topic: &Arc<str>, policy: &ReadersPolicy) -> Option<Warning> {
         policy.ignored.first()?;
         let mirrors = Vec::from_iter(
             self.state
@@ -316,7 +317,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         &self,
         topic: &Arc<str>,
         partitions: i32,
-    ) -> Result<Option<String>, ClusterError> {
+    ) -> Result<Option<Warning>, ClusterError> {
         let count = self.state.partition_count(topic);
         if usize::try_from(partitions).unwrap_or(0) <= count {
             return Ok(None);
@@ -418,8 +419,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         if let (Err(error), Outcome::Applied) = (&validated, verdict.verdict) {
             verdict.add_not_checked(not_validated(error, "AlterConfigs"));
         }
-        if policy.clamps() && can_clamp(&verdict) {
-            mark_clamped(&mut verdict, Fate::WouldBeClamped);
+        if can_clamp(&verdict, policy) {
+            mark_clamped(&mut verdict, Disposition::WouldBeClamped);
         }
         Ok(verdict)
     }

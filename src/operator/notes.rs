@@ -14,7 +14,9 @@ const BEGIN: &str = ". Note: ";
 /// Notes to append to a message; empty where there are none.
 pub(crate) fn appended(storage: StorageKind, desired: &DesiredTopic) -> String {
     let single_copy = spec_rules::single_copy(desired).filter(|_| storage == StorageKind::Engine);
-    let notes = for_topic(storage, desired).into_iter().chain(single_copy);
+    let notes = for_topic(storage, desired)
+        .into_iter()
+        .chain(single_copy.map(|warning| warning.to_string()));
     notes.map(|note| format!("{BEGIN}{note}")).collect()
 }
 

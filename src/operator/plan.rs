@@ -191,6 +191,7 @@ impl ReconcilePlan {
     /// The warning if this reconciliation lowers or removes `minAge`.
     pub fn weakened_min_age(&self) -> Option<String> {
         shorter_min_age(self.former_min_age_ms, self.desired.as_ref()?.readers.min_age_ms)
+            .map(|warning| warning.to_string())
     }
 
     pub(crate) fn adds_finalizer(&self) -> bool {

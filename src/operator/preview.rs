@@ -2,10 +2,10 @@
 //! the admission webhook.
 use tidemark_core::contract::{
     DeleteTopic, DeletionPolicy, DesiredTopic, ObservedTopic, Outcome, Owner, ReadersPolicy, Verdict,
+    is_policy_field,
 };
 use tidemark_core::deletion::describe_delay;
 use tidemark_core::reason::Reason;
-use tidemark_core::spec_rules;
 use tidemark_core::storage::{Storage, StorageError};
 
 use crate::plan::PAUSED_MESSAGE;
@@ -140,7 +140,7 @@ pub fn paused(verdict: Verdict, is_in_force: bool) -> Verdict {
         _ if is_in_force => (Outcome::Unchanged, Reason::Applied),
         _ => (Outcome::Refused, Reason::Paused),
     };
-    let broken = spec_rules::broken_max_age(&verdict).map(|found| found.message.clone());
+    let broken = verdict.broken_max_age().map(|found| found.message.clone());
     let mut paused = Verdict {
         changes: verdict.changes,
         max_age: verdict.max_age,
@@ -160,7 +160,7 @@ pub fn if_paused(topic: &Topic, verdict: Verdict) -> Verdict {
     let mut changes = verdict.changes.iter();
     let is_in_force = !verdict.topic_id.is_empty()
         && verdict.not_applied.is_empty()
-        && changes.all(|change| spec_rules::is_policy_field(&change.key));
+        && changes.all(|change| is_policy_field(&change.key));
     paused(verdict, is_in_force)
 }
 

@@ -13,14 +13,13 @@ use k8s_openapi::jiff::Timestamp;
 use tidemark_core::capacity::VolumeDemand;
 use tidemark_core::contract::{
     DesiredTopic, InForce, NotApplied, ObservedTopic, Outcome, PendingChange, ProblemCode, ValueSource,
-    Verdict,
+    Verdict, list_readers,
 };
 use tidemark_core::reason::{Progress, Reason};
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::spec_rules::{self, StorageKind};
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
-use tidemark_core::trim::list_readers;
 use tidemark_core::units;
 
 use self::capacity::{capacity, fits, number};

@@ -1,10 +1,11 @@
 //! Public bug reports, questions and posts, cut down to the smallest form this product could meet. What is
 //! decided by planning and checking alone is here; the rest is with the engine, the wire and the operator.
-use tidemark_core::contract::{IgnoredReader, ReadersPolicy, WhenNone};
+use tidemark_core::contract::{IgnoredReader, Outcome, ReadersPolicy, WhenNone};
+use tidemark_core::decision::test_support::check_readers;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{
-    CheckPeriod, CountedPosition, Decision, DeletionReason, FutureTime, Position, PositionState,
-    ProjectedPartition, Proposed, Reader, Rules, Unknown, check_readers,
+    CheckPeriod, CountedPosition, DeletionReason, FutureTime, Position, PositionState, ProjectedPartition,
+    Proposed, Reader, Rules, Unknown,
 };
 
 use crate::log::{DAY, HOUR, Log, MINUTE, T, WEEK, at, at_risk, fetcher, keep_bytes, keep_ms};
@@ -79,8 +80,8 @@ fn seconds_are_january_1970_and_the_deletion_says_so() {
     );
     let checked = log.check_readers(keep_ms(-1), keep_ms(WEEK), &[at("g", 0)]);
     assert_eq!(
-        (checked.decision, at_risk(&checked)),
-        (Decision::Refuse, vec![("g", 100)])
+        (checked.outcome, at_risk(&checked)),
+        (Outcome::Refused, vec![("g", 100)])
     );
 }
 
@@ -114,11 +115,11 @@ fn minus_one_is_for_ever_and_a_number_after_it_is_a_lowering() {
     let reader = [at("g", 0)];
     assert_eq!(
         log.check_readers(Rules::unlimited(), keep_ms(WEEK), &reader)
-            .decision,
-        Decision::Refuse
+            .outcome,
+        Outcome::Refused
     );
     let raise = log.check_readers(keep_ms(WEEK), Rules::unlimited(), &reader);
-    assert_eq!((raise.decision, raise.lowering), (Decision::Apply, false));
+    assert_eq!((raise.outcome, raise.lowering), (Outcome::Applied, false));
 }
 
 #[test]
@@ -134,8 +135,8 @@ fn seconds_typed_into_milliseconds_are_refused_and_pointed_out() {
     );
     let nobody = log.check_readers(keep_ms(604_800_000), keep_ms(604_800), &[]);
     assert_eq!(
-        (nobody.decision, nobody.reason),
-        (Decision::Apply, Reason::NoReadersKnown)
+        (nobody.outcome, nobody.reason),
+        (Outcome::Applied, Reason::NoReadersKnown)
     );
     assert!(nobody.looks_like_seconds && nobody.message().contains("1/1000 of the old one"));
 }
@@ -148,15 +149,15 @@ fn a_purge_with_readers_at_the_end_is_no_loss() {
     );
     let purge = log.check_readers(keep_ms(WEEK), keep_ms(1_000), &[at("a", 500), at("b", 500)]);
     assert_eq!(
-        (purge.decision, purge.reason, purge.lowering),
-        (Decision::Apply, Reason::Applied, true)
+        (purge.outcome, purge.reason, purge.lowering),
+        (Outcome::Applied, Reason::Applied, true)
     );
     log.pass(T, &keep_ms(1_000));
     assert_eq!(log.start(), 500);
     let back = log.check_readers(keep_ms(1_000), keep_ms(WEEK), &[at("a", 0)]);
     assert_eq!(
-        (back.decision, back.lowering),
-        (Decision::Apply, false),
+        (back.outcome, back.lowering),
+        (Outcome::Applied, false),
         "removing the key is a raise"
     );
 }
@@ -186,8 +187,8 @@ fn one_limit_up_and_one_down_is_checked_by_where_the_log_starts() {
     let checked = log.check_readers(in_force, edit, &[at("g", 40)]);
     assert_eq!(checked.partitions[0].would_be_start, 70);
     assert_eq!(
-        (checked.decision, at_risk(&checked)),
-        (Decision::Refuse, vec![("g", 30)])
+        (checked.outcome, at_risk(&checked)),
+        (Outcome::Refused, vec![("g", 30)])
     );
 }
 
@@ -218,16 +219,16 @@ fn an_early_close_of_the_active_segment_is_a_lowering_where_it_takes_what_growth
             Some(range.end - 1)
         });
         (
-            checked.decision,
+            checked.outcome,
             checked.at_risk.first().map(|risk| risk.records()),
         )
     };
     assert_eq!(
         outcome(5 * MINUTE),
-        (Decision::Apply, None),
+        (Outcome::Applied, None),
         "half an hour is left"
     );
-    assert_eq!(outcome(35 * MINUTE), (Decision::Refuse, Some(100)));
+    assert_eq!(outcome(35 * MINUTE), (Outcome::Refused, Some(100)));
 }
 
 #[test]
@@ -236,8 +237,8 @@ fn a_lowering_past_a_slow_reader_is_refused() {
     let (in_force, proposed) = (keep_ms(30 * DAY), four_and_a_half_days());
     let checked = log.check_readers(in_force, proposed, &[at("g", 250)]);
     assert_eq!(
-        (checked.decision, checked.reason),
-        (Decision::Refuse, Reason::SlowReader)
+        (checked.outcome, checked.reason),
+        (Outcome::Refused, Reason::SlowReader)
     );
     assert_eq!(checked.partitions[0].would_be_start, 600);
     assert_eq!(at_risk(&checked), [("g", 350)]);
@@ -256,12 +257,12 @@ fn a_lowering_past_a_slow_reader_is_refused() {
     }
     assert_eq!(log.start(), 0);
     assert_eq!(
-        log.check_readers(in_force, proposed, &[at("g", 599)]).decision,
-        Decision::Refuse
+        log.check_readers(in_force, proposed, &[at("g", 599)]).outcome,
+        Outcome::Refused
     );
     assert_eq!(
-        log.check_readers(in_force, proposed, &[at("g", 600)]).decision,
-        Decision::Apply
+        log.check_readers(in_force, proposed, &[at("g", 600)]).outcome,
+        Outcome::Applied
     );
     log.pass(T, &proposed);
     assert_eq!(log.start(), 600);
@@ -292,13 +293,13 @@ fn lag_is_not_the_test_and_an_open_transaction_is_named() {
     };
     let week = checked(keep_ms(WEEK));
     assert_eq!(
-        (week.decision, week.partitions[0].would_be_start),
-        (Decision::Apply, 200)
+        (week.outcome, week.partitions[0].would_be_start),
+        (Outcome::Applied, 200)
     );
     let minutes = checked(keep_ms(30 * MINUTE));
     assert_eq!(
-        (minutes.decision, at_risk(&minutes)),
-        (Decision::Refuse, vec![("g", 1463)])
+        (minutes.outcome, at_risk(&minutes)),
+        (Outcome::Refused, vec![("g", 1463)])
     );
     assert_eq!(minutes.partitions[0].would_be_start, 1663);
     assert!(
@@ -320,8 +321,8 @@ fn a_commit_from_before_the_topic_was_made_anew_is_unknown() {
         let reader = Reader::group("g", [known]);
         let checked = log.check_readers(keep_ms(WEEK), keep_ms(HOUR), &[reader]);
         assert_eq!(
-            (checked.decision, checked.reason),
-            (Decision::Refuse, Reason::ReaderUnknown),
+            (checked.outcome, checked.reason),
+            (Outcome::Refused, Reason::ReaderUnknown),
             "{known:?}"
         );
         assert_eq!(at_risk(&checked), [("g", 5)], "{known:?}");
@@ -343,14 +344,14 @@ fn a_required_reader_whose_position_expired_refuses_and_an_undeclared_one_cannot
     let proposed = Proposed::Rules(four_and_a_half_days());
     let checked = ten_days().check_with_policy(keep_ms(30 * DAY), proposed, &expired, &policy, 0);
     assert_eq!(
-        (checked.decision, checked.reason),
-        (Decision::Refuse, Reason::ReaderUnknown)
+        (checked.outcome, checked.reason),
+        (Outcome::Refused, Reason::ReaderUnknown)
     );
     assert!(checked.message().contains("committed offset 300 has expired"));
     let forgotten = ten_days().check_with_policy(keep_ms(30 * DAY), proposed, &[], &policy, 0);
     assert_eq!(
-        (forgotten.decision, forgotten.reason),
-        (Decision::Refuse, Reason::ReaderUnknown)
+        (forgotten.outcome, forgotten.reason),
+        (Outcome::Refused, Reason::ReaderUnknown)
     );
     assert_eq!(
         forgotten.at_risk[0].counted_position,
@@ -389,8 +390,8 @@ fn a_group_that_moved_on_refuses_until_it_is_ignored_by_name() {
     let proposed = Proposed::Rules(four_and_a_half_days());
     let checked = ten_days().check_with_policy(keep_ms(30 * DAY), proposed, &readers, &policy, 0);
     assert_eq!(
-        (checked.decision, checked.reason, checked.readers_checked),
-        (Decision::Apply, Reason::Applied, 1)
+        (checked.outcome, checked.reason, checked.readers_checked),
+        (Outcome::Applied, Reason::Applied, 1)
     );
     assert_eq!(checked.ignored, ignored);
 }
@@ -401,8 +402,8 @@ fn no_reader_known_is_said_or_refused() {
     let checked = |policy| ten_days().check_with_policy(keep_ms(30 * DAY), proposed, &[], &policy, 0);
     let allowed = checked(ReadersPolicy::default());
     assert_eq!(
-        (allowed.decision, allowed.reason),
-        (Decision::Apply, Reason::NoReadersKnown)
+        (allowed.outcome, allowed.reason),
+        (Outcome::Applied, Reason::NoReadersKnown)
     );
     assert!(allowed.message().contains("no reader of this topic is known"));
     let refused = checked(ReadersPolicy {
@@ -410,8 +411,8 @@ fn no_reader_known_is_said_or_refused() {
         ..ReadersPolicy::default()
     });
     assert_eq!(
-        (refused.decision, refused.reason),
-        (Decision::Refuse, Reason::NoReadersKnown)
+        (refused.outcome, refused.reason),
+        (Outcome::Refused, Reason::NoReadersKnown)
     );
     let external = fetcher("flink@10.0.0.7", [PositionState::At(250)]);
     assert_eq!(
@@ -440,7 +441,7 @@ fn of_several_groups_only_the_slow_one_is_named_and_many_are_counted() {
 #[test]
 fn a_group_counts_by_its_commits_not_by_its_fetches() {
     let checked = ten_days().check_readers(keep_ms(30 * DAY), four_and_a_half_days(), &[at("druid", 600)]);
-    assert_eq!(checked.decision, Decision::Apply);
+    assert_eq!(checked.outcome, Outcome::Applied);
 }
 
 #[test]

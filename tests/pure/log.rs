@@ -1,8 +1,9 @@
 //! A log in a few words, on which a pass runs in both implementations at once.
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::decision::test_support::{Checked, check_readers};
 use tidemark_core::retention::{
-    CheckPeriod, GuardVerdict, PartitionView, PassView, Plan, PositionState, ProjectedPartition, Proposed,
-    Reader, Rules, SegmentFacts, SegmentProfile, check_readers,
+    CheckPeriod, PartitionView, PassView, Plan, PositionState, ProjectedPartition, Proposed, Reader, Rules,
+    SegmentFacts, SegmentProfile,
 };
 
 use crate::naive::{Naive, Segment};
@@ -132,7 +133,7 @@ impl Log {
     }
 
     /// The guard's verdict on a change of this log's settings, at [`T`] without headroom.
-    pub fn check_readers(&self, in_force: Rules, proposed: Rules, readers: &[Reader]) -> GuardVerdict {
+    pub fn check_readers(&self, in_force: Rules, proposed: Rules, readers: &[Reader]) -> Checked {
         self.check_with_policy(
             in_force,
             Proposed::Rules(proposed),
@@ -149,7 +150,7 @@ impl Log {
         readers: &[Reader],
         policy: &ReadersPolicy,
         headroom_ms: i64,
-    ) -> GuardVerdict {
+    ) -> Checked {
         let profile = self.profile();
         let period = CheckPeriod {
             now_ms: T,
@@ -210,7 +211,7 @@ pub fn fetcher(name: &str, positions: impl IntoIterator<Item = PositionState>) -
 }
 
 /// Who is at risk, in short: name and records.
-pub fn at_risk(guard_verdict: &GuardVerdict) -> Vec<(&str, i64)> {
+pub fn at_risk(guard_verdict: &Checked) -> Vec<(&str, i64)> {
     guard_verdict
         .at_risk
         .iter()

@@ -5,9 +5,8 @@ use std::io::Write as _;
 use anyhow::ensure;
 use tidemark_core::contract::Attention;
 use tidemark_core::reason::Reason;
-use tidemark_core::survey::scaled;
 use tidemark_core::telemetry::text;
-use tidemark_core::units::{about_bytes, about_duration_ms, rounded_up};
+use tidemark_core::units::{about_bytes, about_duration_ms, rounded_up, scaled};
 use tidemark_kafka::manage::once::{ChangeEnd, TrimEnd};
 use tidemark_operator::resource::target::Target;
 

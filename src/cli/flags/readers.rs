@@ -2,8 +2,9 @@
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use tidemark_core::contract::{IgnoredReader, ReadersPolicy, WhenNone};
+use tidemark_core::names::matches;
 use tidemark_core::telemetry::text;
-use tidemark_core::{retention, units};
+use tidemark_core::units;
 
 use crate::output::note;
 
@@ -36,7 +37,7 @@ impl IgnoredGroups {
     /// Names each pattern that matches none of these readers, because it may be misspelt.
     pub(crate) fn note_unmatched<'a>(&self, readers: impl Iterator<Item = &'a str> + Clone) {
         for pattern in &self.ignore_group {
-            if !readers.clone().any(|name| retention::matches(pattern, name)) {
+            if !readers.clone().any(|name| matches(pattern, name)) {
                 note(&format!(
                     "--ignore-group {} leaves out no reader of these topics",
                     text::shell_word(pattern)
@@ -48,7 +49,7 @@ impl IgnoredGroups {
     /// Whether a group is left out.
     pub fn matches(&self, group: &str) -> bool {
         let mut patterns = self.ignore_group.iter();
-        patterns.any(|pattern| retention::matches(pattern, group))
+        patterns.any(|pattern| matches(pattern, group))
     }
 }
 

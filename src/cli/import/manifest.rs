@@ -2,11 +2,11 @@
 use std::collections::BTreeMap;
 
 use anyhow::ensure;
+use tidemark_core::access::UNENFORCED_ACCESS_ANNOTATION;
 use tidemark_core::contract::{DeletionPolicy, OnLoss, ReadersPolicy, WhenNone};
 use tidemark_core::keys::{self, ConfigType};
 use tidemark_core::max_age::show_max_age;
 use tidemark_core::settings::Overrides;
-use tidemark_core::spec_rules::UNENFORCED_ACCESS_ANNOTATION;
 use tidemark_core::units;
 use tidemark_kafka::clamp_mark::is_clamp;
 use tidemark_operator::resource::target::Target;

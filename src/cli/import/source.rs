@@ -5,8 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, bail, ensure};
 use tidemark_core::contract::{DesiredTopic, ObservedTopic, Outcome, TopicList};
-use tidemark_core::names;
-use tidemark_core::retention::matches;
+use tidemark_core::names::{self, matches};
 use tidemark_core::telemetry::text;
 use tidemark_kafka::planned::replicas;
 use tidemark_kafka::{describe, overrides};

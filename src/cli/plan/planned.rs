@@ -8,9 +8,9 @@ use tidemark_core::contract::{
     Attention, ObservedMaxAge, ObservedTrim, Outcome, ReaderKind, SettingChange, Verdict,
 };
 use tidemark_core::reason::Reason;
-use tidemark_core::survey::scaled;
 use tidemark_core::telemetry::text;
-use tidemark_core::{spec_rules, units};
+use tidemark_core::units;
+use tidemark_core::units::scaled;
 use tidemark_operator::resource::kafka_topic::READERS_ANNOTATION;
 
 use crate::plan::show::render;
@@ -176,7 +176,7 @@ impl Planned {
     pub fn message(&self) -> String {
         let mut verdict = self.verdict.clone();
         if let Some(step) = self.next_step() {
-            verdict.add_next_step(&step);
+            verdict.add_next_step(step);
         }
         verdict.message
     }
@@ -243,7 +243,7 @@ impl Planned {
 
     /// The finding, if its settings let a record outlive its `maxAge`.
     pub fn broken_max_age(&self) -> Option<&ObservedMaxAge> {
-        spec_rules::broken_max_age(&self.verdict)
+        self.verdict.broken_max_age()
     }
 
     /// Whether it makes the plan fail, with exit code 2.

@@ -3,7 +3,6 @@ use std::collections::BTreeMap;
 
 use tidemark_core::contract::{Outcome, ReadersPolicy, SettingChange, Verdict, WhenNone};
 use tidemark_core::reason::Reason;
-use tidemark_core::spec_rules::broken_max_age;
 use tidemark_core::telemetry::text;
 use tidemark_operator::backend::kafka::manifests::ManifestVersion;
 use tidemark_operator::preview;
@@ -137,7 +136,10 @@ impl Question {
 fn without_values(topic: &str, verdict: Verdict) -> Verdict {
     const HIDDEN: &str = "(sensitive)";
     let finding = format!("{topic}: its settings are not shown, because the plan marks some as sensitive");
-    let mut bare = match broken_max_age(&verdict).filter(|_| verdict.verdict != Outcome::Refused) {
+    let mut bare = match verdict
+        .broken_max_age()
+        .filter(|_| verdict.verdict != Outcome::Refused)
+    {
         Some(_) => Verdict::of(Outcome::Refused, Reason::WorstCaseExceedsMaxAge, finding),
         None => Verdict::of(verdict.verdict, verdict.reason, finding),
     };

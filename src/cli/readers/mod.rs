@@ -6,11 +6,10 @@ use std::time::Duration;
 use anyhow::ensure;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
-use tidemark_core::contract::{ReaderKind, ReadersPolicy};
-use tidemark_core::retention;
+use tidemark_core::contract::{ReaderKind, ReadersPolicy, list_readers, offsets_expire};
+use tidemark_core::names::matches;
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
-use tidemark_core::trim::list_readers;
 use tidemark_kafka::survey::SurveyDepth;
 
 use super::ExitStatus;
@@ -155,7 +154,7 @@ impl ReadersView {
             let unmatched = self
                 .group
                 .iter()
-                .filter(|pattern| !rows.iter().any(|row| retention::matches(pattern, &row.reader)));
+                .filter(|pattern| !rows.iter().any(|row| matches(pattern, &row.reader)));
             let unmatched = Vec::from_iter(
                 unmatched.map(|pattern| format!("no reader matches --group {}", text::shell_word(pattern))),
             );
@@ -187,8 +186,7 @@ impl ReadersView {
     fn selected(&self, mut rows: Vec<ReaderRow>) -> Vec<ReaderRow> {
         rows.retain(|row| {
             let mut patterns = self.group.iter();
-            let is_wanted =
-                self.group.is_empty() || patterns.any(|pattern| retention::matches(pattern, &row.reader));
+            let is_wanted = self.group.is_empty() || patterns.any(|pattern| matches(pattern, &row.reader));
             is_wanted && !((row.live.is_some() || row.mirror) && self.ignored.matches(&row.reader))
         });
         if let Some(below_ms) = self.below.map(millis) {
@@ -224,7 +222,7 @@ fn expiry_note(rows: &[ReaderRow]) -> Option<String> {
         .filter_map(|row| Some((row.reader.as_str(), row.expires_after_ms?)));
     let mut groups: BTreeMap<&str, i64> = expiring.collect();
     let (first, kept_ms) = groups.pop_first()?;
-    let warning = retention::expiry_warning(first, kept_ms);
+    let warning = offsets_expire(first, false, kept_ms);
     if groups.is_empty() {
         return Some(warning);
     }

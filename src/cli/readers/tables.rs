@@ -1,8 +1,7 @@
 //! Readers as text: a row for each partition, or one for each reader and topic.
 use std::collections::BTreeMap;
 
-use tidemark_core::contract::ReaderKind;
-use tidemark_core::survey::Urgency;
+use tidemark_core::contract::{ReaderKind, Urgency};
 use tidemark_core::telemetry::text;
 use tidemark_core::units::{about_bytes, about_duration_ms, show_duration_ms};
 

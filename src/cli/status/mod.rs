@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::{Args, ValueEnum};
 use kube::api::ObjectMeta;
-use tidemark_core::retention::matches;
+use tidemark_core::names::matches;
 use tidemark_core::telemetry::text;
 use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
 use tidemark_operator::resource::topic::Topic;

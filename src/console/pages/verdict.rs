@@ -2,7 +2,7 @@
 use maud::{Markup, html};
 use tidemark_core::contract::{Attention, Outcome, SafeLimit, Verdict};
 use tidemark_core::reason::Reason;
-use tidemark_core::survey::DEFAULT_OUTAGE_MS;
+use tidemark_core::retention::DEFAULT_OUTAGE_MS;
 use tidemark_core::telemetry::text::shell_word;
 use tidemark_core::units::{HOUR_MS, MINUTE_MS};
 use tidemark_core::{keys, units};

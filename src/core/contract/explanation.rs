@@ -2,10 +2,13 @@
 //! takes the parts that fit it.
 use serde::{Deserialize, Serialize};
 
-use super::verdict::{ClosestReader, Outcome, Verdict};
+use super::{
+    Audience, ClosestReader, LoweringEffect, ObservedMaxAge, Outcome, Remedy, RemedyKind, SettingChange,
+    Verdict, Warning, WarningKind, is_policy_field,
+};
 use crate::keys::effects::effect;
 use crate::reason::Reason;
-use crate::spec_rules::{broken_max_age, is_policy_field};
+use crate::settings::CleanupPolicy;
 
 /// The sentences of a verdict beside its warnings, each without a full stop.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -26,31 +29,15 @@ pub struct Explanation {
     /// What the user can do.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub next_steps: Vec<String>,
+    /// The kind of each of the `nextSteps`, in their order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub next_step_kinds: Vec<RemedyKind>,
     /// Offsets and proofs behind the finding.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub details: Vec<String>,
     /// What the check left out or had to assume.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub caveats: Vec<String>,
-}
-
-impl Explanation {
-    /// A finding of two parts: the change with its outcome, and the cause.
-    pub(crate) fn because(lead: &str, cause: &str) -> Self {
-        Self {
-            finding: format!("{lead} {cause}"),
-            cause: cause.to_owned(),
-            ..Self::default()
-        }
-    }
-
-    /// Adds all sentences of `other` but its finding.
-    pub(crate) fn extend(&mut self, other: &Self) {
-        self.notes.extend_from_slice(&other.notes);
-        self.next_steps.extend_from_slice(&other.next_steps);
-        self.details.extend_from_slice(&other.details);
-        self.caveats.extend_from_slice(&other.caveats);
-    }
 }
 
 /// How much attention a verdict needs, the most first.
@@ -67,7 +54,108 @@ pub enum Attention {
     Unchanged,
 }
 
+/// How a change has ended otherwise than its decision alone would say. None of these lets a blocked change through.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Disposition<'a> {
+    /// It is blocked, and lower limits that a further decision has allowed are in force.
+    Clamped,
+    /// A plan predicts that.
+    WouldBeClamped,
+    /// It was allowed and made, and the decision afterwards has blocked it.
+    RolledBack,
+    /// It is allowed, but the cluster is only observed. These are the change in words, and the cause.
+    OnlyObserved(&'a str, &'a str),
+}
+
 impl Verdict {
+    /// Blocks the change: outcome, reason and words change together.
+    pub fn refuse(&mut self, reason: Reason, finding: impl Into<String>) {
+        (self.verdict, self.reason) = (Outcome::Refused, reason);
+        self.closest_reader = None;
+        self.restate(finding);
+    }
+
+    /// Makes a plan whose settings pass a refusal by the first part that is not applied. Its finding on the settings
+    /// becomes a note.
+    pub(crate) fn refuse_part(&mut self) {
+        let passes = matches!(self.verdict, Outcome::Applied | Outcome::Unchanged);
+        let Some(part) = self.not_applied.first().filter(|_| passes).cloned() else {
+            return;
+        };
+        (self.verdict, self.reason) = (Outcome::Refused, part.reason);
+        let mut words = self.parts();
+        let of_settings = std::mem::replace(&mut words.finding, part.message);
+        if !self.changes.is_empty() {
+            let notes = ["The settings are applied all the same".to_owned(), of_settings];
+            words.notes.splice(..0, notes);
+        }
+        (words.cause, words.sums_up_readers) = (String::new(), false);
+        self.explanation = words;
+        self.render();
+    }
+
+    /// Whether it is refused for a part that is not applied, such as fewer partitions, while other changes are.
+    pub fn applies_the_rest(&self) -> bool {
+        let mut parts = self.not_applied.iter();
+        self.verdict == Outcome::Refused
+            && parts.any(|part| part.reason == self.reason && part.message == self.explanation.finding)
+            && self.changes.iter().any(|change| change.key != "partitions")
+    }
+
+    /// With changes that need no check, such as more partitions.
+    #[must_use]
+    pub(crate) fn with_changes(mut self, changes: Vec<SettingChange>) -> Self {
+        if self.verdict == Outcome::Unchanged && !changes.is_empty() {
+            self.verdict = Outcome::Applied;
+        }
+        self.changes.extend(changes);
+        self
+    }
+
+    /// A Kafka client cannot wait for a reader: a clamp is a refusal to it, and nothing becomes pending.
+    pub fn refuse_client(&mut self) {
+        (self.verdict, self.pending) = (Outcome::Refused, false);
+    }
+
+    /// The settings were as declared. `other` is what else has changed, in words.
+    pub fn keep_settings(&mut self, other: Option<&String>) {
+        self.verdict = other.map_or(Outcome::Unchanged, |_| Outcome::Applied);
+        if let Some(message) = other {
+            self.restate(message);
+        }
+    }
+
+    /// Another operator applies the change, so what only Tidemark could not do is a warning.
+    pub fn leave_to_others(&mut self, deletes_nothing: bool) {
+        let is_of_part = self.not_applied.iter().any(|part| part.reason == self.reason);
+        if self.verdict == Outcome::Refused
+            && (is_of_part || (self.reason == Reason::Unsupported && deletes_nothing))
+        {
+            self.warnings.insert(0, self.parts().finding);
+            self.warning_kinds.insert(0, WarningKind::Other);
+            self.verdict = Outcome::Applied;
+        }
+    }
+
+    /// Puts what became of the change before the words of its decision.
+    pub fn record_outcome(&mut self, disposition: Disposition<'_>) {
+        let clamped = (Outcome::Clamped, Reason::Clamped);
+        let (ruling, sentence) = match disposition {
+            Disposition::Clamped => (clamped, "applied as far as readers allow".to_owned()),
+            Disposition::WouldBeClamped => (clamped, "would be applied as far as readers allow".to_owned()),
+            Disposition::RolledBack => (
+                (Outcome::Refused, self.reason),
+                "the change was in force for a moment and was rolled back".to_owned(),
+            ),
+            Disposition::OnlyObserved(change, why) => (
+                (Outcome::Refused, Reason::ObserveOnly),
+                format!("{change} would be applied, but {why}"),
+            ),
+        };
+        (self.verdict, self.reason) = ruling;
+        self.lead_with(&sentence);
+    }
+
     /// Replaces all its words but the warnings.
     pub fn restate(&mut self, finding: impl Into<String>) {
         self.explanation = Explanation {
@@ -99,15 +187,45 @@ impl Verdict {
         self.add(sentence, |verdict| &mut verdict.explanation.notes);
     }
 
-    pub fn add_next_step(&mut self, sentence: &str) {
-        self.add(sentence, |verdict| &mut verdict.explanation.next_steps);
+    pub fn add_next_step(&mut self, remedy: impl Into<Remedy>) {
+        let remedy = remedy.into();
+        self.reword(&remedy.to_string(), |verdict| verdict.push_next_step(&remedy));
     }
 
-    /// Takes out a step that this user cannot take.
-    pub fn remove_next_step(&mut self, sentence: &str) {
-        self.reword("", |verdict| {
-            verdict.explanation.next_steps.retain(|step| step != sentence)
-        });
+    /// Offers this step instead of all others.
+    pub fn replace_next_steps(&mut self, remedy: impl Into<Remedy>) {
+        self.retain_next_steps(|_| false);
+        self.add_next_step(remedy);
+    }
+
+    /// Its next steps of these kinds.
+    pub fn next_steps_of<'a>(&'a self, kinds: &'a [RemedyKind]) -> impl Iterator<Item = &'a String> {
+        of_kinds(
+            &self.explanation.next_steps,
+            &self.explanation.next_step_kinds,
+            kinds,
+        )
+    }
+
+    /// Its warnings of these kinds.
+    pub fn warnings_of<'a>(&'a self, kinds: &'a [WarningKind]) -> impl Iterator<Item = &'a String> {
+        of_kinds(&self.warnings, &self.warning_kinds, kinds)
+    }
+
+    /// Whether its next steps are for positions that are gone, which only a running Tidemark remembers.
+    pub fn is_blocked_by_gone_reader(&self) -> bool {
+        use RemedyKind::{CommitAgain, IgnoreGoneReader, IgnoreGoneReaders};
+        self.next_steps_of(&[IgnoreGoneReader, IgnoreGoneReaders, CommitAgain])
+            .next()
+            .is_some()
+    }
+
+    /// Whether a warning says no more than `ignored_losses` does.
+    pub fn is_about_ignored(&self, warning: &str) -> bool {
+        !self.ignored_losses.is_empty()
+            && self
+                .warnings_of(&[WarningKind::IgnoredLoss])
+                .any(|one| one == warning)
     }
 
     /// Takes out a note that does not hold for this user.
@@ -117,13 +235,9 @@ impl Verdict {
         });
     }
 
-    /// Calls the fields of a Topic by the names that they have for this user. The first of the `names` that fits counts.
-    pub fn rename_fields(&mut self, names: &[(&str, &str)]) {
-        let rename = |text: &mut String| {
-            for (field, name) in names {
-                *text = text.replace(field, name);
-            }
-        };
+    /// Words it for somebody who has no `spec.readers.onLoss`, and other names for the other fields of a Topic.
+    pub fn word_for(&mut self, audience: Audience) {
+        self.retain_next_steps(|kind| kind != RemedyKind::AllowLoss);
         let words = &mut self.explanation;
         let lists = [
             &mut words.notes,
@@ -131,10 +245,10 @@ impl Verdict {
             &mut words.details,
             &mut self.warnings,
         ];
-        lists.into_iter().flatten().for_each(rename);
-        [&mut words.finding, &mut words.cause, &mut self.message]
-            .into_iter()
-            .for_each(rename);
+        let single = [&mut words.finding, &mut words.cause, &mut self.message];
+        for sentence in lists.into_iter().flatten().chain(single) {
+            audience.translate(sentence);
+        }
     }
 
     /// The start of the message: the change, what becomes of it, and why.
@@ -144,10 +258,6 @@ impl Verdict {
             Some((start, _)) => format!("{start}{cause}"),
             None => finding,
         }
-    }
-
-    pub fn add_detail(&mut self, sentence: &str) {
-        self.add(sentence, |verdict| &mut verdict.explanation.details);
     }
 
     pub fn add_caveat(&mut self, sentence: &str) {
@@ -163,9 +273,11 @@ impl Verdict {
         }
     }
 
-    pub fn add_warning(&mut self, warning: String) {
-        let sentence = format!("Warning: {warning}");
-        self.reword(&sentence, |verdict| verdict.warnings.push(warning));
+    pub fn add_warning(&mut self, warning: impl Into<Warning>) {
+        let warning = warning.into();
+        self.reword(&format!("Warning: {warning}"), |verdict| {
+            verdict.push_warning(&warning)
+        });
     }
 
     /// Names the reader with least time left.
@@ -185,6 +297,36 @@ impl Verdict {
             finding: self.message.clone(),
             ..Explanation::default()
         }
+    }
+
+    /// The finding of a plan whose settings let a record outlive its `maxAge`.
+    pub fn broken_max_age(&self) -> Option<&ObservedMaxAge> {
+        self.max_age.as_deref().filter(|found| {
+            matches!(found.reason, Reason::WorstCaseExceedsMaxAge | Reason::Overdue)
+                && found.worst_case_ms.is_none_or(|ms| ms > found.max_age_ms)
+        })
+    }
+
+    /// Whether a partition of a plan is compacted before the change, so that a range of offsets has gaps and is an
+    /// upper bound of its records.
+    pub fn has_gaps(&self) -> bool {
+        let of_partitions = self.in_force.partition_config.iter().map(|own| &own.config);
+        std::iter::once(&self.in_force.config)
+            .chain(of_partitions)
+            .filter_map(|config| config.get("cleanup.policy"))
+            .any(|policy| CleanupPolicy::parse(&policy.value).compact)
+    }
+
+    /// What an allowed lowering deletes, in words that can follow its name.
+    pub fn deleted_by_lowering(&self) -> Option<String> {
+        let effect = **self
+            .lowering
+            .as_ref()
+            .filter(|_| self.verdict == Outcome::Applied)?;
+        let exact = effect.exact && !self.has_gaps();
+        let mut trimmed = self.trim.iter().flat_map(|trim| &trim.partitions);
+        let only_trim_deletes = effect.records <= 0 && trimmed.any(|one| one.start_after > one.log_start);
+        (!only_trim_deletes).then(|| LoweringEffect { exact, ..effect }.shown())
     }
 
     /// The reader that the change leaves little time, if it does.
@@ -216,7 +358,7 @@ impl Verdict {
             },
             Outcome::Refused => (Attention::Blocked, "is blocked"),
             Outcome::Clamped => (Attention::Blocked, "applies in part"),
-            _ if broken_max_age(self).is_some() => (Attention::Blocked, "lets records outlive maxAge"),
+            _ if self.broken_max_age().is_some() => (Attention::Blocked, "lets records outlive maxAge"),
             _ if self.reason == Reason::LossAccepted
                 && self.readers.is_empty()
                 && self.readers_at_risk.is_empty() =>
@@ -256,6 +398,38 @@ impl Verdict {
         self.message = self.rendered();
     }
 
+    /// Adds a warning to the parts alone. A verdict of an earlier release has sentences without kinds.
+    pub(crate) fn push_warning(&mut self, warning: &Warning) {
+        self.warning_kinds.resize(self.warnings.len(), WarningKind::Other);
+        self.warning_kinds.push(warning.kind());
+        self.warnings.push(warning.to_string());
+    }
+
+    /// The same of a next step.
+    pub(crate) fn push_next_step(&mut self, remedy: &Remedy) {
+        let words = &mut self.explanation;
+        words
+            .next_step_kinds
+            .resize(words.next_steps.len(), RemedyKind::Other);
+        words.next_step_kinds.push(remedy.kind());
+        words.next_steps.push(remedy.to_string());
+    }
+
+    fn retain_next_steps(&mut self, keeps: impl Fn(RemedyKind) -> bool) {
+        self.reword(
+            "",
+            |Self {
+                 explanation: words, ..
+             }| {
+                let mut kinds = words.next_step_kinds.iter().copied();
+                words
+                    .next_steps
+                    .retain(|_| keeps(kinds.next().unwrap_or(RemedyKind::Other)));
+                words.next_step_kinds.retain(|kind| keeps(*kind));
+            },
+        );
+    }
+
     fn add(&mut self, sentence: &str, part: fn(&mut Self) -> &mut Vec<String>) {
         self.reword(sentence, |verdict| part(verdict).push(sentence.to_owned()));
     }
@@ -291,6 +465,15 @@ impl Verdict {
     }
 }
 
+fn of_kinds<'a, K: PartialEq>(
+    sentences: &'a [String],
+    kinds: &'a [K],
+    wanted: &'a [K],
+) -> impl Iterator<Item = &'a String> {
+    let all = sentences.iter().zip(kinds);
+    all.filter_map(|(sentence, kind)| wanted.contains(kind).then_some(sentence))
+}
+
 fn joined<'a>(sentences: impl IntoIterator<Item = &'a str>) -> String {
     let mut text = String::new();
     for sentence in sentences.into_iter().filter(|sentence| !sentence.is_empty()) {
@@ -310,7 +493,7 @@ mod tests {
     fn the_message_has_the_parts_in_one_order_whichever_came_first() {
         let mut verdict = Verdict::of(Outcome::Refused, Reason::SlowReader, "blocked".to_owned());
         verdict.add_not_checked("mirrors");
-        verdict.add_next_step("Wait");
+        verdict.add_next_step("Wait".to_owned());
         verdict.add_warning("seconds".to_owned());
         verdict.add_sentence("A note");
         assert_eq!(

@@ -1,9 +1,8 @@
 //! What a lowering deletes.
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, SafeLimit, Verdict};
-use crate::spec_rules::has_gaps;
-use crate::units::{about_bytes, show_bytes, show_duration_ms};
+use super::SafeLimit;
+use crate::units::{about_bytes, scaled, show_bytes, show_duration_ms};
 
 /// What the retention passes within the safety margin delete under a lower limit, on all partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +46,7 @@ impl LoweringEffect {
             ..=0 => String::new(),
             bytes => format!(" ({about}{})", about_bytes(bytes)),
         };
-        let share = match crate::survey::scaled(100, self.records, self.of_records) {
+        let share = match scaled(100, self.records, self.of_records) {
             0 => "under 1".to_owned(),
             percent => percent.min(100).to_string(),
         };
@@ -85,23 +84,10 @@ impl SafeLimit {
     }
 }
 
-impl Verdict {
-    /// What an allowed lowering deletes, in words that can follow its name.
-    pub fn deleted_by_lowering(&self) -> Option<String> {
-        let effect = **self
-            .lowering
-            .as_ref()
-            .filter(|_| self.verdict == Outcome::Applied)?;
-        let exact = effect.exact && !has_gaps(self);
-        let mut trimmed = self.trim.iter().flat_map(|trim| &trim.partitions);
-        let only_trim_deletes = effect.records <= 0 && trimmed.any(|one| one.start_after > one.log_start);
-        (!only_trim_deletes).then(|| LoweringEffect { exact, ..effect }.shown())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::contract::{Outcome, Verdict};
     use crate::reason::Reason;
     use crate::units::DAY_MS;
 

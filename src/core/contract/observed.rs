@@ -4,12 +4,12 @@ use serde::{Deserialize, Serialize};
 use super::compaction::ObservedCompaction;
 use super::desired::{DeletionPolicy, Owner, ReadersPolicy};
 use super::trim::{ObservedMaxAge, ObservedTrim};
-use super::verdict::{InForce, PendingChange, ReaderKind};
+use super::urgency::Urgency;
+use super::verdict::{InForce, NotApplied, PendingChange, ReaderKind};
 use crate::access;
 use crate::access::AccessRule;
 use crate::reason::Reason;
 use crate::settings::Overrides;
-use crate::survey::Urgency;
 
 /// How many warnings about partitions a status shows.
 const MOST_WARNINGS: usize = 3;
@@ -199,9 +199,9 @@ impl ObservedTopic {
     }
 
     /// Why its Topic is not ready although its rules are stored.
-    pub fn unenforced_access(&self) -> Option<super::NotApplied> {
+    pub fn unenforced_access(&self) -> Option<NotApplied> {
         let is_open = self.owner.is_some() && !self.access_enforced;
-        crate::spec_rules::unenforced_access(&self.access, self.accepts_unenforced_access).filter(|_| is_open)
+        NotApplied::unenforced_access(&self.access, self.accepts_unenforced_access).filter(|_| is_open)
     }
 
     pub fn partition_count(&self) -> i32 {

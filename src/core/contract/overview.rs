@@ -2,7 +2,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::observed::{ObservedTopic, ReaderOverview};
-use crate::retention::matches;
+use crate::names::matches;
 
 /// The most topics of one page.
 const MOST_TOPICS: usize = 100;

@@ -1,11 +1,9 @@
 //! The guard's settings by patterns of topic names: the file of `--readers`, as every command applies it.
 use serde::{Deserialize, Serialize};
 
-use super::{NotApplied, Outcome, SettingChange, Verdict};
+use super::NotApplied;
 use super::{ReadersPolicy, WhenNone};
-use crate::decision::{Action, Alteration, Doubt, Facts, decide};
-use crate::keys::effects::{is_deciding, keeps_as_long};
-use crate::retention::matches;
+use crate::names::matches;
 
 /// The guard's settings for the topics that some patterns match.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -79,34 +77,5 @@ impl FollowedRules {
     pub fn policy(&self, topic: &str, requested: ReadersPolicy) -> ReadersPolicy {
         let of_rules = self.rules.over(topic, ReadersPolicy::default());
         requested.with_defaults(&of_rules).with_protection_of(&of_rules)
-    }
-
-    /// Blocks a plan that deletes records sooner while it is unknown what protects them.
-    pub fn block_in_doubt(&self, topic: &str, verdict: &mut Verdict) {
-        let shortens = |change: &SettingChange| {
-            is_deciding(&change.key) && !keeps_as_long(&change.key, Some(&change.from), Some(&change.to))
-        };
-        if let Some(doubt) = &self.doubt
-            && verdict.verdict != Outcome::Refused
-            && (verdict.trim.is_some() || verdict.changes.iter().any(shortens))
-        {
-            let changes = std::mem::take(&mut verdict.changes);
-            let action = match &verdict.trim {
-                Some(trim) => Action::Trim(trim.policy(), Default::default()),
-                None => Action::Alter(Alteration {
-                    changes: changes.clone(),
-                    lowers: true,
-                    ..Alteration::default()
-                }),
-            };
-            let mut facts = Facts::without_readers(topic, action, &ReadersPolicy::default());
-            facts
-                .doubts
-                .push(Doubt::Because(doubt.reason, doubt.message.clone()));
-            *verdict = Verdict {
-                changes,
-                ..decide(facts).verdict()
-            };
-        }
     }
 }

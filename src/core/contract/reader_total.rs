@@ -2,8 +2,15 @@
 use serde::{Deserialize, Serialize};
 
 use super::verdict::ReaderKind;
-use crate::retention::LastSeen;
+use crate::telemetry::short_names::ShortNames;
 use crate::telemetry::text;
+
+/// The most readers that a list names.
+pub(crate) const MAX_NAMED_READERS: usize = 20;
+/// Readers that a finding names.
+const MAX_NAMED: usize = 3;
+/// The longest name of a reader in it, characters: the first total has to fit where `kubectl` cuts.
+const MAX_NAME: usize = 48;
 
 /// A reader that would lose records, with its sums over the partitions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +31,9 @@ pub struct ReaderTotal {
     /// Whether the guard takes it for stopped before unread records, which by default gives it a safety margin of a day.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_stopped: bool,
+    /// Whether it is gone, and counts at its last position.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_gone: bool,
     /// The age of its oldest next record on the first 64 partitions that it is behind on, ms; absent where that
     /// is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -49,7 +59,7 @@ impl ReaderTotal {
     /// `live`, `no members`, `stopped`, `gone`, or the kind of a reader that is no group.
     pub fn state(&self) -> &'static str {
         match self.live {
-            Some(false) if self.detail.as_deref().is_some_and(LastSeen::is_written_in) => "gone",
+            Some(false) if self.is_gone => "gone",
             _ if self.is_stopped && self.kind.is_group() => "stopped",
             Some(true) => "live",
             Some(false) => "no members",
@@ -116,13 +126,35 @@ impl OpenTransaction {
             self.first_offset
         )
     }
+}
 
-    /// Both as one sentence.
-    pub fn sentence(self, topic: &str, kind: ReaderKind, name: &str, partition: i32) -> String {
-        format!(
-            "The {}: {}",
-            self.finding(kind, name, partition),
-            self.next_step(topic, partition)
-        )
+/// Readers for the record of a deletion: `group audit, group billing`.
+pub fn list_readers<'a>(mut readers: impl Iterator<Item = (ReaderKind, &'a str)>) -> String {
+    let named = readers.by_ref().take(MAX_NAMED_READERS);
+    let named: Vec<String> = named.map(|(kind, name)| kind.named(name)).collect();
+    let others = readers.next().map_or("", |_| " and others");
+    format!("{}{others}", named.join(", "))
+}
+
+/// The losses of the first readers, each with `lead` before it.
+pub(crate) fn totals_in_words(totals: &[&ReaderTotal], lead: &str) -> String {
+    let named = || totals.iter().take(MAX_NAMED);
+    let names = ShortNames::new(named().map(|total| total.name.as_str()), MAX_NAME);
+    let sentences = named().map(|total| format!("{lead}{}", total_sentence(total, &names)));
+    let mut listed: Vec<String> = sentences.collect();
+    if totals.len() > listed.len() {
+        listed.push(format!("and {} more", totals.len() - listed.len()));
     }
+    listed.join("; ")
+}
+
+fn total_sentence(total: &ReaderTotal, names: &ShortNames) -> String {
+    let name = text::name(&names.shorten(&total.name));
+    let detail = total.detail.as_ref().map(|detail| format!(" ({detail})"));
+    format!(
+        "{} {name} {}{}",
+        total.kind.noun(),
+        total.loss(),
+        detail.unwrap_or_default()
+    )
 }

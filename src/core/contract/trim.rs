@@ -71,6 +71,9 @@ pub struct ObservedTrim {
     /// Whether the brokers report no sizes. A record then counts as one byte, so each figure of bytes is a lower bound.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sizes_unknown: bool,
+    /// Whether the reader for which most is kept is gone, and so does not catch up by itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_kept_for_gone_reader: bool,
     /// After a start or an edit of `trim`: the time before which nothing is trimmed, ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting_until_ms: Option<i64>,

@@ -9,6 +9,8 @@ use super::desired::{IgnoredReader, PartitionConfig};
 use super::explanation::Explanation;
 use super::reader_total::ReaderTotal;
 use super::trim::{ObservedMaxAge, ObservedTrim};
+use super::warning::WarningKind;
+use crate::access::{AccessRule, UNENFORCED_ACCESS_ANNOTATION};
 use crate::keys;
 use crate::origin::Origin;
 use crate::reason::Reason;
@@ -158,6 +160,11 @@ impl ReaderKind {
             Self::Declared => "declared reader",
             Self::Mirror => "mirror",
         }
+    }
+
+    /// `group billing`.
+    pub fn named(self, name: &str) -> String {
+        format!("{} {}", self.noun(), text::name(name))
     }
 
     /// The label `kind` of metrics. A required group is a group, also before its first commit: its series go
@@ -374,6 +381,9 @@ pub struct Verdict {
     /// The warnings of the message, one by one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The kind of each of the `warnings`, in their order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warning_kinds: Vec<WarningKind>,
     /// What the check left out or had to assume, one sentence each; the message has them too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_checked: Vec<String>,
@@ -420,6 +430,15 @@ pub struct SettingChange {
     pub from: String,
     /// Asked for.
     pub to: String,
+}
+
+/// Whether the key of a change is the path of a policy or of `access`, and no setting of the topic.
+pub fn is_policy_field(key: &str) -> bool {
+    key.starts_with("readers.")
+        || matches!(
+            key,
+            "deletionPolicy" | "deletionDelay" | "access" | "trim.olderThan" | "maxAge" | "minAge"
+        )
 }
 
 impl SettingChange {
@@ -513,6 +532,7 @@ impl Verdict {
             changes: Vec::new(),
             lowest_safe: Vec::new(),
             warnings: Vec::new(),
+            warning_kinds: Vec::new(),
             not_checked: Vec::new(),
             closest_reader: None,
             trim: None,
@@ -532,6 +552,17 @@ pub struct NotApplied {
 }
 
 impl NotApplied {
+    /// Why a Topic with these `rules` is not ready on an engine that enforces none, unless the Topic accepts that.
+    pub fn unenforced_access(rules: &[AccessRule], is_accepted: bool) -> Option<Self> {
+        (!rules.is_empty() && !is_accepted).then(|| {
+            let message = format!(
+                "spec.access is not enforced, so any client may read and write; start the engine with --authorization \
+                 declared (chart: secure.enabled), or annotate {UNENFORCED_ACCESS_ANNOTATION}: \"true\""
+            );
+            Self::new(Reason::AccessNotEnforced, message)
+        })
+    }
+
     pub fn new(reason: Reason, message: impl Into<String>) -> Self {
         Self {
             reason,

@@ -2,8 +2,10 @@
 //! their own way, and judge none of them.
 use std::collections::BTreeMap;
 
+use super::Remarks;
+use super::checks::readers;
 use crate::contract::{
-    ClosestReader, Explanation, MOST_READERS_LISTED, ReaderKind, ReaderTotal, ReadersPolicy, SafeLimit,
+    ClosestReader, MOST_READERS_LISTED, Outcome, ReaderKind, ReaderTotal, ReadersPolicy, Remedy, SafeLimit,
     SettingChange, TrimPolicy,
 };
 use crate::keys::effects::{KeyEffect, effect, is_deciding};
@@ -30,7 +32,7 @@ pub struct Facts {
     /// What it has left out, or had to assume.
     pub unchecked: Vec<Unchecked>,
     /// Other steps that lead to the same end on this storage, should the action be blocked.
-    pub way_around: Option<&'static str>,
+    pub way_around: Option<Remedy>,
 }
 
 /// What is to be done.
@@ -138,10 +140,8 @@ pub struct ReaderFacts {
     pub lowest_safe: Vec<SafeLimit>,
     /// `offsets.retention.minutes` of a Kafka cluster in ms, where it is known.
     pub offsets_retention_ms: Option<i64>,
-    /// What only this storage can say about the readers, such as a missing proof or an open transaction.
-    pub remarks: Explanation,
-    /// The warnings that only this storage can give, such as offsets that will expire.
-    pub warnings: Vec<String>,
+    /// What only this storage can say about the readers, such as a missing proof or offsets that will expire.
+    pub remarks: Remarks,
 }
 
 /// What a reader has not read of a partition with a size limit.
@@ -198,8 +198,7 @@ impl Facts {
                 are_arrivals_unknown: false,
                 lowest_safe: Vec::new(),
                 offsets_retention_ms: None,
-                remarks: Explanation::default(),
-                warnings: Vec::new(),
+                remarks: Remarks::default(),
             },
             doubts: Vec::new(),
             unchecked: Vec::new(),
@@ -211,6 +210,19 @@ impl Facts {
     pub fn without_readers(topic: &str, action: Action, policy: &ReadersPolicy) -> Self {
         let losses = check_readers(&[], &[], policy, &mut |_, _| None).on(topic);
         Self::new(String::new(), action, policy, losses)
+    }
+
+    /// What the rule on readers alone makes of the action. A storage asks it so as to gather only the facts that count.
+    pub fn ruling_on_readers(&self) -> (Outcome, Reason) {
+        readers::ruling(&self.policy, &self.readers.losses)
+    }
+
+    /// The partitions that lose records and have no reader, although the topic has one.
+    pub(super) fn partitions_without_reader(&self) -> &[i32] {
+        match self.ruling_on_readers().1 {
+            Reason::NoReadersKnown => &[],
+            _ => &self.readers.losses.without_reader,
+        }
     }
 
     /// The action, if it changes settings.

@@ -1,15 +1,38 @@
 //! What a rule has to say about an action, and what all of them come to.
 use super::Rule;
-use crate::contract::{ClosestReader, Explanation, Outcome};
+use crate::contract::{ClosestReader, Outcome, Remedy, Warning};
 use crate::reason::Reason;
+
+/// What is said of an action beside its outcome.
+#[derive(Debug, Clone, Default)]
+pub struct Remarks {
+    pub warnings: Vec<Warning>,
+    pub remedies: Vec<Remedy>,
+    /// What else is so.
+    pub notes: Vec<String>,
+    /// Offsets and proofs.
+    pub details: Vec<String>,
+}
+
+/// What becomes of an action, and why.
+#[derive(Debug, Clone)]
+pub(super) struct Ruling {
+    pub outcome: Outcome,
+    pub reason: Reason,
+    /// The action and its outcome in words.
+    pub lead: String,
+    /// The clause that follows the lead.
+    pub cause: String,
+    /// Whether the cause says no more than the totals of the readers do.
+    pub sums_up_readers: bool,
+}
 
 /// What one rule has found.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Finding {
-    /// What becomes of the action, if this rule decides that. `words.finding` then says it in a sentence.
-    pub ruling: Option<(Outcome, Reason)>,
-    pub words: Explanation,
-    pub warnings: Vec<String>,
+    /// Present if this rule decides on the action.
+    pub ruling: Option<Ruling>,
+    pub remarks: Remarks,
     /// The reader with least time left.
     pub closest: Option<ClosestReader>,
 }
@@ -17,9 +40,15 @@ pub(super) struct Finding {
 impl Finding {
     /// `lead` has the action and its outcome in words, and `cause` is a clause.
     pub fn rules(outcome: Outcome, reason: Reason, lead: &str, cause: &str) -> Self {
+        let (lead, cause) = (lead.to_owned(), cause.to_owned());
         Self {
-            ruling: Some((outcome, reason)),
-            words: Explanation::because(lead, cause),
+            ruling: Some(Ruling {
+                outcome,
+                reason,
+                lead,
+                cause,
+                sums_up_readers: false,
+            }),
             ..Self::default()
         }
     }
@@ -30,27 +59,25 @@ impl Finding {
     }
 
     /// `None` without any warning.
-    pub(crate) fn of_warnings(warnings: impl IntoIterator<Item = String>) -> Option<Self> {
-        let warnings = Vec::from_iter(warnings);
-        (!warnings.is_empty()).then(|| Self {
-            warnings,
-            ..Self::default()
-        })
+    pub(crate) fn of_warnings(warnings: impl IntoIterator<Item = Warning>) -> Option<Self> {
+        let mut finding = Self::default();
+        finding.remarks.warnings.extend(warnings);
+        (!finding.remarks.warnings.is_empty()).then_some(finding)
     }
 
     pub(crate) fn with_note(mut self, sentence: impl Into<String>) -> Self {
-        self.words.notes.push(sentence.into());
+        self.remarks.notes.push(sentence.into());
         self
     }
 
-    pub(crate) fn with_next_step(mut self, sentence: impl Into<String>) -> Self {
-        self.words.next_steps.push(sentence.into());
+    pub(crate) fn with_remedy(mut self, remedy: Remedy) -> Self {
+        self.remarks.remedies.push(remedy);
         self
     }
 
     #[cfg(test)]
     pub(crate) fn warns(&self) -> bool {
-        !self.warnings.is_empty() || self.closest.as_ref().is_some_and(|reader| reader.is_endangered)
+        !self.remarks.warnings.is_empty() || self.closest.as_ref().is_some_and(|reader| reader.is_endangered)
     }
 }
 
@@ -73,8 +100,10 @@ impl Findings {
 
     /// An action that no rule has allowed is blocked.
     pub fn ruling(&self) -> (Outcome, Reason) {
-        let ruling = self.iter().find_map(|finding| finding.ruling);
-        ruling.unwrap_or((Outcome::Refused, Reason::ReaderUnknown))
+        let ruling = self.iter().find_map(|finding| finding.ruling.as_ref());
+        ruling.map_or((Outcome::Refused, Reason::ReaderUnknown), |one| {
+            (one.outcome, one.reason)
+        })
     }
 
     pub(crate) fn decided_by(&self) -> Option<Rule> {

@@ -1,26 +1,29 @@
 //! The one place where an alteration, a trim or a deletion is allowed or blocked.
 //!
 //! A storage gathers [`Facts`], and [`decide`] has each [`Rule`] look at them. Nothing else can make or change a
-//! [`Decision`]. `words` turns one into the verdict that people and programs get.
+//! [`Decision`]. `render` turns one into the verdict that people and programs get.
 mod checks;
 mod facts;
-mod fate;
 mod finding;
+mod followed_rules;
+mod render;
+mod subject;
+#[cfg(any(test, feature = "test-support"))]
+pub mod test_support;
 mod trim;
-mod warning;
-mod words;
 
 pub use checks::Rule;
 pub use checks::min_age_weakened::shorter_min_age;
-pub(crate) use checks::readers::rule_on_losses;
+pub use checks::readers::remedies::for_forgotten_groups;
 pub(crate) use checks::seconds::meant_in_seconds;
 pub use facts::{
     Action, Alteration, Doubt, Edits, Facts, LogFacts, ReaderFacts, TableLoss, Unchecked, UnreadBytes, edits,
 };
-pub use fate::Fate;
+pub use finding::Remarks;
+pub use followed_rules::under_rules;
+pub use render::{NOT_ATOMIC, WITHOUT_COMMITS};
+pub use subject::deciding_in_words;
 pub use trim::{PartitionCut, TrimFacts};
-pub use warning::WarningKind;
-pub use words::{NOT_ATOMIC, WITHOUT_COMMITS, deciding_in_words};
 
 use self::finding::Findings;
 use crate::contract::Outcome;

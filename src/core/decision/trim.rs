@@ -2,7 +2,7 @@
 use super::{Action, Facts};
 use crate::contract::{ChangeHistory, ObservedTrim, OnLoss, ReadersPolicy, TrimPolicy};
 use crate::retention::{ProjectedPartition, Reader, check_readers};
-use crate::survey::restores_table;
+use crate::state_topics::restores_table;
 
 /// What trim deletes of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,26 +1,16 @@
 //! What is said before and after a reader that is only remembered is forgotten because it is ignored.
-use crate::contract::{MOST_READERS_LISTED, ReaderKind, ReadersPolicy};
+use crate::contract::{MOST_READERS_LISTED, ReaderKind, ReadersPolicy, Warning};
 use crate::retention::{Reader, Reading, released_by_ignoring};
-use crate::telemetry::text;
 
 /// The warning of a plan whose `policy` ignores some of these `readers` where they are gone.
-pub fn forgotten_by_ignoring(readers: &[Reader], policy: &ReadersPolicy) -> Option<String> {
+pub fn forgotten_by_ignoring(readers: &[Reader], policy: &ReadersPolicy) -> Option<Warning> {
     let is_gone = |reader: &&Reader| reader.positions.iter().any(|one| one.is_gone());
     let is_ignored = |reader: &&Reader| policy.ignores(&reader.name);
     let mut forgotten = readers.iter().filter(is_gone).filter(is_ignored);
     let named = forgotten.by_ref().take(MOST_READERS_LISTED);
-    let mut named = Vec::from_iter(named.map(|one| format!("{} {}", one.kind.noun(), text::name(&one.name))));
-    named.extend(
-        Some(forgotten.count())
-            .filter(|more| *more > 0)
-            .map(|more| format!("and {more} more")),
-    );
-    (!named.is_empty()).then(|| {
-        format!(
-            "ignoring forgets the last positions of gone readers, and a revert does not bring them back; it forgets {}",
-            named.join(", ")
-        )
-    })
+    let readers = Vec::from_iter(named.map(|one| (one.kind, one.name.to_string())));
+    let more = forgotten.count();
+    (!readers.is_empty()).then_some(Warning::ForgetsGoneReaders { readers, more })
 }
 
 /// The message of the event `Released` for a gone reader, which was to read these offsets of these partitions next.

@@ -1,10 +1,11 @@
 //! A size limit is checked with what arrives within the headroom.
 use super::*;
-use crate::contract::ReadersPolicy;
+use crate::contract::{Outcome, ReadersPolicy};
+use crate::decision::test_support::{Checked, check_readers};
 use crate::retention::test_profile::{NOW, ten_days};
 
 /// Ten segments; all that is asked for is `retention.bytes`.
-fn verdict_for(segments: i64, bytes_per_second: i64, position: i64) -> GuardVerdict {
+fn verdict_for(segments: i64, bytes_per_second: i64, position: i64) -> Checked {
     let profile = ten_days();
     let segment_bytes = profile.total_bytes() / 10;
     let view = PartitionView {
@@ -38,17 +39,17 @@ fn verdict_for(segments: i64, bytes_per_second: i64, position: i64) -> GuardVerd
 fn what_arrives_within_the_headroom_leaves_less_room() {
     let segment_bytes = ten_days().total_bytes() / 10;
     // Six segments may stay; a reader in the fifth from the end is safe as long as nothing comes.
-    assert_eq!(verdict_for(6, 0, 550).decision, Decision::Apply);
+    assert_eq!(verdict_for(6, 0, 550).outcome, Outcome::Applied);
     let fast = verdict_for(6, 2 * segment_bytes / 600 + 1, 550);
-    assert_eq!(fast.decision, Decision::Refuse);
+    assert_eq!(fast.outcome, Outcome::Refused);
     let message = fast.message();
     assert!(
         message.contains("that may arrive on partition 0 within readers.headroom"),
         "{message}"
     );
     assert_eq!(
-        verdict_for(6, 2 * segment_bytes / 600 + 1, 700).decision,
-        Decision::Apply
+        verdict_for(6, 2 * segment_bytes / 600 + 1, 700).outcome,
+        Outcome::Applied
     );
 }
 
@@ -56,7 +57,7 @@ fn what_arrives_within_the_headroom_leaves_less_room() {
 fn a_limit_that_fills_within_the_headroom_goes_in_with_a_warning() {
     let segment_bytes = ten_days().total_bytes() / 10;
     let guard_verdict = verdict_for(6, segment_bytes, 900);
-    assert_eq!(guard_verdict.decision, Decision::Apply);
+    assert_eq!(guard_verdict.outcome, Outcome::Applied);
     let (_, stop) = guard_verdict.short_stop.unwrap();
     assert_eq!((stop.ms, stop.limit), (6_000, "retention.bytes"));
     let message = guard_verdict.message();

@@ -2,8 +2,9 @@
 use super::test_profile::{AT_ONCE, DAY, NOW, ten_days};
 use super::*;
 use crate::contract::{
-    ClosestReader, DeclaredReader, IgnoredReader, OnLoss, ReaderKind, ReadersPolicy, WhenNone,
+    ClosestReader, DeclaredReader, IgnoredReader, OnLoss, Outcome, ReaderKind, ReadersPolicy, WhenNone,
 };
+use crate::decision::test_support::{Checked, check_readers};
 use crate::reason::Reason;
 
 fn days(days: i64) -> Rules {
@@ -29,7 +30,7 @@ fn projection(in_force: Rules, proposed: Proposed) -> ProjectedPartition {
     ProjectedPartition::of(&view, AT_ONCE)
 }
 
-fn check(projection: ProjectedPartition, readers: &[Reader], policy: &ReadersPolicy) -> GuardVerdict {
+fn check(projection: ProjectedPartition, readers: &[Reader], policy: &ReadersPolicy) -> Checked {
     check_readers(&[projection], readers, policy, &mut |_, range| {
         Some(range.end - 1)
     })
@@ -66,11 +67,14 @@ fn a_reader_from_the_start_blocks_every_lowering_and_the_deletion() {
         for readers in [&at_the_end[..], &[]] {
             let outcome = |on_loss| {
                 let verdict = check(projection(days(-1), proposed), readers, &from_start(on_loss));
-                (verdict.decision, verdict.reason, verdict.readers_checked)
+                (verdict.outcome, verdict.reason, verdict.readers_checked)
             };
-            assert_eq!(outcome(OnLoss::Refuse), (Decision::Refuse, Reason::SlowReader, 1));
-            assert_eq!(outcome(OnLoss::Clamp), (Decision::Refuse, Reason::SlowReader, 1));
-            assert_eq!(outcome(OnLoss::Allow), (Decision::Apply, Reason::LossAccepted, 1));
+            assert_eq!(outcome(OnLoss::Refuse), (Outcome::Refused, Reason::SlowReader, 1));
+            assert_eq!(outcome(OnLoss::Clamp), (Outcome::Refused, Reason::SlowReader, 1));
+            assert_eq!(
+                outcome(OnLoss::Allow),
+                (Outcome::Applied, Reason::LossAccepted, 1)
+            );
         }
     }
     let policy = from_start(OnLoss::Refuse);
@@ -104,8 +108,8 @@ fn the_first_limit_counts_for_when_none_however_young_the_records_are() {
     let year = |in_force| projection(in_force, Proposed::Rules(days(365)));
     let verdict = check(year(days(-1)), &[], &policy);
     assert_eq!(
-        (verdict.decision, verdict.reason),
-        (Decision::Refuse, Reason::NoReadersKnown)
+        (verdict.outcome, verdict.reason),
+        (Outcome::Refused, Reason::NoReadersKnown)
     );
     assert_eq!(
         check(year(days(400)), &[], &policy).reason,
@@ -143,7 +147,7 @@ fn a_group_that_commits_the_last_record_read_is_one_further() {
         "deletion blocked: group mimir-0, partition 0: next offset 998 (commits the last record it has read: 997), \
          new log start 1000, 2 unread records (998-999) would be deleted"
     );
-    let mut watch = Watch::until_safe(&blocked);
+    let mut watch = Watch::until_safe(&blocked, blocked.reason);
     assert!(!watch.moved(ReaderKind::Group, "mimir-0", 0, 998));
     assert!(watch.moved(ReaderKind::Group, "mimir-0", 0, 999));
     let counted = counted_readers(vec![group("mimir-0", 5)], &policy);

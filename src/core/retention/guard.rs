@@ -1,4 +1,4 @@
-//! The check of a change: is it safe, and if not, which readers would lose which records.
+//! The check of a change: which readers would lose which records.
 //!
 //! A change is checked on all partitions at once. It is blocked where a reader has not read a data record
 //! that the change deletes earlier than the settings in force (see [`ProjectedPartition`]). Transaction
@@ -19,27 +19,16 @@ use std::sync::Arc;
 
 use super::blockers::{Blockers, find_blockers};
 use super::effect::effect;
+use super::hints::Hints;
 use super::losses::{AtRisk, Losses};
 use super::projected_partition::{ProjectedPartition, Proposed, ReleaseConditions, ShortStop};
 use super::readers::{Counted, CountedPosition, PositionState, Reader};
 use super::rules::Rules;
-use super::ways_out::WaysOut;
 use crate::contract::{IgnoredReader, LoweringEffect, PartitionVerdict, ReaderKind, ReadersPolicy};
-use crate::reason::Reason;
 
 /// Answers, for a partition, the offset of the last data record within a range of offsets that is not empty;
 /// `None` where it holds transaction markers and gaps only.
 pub type LastData<'a> = dyn FnMut(i32, Range<i64>) -> Option<i64> + 'a;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Decision {
-    Apply,
-    /// It is blocked; nothing changes.
-    Refuse,
-    /// The result of [`clamp`](super::clamp()) is applied on each partition in [`GuardVerdict::blocked`], the
-    /// change elsewhere.
-    Clamp,
-}
 
 /// Records that a reader had lost before the change, to whatever moved the log start past it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,15 +59,17 @@ pub struct BlockedPartition {
     pub beyond_end: Option<i64>,
 }
 
-/// The guard's verdict on a change.
+/// What a change does to the readers of a topic. The rule on readers decides by it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GuardVerdict {
     /// The topic; empty where the caller has not named it with [`Self::on`].
     pub topic: String,
     /// The settings in force and what is proposed, on the partition that decided.
     pub change: Option<(Rules, Proposed)>,
-    pub decision: Decision,
-    pub reason: Reason,
+    /// Whether records go of a topic that has no lasting reader.
+    pub lacks_reader: bool,
+    /// Whether the safe part of the change is known, which [`clamp`](super::clamp()) finds for each of [`Self::blocked`].
+    pub can_clamp: bool,
     /// Whether anything is taken sooner than under the settings in force, on any partition.
     pub lowering: bool,
     pub readers_checked: usize,
@@ -105,10 +96,8 @@ pub struct GuardVerdict {
     /// The partition on which a reader at the log end may stop for the shortest time, where that is less than
     /// the headroom.
     pub short_stop: Option<(i32, ShortStop)>,
-    /// Partitions that lose records and have no reader, although the topic has one.
+    /// Partitions that lose records and have no reader, unless the topic lacks one and nobody loses a record.
     pub without_reader: Vec<i32>,
-    /// Whether only a required or declared reader satisfies `whenNone`.
-    pub awaits_reader: bool,
     /// Whether readers block the change only because they have more unread than the size limit.
     pub exceeds_size_limit: bool,
     /// What it deletes, if it lowers a limit.
@@ -134,9 +123,7 @@ pub fn check_readers(
         can_clamp,
         ..
     } = find_blockers(projections, &slowest, &counted, policy, last_data);
-    let (decision, reason) =
-        crate::decision::rule_on_losses(policy, &losses, any_unknown, without_readers, can_clamp);
-    losses.ways_out = WaysOut::find(&losses, &counted, policy);
+    losses.hints = Hints::find(&losses, &counted, policy);
     losses.are_all_gone = counted.are_all_gone();
     let worst = worst.into_list();
     let deciding = worst.first().map(|risk| risk.partition);
@@ -148,19 +135,18 @@ pub fn check_readers(
                 .iter()
                 .find(|projection| projection.proposed != Proposed::Rules(projection.in_force))
         });
-    let without_reader = match reason {
-        Reason::NoReadersKnown => Vec::new(),
-        _ => partitions_without_reader(projections, &slowest, last_data),
+    let without_reader = match without_readers && losses.is_empty() {
+        true => Vec::new(),
+        false => partitions_without_reader(projections, &slowest, last_data),
     };
     GuardVerdict {
         without_reader,
-        awaits_reader: policy.awaits_reader(),
         exceeds_size_limit: false,
         effect: effect(projections),
         topic: String::new(),
         change: change.map(|projection| (projection.in_force, projection.proposed)),
-        decision,
-        reason,
+        lacks_reader: without_readers,
+        can_clamp,
         lowering: projections.iter().any(ProjectedPartition::is_lowering),
         readers_checked: counted.len(),
         ignored: ignored_readers(&counted, policy),

@@ -2,10 +2,10 @@
 use super::plan::PassView;
 use super::projected_partition::ExpiryTimes;
 use super::rules::Rules;
-use crate::contract::{ChangeHistory, ReaderKind};
-use crate::survey::scaled;
-use crate::telemetry::text;
-use crate::units::{DAY_MS, about_bytes};
+use crate::units::{DAY_MS, scaled};
+
+/// How long readers must be able to stop under an advised value, unless the user names a time: a long weekend, ms.
+pub const DEFAULT_OUTAGE_MS: i64 = 3 * DAY_MS;
 
 /// How far a reader is from losing a record under some settings, if nothing changes but the one thing named.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,36 +41,6 @@ impl HeadroomLeft {
         let mut limits = self.by_age.into_iter().chain(self.by_size);
         self.ms.is_some_and(|ms| ms < alert_ms) && limits.any(|(left, limit)| left < limit / 4 || left == 0)
     }
-}
-
-/// The warning where more than `retention.bytes` is unread, and stays only because whole segments are deleted and
-/// never the active one.
-pub(crate) fn size_warning(kind: ReaderKind, name: &str, partition: i32, unread_bytes: i64) -> String {
-    format!(
-        "{} {} has about {} unread on partition {partition}, which is more than retention.bytes; the next records \
-         that are written can make it lose them",
-        kind.noun(),
-        text::name(name),
-        about_bytes(unread_bytes)
-    )
-}
-
-/// The warning on a `retention.bytes` of `limit` for a reader with so much unread, if there is one. An idle topic shows
-/// no danger by its rate, so a raise by another client is not set back while half of the limit is unread.
-pub(crate) fn unread_warning(
-    (kind, name): (ReaderKind, &str),
-    partition: i32,
-    unread_bytes: i64,
-    limit: i64,
-    history: ChangeHistory,
-) -> Option<String> {
-    if unread_bytes > limit {
-        return Some(size_warning(kind, name, partition, unread_bytes));
-    }
-    (history.sets_back && unread_bytes > limit / 2).then(|| {
-        let (kind, name) = (kind.noun(), text::name(name));
-        format!("{kind} {name} has more than half of that retention.bytes unread on partition {partition}")
-    })
 }
 
 impl Headroom {

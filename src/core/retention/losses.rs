@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::hints::Hints;
 use super::readers::{CountedPosition, Reading};
-use super::ways_out::WaysOut;
 use crate::contract::{ClosestReader, MOST_READERS_LISTED, ReaderKind, ReaderTotal};
 
 /// A reader that would lose records on a partition.
@@ -22,7 +22,7 @@ pub struct AtRisk {
     pub(super) unread: i64,
     /// Where `start` is an upper bound: the offset up to which records go for certain.
     pub(super) certain_to: Option<i64>,
-    pub(super) reading: Reading,
+    pub(crate) reading: Reading,
     pub(super) gone: Option<LastSeen>,
     /// Whether its offset on this partition is gone, while the group has others.
     pub(super) is_expired: bool,
@@ -43,7 +43,7 @@ pub struct AtRisk {
 
 /// When a reader that is gone was last seen, ms; negative where that is not known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct LastSeen(pub i64);
+pub(super) struct LastSeen(pub i64);
 
 impl AtRisk {
     /// Records at risk, as a span of offsets: an upper bound where there are gaps and markers, exact where
@@ -68,12 +68,12 @@ pub struct Losses {
     /// By the reader's place.
     totals: BTreeMap<usize, ReaderTotal>,
     /// The readers that are gone.
-    pub(super) gone: BTreeMap<Arc<str>, ReaderKind>,
+    pub(crate) gone: BTreeMap<Arc<str>, ReaderKind>,
     /// The groups that are still there, and lose records where their offset is gone.
-    pub(super) expired: BTreeSet<Arc<str>>,
+    pub(crate) expired: BTreeSet<Arc<str>>,
     /// Whether all lasting readers of the topic are gone, also those that lose nothing.
-    pub(super) are_all_gone: bool,
-    pub(super) ways_out: WaysOut,
+    pub(crate) are_all_gone: bool,
+    pub(crate) hints: Hints,
     /// The readers that lose records on some partition only within the safety margin of a stopped reader.
     pub(super) stopped: BTreeSet<Arc<str>>,
     /// The one of them with least time left, where that is known.
@@ -192,6 +192,7 @@ impl Losses {
             records_at_least: 0,
             live: None,
             is_stopped: false,
+            is_gone: false,
             behind_ms: None,
             detail: None,
         });
@@ -209,7 +210,7 @@ impl Losses {
         self.stopped.extend(risk.is_later.then(|| Arc::clone(&risk.name)));
         self.has_early_loss |= !risk.is_later;
         if total.detail.is_none() {
-            total.detail = risk.detail();
+            (total.detail, total.is_gone) = (risk.detail(), risk.gone.is_some());
         }
         let partition = self.partitions.len().saturating_sub(1);
         if let (Ok(reader), Ok(partition)) = (u32::try_from(reader), u32::try_from(partition)) {

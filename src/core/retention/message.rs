@@ -1,23 +1,13 @@
-//! Verdicts in words: what changes, who blocks it, where, and how many records are at stake.
+//! A reader at risk in words: who it is, where, and how many records are at stake.
 use std::fmt::{self, Write as _};
 
 use super::activity::STOPPED_MARGIN_MS;
-use super::guard::{Decision, GuardVerdict};
 use super::losses::{AtRisk, LastSeen};
-use super::projected_partition::{Proposed, ShortStop};
 use super::readers::{CountedPosition, Reading, Unknown};
-use super::rules::Rules;
-use crate::contract::{Outcome, ReaderKind, ReaderTotal, Verdict};
-use crate::reason::Reason;
-use crate::telemetry::short_names::ShortNames;
+use crate::contract::ReaderKind;
 use crate::telemetry::text;
-use crate::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms, show_former_duration_ms};
+use crate::units::show_duration_ms;
 
-/// Readers that a finding names.
-const MAX_NAMED: usize = 3;
-/// The longest name of a reader in it, characters: the first total has to fit where `kubectl` cuts.
-const MAX_NAME: usize = 48;
-const ONLY_PASSING: &str = "only mirrors, throw-away groups or consumers without a group";
 const FROM_START: &str = "reads from the log start at each restart (behindAtMost: -1)";
 
 impl fmt::Display for Unknown {
@@ -47,18 +37,9 @@ impl fmt::Display for Unknown {
     }
 }
 
-impl LastSeen {
-    const LEAD: &str = "gone, last seen ";
-
-    /// Whether the `detail` of a reader is this text. The released [`ReaderTotal`] has no field that says so.
-    pub(crate) fn is_written_in(detail: &str) -> bool {
-        detail.starts_with(Self::LEAD)
-    }
-}
-
 impl fmt::Display for LastSeen {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(Self::LEAD)?;
+        formatter.write_str("gone, last seen ")?;
         match jiff::Timestamp::from_second(self.0 / 1_000) {
             Ok(time) if self.0 >= 0 => write!(formatter, "{time}"),
             _ => formatter.write_str("before Tidemark restarted"),
@@ -215,257 +196,7 @@ impl AtRisk {
     }
 }
 
-impl ShortStop {
-    /// The warning of a verdict.
-    pub fn warning(&self, partition: i32) -> String {
-        let rate = match self.limit {
-            "retention.bytes" => format!(" at {}/s", about_bytes(self.bytes_per_second)),
-            _ => String::new(),
-        };
-        format!(
-            "a consumer of partition {partition} that stops for {} loses records ({}{rate}); that is \
-             shorter than the safety margin",
-            about_duration_ms(self.ms),
-            self.limit
-        )
-    }
-}
-
-impl GuardVerdict {
-    /// The change that was checked: `orders: retention.ms 30d → 5d`.
-    pub fn subject(&self) -> String {
-        let change = match self.change {
-            Some((_, Proposed::DeleteTopic)) => "deletion".to_owned(),
-            Some((_, Proposed::DeleteRecords(offset))) if offset < 0 => "deletion of all records".to_owned(),
-            Some((_, Proposed::DeleteRecords(offset))) => {
-                format!("deletion of records below offset {offset}")
-            }
-            Some((old, Proposed::Rules(new))) => Vec::from_iter(
-                changed_settings(&old, &new)
-                    .iter()
-                    .map(|(key, change)| format!("{key} {change}")),
-            )
-            .join(", "),
-            None => String::new(),
-        };
-        let change = if change.is_empty() { "change" } else { &change };
-        match self.topic.as_str() {
-            "" => change.to_owned(),
-            topic => format!("{topic}: {change}"),
-        }
-    }
-
-    /// Whether this setting changes on the partition that decided.
-    pub(crate) fn changes(&self, key: &str) -> bool {
-        matches!(self.change, Some((old, Proposed::Rules(new))) if changed_settings(&old, &new).iter().any(|(changed, _)| *changed == key))
-    }
-
-    /// The verdict in words.
-    pub fn message(&self) -> String {
-        self.verdict().message
-    }
-
-    /// A verdict that has only the words: the caller's for the change and for a reader on a partition.
-    pub(crate) fn worded(&self, subject: &str, sentence: &dyn Fn(&AtRisk) -> String) -> Verdict {
-        let outcome = match self.decision {
-            Decision::Apply => Outcome::Applied,
-            Decision::Refuse => Outcome::Refused,
-            Decision::Clamp => Outcome::Clamped,
-        };
-        let sentence: &dyn Fn(&AtRisk) -> String = match self.exceeds_size_limit {
-            true => &AtRisk::sentence_with_size_limit,
-            false => sentence,
-        };
-        let (fate, cause) = self.finding(sentence);
-        let mut verdict = Verdict::of(outcome, self.reason, format!("{subject} {fate} {cause}"));
-        verdict.explanation.cause = cause;
-        if let Some(worst) = self.at_risk.first().filter(|_| self.losses.len() > 1) {
-            verdict.explanation.sums_up_readers = self.reason != Reason::NoReadersKnown;
-            verdict.add_detail(&format!("Most at risk: {}", sentence(worst)));
-        }
-        if self.decision == Decision::Refuse
-            && self.at_risk.iter().any(|risk| risk.reading == Reading::FromStart)
-        {
-            verdict
-                .add_sentence("Waiting does not help: such a reader blocks every lowering and the deletion");
-        }
-        self.ways_out()
-            .iter()
-            .for_each(|step| verdict.add_next_step(step));
-        if !self.already_lost.is_empty() {
-            let lost = self
-                .already_lost
-                .iter()
-                .map(|lost| lost.records)
-                .fold(0, i64::saturating_add);
-            verdict.add_sentence(&format!(
-                "Earlier deletions took up to {} below the log start",
-                unread_records(lost)
-            ));
-        }
-        if let Some((partition, bytes)) = self.arrivals {
-            verdict.add_detail(&format!(
-                "The check of retention.bytes includes {} that may arrive on partition {partition} within readers.headroom",
-                about_bytes(bytes)
-            ));
-        }
-        self.warnings()
-            .into_iter()
-            .for_each(|warning| verdict.add_warning(warning));
-        verdict
-    }
-
-    /// What becomes of the change, and why.
-    fn finding(&self, sentence: &dyn Fn(&AtRisk) -> String) -> (&'static str, String) {
-        let (allowed, blocked, has_readers) = ("allowed:", "blocked:", self.readers_checked > 0);
-        let no_reader = match self.ignored_losses.is_empty() {
-            true => "no reader of this topic is known",
-            false => "every known reader of this topic is ignored",
-        };
-        match (self.decision, self.reason) {
-            (Decision::Apply, Reason::NoReadersKnown) if has_readers => {
-                (allowed, format!("{ONLY_PASSING} are known to read this topic"))
-            }
-            (Decision::Refuse, Reason::NoReadersKnown) if has_readers && self.awaits_reader => (
-                blocked,
-                "no lasting reader was known when it was first checked, and spec.readers.whenNone is Refuse; a group that has \
-                 appeared since may not be a lasting reader, so list the readers under spec.readers.required"
-                    .to_owned(),
-            ),
-            (Decision::Refuse, Reason::NoReadersKnown) if has_readers => (
-                blocked,
-                format!(
-                    "{ONLY_PASSING} are known to read this topic, and spec.readers.whenNone is Refuse; if they are all its \
-                     readers, list them under spec.readers.required or declared"
-                ),
-            ),
-            (Decision::Apply, Reason::NoReadersKnown) => {
-                ("allowed without a check:", no_reader.to_owned())
-            }
-            (Decision::Refuse, Reason::NoReadersKnown) => (
-                blocked,
-                format!("{no_reader}, and spec.readers.whenNone is Refuse"),
-            ),
-            (Decision::Apply, Reason::LossAccepted) => (
-                "allowed although unread records are deleted,",
-                format!("because spec.readers.onLoss is Allow: {}", self.list(sentence)),
-            ),
-            (Decision::Apply, _) => {
-                let plural = if self.readers_checked == 1 { "" } else { "s" };
-                let loss = match self.ignored_losses.is_empty() {
-                    true => "no unread record would be deleted",
-                    false => "no counted reader would lose a record",
-                };
-                (allowed, format!("{} reader{plural} checked, {loss}", self.readers_checked))
-            }
-            (Decision::Refuse, _) => (blocked, self.list(sentence)),
-            (Decision::Clamp, _) => ("applied in part, the rest follows as readers commit:", self.list(sentence)),
-        }
-    }
-
-    /// What is risky about the new settings, whatever the decision.
-    pub fn warnings(&self) -> Vec<String> {
-        let short_stop = self.short_stop.map(|(partition, stop)| stop.warning(partition));
-        let seconds = "the new retention.ms is 1/1000 of the old one; it is in milliseconds, not in seconds";
-        let seconds = self.looks_like_seconds.then(|| seconds.to_owned());
-        let without_reader = self.without_reader.split_first().map(|(first, others)| {
-            let more = match others.len() {
-                0 => String::new(),
-                more => format!(" and {more} more"),
-            };
-            format!(
-                "no reader of partition {first}{more} is known, so records that nobody has read may be deleted there; a \
-                 group under readers.required counts on every partition"
-            )
-        });
-        let deletes = self.lowering || self.effect.is_some();
-        let all_gone = (deletes && self.losses.are_all_gone && self.losses.is_empty()).then(|| {
-            "all lasting readers of the topic are gone, so only their last positions were checked".to_owned()
-        });
-        without_reader
-            .into_iter()
-            .chain(all_gone)
-            .chain(short_stop)
-            .chain(seconds)
-            .collect()
-    }
-
-    /// One reader on one partition with its offsets, else the totals of the first readers.
-    fn list(&self, sentence: &dyn Fn(&AtRisk) -> String) -> String {
-        if let [only] = self.at_risk.as_slice() {
-            return sentence(only);
-        }
-        totals_in_words(&self.losses.totals(), "")
-    }
-
-    /// Who would lose what. With `cleans_sooner`, some of it may go by compaction.
-    pub(crate) fn readers_in_words(&self, cleans_sooner: bool) -> String {
-        match (self.losses.is_empty(), cleans_sooner) {
-            (true, _) => "no reader is known to lose a record".to_owned(),
-            (false, true) => self.list(&AtRisk::sentence_with_compaction),
-            (false, false) => self.list(&AtRisk::sentence),
-        }
-    }
-}
-
-/// The losses of the first readers, each with `lead` before it.
-pub(crate) fn totals_in_words(totals: &[&ReaderTotal], lead: &str) -> String {
-    let named = || totals.iter().take(MAX_NAMED);
-    let names = ShortNames::new(named().map(|total| total.name.as_str()), MAX_NAME);
-    let sentences = named().map(|total| format!("{lead}{}", total_sentence(total, &names)));
-    let mut listed: Vec<String> = sentences.collect();
-    if totals.len() > listed.len() {
-        listed.push(format!("and {} more", totals.len() - listed.len()));
-    }
-    listed.join("; ")
-}
-
-fn total_sentence(total: &ReaderTotal, names: &ShortNames) -> String {
-    let name = text::name(&names.shorten(&total.name));
-    let detail = total.detail.as_ref().map(|detail| format!(" ({detail})"));
-    format!(
-        "{} {name} {}{}",
-        total.kind.noun(),
-        total.loss(),
-        detail.unwrap_or_default()
-    )
-}
-
-/// The key of each setting that differs, with the change in words: `30d → 5d`.
-fn changed_settings(old: &Rules, new: &Rules) -> Vec<(&'static str, String)> {
-    let numbers = |rules: &Rules| {
-        [
-            ("retention.bytes", show_bytes(rules.retention_bytes)),
-            ("segment.ms", show_duration_ms(rules.segment_ms)),
-            ("segment.bytes", show_bytes(rules.segment_bytes)),
-            (
-                "tidemark.ignore.timestamps.ahead.ms",
-                show_duration_ms(rules.ignore_ahead_ms),
-            ),
-        ]
-    };
-    let mut changes: Vec<_> = numbers(old)
-        .into_iter()
-        .zip(numbers(new))
-        .filter(|(old, new)| old != new)
-        .map(|((key, old), (_, new))| (key, format!("{old} → {new}")))
-        .collect();
-    if old.retention_ms.max(-1) != new.retention_ms.max(-1) {
-        let (from, to) = (
-            show_former_duration_ms(old.retention_ms),
-            show_duration_ms(new.retention_ms),
-        );
-        changes.insert(0, ("retention.ms", format!("{from} → {to}")));
-    }
-    match (old.delete, new.delete) {
-        (false, true) => changes.push(("cleanup.policy", "with delete".to_owned())),
-        (true, false) => changes.push(("cleanup.policy", "without delete".to_owned())),
-        _ => {}
-    }
-    changes
-}
-
-fn unread_records(count: i64) -> String {
+pub(crate) fn unread_records(count: i64) -> String {
     match count {
         1 => "1 unread record".to_owned(),
         count => format!("{count} unread records"),

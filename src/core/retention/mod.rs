@@ -11,10 +11,10 @@ mod activity;
 mod blockers;
 mod clamp;
 mod effect;
-mod figures;
 mod gaps;
 mod guard;
 mod headroom;
+mod hints;
 mod losses;
 mod message;
 mod moving;
@@ -32,7 +32,6 @@ mod test_profile;
 mod throwaway;
 mod vanished;
 mod watch;
-mod ways_out;
 
 #[cfg(test)]
 mod arrivals_tests;
@@ -44,12 +43,11 @@ mod future_tests;
 pub use activity::{Activities, Activity, GroupProgress, GroupSighting, Membership, STOPPED_MARGIN_MS};
 pub use clamp::{Clamped, EarlierClamp, Slowest, clamp, step};
 pub use gaps::Gaps;
-pub use guard::{BlockedPartition, Decision, GuardVerdict, check_readers};
-pub(crate) use headroom::unread_warning;
-pub use headroom::{Headroom, HeadroomLeft, is_short_headroom};
-pub(crate) use losses::LastSeen;
+pub use guard::{BlockedPartition, GuardVerdict, check_readers};
+pub use headroom::{DEFAULT_OUTAGE_MS, Headroom, HeadroomLeft, is_short_headroom};
+pub use hints::step_for_reader;
 pub use losses::{AtRisk, Loss, Losses};
-pub(crate) use message::totals_in_words;
+pub(crate) use message::unread_records;
 pub use moving::CommitMoves;
 pub use plan::{Blocked, Deletion, DeletionReason, FutureTime, PassView, Plan};
 pub use profile::{CLOCK_TOLERANCE_MS, SegmentFacts, SegmentProfile, WithoutFuture};
@@ -59,18 +57,14 @@ pub use projected_partition::{
 pub use promise::{Promise, Promises};
 pub use readers::{
     CountedPosition, CountedReader, Position, PositionState, Reader, Reading, Role, Unknown, counted_readers,
-    has_known_reader, is_lasting_reader, matches,
+    has_known_reader, is_lasting_reader,
 };
 pub(crate) use rules::is_for_ever;
 pub use rules::{Rules, is_lower};
 pub use size_limit::check_size_limit;
 pub use stopped::{IdleReader, StoppedReaders};
-pub use table::{ALLOW_LOSS, KeyRetention, TableChange};
+pub use table::{KeyRetention, TableChange};
 pub use throwaway::{Runs, has_throwaway_name, is_throwaway, is_uuid};
-pub(crate) use vanished::OFFSETS_EXPIRE;
 pub(crate) use vanished::released_by_ignoring;
-pub use vanished::{
-    LastPosition, VanishCause, VanishedGroup, expiry_warning, possible_expiry_warning, released_by_absence,
-};
+pub use vanished::{LastPosition, VanishCause, VanishedGroup, released_by_absence};
 pub use watch::Watch;
-pub use ways_out::step_for_reader;

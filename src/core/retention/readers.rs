@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::throwaway::is_throwaway;
 use crate::contract::{ReaderKind, ReadersPolicy};
+use crate::names::matches;
 use crate::telemetry::text;
 
 /// The state of one reader's position on one partition.
@@ -494,23 +495,6 @@ impl<'a> Counted<'a> {
     pub fn len(&self) -> usize {
         self.readers.len() + self.missing.len()
     }
-}
-
-/// Whether `pattern`, in which `*` matches any characters, matches the whole `name`.
-pub fn matches(pattern: &str, name: &str) -> bool {
-    let is_star = |byte: u8| byte == b'*';
-    let (Some(first), Some(last)) = (
-        pattern.bytes().position(is_star),
-        pattern.bytes().rposition(is_star),
-    ) else {
-        return pattern == name;
-    };
-    let between = name
-        .strip_prefix(&pattern[..first])
-        .and_then(|rest| rest.strip_suffix(&pattern[last + 1..]));
-    let Some(mut rest) = between else { return false };
-    let mut parts = pattern[first..last].split('*').skip(1);
-    parts.all(|part| rest.split_once(part).map(|(_, after)| rest = after).is_some())
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use super::projected_partition::ProjectedPartition;
 use super::readers::Reader;
 use super::rules::{Rules, is_lower};
 use crate::contract::{OnLoss, ReadersPolicy};
-use crate::survey::scaled;
+use crate::units::scaled;
 
 /// [`check_readers`], and where no reader loses a record by that, the same with all that exceeds a tighter size limit.
 pub fn check_size_limit(

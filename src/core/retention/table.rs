@@ -2,9 +2,6 @@
 //! `onLoss: Allow`, in however many edits that comes.
 use super::rules::{Rules, is_for_ever};
 
-/// The next step that a Topic has for a table.
-pub const ALLOW_LOSS: &str = "Only spec.readers.onLoss: Allow applies it";
-
 /// What decides whether a partition keeps the latest value of every key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KeyRetention {

@@ -1,8 +1,8 @@
 //! Readers whose name shows that somebody only inspects a topic. They count while the storage shows them, and are
 //! neither remembered nor reported once they have ended.
 use super::activity::{GroupSighting, Membership};
-use super::readers::matches;
 use crate::contract::ReaderKind;
+use crate::names::matches;
 
 /// The names that tools and libraries give to a group which is used once.
 const GROUPS: [&str; 6] = [

@@ -3,10 +3,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::CountedReader;
-use crate::contract::{ReaderKind, ReadersPolicy, Verdict};
+use crate::contract::{ReaderKind, ReadersPolicy, Verdict, list_readers};
 use crate::telemetry::text;
-use crate::trim::list_readers;
-use crate::units::show_duration_ms;
 
 /// Why committed offsets are gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,27 +63,6 @@ impl fmt::Display for VanishedGroup<'_> {
             .filter(|last| last.offset >= 0)
             .try_for_each(|last| write!(formatter, " {topic},{},{}", last.partition, last.offset))
     }
-}
-
-/// What verdicts, events and `readers` say of a stopped group that is not required and has unread records.
-pub fn expiry_warning(group: &str, offsets_retention_ms: i64) -> String {
-    expiry_after(group, "has stopped, and", offsets_retention_ms)
-}
-
-/// The warning that offsets will expire, for a group that commits without members and so may still run.
-pub fn possible_expiry_warning(group: &str, offsets_retention_ms: i64) -> String {
-    expiry_after(group, "has no members; if it has stopped,", offsets_retention_ms)
-}
-
-pub(crate) const OFFSETS_EXPIRE: &str = "after that (offsets.retention.minutes)";
-
-fn expiry_after(group: &str, stop: &str, offsets_retention_ms: i64) -> String {
-    format!(
-        "group {} {stop} its offsets expire {} {OFFSETS_EXPIRE}; on a Kafka cluster its consumers then fall back to \
-         auto.offset.reset",
-        text::name(group),
-        show_duration_ms(offsets_retention_ms)
-    )
 }
 
 /// The message of the event `Released`, if a reader that had `blocked` a change is no longer `counted`. The readers

@@ -73,13 +73,15 @@ impl Bits {
 }
 
 impl Watch {
-    /// Until every reader that blocks the change has read what it would lose.
-    pub fn until_safe(guard_verdict: &GuardVerdict) -> Self {
+    /// Until every reader that blocks the change has read what it would lose. `reason` is why they block it.
+    pub fn until_safe(guard_verdict: &GuardVerdict, reason: Reason) -> Self {
         let positions = guard_verdict
             .blocked
             .iter()
             .map(|blocked| (blocked.partition, blocked.safe_at));
-        Self::over(guard_verdict, false, positions)
+        let mut watch = Self::over(guard_verdict, false, positions);
+        watch.anyone |= reason == Reason::NoReadersKnown;
+        watch
     }
 
     /// Waits until a clamped change can step down on any partition. `steps` are the partitions of
@@ -102,7 +104,7 @@ impl Watch {
     fn over(guard_verdict: &GuardVerdict, any: bool, positions: impl Iterator<Item = (i32, i64)>) -> Self {
         let mut watch = Self {
             any,
-            anyone: guard_verdict.readers_checked == 0 || guard_verdict.reason == Reason::NoReadersKnown,
+            anyone: guard_verdict.readers_checked == 0,
             release: guard_verdict
                 .blocked
                 .iter()

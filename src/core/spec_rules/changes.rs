@@ -9,15 +9,6 @@ use crate::max_age::show_max_age;
 use crate::telemetry::text;
 use crate::units;
 
-/// Whether the key of a change is the path of a policy or of `access`, and no setting of the topic.
-pub fn is_policy_field(key: &str) -> bool {
-    key.starts_with("readers.")
-        || matches!(
-            key,
-            "deletionPolicy" | "deletionDelay" | "access" | "trim.olderThan" | "maxAge" | "minAge"
-        )
-}
-
 /// The changes by their path below `spec`. `current` is `None` for a new topic.
 pub(super) fn setting_changes(
     current: Option<&CurrentTopic<'_>>,

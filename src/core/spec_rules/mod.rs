@@ -4,25 +4,26 @@
 //! Every planner and every apply, on the engine and on a Kafka cluster, collects [`SpecFacts`] and asks here, so
 //! that a plan cannot approve what an apply rejects.
 mod changes;
+mod deletion;
 mod streams;
 mod trim;
 mod warnings;
 
-pub use changes::{is_policy_field, policy_changes};
+pub use changes::policy_changes;
+pub use deletion::DeletionEffect;
 pub use streams::stateful_streams_warning;
 pub use trim::{MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS, TRIM_NEEDS_DELETE, trim_conflict};
-pub(crate) use warnings::{DeclaredCeiling, UNBOUNDED_TRIM};
-pub use warnings::{broken_max_age, has_gaps, trim_summary};
+pub(crate) use warnings::DeclaredCeiling;
+pub use warnings::trim_summary;
 
 use std::sync::Arc;
 
 use crate::access::AccessRule;
-use crate::contract::{DesiredTopic, NotApplied, Outcome, Owner, SettingChange, TopicPolicy, Verdict};
+use crate::contract::{
+    DesiredTopic, NotApplied, Outcome, Owner, SettingChange, TopicPolicy, Verdict, Warning,
+};
 use crate::reason::Reason;
 use crate::state_topics::StateOwner;
-
-/// The annotation by which a Topic has `spec.access` on purpose before the engine enforces it.
-pub const UNENFORCED_ACCESS_ANNOTATION: &str = "tidemark.dev/accept-unenforced-access";
 
 /// What stores a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,7 +132,7 @@ pub struct Review {
     pub changes: Vec<SettingChange>,
     /// Parts that stay as they are while the rest is applied.
     pub not_applied: Vec<NotApplied>,
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
     /// Present with `trim`.
     pub ceiling: Option<DeclaredCeiling>,
     /// `spec.minAge`, ms.
@@ -171,7 +172,7 @@ impl SpecFacts<'_> {
         if self.current.is_none() {
             trim::check_new(desired)?;
         }
-        crate::deletion::check_delay("deletionDelayMs", desired.deletion_delay_ms)?;
+        deletion::check_delay("deletionDelayMs", desired.deletion_delay_ms)?;
         let not_applied = self.current.iter().flat_map(|current| {
             let decrease = partition_decrease(desired.partitions, current.partitions);
             decrease
@@ -280,7 +281,9 @@ impl Review {
         // Where no status is to be predicted, a step towards `minAge` is not held back.
         let is_raised = !self.has_owner && warnings::raises_retention(&verdict);
         self.warnings
-            .extend(below.take_if(|_| is_raised).map(|part| part.message));
+            .extend(below.take_if(|_| is_raised).map(|part| Warning::BelowMinAge {
+                finding: part.message,
+            }));
         let parts = self.not_applied.into_iter().chain(below);
         for part in parts.chain(self.unenforced_access.filter(|_| self.has_owner)) {
             if !verdict.not_applied.contains(&part) {
@@ -291,7 +294,7 @@ impl Review {
             verdict.add_sentence(&format!("It {deleted}"));
         }
         if self.adds_partitions && warnings::is_compacted_after(&verdict) {
-            self.warnings.push(warnings::KEYS_MOVE.to_owned());
+            self.warnings.push(Warning::KeysMove);
         }
         for warning in self.warnings {
             verdict.add_warning(warning);
@@ -380,21 +383,8 @@ pub fn replica_change(declared: Option<i16>, count: Option<i16>) -> Option<NotAp
     Some(NotApplied::new(Reason::Unsupported, message))
 }
 
-/// Why a Topic with these `rules` is not ready on an engine that enforces none, unless the Topic accepts that.
-pub fn unenforced_access(rules: &[AccessRule], is_accepted: bool) -> Option<NotApplied> {
-    (!rules.is_empty() && !is_accepted).then(|| {
-        let message = format!(
-            "spec.access is not enforced, so any client may read and write; start the engine with --authorization \
-             declared (chart: secure.enabled), or annotate {UNENFORCED_ACCESS_ANNOTATION}: \"true\""
-        );
-        NotApplied::new(Reason::AccessNotEnforced, message)
-    })
-}
-
 /// The warning about replicas that are declared for the engine.
-pub fn single_copy(desired: &DesiredTopic) -> Option<String> {
+pub fn single_copy(desired: &DesiredTopic) -> Option<Warning> {
     let replicas = desired.replicas.filter(|replicas| *replicas > 1)?;
-    Some(format!(
-        "spec.replicas is {replicas}, but the engine keeps one copy of each record"
-    ))
+    Some(Warning::SingleCopy { replicas })
 }

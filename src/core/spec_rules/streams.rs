@@ -1,6 +1,5 @@
 //! Kafka Streams applications that more partitions on their source would stop.
-use crate::contract::ReaderKind;
-use crate::trim::list_readers;
+use crate::contract::Warning;
 
 /// The warning on more partitions for a topic that these `groups` read, among all `topics`.
 ///
@@ -10,7 +9,7 @@ pub fn stateful_streams_warning<'a>(
     groups: impl Iterator<Item = &'a str>,
     topics: impl Iterator<Item = &'a str>,
     is_group: impl Fn(&str) -> bool,
-) -> Option<String> {
+) -> Option<Warning> {
     // With the groups `shop` and `shop-eu`, the topic `shop-eu-totals-changelog` belongs to the second.
     let application = |topic: &'a str| {
         let name = topic
@@ -20,13 +19,12 @@ pub fn stateful_streams_warning<'a>(
         prefixes.find(|prefix| is_group(prefix))
     };
     let applications: Vec<&str> = topics.filter_map(application).collect();
-    let mut stateful = groups.filter(|group| applications.contains(group)).peekable();
-    stateful.peek()?;
-    Some(format!(
-        "more partitions stop a Kafka Streams application whose internal topics then no longer match, until it is \
-         reset; this concerns {}",
-        list_readers(stateful.map(|group| (ReaderKind::Group, group)))
-    ))
+    let groups = Vec::from_iter(
+        groups
+            .filter(|group| applications.contains(group))
+            .map(str::to_owned),
+    );
+    (!groups.is_empty()).then_some(Warning::StopsStreams { groups })
 }
 
 #[cfg(test)]
@@ -49,7 +47,7 @@ mod tests {
         };
         assert_eq!(warning(&["shop", "audit"]), None);
         for group in ["shop-eu", "counter"] {
-            let warning = warning(&["audit", group]).unwrap();
+            let warning = warning(&["audit", group]).unwrap().to_string();
             assert!(warning.ends_with(&format!("concerns group {group}")), "{warning}");
         }
     }

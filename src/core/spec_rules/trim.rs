@@ -2,9 +2,8 @@
 use super::SpecRejection;
 use crate::contract::{DesiredTopic, PartitionConfig, TrimPolicy};
 use crate::max_age::MIN_MAX_AGE_MS;
-use crate::min_age::below_min_age;
+use crate::min_age::{age_limit_ms, below_min_age};
 use crate::settings::Overrides;
-use crate::survey::RetentionLimits;
 use crate::trim::{InvalidTrim, check_min_age, validate};
 
 /// The range of `spec.trim.olderThan`, ms.
@@ -77,8 +76,8 @@ pub(super) fn check_new(desired: &DesiredTopic) -> Result<(), SpecRejection> {
     let below = layers.find_map(|config| {
         let value = |key: &str| config.get(key).or(desired.config.get(key));
         let policy = value("cleanup.policy").map_or("delete", String::as_str);
-        let limits = RetentionLimits::from_settings(policy, value("retention.ms")?.trim().parse().ok()?, -1);
-        below_min_age(desired.readers.min_age_ms, limits.age_ms)
+        let limit_ms = age_limit_ms(policy, value("retention.ms")?.trim().parse().ok()?);
+        below_min_age(desired.readers.min_age_ms, limit_ms)
     });
     below.map_or(Ok(()), |below| {
         Err(SpecRejection::OutOfBounds {

@@ -1,7 +1,7 @@
 //! What a plan says about trim, `maxAge` and compacted logs, in the same words for `tidemark plan` and admission.
 use crate::contract::{
-    DesiredTopic, KeptBytes, NotApplied, ObservedMaxAge, ObservedTrim, Outcome, PartitionConfig,
-    SettingChange, Verdict,
+    DesiredTopic, KeptBytes, NotApplied, ObservedTrim, Outcome, PartitionConfig, SettingChange, Verdict,
+    Warning,
 };
 use crate::decision::meant_in_seconds;
 use crate::keys::effects::keeps_as_long;
@@ -10,22 +10,12 @@ use crate::reason::Reason;
 use crate::settings::{CleanupPolicy, Overrides};
 use crate::telemetry::short_names::ShortNames;
 use crate::telemetry::text;
-use crate::trim::is_kept_for_gone_reader;
 use crate::units::{HOUR_MS, about_bytes, show_duration_ms};
 
 /// Readers that a sentence names.
 const MAX_NAMED: usize = 3;
 /// The longest name of a reader in a sentence, characters.
 const MAX_NAME: usize = 32;
-
-/// The warning of a lasting trim without a size limit.
-pub(crate) const UNBOUNDED_TRIM: &str = "retention.bytes is unlimited, so a reader that stops lets the topic grow until \
-                                  retention.ms; set retention.bytes to bound the disk";
-
-/// The warning of more partitions for a compacted topic.
-pub(super) const KEYS_MOVE: &str = "more partitions move keys to other partitions, and compaction never removes the old \
-                                    value of a key that has moved; this cannot be undone, so copy the records to a new \
-                                    topic if readers need one value for each key";
 
 /// What a spec with `trim` declares about its ceiling.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,16 +63,14 @@ impl DeclaredCeiling {
             .iter()
             .any(|change| change.key.starts_with("retention."));
         if !self.is_trimmed_already {
-            trim_summary(&trim)
-                .into_iter()
-                .for_each(|sentence| verdict.add_warning(sentence));
-            let floor = show_duration_ms(trim.older_than_ms);
-            verdict.add_warning(format!(
-                "a consumer that starts later may find only the last {floor}"
-            ));
+            for finding in trim_summary(&trim) {
+                verdict.add_warning(Warning::FirstTrim { finding });
+            }
+            let older_than_ms = trim.older_than_ms;
+            verdict.add_warning(Warning::LateConsumer { older_than_ms });
         }
         if is_unlimited && (changes_ceiling || !self.is_trimmed_already) {
-            verdict.add_warning(UNBOUNDED_TRIM.to_owned());
+            verdict.add_warning(Warning::UnboundedTrim);
         }
         verdict.trim = Some(trim);
     }
@@ -165,18 +153,10 @@ pub fn trim_summary(trim: &ObservedTrim) -> Vec<String> {
         format!("worst-case size {}{copies}", about_bytes(bytes))
     });
     let second: Vec<String> = [readers, age, worst_case].into_iter().flatten().collect();
-    let obstacle = (!trim.is_active() || is_kept_for_gone_reader(&trim.message))
+    let obstacle = (!trim.is_active() || trim.is_kept_for_gone_reader)
         .then(|| format!("{} ({})", trim.message, trim.reason));
     let sentences = [first, second.join("; ")].into_iter().chain(obstacle);
     sentences.filter(|sentence| !sentence.is_empty()).collect()
-}
-
-/// The finding of a plan whose settings let a record outlive its `maxAge`.
-pub fn broken_max_age(verdict: &Verdict) -> Option<&ObservedMaxAge> {
-    verdict.max_age.as_deref().filter(|found| {
-        matches!(found.reason, Reason::WorstCaseExceedsMaxAge | Reason::Overdue)
-            && found.worst_case_ms.is_none_or(|ms| ms > found.max_age_ms)
-    })
 }
 
 /// Warns of a `maxAge` that is not kept, and says so where it was not checked.
@@ -186,32 +166,27 @@ pub(super) fn describe_max_age(topic: &str, verdict: &mut Verdict) {
     };
     let message = text::without_topic(topic, &found.message).to_owned();
     if matches!(found.reason, Reason::WorstCaseExceedsMaxAge | Reason::Overdue) {
-        verdict.add_warning(message);
+        verdict.add_warning(Warning::MaxAgeExceeded { finding: message });
     } else {
         verdict.add_not_checked(format!("maxAge ({message})"));
     }
 }
 
 /// The warning of a new `minAge` that looks like days without a unit, or like months.
-pub(super) fn brief_min_age(before_ms: Option<i64>, after_ms: Option<i64>) -> Option<String> {
-    let brief = show_duration_ms(after_ms.filter(|ms| *ms < 3 * HOUR_MS && after_ms != before_ms)?);
-    Some(format!(
-        "minAge is only {brief}: a number without a unit is milliseconds, and m is minutes"
-    ))
+pub(super) fn brief_min_age(before_ms: Option<i64>, after_ms: Option<i64>) -> Option<Warning> {
+    let ms = after_ms.filter(|ms| *ms < 3 * HOUR_MS && after_ms != before_ms)?;
+    Some(Warning::BriefMinAge { ms })
 }
 
 /// The warning of a `retention.ms` that looks like days, hours or seconds without a unit. An edit gets such warnings from
 /// the guard, which a new topic does not pass.
-pub(super) fn odd_retention(desired: &DesiredTopic) -> Option<String> {
+pub(super) fn odd_retention(desired: &DesiredTopic) -> Option<Warning> {
     let of_partitions = desired.partition_config.iter().map(|own| &own.config);
     let all = std::iter::once(&desired.config).chain(of_partitions);
     let mut limits = all.filter_map(|config| config.get("retention.ms")?.parse::<i64>().ok());
     limits.find_map(|ms| match ms {
         ..=0 => None,
-        1..1_000 => Some(format!(
-            "retention.ms is only {}, so a reader that stops for longer loses records: a number without a unit is milliseconds",
-            show_duration_ms(ms)
-        )),
+        1..1_000 => Some(Warning::BriefRetention { ms }),
         _ => meant_in_seconds("retention.ms", ms),
     })
 }
@@ -247,29 +222,20 @@ pub(super) fn raises_retention(verdict: &Verdict) -> bool {
     })
 }
 
-/// Whether a partition of a plan is compacted before the change, so that a range of offsets has gaps and is an
-/// upper bound of its records.
-pub fn has_gaps(verdict: &Verdict) -> bool {
-    let of_partitions = verdict.in_force.partition_config.iter().map(|own| &own.config);
-    std::iter::once(&verdict.in_force.config)
-        .chain(of_partitions)
-        .filter_map(|config| config.get("cleanup.policy"))
-        .any(|policy| CleanupPolicy::parse(&policy.value).compact)
-}
-
 /// Whether a partition is compacted after the apply that has this verdict.
 pub(super) fn is_compacted_after(verdict: &Verdict) -> bool {
     let changes = verdict.changes.iter();
     let mut policies = changes.filter(|change| change.key == "cleanup.policy");
     let ends_compaction =
         verdict.verdict == Outcome::Applied && policies.clone().any(|change| change.partition.is_none());
-    policies.any(|change| CleanupPolicy::parse(&change.to).compact) || (has_gaps(verdict) && !ends_compaction)
+    policies.any(|change| CleanupPolicy::parse(&change.to).compact)
+        || (verdict.has_gaps() && !ends_compaction)
 }
 
 /// Marks losses on a compacted log as upper bounds: only one of the offsets that a reader loses there is
 /// known to be a record.
 pub(super) fn bound_losses(verdict: &mut Verdict) {
-    if !has_gaps(verdict) || verdict.readers_at_risk.is_empty() {
+    if !verdict.has_gaps() || verdict.readers_at_risk.is_empty() {
         return;
     }
     verdict.add_sentence("The log is compacted, so numbers of records are upper bounds");

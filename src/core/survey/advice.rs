@@ -3,63 +3,13 @@ use serde::{Deserialize, Serialize};
 
 use super::findings::ABANDONED_AFTER_MS;
 use super::{PositionSurvey, TopicSurvey};
-use crate::contract::{EffectiveValue, Verdict};
-use crate::decision::WarningKind;
-use crate::retention::{is_for_ever, is_lasting_reader, matches};
+use crate::contract::{EffectiveValue, Verdict, WarningKind};
+use crate::retention::{DEFAULT_OUTAGE_MS, is_for_ever, is_lasting_reader};
 use crate::settings::ValueSource;
-use crate::spec_rules::has_gaps;
-use crate::state_topics::SCHEMA_HISTORIES;
+use crate::state_topics::looks_like_state;
 use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up};
 
-/// How long readers must be able to stop under an advised value, unless the user names a time: a long weekend, ms.
-pub const DEFAULT_OUTAGE_MS: i64 = 3 * DAY_MS;
-
 const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
-
-/// The names that other programs give to topics which they read again from the start, and what each is.
-const STATE_TOPICS: [(&[&str], &str); 5] = [
-    (
-        &[
-            "*dlq*",
-            "*.dlt",
-            "*-dlt",
-            "*_dlt",
-            "*dead*letter*",
-            "*parking*lot*",
-            "*error",
-            "*errors",
-            "*failed",
-        ],
-        "it is named like a topic of dead letters",
-    ),
-    (&["*-changelog"], "it is named like a changelog of Kafka Streams"),
-    (
-        &["_schemas*", "kafkasql-*"],
-        "it is named like the topic of a schema registry",
-    ),
-    (
-        &[
-            "*connect*config*",
-            "*connect*offset*",
-            "*connect*status*",
-            "mm2-*",
-        ],
-        "it is named like a topic of Kafka Connect",
-    ),
-    (&SCHEMA_HISTORIES, "it is named like a schema history of Debezium"),
-];
-
-/// The ends of the client ids by which Kafka Streams reads a table from its start.
-const TABLE_CLIENTS: [&str; 2] = ["-global-consumer", "-restore-consumer"];
-
-/// What a verdict says of a topic from which an application restores a table.
-pub(crate) const TABLE_WARNING: &str = "the topic looks like state (an application restores a table from it), so records that every \
-                             reader has read may be needed again";
-
-/// Whether a reader or client of this name reads a table from its start.
-pub fn restores_table(name: &str) -> bool {
-    TABLE_CLIENTS.iter().any(|end| name.contains(end))
-}
 
 /// A lower `retention.ms` under which every counted reader survives an outage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -170,32 +120,9 @@ impl Verdict {
         let oldest_ms = ages.max().unwrap_or(i64::MAX).min(lowest.value);
         let advised_ms = round_retention_ms(oldest_ms.saturating_add(away_ms).max(lowest.value));
         let for_ever = Some((limit_ms >= 0).then_some(limit_ms)).filter(|ms| is_for_ever(*ms));
-        let is_state = looks_like_state(topic, has_gaps(self), for_ever).is_some()
-            || self
-                .warnings
-                .iter()
-                .any(|warning| WarningKind::from_text(warning) == WarningKind::RestoresTable);
+        let is_state = looks_like_state(topic, self.has_gaps(), for_ever).is_some()
+            || self.warning_kinds.contains(&WarningKind::RestoresTable);
         (!is_state && self.partitions_without_reader == 0 && advised_ms < limit_ms).then_some(advised_ms)
-    }
-}
-
-/// `for_ever` is the limit by age, if that is one which keeps records for ever.
-pub(crate) fn looks_like_state(
-    name: &str,
-    is_compacted: bool,
-    for_ever: Option<Option<i64>>,
-) -> Option<&'static str> {
-    let name = name.to_ascii_lowercase();
-    let named = STATE_TOPICS
-        .iter()
-        .find(|(patterns, _)| patterns.iter().any(|pattern| matches(pattern, &name)));
-    match named {
-        _ if is_compacted => Some("it is compacted"),
-        Some((_, what)) => Some(what),
-        None => for_ever.map(|limit_ms| match limit_ms {
-            None => "it has no limit by age",
-            Some(_) => "it keeps records for a year or more",
-        }),
     }
 }
 

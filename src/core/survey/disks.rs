@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::diagnosis::COMPACTION_CURE;
-use super::{FreeingStep, KeptBy, PartitionSurvey, Survey, TopicSurvey, render, scaled};
-use crate::trim::list_readers;
+use super::{FreeingStep, KeptBy, PartitionSurvey, Survey, TopicSurvey, render};
+use crate::contract::list_readers;
+use crate::units::scaled;
 
 /// Kafka's own compacted topics, which a survey of all topics leaves out.
 const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__share_group_state", "__transaction_state"];

@@ -12,7 +12,7 @@ use crate::retention::{is_short_headroom, is_uuid, step_for_reader};
 use crate::state_topics::StateOwner;
 use crate::telemetry::text;
 use crate::units::{
-    DAY_MS, HOUR_MS, MINUTE_MS, about_bytes, about_duration_ms, show_bytes, show_duration_ms,
+    DAY_MS, HOUR_MS, MINUTE_MS, about_bytes, about_duration_ms, scaled, show_bytes, show_duration_ms,
 };
 
 /// A group without members is stopped once its next record is this old, ms.
@@ -459,7 +459,7 @@ impl Inspection<'_> {
                 .saturating_sub(oldest_ms)
                 .max(1);
             let expired_ms = self.now_ms.saturating_sub(limit_ms).saturating_sub(oldest_ms);
-            Some(super::scaled(total, expired_ms.min(span_ms), span_ms))
+            Some(scaled(total, expired_ms.min(span_ms), span_ms))
         });
         let message = format!(
             "partition {} holds a record that is {} old, under a retention.ms of {}",
@@ -574,7 +574,7 @@ impl Inspection<'_> {
             ("retention.ms", &age),
             ("retention.bytes", &size),
         ];
-        let mut message = owner.complaint(&owner.unmet(values))?;
+        let mut message = owner.complaint(&owner.unmet(values))?.to_string();
         let oldest_ms = self.topic.partitions.iter().filter_map(|one| one.oldest_ms).min();
         match oldest_ms
             .zip(limits.age_ms)

@@ -2,7 +2,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::advice::round_retention_ms;
-use super::{DEFAULT_OUTAGE_MS, PositionSurvey, ReaderSurvey, least};
+use super::{PositionSurvey, ReaderSurvey, least};
+use crate::min_age::MinAgeCut;
+use crate::retention::DEFAULT_OUTAGE_MS;
 use crate::units::show_duration_ms;
 
 /// The limits by which records of a topic are deleted; `None` where there is none.
@@ -24,6 +26,28 @@ impl RetentionLimits {
             age_ms: limit(retention_ms),
             size_bytes: limit(retention_bytes),
         }
+    }
+
+    /// How they cut into `minAge` on a partition of `size_bytes` whose oldest record is `age_ms` old,
+    /// where those are known. The size rule leaves a log that has at least its limit, so a smaller one has
+    /// lost nothing to it.
+    pub fn min_age_cut(
+        self,
+        min_age_ms: i64,
+        size_bytes: Option<i64>,
+        age_ms: Option<i64>,
+    ) -> Option<MinAgeCut> {
+        if let Some(retention_ms) = self.age_ms.filter(|ms| *ms < min_age_ms) {
+            return Some(MinAgeCut::ByAge {
+                retention_ms,
+                min_age_ms,
+            });
+        }
+        let retention_bytes = self.size_bytes?;
+        (size_bytes? >= retention_bytes && age_ms? < min_age_ms).then_some(MinAgeCut::BySize {
+            retention_bytes,
+            min_age_ms,
+        })
     }
 
     /// The tighter of each.
@@ -62,5 +86,20 @@ impl RetentionLimits {
         } else {
             raises.join(" and ")
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_size_limit_cuts_into_min_age_once_a_young_log_is_full() {
+        let limits = RetentionLimits {
+            age_ms: None,
+            size_bytes: Some(1_000),
+        };
+        let cuts = |size, age| limits.min_age_cut(100, Some(size), Some(age)).is_some();
+        assert!(cuts(1_000, 99) && !cuts(999, 99) && !cuts(1_000, 100));
     }
 }

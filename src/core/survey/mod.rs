@@ -18,8 +18,7 @@ mod safe_value;
 mod topic;
 mod trim_advice;
 
-pub use advice::{DEFAULT_OUTAGE_MS, RetentionAdvice, restores_table};
-pub(crate) use advice::{TABLE_WARNING, looks_like_state};
+pub use advice::RetentionAdvice;
 pub use alerts::Alerts;
 pub use diagnosis::{
     Diagnosis, DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, FreeingStep, GoesEarly, KeptBy,
@@ -32,7 +31,7 @@ pub use losses::{Deletions, LossTracker, ReaderLoss, after_a_loss};
 pub use partition::{LogDetails, OffsetSpan, PartitionSurvey, SegmentEnd, Segments, UnseenSegments};
 pub use problem::SurveyProblem;
 pub use query::{SurveyPage, SurveyQuery};
-pub use readers::{Backlog, PositionSurvey, ReaderSurvey, UnknownCause, Urgency};
+pub use readers::{Backlog, PositionSurvey, ReaderSurvey, UnknownCause};
 pub use safe_value::{NoSafeValue, safe_retention_ms};
 use serde::{Deserialize, Serialize};
 pub use topic::TopicSurvey;
@@ -130,12 +129,6 @@ impl Survey {
             .chain(self.problems.iter().cloned().map(String::from))
             .collect()
     }
-}
-
-/// `value × numerator / denominator`, saturating; a denominator below 1 counts as 1.
-pub fn scaled(value: i64, numerator: i64, denominator: i64) -> i64 {
-    let scaled = i128::from(value) * i128::from(numerator) / i128::from(denominator.max(1));
-    i64::try_from(scaled).unwrap_or(i64::MAX)
 }
 
 fn add_new<T: PartialEq>(known: &mut Vec<T>, found: Vec<T>) {

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{RetentionLimits, scaled};
+use super::RetentionLimits;
+use crate::units::scaled;
 
 /// The closed segments of a log, as far as they are known.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,8 +1,9 @@
 //! A survey over the control API: `POST /v1/survey`, which every storage answers.
 use serde::{Deserialize, Serialize};
 
-use super::{DEFAULT_OUTAGE_MS, Survey};
+use super::Survey;
 use crate::contract::{IgnoredReader, PolicyRules, ReadersPolicy};
+use crate::retention::DEFAULT_OUTAGE_MS;
 
 /// What is to be surveyed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

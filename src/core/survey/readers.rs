@@ -4,10 +4,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{OffsetSpan, PartitionSurvey, RetentionLimits, least, scaled};
-use crate::contract::{ObservedReader, OpenTransaction, ReaderKind, ReaderOverview, ReaderPosition};
+use super::{OffsetSpan, PartitionSurvey, RetentionLimits, least};
+use crate::contract::{ObservedReader, OpenTransaction, ReaderKind, ReaderOverview, ReaderPosition, Urgency};
 use crate::retention::{Activity, HeadroomLeft, is_lasting_reader, is_throwaway};
 use crate::telemetry::text;
+use crate::units::scaled;
 
 /// Why a figure of a reader on a partition is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -210,33 +211,6 @@ impl PositionSurvey {
             self.is_headroom_unknown(),
             self.unread,
         )
-    }
-}
-
-/// How close a reader is to a loss. Smaller is closer: those that lost records, then those without headroom,
-/// those with an unknown one, and the others by headroom and lag.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Urgency {
-    lost_nothing: bool,
-    headroom_ms: i64,
-    unread: Reverse<i64>,
-}
-
-impl Urgency {
-    /// The urgency of a reader with these figures.
-    pub fn new(lost: i64, headroom_ms: Option<i64>, is_headroom_unknown: bool, unread: i64) -> Self {
-        Self {
-            lost_nothing: lost == 0,
-            headroom_ms: least([headroom_ms, is_headroom_unknown.then_some(1)]).unwrap_or(i64::MAX),
-            unread: Reverse(unread),
-        }
-    }
-}
-
-impl Default for Urgency {
-    /// The urgency of a reader that has read everything.
-    fn default() -> Self {
-        Self::new(0, None, false, 0)
     }
 }
 

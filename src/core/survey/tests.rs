@@ -1,5 +1,6 @@
 use super::*;
-use crate::contract::{ReaderKind, ReadersPolicy};
+use crate::contract::{ReaderKind, ReadersPolicy, Urgency};
+use crate::retention::DEFAULT_OUTAGE_MS;
 
 const MINUTE: i64 = 60_000;
 const HOUR: i64 = 60 * MINUTE;

@@ -3,12 +3,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Backlog, Diagnosis, DiskSettings, GoesEarly, NoSafeValue, PartitionSurvey, ReaderSurvey, RetentionAdvice,
-    RetentionLimits, TrimAdvice, UnknownCause, Urgency, least, looks_like_state, restores_table,
+    RetentionLimits, TrimAdvice, UnknownCause, least,
 };
-use crate::contract::Verdict;
+use crate::contract::{Urgency, Verdict};
 use crate::min_age::MinAgeCut;
 use crate::reason::Reason;
 use crate::retention::is_for_ever;
+use crate::state_topics::{looks_like_state, restores_table};
 use crate::telemetry::text;
 use crate::units::DAY_MS;
 
@@ -129,7 +130,7 @@ impl TopicSurvey {
         let (min_age_ms, limits) = self.min_age_ms.zip(self.limits)?;
         self.partitions.iter().find_map(|one| {
             let age_ms = one.oldest_ms.map(|oldest_ms| now_ms.saturating_sub(oldest_ms));
-            MinAgeCut::find(min_age_ms, limits, one.size_bytes, age_ms)
+            limits.min_age_cut(min_age_ms, one.size_bytes, age_ms)
         })
     }
 

@@ -8,7 +8,7 @@ mod stall;
 mod state;
 mod window;
 
-pub use record::{TrimRecord, TrimSums, list_offsets, list_readers, record_of_deletion};
+pub use record::{TrimRecord, TrimSums, list_offsets, record_of_deletion};
 pub use segments::{SegmentTrim, TrimRule};
 pub use stall::TrimStall;
 pub use state::{PartitionFinding, ReaderFinding, TrimObstacle, is_kept_for_gone_reader, trim_state};

@@ -3,16 +3,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
-use crate::contract::ReaderKind;
+use crate::contract::{MAX_NAMED_READERS, ReaderKind, list_readers};
 use crate::retention::CountedReader;
-use crate::telemetry::text;
 use crate::units::show_duration_ms;
 
 /// The shortest time between two events `Trimmed` of a topic, ms. Rounds in between are summed up.
 const RECORD_INTERVAL_MS: i64 = 3_600_000;
-
-/// The most readers that a record names.
-const MAX_NAMED_READERS: usize = 20;
 
 /// What one or more rounds under the same rule have deleted of a topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -104,16 +100,6 @@ pub fn record_of_deletion(
         &logs.filter(|(_, offsets)| !offsets.is_empty()).collect(),
     ));
     format!("topic {topic} was deleted {by}; counted readers: {readers}; records: {offsets}")
-}
-
-/// Readers for the record of a deletion: `group audit, group billing`.
-pub fn list_readers<'a>(mut readers: impl Iterator<Item = (ReaderKind, &'a str)>) -> String {
-    let named = readers.by_ref().take(MAX_NAMED_READERS);
-    let named: Vec<String> = named
-        .map(|(kind, name)| format!("{} {}", kind.noun(), text::name(name)))
-        .collect();
-    let others = readers.next().map_or("", |_| " and others");
-    format!("{}{others}", named.join(", "))
 }
 
 /// Deleted offsets for an event: `partition 0 offsets 0-19, partition 1 offsets 0-9`.

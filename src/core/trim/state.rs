@@ -66,6 +66,10 @@ pub fn trim_state(
     let kept = partitions.iter().map(|found| found.trim.kept_bytes);
     ObservedTrim {
         older_than_ms: policy.older_than_ms,
+        is_kept_for_gone_reader: reason == Reason::KeptForReader
+            && readers
+                .first()
+                .is_some_and(|slowest| gone_readers(partitions).contains(&*slowest.name)),
         reason,
         message,
         readers,
@@ -158,13 +162,18 @@ fn condition(policy: TrimPolicy, readers: &[KeptBytes], partitions: &[PartitionF
 /// The words of [`note_on_gone`] by which [`is_kept_for_gone_reader`] recognises it.
 const UNDER_IGNORED: &str = "under readers.ignored";
 
-/// What follows the name of the `slowest` reader if it is gone, and so does not catch up by itself.
-fn note_on_gone(slowest: &KeptBytes, partitions: &[PartitionFinding]) -> String {
+/// The readers that are gone, and for which records are kept.
+fn gone_readers(partitions: &[PartitionFinding]) -> BTreeSet<&str> {
     let readers = partitions.iter().flat_map(|found| &found.readers);
     let gone = readers.filter(|reader| reader.is_gone && reader.kept_bytes > 0);
-    let gone = BTreeSet::from_iter(gone.map(|reader| &reader.name));
+    gone.map(|reader| &*reader.name).collect()
+}
+
+/// What follows the name of the `slowest` reader if it is gone, and so does not catch up by itself.
+fn note_on_gone(slowest: &KeptBytes, partitions: &[PartitionFinding]) -> String {
+    let gone = gone_readers(partitions);
     match gone.len() {
-        _ if !gone.contains(&slowest.name) => String::new(),
+        _ if !gone.contains(&*slowest.name) => String::new(),
         1 => format!(", which is gone: if it will not return, list it {UNDER_IGNORED}"),
         count => format!(
             ", one of {count} readers that are gone: list those that will not return {UNDER_IGNORED}, which \
@@ -173,8 +182,7 @@ fn note_on_gone(slowest: &KeptBytes, partitions: &[PartitionFinding]) -> String 
     }
 }
 
-/// Whether the message of `TrimActive` is about a reader that is gone. Its callers have only the released
-/// [`ObservedTrim`] or a Topic's status, and neither has a field for that.
+/// Whether the message of `TrimActive` is about a reader that is gone. A Topic's status has no field for that.
 pub fn is_kept_for_gone_reader(message: &str) -> bool {
     message.contains(UNDER_IGNORED)
 }

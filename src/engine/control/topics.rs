@@ -9,6 +9,7 @@ use tidemark_core::contract::{
     ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, TrimOnce,
     TrimmedOnce, Verdict,
 };
+use tidemark_core::decision::under_rules;
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 
 use super::problem::Failure;
@@ -90,9 +91,8 @@ pub(super) async fn plan(
         }
         let rules = backend.rules.lock().clone();
         desired.readers = rules.policy(&topic, desired.readers);
-        let mut verdict = backend.guard.plan(&topic, &desired, query)?;
-        rules.block_in_doubt(&topic, &mut verdict);
-        Ok(verdict)
+        let verdict = backend.guard.plan(&topic, &desired, query)?;
+        Ok(under_rules(&rules, &topic, verdict))
     })
     .await
 }

@@ -4,13 +4,13 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::{ClosestReader, ReadersPolicy, SafeLimit};
+use tidemark_core::contract::{ClosestReader, Outcome, ReadersPolicy, SafeLimit};
 use tidemark_core::decision::{Doubt, ReaderFacts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention;
 use tidemark_core::retention::{
-    Activities, CheckPeriod, Clamped, Decision, GuardVerdict, PartitionView, ProjectedPartition, Proposed,
-    Reader, Rules, Watch, counted_readers,
+    Activities, CheckPeriod, Clamped, GuardVerdict, PartitionView, ProjectedPartition, Proposed, Reader,
+    Rules, Watch, counted_readers,
 };
 use tidemark_core::telemetry::clock::millis;
 
@@ -193,11 +193,12 @@ impl Checker {
         let (mut facts, was_compacted) = change.facts(projections, stopped);
         facts.doubts.extend(self.doubts(topic, proposal, unreadable));
         describe_readers(&self.readers, topic, &mut facts.readers, now_ms);
-        if facts.readers.losses.decision == Decision::Apply {
+        let (outcome, reason) = facts.ruling_on_readers();
+        if outcome == Outcome::Applied {
             self.add_slowest(topic, &change, &proposed, stopped.activities, &mut facts.readers);
         }
         if let Some(asked) = proposal.layers()
-            && facts.readers.losses.decision == Decision::Refuse
+            && outcome == Outcome::Refused
             && facts.readers.losses.losses.are_all_of_stopped_readers()
             && !facts.logs.cleans_sooner
             && topic.record.before.is_none()
@@ -208,12 +209,12 @@ impl Checker {
             facts.readers.lowest_safe = lowest_safe(topic, asked, losses, clamped.collect());
         }
         let losses = &facts.readers.losses;
-        let (clamped, watch) = if losses.decision == Decision::Clamp {
+        let (clamped, watch) = if outcome == Outcome::Clamped {
             let clamped = clamp(topic, losses, &proposed, period);
             let watch = Watch::until_step(losses, &clamped);
             (clamped, watch)
         } else {
-            (Vec::new(), Watch::until_safe(losses))
+            (Vec::new(), Watch::until_safe(losses, reason))
         };
         let logs = topic.partitions.iter();
         Evaluation {

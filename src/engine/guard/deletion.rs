@@ -4,8 +4,9 @@ use std::sync::Arc;
 use tidemark_core::contract::{
     DeleteTopic, EventKind, Outcome, OwnedTopic, PlanQuery, ReadersPolicy, Verdict,
 };
-use tidemark_core::deletion::{DeletionEffect, describe_delay, describe_pending};
+use tidemark_core::deletion::{describe_delay, describe_pending};
 use tidemark_core::reason::Reason;
+use tidemark_core::spec_rules::DeletionEffect;
 
 use super::Guard;
 use super::declare::check_declared;

@@ -38,13 +38,13 @@ impl Evaluation {
             Outcome::Applied | Outcome::Unchanged => u8::from(decision.reason() == Reason::LossAccepted),
         };
         let worse = if rank(&other) > rank(&self) { other } else { self };
-        if worse.losses().reason != Reason::Clamped {
+        if worse.decision.facts().ruling_on_readers().1 != Reason::Clamped {
             return worse;
         }
         let mut facts = worse.decision.into_facts();
-        facts.readers.losses = facts.readers.losses.without_clamp();
+        facts.readers.losses.can_clamp = false;
         Self {
-            watch: Watch::until_safe(&facts.readers.losses),
+            watch: Watch::until_safe(&facts.readers.losses, facts.ruling_on_readers().1),
             decision: decide(facts),
             clamped: Vec::new(),
             ..worse

@@ -7,7 +7,7 @@ use std::ops::Range;
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::decision::{self, Action, Alteration, Facts};
 use tidemark_core::retention::{CheckPeriod, Gaps, ProjectedPartition, Reader, check_size_limit};
-use tidemark_core::survey::restores_table;
+use tidemark_core::state_topics::restores_table;
 use tidemark_log::fs::checkpoints::format_id;
 
 pub(crate) use self::stopped::StoppedFacts;
@@ -53,7 +53,7 @@ impl ProposedChange<'_> {
         let compacts_later = after.is_some_and(|after| compacts_new_partitions(record.baseline(), after));
         // No limit by age or size protects a record from the cleaner, or the keys of a table.
         if compaction.logs.cleans_sooner || compaction.logs.table_loss.is_some() || compacts_later {
-            losses = losses.without_clamp();
+            losses.can_clamp = false;
         }
         // The cleaner moves no log start, so that stays exact.
         for partition in &mut losses.partitions {

@@ -1,6 +1,6 @@
 //! What is known of the readers at risk beside their losses: whether they run, how far behind they are, and whether
 //! an open transaction stops them.
-use tidemark_core::contract::ReaderTotal;
+use tidemark_core::contract::{ReaderTotal, Remedy};
 use tidemark_core::decision::ReaderFacts;
 
 use crate::readers::TopicReaders;
@@ -36,10 +36,15 @@ pub(super) fn describe_readers(
                 let open = topic
                     .log(loss.partition)
                     .and_then(|log| open_transaction_at(log, loss.from));
-                transaction = open
-                    .map(|open| open.sentence(&topic.record.name, total.kind, &total.name, loss.partition));
+                transaction = open.map(|open| Remedy::EndTransaction {
+                    open,
+                    topic: topic.record.name.clone(),
+                    partition: loss.partition,
+                    kind: total.kind,
+                    name: total.name.clone(),
+                });
             }
         }
     }
-    facts.remarks.next_steps.extend(transaction);
+    facts.remarks.remedies.extend(transaction);
 }

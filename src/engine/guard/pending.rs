@@ -187,7 +187,7 @@ impl Pending {
             record,
             verdict: verdict.clone(),
             watch: evaluation.watch.clone(),
-            any_reader: evaluation.losses().reason == Reason::NoReadersKnown,
+            any_reader: evaluation.decision.facts().ruling_on_readers().1 == Reason::NoReadersKnown,
             partitions: before.partitions,
             checked: Instant::now(),
             checked_ms: before.now_ms,

@@ -1,5 +1,5 @@
 //! The answer to a plan: the verdict that an apply would get, with the changed settings and the lowest safe limits.
-use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome, PlanQuery, ReadersPolicy, Verdict};
+use tidemark_core::contract::{DesiredTopic, NotApplied, OnLoss, Outcome, PlanQuery, ReadersPolicy, Verdict};
 use tidemark_core::positions::forgotten_by_ignoring;
 use tidemark_core::spec_rules::{self, SpecFacts};
 
@@ -32,7 +32,7 @@ impl Guard {
         };
         if self.config.authorization.is_none() {
             review.unenforced_access =
-                spec_rules::unenforced_access(&desired.access, desired.accepts_unenforced_access);
+                NotApplied::unenforced_access(&desired.access, desired.accepts_unenforced_access);
         }
         let mut verdict = self.declare(name, &desired, Some(query))?;
         self.plan_trim_and_max_age(name, &desired, query, &mut verdict)?;

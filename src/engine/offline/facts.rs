@@ -2,10 +2,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use tidemark_core::contract::{ClosestReader, OnLoss, ReadersPolicy, SafeLimit};
+use tidemark_core::contract::{ClosestReader, OnLoss, Outcome, ReadersPolicy, SafeLimit};
 use tidemark_core::decision::{Action, Facts, ReaderFacts, UnreadBytes};
 use tidemark_core::retention::{
-    self, Activities, CountedReader, Decision, PartitionView, PassView, ProjectedPartition, Proposed, Rules,
+    self, Activities, CountedReader, PartitionView, PassView, ProjectedPartition, Proposed, Rules,
     SegmentProfile,
 };
 use tidemark_log::inspect::partition::PartitionReport;
@@ -78,14 +78,11 @@ impl CheckAtRest<'_> {
             },
             ..self.change
         };
-        let losses = self.facts_of(&clamping, projections).readers.losses;
+        let facts = self.facts_of(&clamping, projections);
+        let (losses, (outcome, _)) = (&facts.readers.losses, facts.ruling_on_readers());
         let mut last_data = |number: i32, range: Range<i64>| self.reports.last_data(number, range);
         let (mut clamped, mut unread) = (BTreeMap::new(), BTreeMap::new());
-        for blocked in losses
-            .blocked
-            .iter()
-            .filter(|_| losses.decision == Decision::Clamp)
-        {
+        for blocked in losses.blocked.iter().filter(|_| outcome == Outcome::Clamped) {
             let (number, slowest) = (blocked.partition, blocked.slowest);
             let clamp = |view: &PartitionView<'_>| {
                 let rules = retention::clamp(view, blocked.into(), period, &mut last_data)?.rules;

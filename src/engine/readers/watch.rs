@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_broker::groups::fetchers;
-use tidemark_core::contract::{EventKind, ReaderKind};
+use tidemark_core::contract::{EventKind, ReaderKind, offsets_expire};
 use tidemark_core::positions::add_gone;
 use tidemark_core::retention::{
-    CountedPosition, CountedReader, Reader, Role, counted_readers, expiry_warning, step_for_reader,
+    CountedPosition, CountedReader, Reader, Role, counted_readers, step_for_reader,
 };
 use tidemark_core::survey::{Alerts, after_a_loss};
 use tidemark_core::telemetry::clock::millis;
@@ -252,7 +252,7 @@ impl ReaderWatch {
             let message = match danger {
                 Danger::Expiry { group, .. } => format!(
                     "{topic}: {}",
-                    expiry_warning(group, self.readers.offsets_retention_ms)
+                    offsets_expire(group, false, self.readers.offsets_retention_ms)
                 ),
                 Danger::Loss {
                     reader, partition, ..

@@ -115,7 +115,7 @@ pub(crate) fn min_age_cut(log: &PartitionLog, min_age_ms: Option<i64>, now_ms: i
     log.with_profile(|profile, _| {
         let oldest = profile.get(0).filter(|oldest| oldest.size_bytes > 0);
         let age_ms = oldest.map(|oldest| now_ms.saturating_sub(oldest.time_ms()));
-        MinAgeCut::find(min_age_ms, limits, Some(profile.total_bytes()), age_ms)
+        limits.min_age_cut(min_age_ms, Some(profile.total_bytes()), age_ms)
     })
 }
 

@@ -2,7 +2,7 @@
 //! transaction stops them.
 use std::sync::Arc;
 
-use tidemark_core::contract::ReaderTotal;
+use tidemark_core::contract::{ReaderTotal, Remedy};
 use tidemark_core::decision::Facts;
 use tidemark_core::retention::Activity;
 use tidemark_kafka_client::ClusterClient;
@@ -60,12 +60,13 @@ pub(crate) async fn describe_readers(
                     .max(Some(now_ms.saturating_sub(at.record_ms).max(0)));
             }
             if let Some(open) = known.open_transaction(from).filter(|_| total.kind.is_group()) {
-                transaction.get_or_insert(open.sentence(
-                    topic,
-                    total.kind,
-                    &total.name,
-                    from.partition.partition,
-                ));
+                transaction.get_or_insert(Remedy::EndTransaction {
+                    open,
+                    topic: topic.to_string(),
+                    partition: from.partition.partition,
+                    kind: total.kind,
+                    name: total.name.clone(),
+                });
             }
         }
         // The age of its next record decides whether a job has stopped.
@@ -74,6 +75,6 @@ pub(crate) async fn describe_readers(
             total.is_stopped &= Activity::Unseen.has_stopped(|| total.behind_ms);
         }
     }
-    let steps = &mut readers.remarks.next_steps;
-    steps.extend(transaction.filter(|sentence| !steps.contains(sentence)));
+    let steps = &mut readers.remarks.remedies;
+    steps.extend(transaction.filter(|step| !steps.contains(step)));
 }

@@ -4,7 +4,9 @@ use std::collections::HashSet;
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use tidemark_core::contract::{ReaderKind, ReadersPolicy, SafeLimit, SettingChange};
+use tidemark_core::contract::{
+    Outcome, ReaderKind, ReadersPolicy, Remedy, SafeLimit, SettingChange, Warning,
+};
 use tidemark_core::decision::{
     Action, Alteration, Doubt, Facts, NOT_ATOMIC, ReaderFacts, TableLoss, Unchecked, UnreadBytes,
     WITHOUT_COMMITS,
@@ -14,12 +16,11 @@ use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::newtypes::Millis;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{
-    AtRisk, CountedPosition, Decision, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader,
+    AtRisk, CountedPosition, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader,
     ReleaseConditions, Role, Rules, ShortStop, StoppedReaders, TableChange, Unknown, check_readers,
-    counted_readers, expiry_warning, possible_expiry_warning,
+    counted_readers,
 };
 use tidemark_core::telemetry::text;
-use tidemark_core::units::show_duration_ms;
 use tidemark_kafka_client::ClusterError;
 use tidemark_log::fs::checkpoints::format_id;
 use uuid::Uuid;
@@ -185,6 +186,7 @@ impl ObservedChange<'_> {
         facts.logs.table_loss = is_table.then_some(TableLoss::Limit);
         facts.logs.cleans_sooner = prover.change.compacts_sooner();
         facts.unchecked = self.limits_of_check(prover, size_error);
+        let is_blocked = facts.ruling_on_readers().0 != Outcome::Applied;
         let found = &mut facts.readers;
         let counted = counted_readers(readers.to_vec(), self.policy);
         let activities = self.state.groups.activities(self.topic);
@@ -206,7 +208,6 @@ impl ObservedChange<'_> {
                 .filter_map(|checked| checked.unread_bytes(limit))
                 .collect();
         }
-        let is_blocked = found.losses.decision != Decision::Apply;
         if !found.losses.at_risk.is_empty() && self.policy.readers_from_start().next().is_none() {
             let numbers: HashSet<i32> = found
                 .losses
@@ -223,7 +224,7 @@ impl ObservedChange<'_> {
                 add_missing_proofs(found, &blocked, size_error);
             }
         }
-        found.warnings.extend(match is_blocked {
+        found.remarks.warnings.extend(match is_blocked {
             true if self.state.is_recalled(self.topic) => None,
             true => self.expiry_warning(&found.losses),
             false => self.unproven_mirror(),
@@ -231,10 +232,10 @@ impl ObservedChange<'_> {
         if !is_blocked || self.policy.clamps() {
             let warning = self.unknown_arrivals(&projections, prover.now_ms);
             found.are_arrivals_unknown = warning.is_some();
-            found.warnings.extend(warning);
+            found.remarks.warnings.extend(warning);
         }
         found.offsets_retention_ms = self.settings.offsets_retention_ms;
-        found.remarks.next_steps.extend(
+        found.remarks.remedies.extend(
             self.doubt_about_mirror(&found.losses)
                 .or(self.cure_of_epoch(&found.losses)),
         );
@@ -311,24 +312,21 @@ impl ObservedChange<'_> {
 
     /// A warning about the first stopped group that blocks the change, for a check that remembers nothing. A
     /// cluster does not say when a group has stopped.
-    fn expiry_warning(&self, losses: &GuardVerdict) -> Option<String> {
+    fn expiry_warning(&self, losses: &GuardVerdict) -> Option<Warning> {
         let group = losses.at_risk.iter().find(|reader| {
             reader.kind == ReaderKind::Group
                 && Role::named(reader.kind, &reader.name, self.policy) == Role::Counted
                 && !self.state.groups.is_subscribed(&reader.name, self.topic)
         })?;
-        let kept_ms = self.settings.offsets_retention_ms?;
-        let warning = match self.state.groups.only_commits(&group.name) {
-            true => possible_expiry_warning(&group.name, kept_ms),
-            false => expiry_warning(&group.name, kept_ms),
-        };
-        Some(format!(
-            "{warning}, and this check no longer counts it unless it is listed under spec.readers.required"
-        ))
+        Some(Warning::OffsetsExpire {
+            group: group.name.to_string(),
+            may_run: self.state.groups.only_commits(&group.name),
+            after_ms: self.settings.offsets_retention_ms?,
+        })
     }
 
     /// A warning about the first declared reader for which only their timestamps show that the deleted records are read.
-    fn unknown_arrivals(&self, projections: &[ProjectedPartition], now_ms: i64) -> Option<String> {
+    fn unknown_arrivals(&self, projections: &[ProjectedPartition], now_ms: i64) -> Option<Warning> {
         if self
             .brokers
             .iter()
@@ -347,26 +345,25 @@ impl ObservedChange<'_> {
         };
         let mut declared = self.policy.declared.iter();
         let reader = declared.find(|reader| reader.unread_since_ms(now_ms).is_some_and(takes_unknown))?;
-        Some(format!(
-            "earlier arrivals are unknown, so declared reader {} can lose records that came within the last {} with older \
-             timestamps; only a Tidemark that has polled the topic for that long knows them",
-            text::name(&reader.name),
-            show_duration_ms(reader.behind_at_most_ms)
-        ))
+        Some(Warning::UnknownArrivals {
+            reader: reader.name.clone(),
+            behind_at_most_ms: reader.behind_at_most_ms,
+        })
     }
 
-    fn doubt_about_mirror(&self, losses: &GuardVerdict) -> Option<String> {
+    fn doubt_about_mirror(&self, losses: &GuardVerdict) -> Option<Remedy> {
         let mut mirrors = losses
             .at_risk
             .iter()
             .filter(|reader| reader.kind == ReaderKind::Mirror);
         let doubts = &self.state.mirrors;
-        mirrors.find_map(|mirror| doubts.doubt_about(&mirror.name, self.topic, mirror.partition))
+        mirrors
+            .find_map(|mirror| doubts.doubt_about(&mirror.name, self.topic, mirror.partition))
+            .map(Remedy::Other)
     }
 
-    /// A reset commits no epoch. After a cut, that would take from a consumer what makes it go back. The command
-    /// names its partitions, because on one without a commit it would skip to the end.
-    fn cure_of_epoch(&self, losses: &GuardVerdict) -> Option<String> {
+    /// A reset commits no epoch. After a cut, that would take from a consumer what makes it go back.
+    fn cure_of_epoch(&self, losses: &GuardVerdict) -> Option<Remedy> {
         /// The most partitions in one command. The next verdict names the rest.
         const MAX_CURED: usize = 100;
         let is_it = |risk: &&AtRisk| {
@@ -381,24 +378,17 @@ impl ObservedChange<'_> {
             .iter()
             .filter(|risk| is_it(risk) && risk.name == *group);
         let partitions: BTreeSet<i32> = doubted.map(|risk| risk.partition).collect();
-        let partitions = Vec::from_iter(partitions.iter().take(MAX_CURED).map(i32::to_string));
-        Some(format!(
-            "If there was no unclean election, stop the group and commit its offsets without an epoch: \
-             `kafka-consumer-groups.sh --bootstrap-server HOST:PORT --group {} --topic {}:{} --reset-offsets --to-current \
-             --execute`",
-            text::shell_word(group),
-            self.topic,
-            partitions.join(",")
-        ))
+        Some(Remedy::CommitWithoutEpoch {
+            group: group.to_string(),
+            topic: self.topic.to_string(),
+            partitions: partitions.into_iter().take(MAX_CURED).collect(),
+        })
     }
 
-    fn unproven_mirror(&self) -> Option<String> {
+    fn unproven_mirror(&self) -> Option<Warning> {
         let (alias, partition) = self.state.mirrors.unproven(self.topic, self.policy).next()?;
-        Some(format!(
-            "the earlier syncs of mirror {} on partition {partition} were compacted, so it is unknown whether its target \
-             has refused a record; check that its tasks run",
-            text::name(alias)
-        ))
+        let alias = alias.to_string();
+        Some(Warning::UnprovenMirror { alias, partition })
     }
 
     fn rules(&self) -> impl Iterator<Item = (Rules, Rules)> {

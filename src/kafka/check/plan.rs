@@ -2,8 +2,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidemark_core::contract::{DesiredTopic, ReaderKind, ReadersPolicy, Verdict};
-use tidemark_core::decision::{Decision, Facts, Fate, decide};
+use tidemark_core::contract::{DesiredTopic, Disposition, ReadersPolicy, Remedy, Verdict, Warning};
+use tidemark_core::decision::{Decision, Facts, decide};
 use tidemark_core::keys::effects::keeps_as_long;
 use tidemark_core::keys::{CLEANUP_POLICY, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES};
 use tidemark_core::reason::Reason;
@@ -20,10 +20,6 @@ use super::topic::TopicCheck;
 use crate::edits::edits;
 use crate::error::PlanError;
 use crate::observe::state::ClusterState;
-
-/// The way around the block of an edit that [`SettingsChange::in_transition`] makes a lowering.
-const POLICY_FIRST: &str = "Remove delete from cleanup.policy first, and change the limit in a later edit: a retention \
-    pass that is under way can apply the new limit under the former policy";
 
 /// A change whose readers are checked.
 #[derive(Debug, Clone, Copy)]
@@ -55,9 +51,9 @@ pub async fn plan(
     check(client, state, change, &desired.readers, now_ms).await
 }
 
-/// Whether part of a blocked change may be safe. For compaction, the removal of `delete` and a reader from the
+/// Whether `policy` clamps a blocked change, of which a part may be safe. For compaction, the removal of `delete` and a reader from the
 /// start, `onLoss: Clamp` acts as `Refuse`.
-pub fn can_clamp(verdict: &Verdict) -> bool {
+pub fn can_clamp(verdict: &Verdict, policy: &ReadersPolicy) -> bool {
     let is_beyond_limits = verdict.changes.iter().any(|change| match change.key.as_str() {
         MIN_COMPACTION_LAG_MS | DELETE_RETENTION_MS => {
             change.to.trim().parse::<i64>().ok() < change.from.parse().ok()
@@ -72,25 +68,18 @@ pub fn can_clamp(verdict: &Verdict) -> bool {
         }
         _ => false,
     });
-    // A declared reader has a detail only if it reads from the start.
-    let mut at_risk = verdict.readers_at_risk.iter();
-    let from_start = at_risk.any(|reader| reader.kind == ReaderKind::Declared && reader.detail.is_some());
-    verdict.reason == Reason::SlowReader && !is_beyond_limits && !from_start
+    policy.clamps() && verdict.reason == Reason::SlowReader && !is_beyond_limits
 }
 
 /// Makes a verdict say that its change is clamped, or would be. If the change lowers the size limit, the verdict gets a
 /// warning, because its author may count on a bound for the disk and has none yet.
-pub(crate) fn mark_clamped(verdict: &mut Verdict, fate: Fate<'_>) {
-    verdict.meet(fate);
+pub(crate) fn mark_clamped(verdict: &mut Verdict, disposition: Disposition<'_>) {
+    verdict.record_outcome(disposition);
     let lowers_size = verdict.changes.iter().any(|change| {
         change.key == RETENTION_BYTES && !keeps_as_long(RETENTION_BYTES, Some(&change.from), Some(&change.to))
     });
     if lowers_size {
-        verdict.add_warning(
-            "retention.bytes stays as it is until the declared value is safe, because a clamp on a Kafka cluster \
-             lowers only retention.ms"
-                .to_owned(),
-        );
+        verdict.add_warning(Warning::SizeLimitNotClamped);
     }
 }
 
@@ -182,7 +171,7 @@ pub(crate) async fn gather(
     };
     let mut facts = check.facts(tightening).await?;
     let is_in_transition = matches!(change, CheckedChange::Proposed(_)) && brokers != settings.brokers;
-    facts.way_around = is_in_transition.then_some(POLICY_FIRST);
+    facts.way_around = is_in_transition.then_some(Remedy::ChangePolicyFirst);
     Ok(facts)
 }
 

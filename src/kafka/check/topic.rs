@@ -3,8 +3,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
-use tidemark_core::contract::{DeclaredReader, ReaderKind, ReadersPolicy, WhenNone};
-use tidemark_core::decision::{Doubt, Facts, Unchecked};
+use tidemark_core::contract::{DeclaredReader, ReaderKind, ReadersPolicy, Remedy, WhenNone};
+use tidemark_core::decision::{Doubt, Facts, Unchecked, for_forgotten_groups};
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::positions::SkippedOffsets;
 use tidemark_core::reason::Reason;
@@ -153,13 +153,9 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             .listed
             .iter()
             .find_map(|reader| SkippedOffsets::describe(state.skipped(topic), topic, &reader.name, policy));
-        let restore = found
-            .losses
-            .steps_for_forgotten_groups(|group| state.has_never_committed(topic, group));
-        found
-            .remarks
-            .next_steps
-            .extend(restore.into_iter().chain(skipped));
+        let restore = for_forgotten_groups(&facts, |group| state.has_never_committed(topic, group));
+        let remedies = &mut facts.readers.remarks.remedies;
+        remedies.extend(restore.into_iter().chain(skipped.map(Remedy::Other)));
         if let Some(quota) = self.client.fetch_quota() {
             facts.unchecked.push(Unchecked::Caveat(format!(
                 "Figures may be wider bounds than usual: {quota}"

@@ -1,8 +1,8 @@
 //! Changes the settings of a topic: observes, has [`decide_change`] decide, and acts.
 use std::sync::Arc;
 
-use tidemark_core::contract::{EventKind, Outcome, ProblemCode, Verdict};
-use tidemark_core::decision::{self, Action, Alteration, Facts, Fate, TableLoss, decide};
+use tidemark_core::contract::{Disposition, EventKind, Outcome, ProblemCode, Verdict};
+use tidemark_core::decision::{self, Action, Alteration, Facts, TableLoss, decide};
 use tidemark_core::keys::effects::{effect, only_raises};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::TableChange;
@@ -489,7 +489,7 @@ impl Changes<'_> {
         if verdict.verdict != Outcome::Refused {
             let change = describe(&intent.before, &intent.after);
             let why = self.cluster.mode.why_unchanged().unwrap_or_default();
-            verdict.meet(Fate::OnlyObserved(&format!("{topic}: {change}"), &why));
+            verdict.record_outcome(Disposition::OnlyObserved(&format!("{topic}: {change}"), &why));
         }
         Ok(verdict)
     }
@@ -546,7 +546,7 @@ fn verdict_after(topic: &str, changed: Changed) -> Verdict {
     let rolled_back = changed.outcome == ApplyOutcome::RolledBack;
     match changed.verdict {
         Some(mut verdict) if rolled_back && verdict.verdict == Outcome::Refused => {
-            verdict.meet(Fate::RolledBack);
+            verdict.record_outcome(Disposition::RolledBack);
             verdict
         }
         Some(verdict) if matches!(changed.outcome, ApplyOutcome::Applied | ApplyOutcome::Blocked) => verdict,

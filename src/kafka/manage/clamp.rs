@@ -1,8 +1,7 @@
 //! Applies a blocked lowering in steps (`onLoss: Clamp`), and ends that.
 use std::sync::Arc;
 
-use tidemark_core::contract::{EventKind, Outcome, Verdict};
-use tidemark_core::decision::Fate;
+use tidemark_core::contract::{Disposition, EventKind, Outcome, Verdict};
 use tidemark_core::keys::effects::LIMIT_KEYS;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
@@ -67,7 +66,7 @@ pub(super) async fn clamp(
         _ => {}
     }
     let mut clamped = blocked;
-    mark_clamped(&mut clamped, Fate::Clamped);
+    mark_clamped(&mut clamped, Disposition::Clamped);
     clamped.add_sentence(&format!(
         "Without Tidemark, the clamp keeps unread records for {}, but no longer than the former limit would",
         about_duration_ms(floor.holds_ms)

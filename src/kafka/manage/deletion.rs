@@ -5,9 +5,10 @@ use tidemark_core::contract::{
     ChangeHistory, DeleteTopic, EventKind, NotApplied, Outcome, OwnedTopic, ProblemCode, Verdict,
 };
 use tidemark_core::decision::{Doubt, decide};
-use tidemark_core::deletion::{DeletionEffect, describe_delay, describe_pending};
+use tidemark_core::deletion::{describe_delay, describe_pending};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::counted_readers;
+use tidemark_core::spec_rules::DeletionEffect;
 use tidemark_core::storage::StorageError;
 use tidemark_core::trim::record_of_deletion;
 use tidemark_kafka_client::TopicMetadata;

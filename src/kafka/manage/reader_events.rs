@@ -3,9 +3,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::{EventKind, ReaderKind};
+use tidemark_core::contract::{EventKind, ReaderKind, offsets_expire};
 use tidemark_core::min_age::MinAgeCut;
-use tidemark_core::retention::{expiry_warning, step_for_reader};
+use tidemark_core::retention::step_for_reader;
 use tidemark_core::survey::{
     Alerts, LossTracker, ReaderLoss, ReaderSurvey, Survey, TopicSurvey, UnknownCause, after_a_loss,
 };
@@ -278,7 +278,7 @@ fn expiring(survey: &Survey) -> BTreeMap<Warning, String> {
     for topic in &survey.topics {
         for group in topic.counted() {
             if let Some(kept_ms) = group.expires_after_ms {
-                let message = format!("{}: {}", topic.name, expiry_warning(&group.name, kept_ms));
+                let message = format!("{}: {}", topic.name, offsets_expire(&group.name, false, kept_ms));
                 warnings.insert(Warning::new(topic, group, Danger::Expiry), message);
             }
         }

@@ -6,6 +6,7 @@ use tidemark_core::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, EventKind, NotApplied, ObservedTopic, Outcome, OwnedTopic,
     PendingChange, Verdict,
 };
+use tidemark_core::decision::under_rules;
 use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
@@ -197,7 +198,7 @@ impl Manager {
         }
         let mut verdict = Box::pin(planner.plan(topic, KnownSpec::of(&record), &desired)).await?;
         if let Some(rules) = &rules {
-            rules.block_in_doubt(topic, &mut verdict);
+            verdict = under_rules(rules, topic, verdict);
         }
         Ok(verdict)
     }

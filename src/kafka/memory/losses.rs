@@ -1,10 +1,9 @@
 //! The reports of what groups have lost while they were out of view, or with their topic.
 use std::collections::BTreeSet;
 
-use tidemark_core::contract::{EventKind, ReaderKind};
+use tidemark_core::contract::{EventKind, ReaderKind, list_readers};
 use tidemark_core::positions::LostOffsets;
 use tidemark_core::survey::ReaderLoss;
-use tidemark_core::trim::list_readers;
 
 use super::positions::GroupPartition;
 use crate::event_facts::{EventFacts, TopicEvent};

@@ -5,9 +5,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemark_core::contract::{EventKind, ReaderKind};
+use tidemark_core::contract::{EventKind, ReaderKind, list_readers};
 use tidemark_core::survey::{ReaderLoss, TopicSurvey};
-use tidemark_core::trim::{list_offsets, list_readers};
+use tidemark_core::trim::list_offsets;
 use tidemark_core::units::{MINUTE_MS, show_duration_ms};
 use tidemark_kafka_client::{OffsetAt, Term, TopicPartition};
 use tokio::time::Instant;

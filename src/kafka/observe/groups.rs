@@ -13,7 +13,8 @@ use tidemark_core::contract::ReaderKind;
 use tidemark_core::positions::{KnownPosition, SkippedOffsets};
 use tidemark_core::retention::{Activities, Position, PositionState, Reader};
 use tidemark_core::sorted_map::SortedMap;
-use tidemark_core::survey::{ReaderSurvey, restores_table};
+use tidemark_core::state_topics::restores_table;
+use tidemark_core::survey::ReaderSurvey;
 use tidemark_core::telemetry::text::shortened;
 use tidemark_kafka_client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, Commits, Coordinators, GroupListing, GroupType,

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use thiserror::Error;
-use tidemark_core::survey::{PartitionSurvey, scaled};
+use tidemark_core::survey::PartitionSurvey;
+use tidemark_core::units::scaled;
 
 use tidemark_kafka_client::{
     Answers, ClusterClient, ClusterError, ListedOffset, OffsetAt, TopicMetadata, TopicPartition,

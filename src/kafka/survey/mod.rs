@@ -19,11 +19,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidemark_core::contract::ReadersPolicy;
+use tidemark_core::retention::DEFAULT_OUTAGE_MS;
 use tidemark_core::survey::{
-    DEFAULT_OUTAGE_MS, NoSafeValue, PartitionSurvey, PositionSurvey, RetentionLimits, Survey, SurveyProblem,
-    TopicSurvey, UnknownCause, scaled,
+    NoSafeValue, PartitionSurvey, PositionSurvey, RetentionLimits, Survey, SurveyProblem, TopicSurvey,
+    UnknownCause,
 };
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_core::units::scaled;
 use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata, TopicPartition};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;

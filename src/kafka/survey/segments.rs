@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tidemark_core::survey::{
-    MIN_DIAGNOSED_BYTES, PartitionSurvey, SegmentEnd, Survey, TopicSurvey, UnseenSegments, scaled,
+    MIN_DIAGNOSED_BYTES, PartitionSurvey, SegmentEnd, Survey, TopicSurvey, UnseenSegments,
 };
+use tidemark_core::units::scaled;
 use tidemark_kafka_client::{ClusterClient, OffsetAt, TopicPartition};
 
 use super::advice::{each_partition, listed};

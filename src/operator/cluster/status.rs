@@ -1,8 +1,9 @@
 //! The status of a KafkaCluster: a pure function of the resource and of the last poll.
 use tidemark_core::contract::NotApplied;
+use tidemark_core::names::matches;
 use tidemark_core::reason::{Progress, Reason};
 use tidemark_core::telemetry::text;
-use tidemark_core::{retention, units};
+use tidemark_core::units;
 use tidemark_kafka::ClusterState;
 
 use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};
@@ -46,12 +47,9 @@ pub fn status(
                 );
             }
             let mut patterns = cluster.spec.rules.iter().flat_map(|rule| &rule.topics);
-            if let Some(pattern) = patterns.find(|pattern| {
-                !state
-                    .topics
-                    .keys()
-                    .any(|topic| retention::matches(pattern, topic))
-            }) {
+            if let Some(pattern) =
+                patterns.find(|pattern| !state.topics.keys().any(|topic| matches(pattern, topic)))
+            {
                 answers.push_str(&format!(
                     "; {} in spec.rules matches no declared topic",
                     text::name(pattern)

@@ -4,8 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tidemark_core::contract::{OnLoss, PolicyRule, PolicyRules, ReadersPolicy};
+use tidemark_core::names;
+use tidemark_core::names::matches;
 use tidemark_core::telemetry::text::shortened;
-use tidemark_core::{names, retention};
 
 use super::cluster_manifest::ClusterManifest;
 use super::desired::{self, Path, PathStep, Violation, Violations};
@@ -70,11 +71,9 @@ impl TopicDefaults {
     /// By the `rules` that cover the topic, and then by `readers`.
     pub fn for_topic(rules: &[TopicRule], readers: Option<&Readers>, topic: &str) -> Self {
         let covering = || {
-            rules.iter().filter(|rule| {
-                rule.topics
-                    .iter()
-                    .any(|pattern| retention::matches(pattern, topic))
-            })
+            rules
+                .iter()
+                .filter(|rule| rule.topics.iter().any(|pattern| matches(pattern, topic)))
         };
         let all = covering().filter_map(|rule| rule.readers.as_ref()).chain(readers);
         Self {

@@ -2,8 +2,8 @@
 use kube::ResourceExt as _;
 use serde_json::Value;
 use tidemark_core::contract::{NotApplied, OnLoss, WhenNone};
+use tidemark_core::names::matches;
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::matches;
 use tidemark_core::telemetry::text::shortened;
 
 use super::bounded::Readable as _;

@@ -8,10 +8,9 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tidemark_core::access;
-use tidemark_core::access::AccessRule;
+use tidemark_core::access::{AccessRule, UNENFORCED_ACCESS_ANNOTATION};
 use tidemark_core::contract::merged;
 pub use tidemark_core::contract::{DeletionPolicy, OnLoss, WhenNone};
-use tidemark_core::spec_rules::UNENFORCED_ACCESS_ANNOTATION;
 
 use super::conditions::READY;
 use super::key_rules;

@@ -4,42 +4,12 @@
 use std::fmt;
 
 use kube::ResourceExt as _;
-use tidemark_core::contract::{OnLoss, Outcome, ReadersPolicy, Verdict, WhenNone};
+use tidemark_core::contract::{Audience, OnLoss, Outcome, ReadersPolicy, Verdict, WhenNone};
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::ALLOW_LOSS;
 use tidemark_core::settings::Overrides;
 
 use super::topic::Topic;
-
-/// What a KafkaTopic has in the place of the fields of a Topic.
-const ANNOTATIONS: [(&str, &str); 10] = [
-    ("spec.readers.onLoss is Allow", "an annotation accepts the loss"),
-    (
-        "spec.readers.required or declared",
-        "required or declared in the annotation tidemark.dev/readers",
-    ),
-    (
-        "spec.readers.required",
-        "required in the annotation tidemark.dev/readers",
-    ),
-    (
-        "spec.readers.ignored",
-        "ignored in the annotation tidemark.dev/readers",
-    ),
-    (
-        "spec.readers.whenNone: Allow",
-        "whenNone: Allow in the annotation tidemark.dev/readers",
-    ),
-    ("spec.readers.whenNone", "whenNone"),
-    (
-        "spec.readers.headroom",
-        "headroom in the annotation tidemark.dev/readers",
-    ),
-    ("spec.trim.olderThan", "tidemark.dev/trim-older-than"),
-    ("spec.trim", "tidemark.dev/trim-older-than"),
-    ("spec.minAge", "tidemark.dev/min-age"),
-];
 
 /// The annotation. Its value is that of a [`Waiver`].
 pub const WAIVER_ANNOTATION: &str = "tidemark.dev/accept-loss";
@@ -99,10 +69,9 @@ impl Waiver {
 
     /// Words a verdict for a KafkaTopic, and names this waiver if it would lift that.
     pub fn offer(&self, verdict: &mut Verdict) {
-        verdict.remove_next_step(ALLOW_LOSS);
-        verdict.rename_fields(&ANNOTATIONS);
+        verdict.word_for(Audience::KafkaTopic);
         if Self::can_lift(verdict) {
-            verdict.add_next_step(&format!(
+            verdict.add_next_step(format!(
                 "To accept the loss on a KafkaTopic, annotate it with {WAIVER_ANNOTATION}: \"{self}\", unless its KafkaCluster has \
                  spec.bindReaders"
             ));

@@ -2,7 +2,7 @@
 //! and the webhook warn of it in the same words.
 use tidemark_core::contract::{OnLoss, ReadersPolicy, WhenNone};
 use tidemark_core::decision::shorter_min_age;
-use tidemark_core::retention::matches;
+use tidemark_core::names::matches;
 use tidemark_core::telemetry::text::{name, shortened};
 use tidemark_core::units::{DAY_MS, HOUR_MS, show_duration_ms};
 
@@ -69,7 +69,8 @@ fn policy(spec: &KafkaClusterSpec, topic: &str) -> Option<ReadersPolicy> {
 }
 
 fn weaker(was: &ReadersPolicy, is: &ReadersPolicy) -> Vec<String> {
-    let mut clauses = Vec::from_iter(shorter_min_age(was.min_age_ms, is.min_age_ms));
+    let mut clauses =
+        Vec::from_iter(shorter_min_age(was.min_age_ms, is.min_age_ms).map(|warning| warning.to_string()));
     if is.on_loss == OnLoss::Allow && was.on_loss != OnLoss::Allow {
         clauses.push("readers.onLoss becomes Allow, so no reader blocks a change".to_owned());
     }

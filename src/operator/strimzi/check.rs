@@ -150,7 +150,7 @@ pub(crate) fn unchecked(why: &NotApplied) -> Verdict {
 /// The verdict on a deletion that could not be checked and cannot wait: blocked, with the ways out.
 pub(crate) fn unchecked_deletion(why: &NotApplied) -> Verdict {
     let mut verdict = unchecked(why);
-    verdict.add_next_step(&format!(
+    verdict.add_next_step(format!(
         "To keep the topic, annotate the KafkaTopic with {MANAGED_ANNOTATION}: \"false\"; to delete it unchecked, with \
          {WAIVER_ANNOTATION}: \"{}\"",
         Waiver::of_deletion()

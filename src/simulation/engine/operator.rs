@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{from_value, json};
+use tidemark_core::access::UNENFORCED_ACCESS_ANNOTATION;
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Owner, ReadersPolicy};
-use tidemark_core::spec_rules::UNENFORCED_ACCESS_ANNOTATION;
 use tidemark_core::storage::{Backend, Storage};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_operator::reconcile::due_deletions::{DeletionBlocker, request_due};

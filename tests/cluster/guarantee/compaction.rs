@@ -23,7 +23,11 @@ pub async fn the_lag_is_an_age_limit(lab: &mut Lab) {
         Reason::SlowReader,
         "at most 10 unread records (0-9) may be deleted by compaction",
     );
-    assert!(!can_clamp(&verdict));
+    let clamping = ReadersPolicy {
+        on_loss: OnLoss::Clamp,
+        ..ReadersPolicy::default()
+    };
+    assert!(!can_clamp(&verdict, &clamping));
     let timing = "min.cleanable.dirty.ratio=0.1 max.compaction.lag.ms=31d";
     assert_says(&lab.verdict("lag", timing).await, Reason::Applied, "allowed");
     let removal = edits(&config("min.compaction.lag.ms=30d"), &Overrides::new());

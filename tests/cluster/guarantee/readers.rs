@@ -26,7 +26,7 @@ pub async fn a_reader_from_the_start_blocks_every_lowering(lab: &mut Lab) {
     ] {
         let verdict = lab.verdict_under("schemas", lowering, &policy).await;
         assert_says(&verdict, Reason::SlowReader, "Waiting does not help");
-        assert!(verdict.verdict == Outcome::Refused && !can_clamp(&verdict));
+        assert!(verdict.verdict == Outcome::Refused && !can_clamp(&verdict, &policy));
     }
     let deletion = verdict_of(&lab.client, "schemas", CheckedChange::Deletion, &policy).await;
     assert_says(&deletion, Reason::SlowReader, "declared reader registry");

@@ -178,10 +178,7 @@ async fn replacement(
         }
     }
     if let Some(way_out) = &replaced.way_out {
-        for step in verdict.parts().next_steps {
-            verdict.remove_next_step(&step);
-        }
-        verdict.add_next_step(way_out);
+        verdict.replace_next_steps(way_out.clone());
     }
     if verdict.parts().sums_up_readers {
         // The table of readers stands for that finding.

@@ -3,9 +3,8 @@
 //!
 //! An apply does not see them, so a Topic that passes only because of them says so.
 
-use tidemark_core::contract::{Outcome, ReadersPolicy, Verdict};
+use tidemark_core::contract::{Audience, Outcome, ReadersPolicy, Remedy, Verdict};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::ALLOW_LOSS;
 use tidemark_core::spec_rules;
 use tidemark_operator::resource::reader_rules::ReaderRules;
 use tidemark_operator::resource::waiver::Waiver;
@@ -16,30 +15,6 @@ use crate::flags::rules::{self, RulesFile};
 use crate::plan::declared::{Declared, Origin};
 use crate::plan::planned::Planned;
 use crate::plan::question::{Question, Subject};
-
-/// How the step begins that names the entry which accepts a loss.
-pub(crate) const ACCEPT_LOSS: &str = "To accept the loss, add this to the file of --readers:";
-
-/// What a command has in the place of the fields of a Topic.
-const FLAGS: [(&str, &str); 11] = [
-    (
-        "spec.readers.onLoss: Allow",
-        "acceptLoss in the file of --readers",
-    ),
-    (
-        "spec.readers.onLoss is Allow",
-        "the file of --readers accepts the loss",
-    ),
-    ("under spec.readers.required or declared", "with --require-group"),
-    ("under spec.readers.required", "with --require-group"),
-    ("under spec.readers.ignored", "with --ignore-group"),
-    ("spec.readers.whenNone: Allow", "--when-none allow"),
-    ("spec.readers.whenNone is Refuse", "--when-none is refuse"),
-    ("spec.readers.headroom", "--headroom"),
-    ("spec.trim.olderThan", "trim.olderThan"),
-    ("spec.trim", "trim.olderThan"),
-    ("spec.minAge", "minAge"),
-];
 
 /// What the command line says about readers.
 #[derive(Debug)]
@@ -142,18 +117,16 @@ impl<'a> GivenReaders<'a> {
         if self.rules.is_some() || verdict.reason == Reason::CompactedData {
             offer(topic, change, verdict);
         } else {
-            verdict.rename_fields(&FLAGS);
+            verdict.word_for(Audience::Flags);
         }
     }
 }
 
 fn offer(topic: &str, change: &Waiver, verdict: &mut Verdict) {
-    verdict.remove_next_step(ALLOW_LOSS);
-    verdict.rename_fields(&FLAGS);
+    verdict.word_for(Audience::Flags);
     if Waiver::can_lift(verdict) {
-        verdict.add_next_step(&format!(
-            "{ACCEPT_LOSS} - {{topics: [\"{topic}\"], acceptLoss: \"{change}\"}}"
-        ));
+        let (topic, change) = (topic.to_owned(), change.to_string());
+        verdict.add_next_step(Remedy::AcceptLossInFile { topic, change });
     }
 }
 

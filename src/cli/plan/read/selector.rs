@@ -7,7 +7,7 @@ use std::str::FromStr;
 use anyhow::bail;
 use kube::ResourceExt as _;
 use kube::core::{Expression, Selector, SelectorExt as _};
-use tidemark_core::retention;
+use tidemark_core::names::matches;
 use tidemark_core::telemetry::text::shortened;
 use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
 
@@ -66,7 +66,7 @@ impl TopicSelector {
 
     pub(crate) fn matches_address(&self, address: Option<&str>) -> bool {
         self.addresses.iter().all(|(pattern, is_wanted)| {
-            address.is_some_and(|address| retention::matches(pattern, address)) == *is_wanted
+            address.is_some_and(|address| matches(pattern, address)) == *is_wanted
         })
     }
 

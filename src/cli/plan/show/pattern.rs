@@ -4,10 +4,8 @@ use std::cmp::Reverse;
 use tidemark_core::contract::{Attention, ReaderTotal, Verdict};
 use tidemark_core::keys;
 use tidemark_core::reason::Reason;
-use tidemark_core::spec_rules::has_gaps;
-use tidemark_core::survey::scaled;
 use tidemark_core::telemetry::text;
-use tidemark_core::units::{about_bytes, show_duration_ms};
+use tidemark_core::units::{about_bytes, scaled, show_duration_ms};
 
 use super::layout::{Layout, mark};
 use super::shared::{self, SharedSentences};
@@ -181,7 +179,7 @@ impl Deleted {
             records: effect.records,
             of_records: effect.of_records,
             bytes: effect.bytes,
-            is_bound: !effect.exact || has_gaps(verdict),
+            is_bound: !effect.exact || verdict.has_gaps(),
             is_estimate: !effect.exact && !effect.bytes_at_least,
             frees_at_least: effect.bytes_at_least,
         });

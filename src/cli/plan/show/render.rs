@@ -1,24 +1,22 @@
 //! A verdict as text: a headline, the readers with their totals, and what to do. Partitions and proofs are for those
 //! who ask.
 use tidemark_core::contract::{
-    ClosestReader, Explanation, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, SafeLimit, Verdict,
+    ClosestReader, Explanation, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, RemedyKind, SafeLimit,
+    Verdict, WarningKind,
 };
-use tidemark_core::decision::WarningKind;
 use tidemark_core::reason::Reason;
-use tidemark_core::spec_rules::{broken_max_age, has_gaps};
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 
 use super::layout::Layout;
 use super::trim;
 use crate::plan::TRIM_KEY;
-use crate::plan::ask::reader_flags::ACCEPT_LOSS;
 use crate::plan::planned::{Planned, WrittenIn};
 
 /// The reason that a headline names, in parentheses after a space.
 pub(in crate::plan) fn reason(verdict: &Verdict) -> String {
     match verdict.reason {
-        Reason::Applied if broken_max_age(verdict).is_some() => {
+        Reason::Applied if verdict.broken_max_age().is_some() => {
             format!(" ({})", Reason::WorstCaseExceedsMaxAge)
         }
         Reason::Applied => String::new(),
@@ -59,16 +57,11 @@ pub(super) fn for_verbose(one: &Planned, layout: Layout) -> Vec<String> {
     let mut sentences = Vec::from_iter(closest.map(ClosestReader::sentence));
     if one.written_in == WrittenIn::Flags {
         // A command leaves neither a pending change nor a trim.
-        let lasting = verdict.warnings.iter().filter(|warning| {
-            matches!(
-                WarningKind::from_text(warning),
-                WarningKind::OffsetsExpire | WarningKind::UnboundedTrim
-            )
-        });
+        let lasting = verdict.warnings_of(&[WarningKind::OffsetsExpire, WarningKind::UnboundedTrim]);
         sentences.extend(lasting.map(|warning| format!("Warning: {warning}")));
-        // It is the last resort, where the verdict names other ways out.
-        let steps = verdict.parts().next_steps.into_iter();
-        sentences.extend(steps.filter(|step| step.starts_with(ACCEPT_LOSS) && one.next_step().is_some()));
+        // It is the last resort, where the verdict names other remedies.
+        let steps = verdict.next_steps_of(&[RemedyKind::AcceptLossInFile]);
+        sentences.extend(steps.filter(|_| one.next_step().is_some()).cloned());
     }
     sentences
 }
@@ -169,7 +162,7 @@ pub(super) fn details(layout: Layout, verdict: &Verdict) -> String {
 }
 
 fn partitions(layout: Layout, verdict: &Verdict) -> String {
-    let has_gaps = has_gaps(verdict) || skips_offsets(verdict);
+    let has_gaps = verdict.has_gaps() || skips_offsets(verdict);
     let moved = verdict.partitions.iter().map(|one| partition(one, has_gaps));
     let headers = [
         "PARTITION",

@@ -1,5 +1,6 @@
 //! A clock that is ahead makes records look older than they are.
 use crate::decision::finding::{Finding, Findings};
+use crate::decision::subject::subject;
 use crate::decision::{Action, Doubt, Facts};
 use crate::reason::Reason;
 
@@ -13,7 +14,7 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
         _ => facts.policy.goes_by_age(),
     };
     (facts.doubts.contains(&Doubt::Clock) && needs_clock)
-        .then(|| Finding::blocks(Reason::ClockInDoubt, &facts.subject(), Doubt::OF_CLOCK))
+        .then(|| Finding::blocks(Reason::ClockInDoubt, &subject(facts), Doubt::OF_CLOCK))
 }
 
 impl Doubt {

@@ -1,5 +1,7 @@
 //! Records stay for `minAge`, wherever the readers are and whatever loss is accepted.
+use crate::contract::Remedy;
 use crate::decision::finding::{Finding, Findings};
+use crate::decision::subject::subject;
 use crate::decision::{Action, Facts};
 use crate::min_age::MinAgeBreach;
 use crate::reason::Reason;
@@ -11,31 +13,26 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
         let invalid = check_min_age(trim, &facts.policy).err()?;
         return Some(Finding::blocks(
             Reason::BelowMinAge,
-            &facts.subject(),
+            &subject(facts),
             &invalid.to_string(),
         ));
     }
     let (min_age_ms, breach) = facts.policy.min_age_ms.zip(facts.logs.below_min_age)?;
-    Some(finding(&facts.subject(), min_age_ms, breach))
-}
-
-pub(in crate::decision) fn finding(subject: &str, min_age_ms: i64, breach: MinAgeBreach) -> Finding {
     let min_age = show_duration_ms(min_age_ms);
-    let (why, step) = match breach {
+    let raise = |key| Remedy::RaiseToMinAge { key, min_age_ms };
+    let (why, remedy) = match breach {
         MinAgeBreach::Retention => (
             format!("retention.ms would be below minAge {min_age}"),
-            format!("Choose a retention.ms of at least {min_age_ms} ({min_age})"),
+            raise("retention.ms"),
         ),
         MinAgeBreach::Compaction => (
             format!("compaction would remove records that are younger than minAge {min_age}"),
-            format!("Choose a min.compaction.lag.ms of at least {min_age_ms} ({min_age})"),
+            raise("min.compaction.lag.ms"),
         ),
         MinAgeBreach::Records { partition } => (
             format!("it may delete records of partition {partition} that are younger than minAge {min_age}"),
-            "Wait until they are that old".to_owned(),
+            Remedy::AwaitMinAge,
         ),
     };
-    Finding::blocks(Reason::BelowMinAge, subject, &why).with_next_step(format!(
-        "{step}, or lower minAge; accepting the loss is not enough"
-    ))
+    Some(Finding::blocks(Reason::BelowMinAge, &subject(facts), &why).with_remedy(remedy))
 }

@@ -1,19 +1,19 @@
 //! The rules. Each is one file with a function `check`, which gets the facts and what the rules before it have found.
 mod clock;
 mod headroom;
-pub(super) mod ignored;
+mod ignored;
 mod keyless;
-pub(super) mod min_age;
+mod min_age;
 pub(super) mod min_age_weakened;
 mod no_effect;
-pub(super) mod raise_kept;
+mod raise_kept;
 pub(super) mod readers;
 pub(super) mod seconds;
 mod size_limit;
 mod size_under_min_age;
-pub(super) mod state;
-pub(super) mod steep;
-pub(super) mod table;
+mod state;
+mod steep;
+mod table;
 mod unknown;
 
 use super::Facts;

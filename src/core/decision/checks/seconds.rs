@@ -1,8 +1,8 @@
 //! A duration that is odd in milliseconds and round in seconds was probably meant in seconds.
-use crate::contract::LoweringEffect;
+use crate::contract::{LoweringEffect, Warning};
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::{Action, Facts};
-use crate::units::{MINUTE_MS, about_duration_ms, show_duration_ms};
+use crate::units::MINUTE_MS;
 
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     Finding::of_warnings(match facts.action {
@@ -12,19 +12,13 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
 }
 
 /// The check of the readers itself warns of a thousandth of the value in force.
-pub(in crate::decision) fn of_lowering(effect: &LoweringEffect) -> Option<String> {
+fn of_lowering(effect: &LoweringEffect) -> Option<Warning> {
     let ms = effect.to_retention_ms?;
     meant_in_seconds("retention.ms", ms).filter(|_| ms.checked_mul(1_000) != effect.from_retention_ms)
 }
 
-pub(crate) fn meant_in_seconds(field: &str, ms: i64) -> Option<String> {
+pub(crate) fn meant_in_seconds(field: &'static str, ms: i64) -> Option<Warning> {
     let meant_ms = ms.checked_mul(1_000)?;
     let is_odd = (ms % 86_400 == 0 && ms % MINUTE_MS != 0) || (ms % 3_600 == 0 && ms % 1_000 != 0);
-    is_odd.then(|| {
-        format!(
-            "{field} {ms} is {}; did you mean seconds? That would be {meant_ms} ({})",
-            about_duration_ms(ms),
-            show_duration_ms(meant_ms)
-        )
-    })
+    is_odd.then_some(Warning::MeantInSeconds { field, ms, meant_ms })
 }

@@ -1,8 +1,7 @@
 //! A size limit deletes records of any age, so it keeps `minAge` only while writes are slow enough.
+use crate::contract::Warning;
 use crate::decision::Facts;
 use crate::decision::finding::{Finding, Findings};
-use crate::survey::scaled;
-use crate::units::{DAY_MS, about_bytes, show_bytes, show_duration_ms};
 
 pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
     let min_age_ms = facts
@@ -14,12 +13,5 @@ pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
     let limits = limits.filter_map(|change| change.to.parse::<i64>().ok());
     let limit = limits.filter(|limit| *limit >= 0).min()?;
     let deletes = facts.logs.cleanup.is_none_or(|cleanup| cleanup.delete);
-    Finding::of_warnings(deletes.then(|| {
-        format!(
-            "retention.bytes {} can cut into minAge {} once a partition gets more than {} a day",
-            show_bytes(limit),
-            show_duration_ms(min_age_ms),
-            about_bytes(scaled(limit, DAY_MS, min_age_ms))
-        )
-    }))
+    Finding::of_warnings(deletes.then_some(Warning::SizeLimitCutsMinAge { limit, min_age_ms }))
 }

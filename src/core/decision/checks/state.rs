@@ -1,11 +1,10 @@
 //! Some topics are read again from the start, so the positions of their readers do not show what is needed.
-use crate::contract::LoweringEffect;
+use crate::contract::{LoweringEffect, Warning};
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::{Action, Facts};
 use crate::reason::Reason;
 use crate::retention::is_for_ever;
-use crate::state_topics::StateOwner;
-use crate::survey::{TABLE_WARNING, looks_like_state};
+use crate::state_topics::{StateOwner, looks_like_state};
 
 pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
     let (topic, logs) = (&facts.topic, facts.logs);
@@ -18,7 +17,7 @@ pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
     // Also where readers block the lowering, because it then keeps a lower value from being advised.
     let by_reader =
         facts.readers.restores_table && !earlier.is_overruled() && earlier.ruling().1 != Reason::LossAccepted;
-    let by_reader = by_reader.then(|| TABLE_WARNING.to_owned());
+    let by_reader = by_reader.then_some(Warning::RestoresTable);
     Finding::of_warnings(
         by_reader
             .into_iter()
@@ -27,7 +26,7 @@ pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
 }
 
 /// The warning about a change away from what the program of the topic requires.
-fn unmet_requirement(facts: &Facts) -> Option<String> {
+fn unmet_requirement(facts: &Facts) -> Option<Warning> {
     let (owner, alteration) = StateOwner::of_topic(&facts.topic).zip(facts.alteration())?;
     let values = alteration
         .changes
@@ -38,11 +37,7 @@ fn unmet_requirement(facts: &Facts) -> Option<String> {
     owner.complaint(&owner.unmet(values.chain(deletes_sooner.then_some(("cleanup.policy", "delete")))))
 }
 
-pub(in crate::decision) fn of_lowering(
-    topic: &str,
-    is_compacted: bool,
-    effect: &LoweringEffect,
-) -> Option<String> {
+fn of_lowering(topic: &str, is_compacted: bool, effect: &LoweringEffect) -> Option<Warning> {
     let is_shortened = effect.to_retention_ms.is_some() || effect.records > 0;
     warning(
         topic,
@@ -52,9 +47,7 @@ pub(in crate::decision) fn of_lowering(
 }
 
 /// `shortened` is the limit by age, if records are to go before it.
-fn warning(topic: &str, is_compacted: bool, shortened: Option<Option<i64>>) -> Option<String> {
+fn warning(topic: &str, is_compacted: bool, shortened: Option<Option<i64>>) -> Option<Warning> {
     let why = looks_like_state(topic, is_compacted, shortened.filter(|ms| is_for_ever(*ms)))?;
-    Some(format!(
-        "the topic looks like state ({why}), so records that every reader has read may be needed again"
-    ))
+    Some(Warning::LooksLikeState { why })
 }

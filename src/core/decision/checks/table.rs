@@ -1,45 +1,35 @@
 //! A log that keeps the latest value of every key gets its first limit only with `onLoss: Allow`.
-use crate::contract::{OnLoss, Outcome};
+use crate::contract::{OnLoss, Outcome, Remedy};
 use crate::decision::finding::{Finding, Findings};
+use crate::decision::subject::subject;
 use crate::decision::{Facts, TableLoss};
 use crate::reason::Reason;
-use crate::retention::ALLOW_LOSS;
 
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
-    let loss = facts.logs.table_loss?;
-    Some(finding(
-        &facts.subject(),
-        loss.clause(),
-        facts.policy.on_loss == OnLoss::Allow,
-    ))
-}
-
-impl TableLoss {
-    /// The loss in words.
-    pub(crate) fn clause(self) -> &'static str {
-        match self {
-            Self::Limit => {
-                "the topic is compacted, and its limit by age or size would delete the latest value of old keys"
-            }
-            Self::AfterCompaction => {
-                "the topic is or was compacted, and trim or a first limit would delete the latest value of old keys"
-            }
+    let loss = match facts.logs.table_loss? {
+        TableLoss::Limit => {
+            "the topic is compacted, and its limit by age or size would delete the latest value of old keys"
         }
-    }
-}
-
-pub(in crate::decision) fn finding(subject: &str, loss: &str, is_loss_allowed: bool) -> Finding {
-    if is_loss_allowed {
+        TableLoss::AfterCompaction => {
+            "the topic is or was compacted, and trim or a first limit would delete the latest value of old keys"
+        }
+    };
+    let subject = subject(facts);
+    if facts.policy.on_loss == OnLoss::Allow {
+        let lead = format!("{subject} allowed");
         let cause = format!("because spec.readers.onLoss is Allow: {loss}");
-        return Finding::rules(
+        return Some(Finding::rules(
             Outcome::Applied,
             Reason::LossAccepted,
-            &format!("{subject} allowed"),
+            &lead,
             &cause,
-        );
+        ));
     }
-    Finding::blocks(Reason::CompactedData, subject, loss)
-        .with_note("Applications read such a topic from the start at each restart, so waiting does not help")
-        .with_next_step("To keep every key, leave cleanup.policy at compact alone, without trim")
-        .with_next_step(ALLOW_LOSS)
+    let finding = Finding::blocks(Reason::CompactedData, &subject, loss)
+        .with_note("Applications read such a topic from the start at each restart, so waiting does not help");
+    Some(
+        finding
+            .with_remedy(Remedy::KeepCompacted)
+            .with_remedy(Remedy::AllowLoss),
+    )
 }

@@ -1,12 +1,13 @@
 //! What cannot be read is never taken to be safe.
+use crate::contract::Outcome;
 use crate::decision::finding::{Finding, Findings};
+use crate::decision::subject::subject;
 use crate::decision::{Doubt, Facts};
 use crate::reason::Reason;
-use crate::retention::Decision;
 
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     facts.doubts.iter().find_map(|doubt| match doubt {
-        Doubt::Because(reason, why) => Some(Finding::blocks(*reason, &facts.subject(), why)),
+        Doubt::Because(reason, why) => Some(Finding::blocks(*reason, &subject(facts), why)),
         Doubt::Unreadable(partitions) => Some(unreadable(facts, partitions)),
         Doubt::Clock => None,
     })
@@ -18,13 +19,10 @@ fn unreadable(facts: &Facts, partitions: &[i32]) -> Finding {
         "partitions {partitions:?} are offline or have unreadable settings, so the records that would be deleted there \
          are unknown"
     );
-    if facts.readers.losses.decision != Decision::Refuse {
-        return Finding::blocks(Reason::ReaderUnknown, &facts.subject(), &why);
-    }
-    let of_readers = super::readers::finding(facts).words.cause;
-    Finding::blocks(
-        Reason::ReaderUnknown,
-        &facts.subject(),
-        &format!("{of_readers}; {why}"),
-    )
+    let of_readers = super::readers::wording::finding(facts).ruling;
+    let cause = match of_readers.filter(|ruling| ruling.outcome == Outcome::Refused) {
+        Some(ruling) => format!("{}; {why}", ruling.cause),
+        None => why,
+    };
+    Finding::blocks(Reason::ReaderUnknown, &subject(facts), &cause)
 }

@@ -1,5 +1,7 @@
 use super::*;
 use crate::contract::{OnLoss, Outcome, WhenNone};
+use crate::decision::test_support::check_readers;
+use crate::reason::Reason;
 use crate::retention::readers::PositionState;
 use crate::retention::test_profile::{AT_ONCE, DAY, NOW, ten_days};
 use crate::retention::{PartitionView, Proposed, Rules};
@@ -127,8 +129,8 @@ fn markers_alone_are_no_loss_to_any_reader() {
         &mut |_, _| None,
     );
     assert_eq!(
-        (guard_verdict.decision, guard_verdict.reason),
-        (Decision::Apply, Reason::Applied)
+        (guard_verdict.outcome, guard_verdict.reason),
+        (Outcome::Applied, Reason::Applied)
     );
     assert!(guard_verdict.lowering);
 }
@@ -146,8 +148,8 @@ fn an_unknown_position_is_the_reason_shown_even_beside_a_slow_reader() {
         &mut all_data,
     );
     assert_eq!(
-        (guard_verdict.decision, guard_verdict.reason),
-        (Decision::Refuse, Reason::ReaderUnknown)
+        (guard_verdict.outcome, guard_verdict.reason),
+        (Outcome::Refused, Reason::ReaderUnknown)
     );
     assert!(guard_verdict.message().contains(
         "group lost, partition 0: position unknown (committed offset 1001 is beyond the log end), new log start 600, \
@@ -166,8 +168,8 @@ fn an_unknown_position_refuses_only_what_takes_data() {
         &mut all_data,
     );
     assert_eq!(
-        (guard_verdict.decision, guard_verdict.reason),
-        (Decision::Apply, Reason::Applied)
+        (guard_verdict.outcome, guard_verdict.reason),
+        (Outcome::Applied, Reason::Applied)
     );
 }
 
@@ -193,7 +195,7 @@ fn what_is_below_the_log_start_is_reported_apart_and_refuses_nothing() {
         &ReadersPolicy::default(),
         &mut all_data,
     );
-    assert_eq!(guard_verdict.decision, Decision::Apply);
+    assert_eq!(guard_verdict.outcome, Outcome::Applied);
     assert_eq!(
         (
             guard_verdict.already_lost[0].position,
@@ -235,24 +237,24 @@ fn a_policy_decides_what_a_loss_comes_to() {
     let slow = [Reader::group("slow", [PositionState::At(1)])];
     let outcome = |policy, proposed| {
         let guard_verdict = check_readers(&[projection(0, proposed)], &slow, &policy, &mut all_data);
-        (guard_verdict.decision, guard_verdict.reason)
+        (guard_verdict.outcome, guard_verdict.reason)
     };
     assert_eq!(
         outcome(on_loss(OnLoss::Refuse), lowering()),
-        (Decision::Refuse, Reason::SlowReader)
+        (Outcome::Refused, Reason::SlowReader)
     );
     assert_eq!(
         outcome(on_loss(OnLoss::Clamp), lowering()),
-        (Decision::Clamp, Reason::Clamped)
+        (Outcome::Clamped, Reason::Clamped)
     );
     assert_eq!(
         outcome(on_loss(OnLoss::Allow), lowering()),
-        (Decision::Apply, Reason::LossAccepted)
+        (Outcome::Applied, Reason::LossAccepted)
     );
     for deletion in [Proposed::DeleteRecords(5), Proposed::DeleteTopic] {
         assert_eq!(
             outcome(on_loss(OnLoss::Clamp), deletion),
-            (Decision::Refuse, Reason::SlowReader)
+            (Outcome::Refused, Reason::SlowReader)
         );
     }
 }
@@ -266,7 +268,7 @@ fn without_any_reader_a_lowering_is_applied_by_name_or_refused_on_demand() {
     let outcome = |policy: &ReadersPolicy, proposed| {
         let guard_verdict = check_readers(&[projection(0, proposed)], &[], policy, &mut all_data);
         (
-            guard_verdict.decision,
+            guard_verdict.outcome,
             guard_verdict.reason,
             guard_verdict.readers_checked,
         )
@@ -274,14 +276,14 @@ fn without_any_reader_a_lowering_is_applied_by_name_or_refused_on_demand() {
     let (allow, refuse) = (policy(WhenNone::Allow), policy(WhenNone::Refuse));
     assert_eq!(
         outcome(&allow, lowering()),
-        (Decision::Apply, Reason::NoReadersKnown, 0)
+        (Outcome::Applied, Reason::NoReadersKnown, 0)
     );
     assert_eq!(
         outcome(&refuse, lowering()),
-        (Decision::Refuse, Reason::NoReadersKnown, 0)
+        (Outcome::Refused, Reason::NoReadersKnown, 0)
     );
     let raise = Proposed::Rules(by_days(60));
-    assert_eq!(outcome(&refuse, raise), (Decision::Apply, Reason::Applied, 0));
+    assert_eq!(outcome(&refuse, raise), (Outcome::Applied, Reason::Applied, 0));
 }
 
 #[test]

@@ -1,7 +1,8 @@
 use super::*;
 use crate::contract::{OnLoss, ReadersPolicy};
+use crate::decision::test_support::{Checked, check_readers};
 use crate::newtypes::Offset;
-use crate::retention::{PositionState, ProjectedPartition, Proposed, Reader, Rules, check_readers};
+use crate::retention::{PositionState, ProjectedPartition, Proposed, Reader, Rules};
 
 /// Two partitions of which offsets 0 to 599 would go.
 fn projections() -> [ProjectedPartition; 2] {
@@ -32,7 +33,7 @@ fn projections() -> [ProjectedPartition; 2] {
     })
 }
 
-fn verdict_for(readers: &[Reader], on_loss: OnLoss) -> GuardVerdict {
+fn verdict_for(readers: &[Reader], on_loss: OnLoss) -> Checked {
     let policy = ReadersPolicy {
         on_loss,
         required: vec!["batch".into()],
@@ -41,6 +42,10 @@ fn verdict_for(readers: &[Reader], on_loss: OnLoss) -> GuardVerdict {
     check_readers(&projections(), readers, &policy, &mut |_, range| {
         Some(range.end - 1)
     })
+}
+
+fn until_safe(checked: &Checked) -> Watch {
+    Watch::until_safe(checked, checked.reason)
 }
 
 fn readers() -> Vec<Reader> {
@@ -54,7 +59,7 @@ fn readers() -> Vec<Reader> {
 
 #[test]
 fn a_refusal_is_checked_again_when_the_last_reader_is_past_what_it_would_lose() {
-    let mut watch = Watch::until_safe(&verdict_for(&readers(), OnLoss::Refuse));
+    let mut watch = until_safe(&verdict_for(&readers(), OnLoss::Refuse));
     let (group, fetcher) = (ReaderKind::Group, ReaderKind::Fetcher);
     assert!(!watch.moved(group, "fast", 0, 950), "it was never in the way");
     assert!(!watch.moved(group, "slow", 0, 599));
@@ -95,14 +100,14 @@ fn a_clamped_change_is_checked_again_as_soon_as_one_partition_can_step_down() {
 
 #[test]
 fn time_wakes_it_where_the_settings_in_force_take_the_same_records() {
-    let watch = Watch::until_safe(&verdict_for(&readers(), OnLoss::Refuse));
+    let watch = until_safe(&verdict_for(&readers(), OnLoss::Refuse));
     assert_eq!(watch.wake_at_ms(), Some(77));
     assert_eq!(Watch::default().wake_at_ms(), None);
 }
 
 #[test]
 fn departures_matter_only_for_readers_in_the_way() {
-    let watch = Watch::until_safe(&verdict_for(&readers(), OnLoss::Refuse));
+    let watch = until_safe(&verdict_for(&readers(), OnLoss::Refuse));
     assert!(
         watch.is_blocked_by(ReaderKind::Group, "slow") && watch.is_blocked_by(ReaderKind::Fetcher, "slow")
     );
@@ -115,7 +120,7 @@ fn departures_matter_only_for_readers_in_the_way() {
 
 #[test]
 fn an_append_matters_where_it_makes_the_active_segment_younger_or_the_size_rule_in_force_due() {
-    let watch = Watch::until_safe(&verdict_for(&readers(), OnLoss::Refuse));
+    let watch = until_safe(&verdict_for(&readers(), OnLoss::Refuse));
     assert!(!watch.appended(0, 1_999, Offset(1_001)) && watch.appended(0, 2_000, Offset(1_001)));
     assert!(watch.appended(1, 1, Offset(1_001)));
     assert!(
@@ -127,6 +132,6 @@ fn an_append_matters_where_it_makes_the_active_segment_younger_or_the_size_rule_
 #[test]
 fn an_append_matters_where_the_log_end_reaches_a_position_that_was_beyond_it() {
     let readers = [Reader::group("odd", [PositionState::At(1_002)])];
-    let watch = Watch::until_safe(&verdict_for(&readers, OnLoss::Refuse));
+    let watch = until_safe(&verdict_for(&readers, OnLoss::Refuse));
     assert!(!watch.appended(0, 0, Offset(1_001)) && watch.appended(0, 0, Offset(1_002)));
 }

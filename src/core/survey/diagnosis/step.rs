@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::cause::LogCause;
 use super::{DiagnosisTerms, DiskSettings, GoesEarly, KeptBy};
-use crate::survey::{PartitionSurvey, TopicSurvey, scaled};
-use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up, show_bytes, show_duration_ms};
+use crate::survey::{PartitionSurvey, TopicSurvey};
+use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up, scaled, show_bytes, show_duration_ms};
 
 const MIB: i64 = 1 << 20;
 /// A smaller topic gets no step.

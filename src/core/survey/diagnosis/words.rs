@@ -1,9 +1,9 @@
 //! A diagnosis in words, and its step as commands.
 use super::step::{Examined, NoStep};
 use super::{FreeingStep, KeptBy, RemoteStorage};
+use crate::contract::list_readers;
 use crate::survey::{PartitionSurvey, ReaderSurvey, TopicSurvey};
 use crate::telemetry::text;
-use crate::trim::list_readers;
 use crate::units::{about_duration_ms, show_duration_ms};
 
 /// How long the trim of a step watches the readers. It is short, because a disk is filling up.

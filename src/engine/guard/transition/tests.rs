@@ -4,8 +4,8 @@ use proptest::prelude::*;
 use tidemark_core::contract::{DeletionPolicy, OnLoss, ReadersPolicy};
 use tidemark_core::decision::{self, Alteration, Facts};
 use tidemark_core::retention::{
-    CheckPeriod, Decision, PartitionView, PassView, Plan, PositionState, ProjectedPartition, Promises,
-    Proposed, Reader, Rules, SegmentFacts, SegmentProfile, Watch, check_readers,
+    CheckPeriod, PartitionView, PassView, Plan, PositionState, ProjectedPartition, Promises, Proposed,
+    Reader, Rules, SegmentFacts, SegmentProfile, Watch,
 };
 use uuid::Uuid;
 
@@ -176,11 +176,12 @@ impl Model {
         let projection = ProjectedPartition::of(&view, period);
         let readers = [Reader::group("billing", [PositionState::At(self.position)])];
         let mut last_data = |_: i32, range: std::ops::Range<i64>| Some(range.end - 1);
-        let guard_verdict = check_readers(&[projection], &readers, policy, &mut last_data);
+        let guard_verdict =
+            decision::test_support::check_readers(&[projection], &readers, policy, &mut last_data);
         let clamped: Vec<_> = guard_verdict
             .blocked
             .iter()
-            .filter(|_| guard_verdict.decision == Decision::Clamp)
+            .filter(|_| guard_verdict.outcome == Outcome::Clamped)
             .map(|blocked| {
                 let clamped = tidemark_core::retention::clamp(&view, blocked.into(), period, &mut last_data);
                 (0, clamped.unwrap())
@@ -192,9 +193,14 @@ impl Model {
             Proposed::DeleteTopic => decision::Action::DeleteTopic,
         };
         Evaluation {
-            watch: Watch::until_safe(&guard_verdict),
+            watch: Watch::until_safe(&guard_verdict, guard_verdict.reason),
             log_ends: vec![self.log_end()],
-            decision: decision::decide(Facts::new(String::new(), action, policy, guard_verdict)),
+            decision: decision::decide(Facts::new(
+                String::new(),
+                action,
+                policy,
+                GuardVerdict::clone(&guard_verdict),
+            )),
             was_compacted: false,
             clamped,
         }

@@ -1,6 +1,6 @@
 use std::sync::atomic::Ordering;
 
-use tidemark_core::contract::{Outcome, WhenNone};
+use tidemark_core::contract::{OnLoss, Outcome, ReadersPolicy, WhenNone};
 
 use super::*;
 use crate::fake_client::{FakeClient, FakeGroup, group, orders};
@@ -150,8 +150,16 @@ async fn a_limit_that_is_lowered_while_delete_is_removed_is_checked() {
         client.settings.insert("cleanup.policy", "compact,delete".into());
         let together = planned(&client, &[compact, limit]).await;
         assert_eq!(outcome(&together), (Outcome::Refused, Reason::SlowReader));
-        assert!(together.message.contains(POLICY_FIRST), "{}", together.message);
-        assert!(!can_clamp(&together));
+        assert!(
+            together.message.contains(&Remedy::ChangePolicyFirst.to_string()),
+            "{}",
+            together.message
+        );
+        let clamping = ReadersPolicy {
+            on_loss: OnLoss::Clamp,
+            ..ReadersPolicy::default()
+        };
+        assert!(!can_clamp(&together, &clamping));
 
         assert_eq!(planned(&client, &[compact]).await.verdict, Outcome::Applied);
         client.settings.insert("cleanup.policy", "compact".into());

@@ -63,7 +63,7 @@ pub(crate) fn decide_change(facts: DeclaredChange<'_>) -> ChangeAction<'_> {
 /// Whether a blocked change is applied as far as readers allow. No limit by age protects from compaction, so
 /// there `Clamp` acts as `Refuse`.
 pub(crate) fn is_clamped(blocked: &Verdict, policy: &ReadersPolicy, manages: bool) -> bool {
-    manages && policy.clamps() && blocked.reason == Reason::SlowReader && can_clamp(blocked)
+    manages && can_clamp(blocked, policy)
 }
 
 /// The settings that a Topic declares, and the request that they came with.

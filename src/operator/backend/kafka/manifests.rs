@@ -175,7 +175,7 @@ pub async fn deleted_kafka_topic<C: ClusterClient>(
 /// The verdict on the deletion of a KafkaTopic, if its topic is Kafka's own. No waiver lifts it.
 pub(crate) fn deleted_internal_kafka_topic(topic: &Topic) -> Option<Verdict> {
     let mut verdict = internal_deletion(topic.topic_name())?;
-    verdict.add_next_step(&format!(
+    verdict.add_next_step(format!(
         "To remove only the KafkaTopic, first apply it with the annotation {MANAGED_ANNOTATION}: \"false\""
     ));
     Some(verdict)

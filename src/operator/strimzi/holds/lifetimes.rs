@@ -80,7 +80,7 @@ impl LifetimeReporter {
             }
             if let Some(warning) = shorter_min_age(former_ms, policy.min_age_ms) {
                 self.writer
-                    .publish(object, &events::min_age_weakened(&warning))
+                    .publish(object, &events::min_age_weakened(&warning.to_string()))
                     .await;
             }
         }

@@ -1,50 +1,207 @@
 //! The decision on the readers as a finding, with its sentences.
-use crate::contract::{Explanation, Outcome, SafeLimit};
-use crate::decision::finding::Finding;
+use super::remedies;
+use crate::contract::{Outcome, Remedy, Warning, totals_in_words};
+use crate::decision::finding::{Finding, Remarks, Ruling};
+use crate::decision::subject::subject;
 use crate::decision::{Alteration, Facts, ReaderFacts, Unchecked};
 use crate::keys::effects::effect;
 use crate::reason::Reason;
-use crate::retention::{AtRisk, STOPPED_MARGIN_MS};
+use crate::retention::{AtRisk, GuardVerdict, Reading, STOPPED_MARGIN_MS, unread_records};
 use crate::telemetry::text;
-use crate::units::{HOUR_MS, MINUTE_MS, rounded_up, show_duration_ms};
+use crate::units::{HOUR_MS, MINUTE_MS, about_bytes, rounded_up, show_duration_ms};
+
+const ONLY_PASSING: &str = "only mirrors, throw-away groups or consumers without a group";
+
+/// How one reader on one partition is put into words.
+type Sentence = fn(&AtRisk) -> String;
 
 pub(in crate::decision::checks) fn finding(facts: &Facts) -> Finding {
-    let readers = &facts.readers;
-    let sentence = if facts.logs.cleans_sooner {
-        AtRisk::sentence_with_compaction
-    } else {
-        AtRisk::sentence
+    let (readers, found) = (&facts.readers, &facts.readers.losses);
+    let (mut outcome, reason) = facts.ruling_on_readers();
+    let sentence = match found.exceeds_size_limit {
+        true => AtRisk::sentence_with_size_limit,
+        false => sentence(facts.logs.cleans_sooner),
     };
-    let worded = readers.losses.worded(&facts.subject(), &sentence);
-    let (mut outcome, mut words) = (worded.verdict, worded.explanation);
+    let (verb, mut cause) = verb_and_cause(facts, sentence);
+    let mut lead = format!("{} {verb}", subject(facts));
+    let remarks = remarks(facts, sentence);
     if let Some(alteration) = facts.alteration().filter(|_| outcome == Outcome::Applied) {
         if alteration.changes_nothing {
             outcome = Outcome::Unchanged;
-        } else if let Some(cause) = cause_without_lowering(facts, alteration) {
-            words.finding = format!("{}: change allowed: {cause}", facts.topic);
-            words.cause = cause;
+        } else if let Some(other) = cause_without_lowering(facts, alteration) {
+            (lead, cause) = (format!("{}: change allowed:", facts.topic), other);
         }
     }
-    if readers.are_arrivals_unknown && (outcome, worded.reason) == (Outcome::Applied, Reason::Applied) {
-        for sentence in [&mut words.finding, &mut words.cause] {
-            sentence.push_str(", as far as timestamps show");
-        }
+    if readers.are_arrivals_unknown && (outcome, reason) == (Outcome::Applied, Reason::Applied) {
+        cause.push_str(", as far as timestamps show");
     }
-    if readers.losses.losses.has_stopped_reader() && worded.reason != Reason::NoReadersKnown {
-        explain_stopped_readers(readers, outcome, &mut words);
-    }
-    words.extend(&readers.remarks);
+    let ruling = Ruling {
+        outcome,
+        reason: reported_reason(reason, readers),
+        lead,
+        cause,
+        sums_up_readers: found.losses.len() > 1
+            && !found.at_risk.is_empty()
+            && reason != Reason::NoReadersKnown,
+    };
     Finding {
-        ruling: Some((outcome, reported_reason(worded.reason, readers))),
-        words,
-        warnings: [worded.warnings, readers.warnings.clone()].concat(),
+        ruling: Some(ruling),
+        remarks,
         closest: None,
+    }
+}
+
+/// What becomes of the change, and why.
+fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
+    let found = &facts.readers.losses;
+    let (allowed, blocked, has_readers) = ("allowed:", "blocked:", found.readers_checked > 0);
+    let (no_reader, no_loss) = match found.ignored_losses.is_empty() {
+        true => (
+            "no reader of this topic is known",
+            "no unread record would be deleted",
+        ),
+        false => (
+            "every known reader of this topic is ignored",
+            "no counted reader would lose a record",
+        ),
+    };
+    match facts.ruling_on_readers() {
+        (Outcome::Refused, Reason::NoReadersKnown) if !has_readers => (
+            blocked,
+            format!("{no_reader}, and spec.readers.whenNone is Refuse"),
+        ),
+        (Outcome::Refused, Reason::NoReadersKnown) if facts.policy.awaits_reader() => {
+            let cause = "no lasting reader was known when it was first checked, and spec.readers.whenNone is Refuse; \
+                         a group that has appeared since may not be a lasting reader, so list the readers under \
+                         spec.readers.required";
+            (blocked, cause.to_owned())
+        }
+        (Outcome::Refused, Reason::NoReadersKnown) => {
+            let cause = format!(
+                "{ONLY_PASSING} are known to read this topic, and spec.readers.whenNone is Refuse; if they are all \
+                 its readers, list them under spec.readers.required or declared"
+            );
+            (blocked, cause)
+        }
+        (Outcome::Refused, _) => (blocked, list(found, sentence)),
+        (Outcome::Clamped, _) => (
+            "applied in part, the rest follows as readers commit:",
+            list(found, sentence),
+        ),
+        (_, Reason::NoReadersKnown) if has_readers => {
+            (allowed, format!("{ONLY_PASSING} are known to read this topic"))
+        }
+        (_, Reason::NoReadersKnown) => ("allowed without a check:", no_reader.to_owned()),
+        (_, Reason::LossAccepted) => (
+            "allowed although unread records are deleted,",
+            format!("because spec.readers.onLoss is Allow: {}", list(found, sentence)),
+        ),
+        _ => {
+            let (count, plural) = (
+                found.readers_checked,
+                if found.readers_checked == 1 { "" } else { "s" },
+            );
+            (allowed, format!("{count} reader{plural} checked, {no_loss}"))
+        }
+    }
+}
+
+/// What the losses show, followed by what only the storage can say.
+fn remarks(facts: &Facts, sentence: Sentence) -> Remarks {
+    let (readers, found) = (&facts.readers, &facts.readers.losses);
+    let (outcome, reason) = facts.ruling_on_readers();
+    let mut remarks = Remarks {
+        warnings: warnings(facts),
+        ..Remarks::default()
+    };
+    if outcome != Outcome::Applied {
+        remarks.remedies = remedies::for_block(found, reason);
+    }
+    if outcome == Outcome::Refused
+        && found
+            .at_risk
+            .iter()
+            .any(|risk| risk.reading == Reading::FromStart)
+    {
+        let note = "Waiting does not help: such a reader blocks every lowering and the deletion";
+        remarks.notes.push(note.to_owned());
+    }
+    if !found.already_lost.is_empty() {
+        let lost = found.already_lost.iter().map(|lost| lost.records);
+        let lost = unread_records(lost.fold(0, i64::saturating_add));
+        remarks
+            .notes
+            .push(format!("Earlier deletions took up to {lost} below the log start"));
+    }
+    if let Some(worst) = found.at_risk.first().filter(|_| found.losses.len() > 1) {
+        remarks.details.push(format!("Most at risk: {}", sentence(worst)));
+    }
+    if let Some((partition, bytes)) = found.arrivals {
+        remarks.details.push(format!(
+            "The check of retention.bytes includes {} that may arrive on partition {partition} within readers.headroom",
+            about_bytes(bytes)
+        ));
+    }
+    if found.losses.has_stopped_reader() && reason != Reason::NoReadersKnown {
+        explain_stopped_readers(readers, outcome, &mut remarks);
+    }
+    let of_storage = readers.remarks.clone();
+    remarks.warnings.extend(of_storage.warnings);
+    remarks.remedies.extend(of_storage.remedies);
+    remarks.notes.extend(of_storage.notes);
+    remarks.details.extend(of_storage.details);
+    remarks
+}
+
+/// What is risky about the new settings, whatever the decision.
+fn warnings(facts: &Facts) -> Vec<Warning> {
+    let found = &facts.readers.losses;
+    let without_reader = facts.partitions_without_reader().split_first();
+    let deletes = found.lowering || found.effect.is_some();
+    let all = [
+        without_reader.map(|(&partition, others)| Warning::PartitionWithoutReader {
+            partition,
+            more: others.len(),
+        }),
+        (deletes && found.losses.are_all_gone && found.losses.is_empty()).then_some(Warning::AllReadersGone),
+        found.short_stop.map(|(partition, stop)| Warning::ShortStop {
+            partition,
+            ms: stop.ms,
+            limit: stop.limit,
+            bytes_per_second: stop.bytes_per_second,
+        }),
+        found.looks_like_seconds.then_some(Warning::ThousandthOfRetention),
+    ];
+    all.into_iter().flatten().collect()
+}
+
+/// With `cleans_sooner`, some of a loss may come by compaction.
+fn sentence(cleans_sooner: bool) -> Sentence {
+    match cleans_sooner {
+        true => AtRisk::sentence_with_compaction,
+        false => AtRisk::sentence,
+    }
+}
+
+/// One reader on one partition with its offsets, else the totals of the first readers.
+fn list(found: &GuardVerdict, sentence: Sentence) -> String {
+    match found.at_risk.as_slice() {
+        [only] => sentence(only),
+        _ => totals_in_words(&found.losses.totals(), ""),
+    }
+}
+
+/// Who would lose what.
+pub(in crate::decision) fn readers_at_risk(found: &GuardVerdict, cleans_sooner: bool) -> String {
+    match found.losses.is_empty() {
+        true => "no reader is known to lose a record".to_owned(),
+        false => list(found, sentence(cleans_sooner)),
     }
 }
 
 /// Says why a stopped reader blocks a change that the next pass would not harm it by, and what ends that. The times are
 /// rounded up, because a status is written whenever its message changes.
-fn explain_stopped_readers(readers: &ReaderFacts, outcome: Outcome, words: &mut Explanation) {
+fn explain_stopped_readers(readers: &ReaderFacts, outcome: Outcome, remarks: &mut Remarks) {
     let losses = &readers.losses.losses;
     let closest = losses
         .closest_stopped
@@ -65,7 +222,7 @@ fn explain_stopped_readers(readers: &ReaderFacts, outcome: Outcome, words: &mut 
             one.limit
         )
     });
-    words.notes.push(format!(
+    remarks.notes.push(format!(
         "A stopped reader keeps its unread records for {}{}",
         show_duration_ms(STOPPED_MARGIN_MS),
         left.unwrap_or_default()
@@ -73,21 +230,15 @@ fn explain_stopped_readers(readers: &ReaderFacts, outcome: Outcome, words: &mut 
     if !losses.are_all_of_stopped_readers() {
         return;
     }
-    let lowest = Vec::from_iter(readers.lowest_safe.iter().map(SafeLimit::shown)).join(", ");
-    let lowest = match outcome == Outcome::Refused && !lowest.is_empty() {
-        true => format!("choose at least {lowest}, or "),
-        false => String::new(),
-    };
-    words.next_steps.push(format!(
-        "The change goes in when the reader runs and its commit advances; otherwise {lowest}set a shorter safety margin \
-         with spec.readers.headroom"
-    ));
+    let lowest_safe = readers.lowest_safe.iter().filter(|_| outcome == Outcome::Refused);
+    let lowest_safe = lowest_safe.cloned().collect();
+    remarks.remedies.push(Remedy::RunStoppedReader { lowest_safe });
 }
 
 /// A note on the readers that lose records by an action whose loss another rule has accepted.
 pub(super) fn further_losses(facts: &Facts) -> Option<Finding> {
     let verdict = &facts.readers.losses;
-    let readers = (!verdict.losses.is_empty()).then(|| verdict.readers_in_words(facts.logs.cleans_sooner))?;
+    let readers = (!verdict.losses.is_empty()).then(|| readers_at_risk(verdict, facts.logs.cleans_sooner))?;
     Some(Finding::default().with_note(format!("Unread records are deleted too: {readers}")))
 }
 

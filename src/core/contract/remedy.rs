@@ -1,0 +1,96 @@
+//! Every next step of a verdict, with its sentence. The rules say when each is offered.
+use super::reader_total::OpenTransaction;
+use super::sentences::sentences;
+use super::verdict::{ReaderKind, SafeLimit};
+use crate::keys::shown;
+use crate::telemetry::text;
+use crate::units::show_duration_ms;
+
+sentences! {
+    /// What a user can do about a change that is blocked.
+    Remedy,
+    /// What a next step is about. Unlike its sentence, this does not change between releases.
+    RemedyKind:
+
+    // Readers that are gone, or that are not meant.
+    IgnoreGoneReader { kind: ReaderKind, name: String } => format!(
+        "The {} is gone and still counts: if it will not return, list it under spec.readers.ignored",
+        kind.named(&name)
+    );
+    IgnoreGoneReaders { count: usize } => format!(
+        "{count} readers are gone and still count, and `tidemark readers` without --kafka shows them; list those that \
+         will not return under spec.readers.ignored, which takes patterns with *"
+    );
+    RemoveIgnoredEntry => "Ignoring ends a gone position for good, so the entry can go after the event Released";
+    CorrectName { list: &'static str, name: String, nearest: String } => format!(
+        "The {list} name {} matches no reader; the nearest name is {}",
+        text::name(&name),
+        text::name(&nearest)
+    );
+    RequireGroup { group: String } => format!(
+        "The group {group} has a throw-away name, so unless it is seen to stop and run again, it counts only until its \
+         offsets expire; if it is a real reader, list it under spec.readers.required"
+    );
+    AwaitFetcher { name: String } => format!(
+        "Ignored or not, {} counts until ten minutes after its last fetch or the engine's start",
+        text::name(&name)
+    );
+    AllowWithoutReaders => "If you know that nothing needs these records, say so with spec.readers.whenNone: Allow";
+    IgnoreLastReader => "No other lasting reader is known, so ignoring also needs spec.readers.whenNone: Allow";
+
+    // Readers that do not advance.
+    RunStoppedReader { lowest_safe: Vec<SafeLimit> } => format!(
+        "The change goes in when the reader runs and its commit advances; otherwise {}set a shorter safety margin with \
+         spec.readers.headroom",
+        match Vec::from_iter(lowest_safe.iter().map(SafeLimit::shown)).join(", ") {
+            limits if limits.is_empty() => limits,
+            limits => format!("choose at least {limits}, or "),
+        }
+    );
+    EndTransaction { open: OpenTransaction, topic: String, partition: i32, kind: ReaderKind, name: String } =>
+        format!("The {}: {}", open.finding(kind, &name, partition), open.next_step(&topic, partition));
+
+    // Offsets that are gone or in doubt.
+    CommitAgain { group: String } => format!(
+        "Some offsets of group {} are gone and still count until it commits there again",
+        text::name(&group)
+    );
+    RestoreOffsets { is_one_reader: bool } => format!(
+        "Restore {} offsets before you start it, or it may skip to the end",
+        if is_one_reader { "its" } else { "a group's" }
+    );
+    AwaitFirstCommit { group: String } => format!(
+        "The group {} has never committed, so it counts until it commits, or for offsets.retention.minutes after it \
+         was last seen; deleting it does not help, because Kafka also drops such a group by itself",
+        text::name(&group)
+    );
+    // The command names its partitions, because on one without a commit it would skip to the end.
+    CommitWithoutEpoch { group: String, topic: String, partitions: Vec<i32> } => format!(
+        "If there was no unclean election, stop the group and commit its offsets without an epoch: \
+         `kafka-consumer-groups.sh --bootstrap-server HOST:PORT --group {} --topic {topic}:{} --reset-offsets \
+         --to-current --execute`",
+        text::shell_word(&group),
+        Vec::from_iter(partitions.iter().map(i32::to_string)).join(",")
+    );
+
+    // Other settings.
+    RaiseToMinAge { key: &'static str, min_age_ms: i64 } => format!(
+        "Choose a {key} of at least {min_age_ms} ({}), or lower minAge; accepting the loss is not enough",
+        show_duration_ms(min_age_ms)
+    );
+    AwaitMinAge => "Wait until they are that old, or lower minAge; accepting the loss is not enough";
+    KeepCompacted => "To keep every key, leave cleanup.policy at compact alone, without trim";
+    KeepRaise { settings: Vec<(String, String)> } => format!(
+        "The raise stays for now; to keep it, write {} under spec.config",
+        Vec::from_iter(settings.iter().map(|(key, value)| format!("`{key}: {}`", shown(key, value)))).join(" and ")
+    );
+    ChangePolicyFirst =>
+        "Remove delete from cleanup.policy first, and change the limit in a later edit: a retention pass that is under \
+         way can apply the new limit under the former policy";
+
+    // The loss is accepted.
+    AllowLoss => "Only spec.readers.onLoss: Allow applies it";
+    AcceptLossInFile { topic: String, change: String } => format!(
+        "To accept the loss, add this to the file of --readers: - {{topics: [\"{topic}\"], acceptLoss: \"{change}\"}}"
+    );
+}
