@@ -124,7 +124,7 @@ pub fn internal_deletion(topic: &str) -> Option<Verdict> {
         _ => return None,
     };
     let message = format!("{topic}: deletion blocked: it is an internal topic of Kafka, and {loss}");
-    Some(Verdict::of(Outcome::Refused, Reason::Unsupported, message))
+    Some(Verdict::blocked(Reason::Unsupported, message))
 }
 
 /// Reviews a request to apply `desired` to a topic that `state` has, or is known to lack.
@@ -199,7 +199,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             false => self.lacking(ChangeRequest::DeleteTopics).await?.to_string(),
         };
         let message = format!("{topic}: Tidemark cannot delete it: {why}");
-        Some(Verdict::of(Outcome::Refused, Reason::Unsupported, message))
+        Some(Verdict::blocked(Reason::Unsupported, message))
     }
 
     async fn plan_readable(
@@ -341,7 +341,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         if is_missing(self.state, topic) {
             let message = format!("there is no topic {topic}");
-            return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
+            return Ok(Verdict::unchanged(message));
         }
         match self.facts(topic, CheckedChange::Deletion, policy).await {
             Ok(facts) => Ok(verdict_on(&decide(facts), self.state)),
@@ -376,7 +376,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 let message = format!(
                     "{topic}: the topic exists, and the brokers do not list it yet, as while they start; try again"
                 );
-                return Verdict::of(Outcome::Refused, Reason::LogUnknown, message);
+                return Verdict::blocked(Reason::LogUnknown, message);
             }
             Err(error) if known.is_ruled_out_by(&error) => {
                 verdict.refuse(Reason::Unsupported, rejected(topic, &error))
@@ -412,7 +412,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         {
             return Ok(Verdict {
                 changes: checked.map(|verdict| verdict.changes).unwrap_or_default(),
-                ..Verdict::of(Outcome::Refused, Reason::Unsupported, rejected(topic, error))
+                ..Verdict::blocked(Reason::Unsupported, rejected(topic, error))
             });
         }
         let mut verdict = checked?;

@@ -64,7 +64,7 @@ pub async fn deletion(
             "the Topic is deleted; it does not own topic {}, which stays",
             topic.topic_name()
         );
-        return Ok(Verdict::of(Outcome::Applied, Reason::Applied, message));
+        return Ok(Verdict::applied(message));
     }
     // A manifest lacks the rules that the operator adds, so it can only add to what was applied.
     let request = DeleteTopic {
@@ -96,11 +96,7 @@ pub(crate) fn if_delayed(topic: &Topic, mut verdict: Verdict) -> Verdict {
     let blocked = format!("as of now, {}", topic.without_name(&verdict.parts().finding));
     let mut delayed = Verdict {
         partitions: verdict.partitions,
-        ..Verdict::of(
-            Outcome::Applied,
-            Reason::Applied,
-            "the Topic is deleted".to_owned(),
-        )
+        ..Verdict::applied("the Topic is deleted".to_owned())
     };
     delayed.add_warning(stays);
     delayed.add_warning(blocked);
@@ -116,7 +112,7 @@ pub fn kept(topic: &Topic) -> Option<Verdict> {
         "the Topic is deleted; topic {} keeps its data (deletionPolicy: Retain)",
         topic.topic_name()
     );
-    Some(Verdict::of(Outcome::Applied, Reason::Applied, message))
+    Some(Verdict::applied(message))
 }
 
 /// The desired state with what the operator adds for `spec.adopt`.

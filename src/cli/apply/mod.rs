@@ -7,7 +7,7 @@ use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
-use tidemark_core::contract::{Outcome, PartitionTrim, Verdict};
+use tidemark_core::contract::{PartitionTrim, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_kafka::manage::once::{ChangeEnd, OneChange, RetriedRollbacks, TrimEnd};
 use tidemark_operator::resource::target::Target;
@@ -300,7 +300,7 @@ async fn checked_again(
                 "{}: another client has deleted the topic since the plan",
                 shown.topic()
             );
-            shown.plan.planned.verdict = Verdict::of(Outcome::Refused, Reason::TopicMissing, message);
+            shown.plan.planned.verdict = Verdict::blocked(Reason::TopicMissing, message);
             return shown;
         };
         let outdated = shown.change().outdated_by(&now.topic_id, &now.plan.former.config);

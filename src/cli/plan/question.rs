@@ -140,7 +140,7 @@ fn without_values(topic: &str, verdict: Verdict) -> Verdict {
         .broken_max_age()
         .filter(|_| verdict.verdict != Outcome::Refused)
     {
-        Some(_) => Verdict::of(Outcome::Refused, Reason::WorstCaseExceedsMaxAge, finding),
+        Some(_) => Verdict::blocked(Reason::WorstCaseExceedsMaxAge, finding),
         None => Verdict::of(verdict.verdict, verdict.reason, finding),
     };
     if !verdict.readers.is_empty() {

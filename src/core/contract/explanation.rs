@@ -491,7 +491,7 @@ mod tests {
 
     #[test]
     fn the_message_has_the_parts_in_one_order_whichever_came_first() {
-        let mut verdict = Verdict::of(Outcome::Refused, Reason::SlowReader, "blocked".to_owned());
+        let mut verdict = Verdict::blocked(Reason::SlowReader, "blocked".to_owned());
         verdict.add_not_checked("mirrors");
         verdict.add_next_step("Wait".to_owned());
         verdict.add_warning("seconds".to_owned());

@@ -87,8 +87,7 @@ impl SafeLimit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::contract::{Outcome, Verdict};
-    use crate::reason::Reason;
+    use crate::contract::Verdict;
     use crate::units::DAY_MS;
 
     fn verdict(from_retention_ms: Option<i64>, to_ms: i64) -> Verdict {
@@ -103,7 +102,7 @@ mod tests {
         };
         Verdict {
             lowering: Some(Box::new(effect)),
-            ..Verdict::of(Outcome::Applied, Reason::Applied, String::new())
+            ..Verdict::applied(String::new())
         }
     }
 

@@ -504,7 +504,22 @@ impl fmt::Display for SettingChange {
 }
 
 impl Verdict {
-    /// A verdict on something that needed no check.
+    /// The verdict on a change that needed no check.
+    pub fn applied(message: String) -> Self {
+        Self::of(Outcome::Applied, Reason::Applied, message)
+    }
+
+    /// The verdict on a request that changes nothing.
+    pub fn unchanged(message: String) -> Self {
+        Self::of(Outcome::Unchanged, Reason::Applied, message)
+    }
+
+    /// The verdict on a change that does not get as far as the check of its readers.
+    pub fn blocked(reason: Reason, message: String) -> Self {
+        Self::of(Outcome::Refused, reason, message)
+    }
+
+    /// A verdict of one sentence, without figures.
     pub fn of(outcome: Outcome, reason: Reason, message: String) -> Self {
         Self {
             verdict: outcome,

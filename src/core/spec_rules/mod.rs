@@ -19,9 +19,7 @@ pub use warnings::trim_summary;
 use std::sync::Arc;
 
 use crate::access::AccessRule;
-use crate::contract::{
-    DesiredTopic, NotApplied, Outcome, Owner, SettingChange, TopicPolicy, Verdict, Warning,
-};
+use crate::contract::{DesiredTopic, NotApplied, Owner, SettingChange, TopicPolicy, Verdict, Warning};
 use crate::reason::Reason;
 use crate::state_topics::StateOwner;
 
@@ -109,7 +107,7 @@ impl SpecRejection {
 
     /// The answer to a plan.
     pub fn verdict(&self) -> Verdict {
-        Verdict::of(Outcome::Refused, self.reason(), self.to_string())
+        Verdict::blocked(self.reason(), self.to_string())
     }
 }
 
@@ -313,7 +311,7 @@ impl Review {
 pub fn would_be_created(name: &str, partitions: Option<i32>) -> Verdict {
     let count = partitions.map_or_else(|| "the default number of partitions".to_owned(), partitions_of);
     let message = format!("{name}: topic would be created with {count}");
-    Verdict::of(Outcome::Applied, Reason::Applied, message)
+    Verdict::applied(message)
 }
 
 fn partitions_of(count: i32) -> String {

@@ -5,9 +5,9 @@ use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use tidemark_core::capacity::TopicOnVolume;
 use tidemark_core::contract::{
-    DeleteTopic, DesiredTopic, Outcome, OwnedTopic, PassReport, PlanQuery, PositionQuery, ReaderList,
-    ReaderOverviews, ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, TrimOnce,
-    TrimmedOnce, Verdict,
+    DeleteTopic, DesiredTopic, OwnedTopic, PassReport, PlanQuery, PositionQuery, ReaderList, ReaderOverviews,
+    ReaderQuery, SegmentList, SegmentQuery, TopicList, TopicOverviews, TopicQuery, TrimOnce, TrimmedOnce,
+    Verdict,
 };
 use tidemark_core::decision::under_rules;
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
@@ -107,7 +107,7 @@ pub(super) async fn trim(
         let rules = backend.rules.lock().clone();
         if let Some(doubt) = rules.doubt {
             return Err(Refusal::Guarded(
-                Verdict::of(Outcome::Refused, doubt.reason, doubt.message).into(),
+                Verdict::blocked(doubt.reason, doubt.message).into(),
             ));
         }
         request.readers = rules.policy(&topic, request.readers);

@@ -26,7 +26,7 @@ impl Guard {
         let lock = self.topics.lock()?;
         let Some(mut topic) = self.topics.catalog.by_name(name) else {
             let message = format!("{name}: topic does not exist, nothing to delete");
-            return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
+            return Ok(Verdict::unchanged(message));
         };
         let effect = request.effect(topic.record.deletion_policy, topic.record.deletion_delay_ms)?;
         request

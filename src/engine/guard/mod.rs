@@ -327,7 +327,7 @@ impl Guard {
             return Ok(declare::would_be_created(&record));
         }
         let message = format!("{name}: topic created with {}", partitions_of(partitions));
-        let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, message);
+        let mut verdict = Verdict::applied(message);
         record.describe(&mut verdict);
         verdict.created = true;
         record.answered(&declaration.request_id, &verdict);

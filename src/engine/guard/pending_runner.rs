@@ -185,7 +185,7 @@ impl PendingRunner {
                 continue;
             };
             // The check takes the history of the change from there.
-            let unchecked = Verdict::of(Outcome::Refused, Reason::Progressing, String::new());
+            let unchecked = Verdict::blocked(Reason::Progressing, String::new());
             pending.put(&name, Pending::restored(record.clone(), unchecked));
             let change = self.change_of(&topic.record, &record);
             let verdict = self.guard.change(lock, &topic, change, true)?;

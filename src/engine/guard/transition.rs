@@ -163,7 +163,7 @@ impl Transition {
 
     /// A change that needs no check: it deletes no data, or its topic is not guarded.
     pub fn unchecked(topic: TopicChange, pending: PendingUpdate) -> Self {
-        let verdict = Verdict::of(Outcome::Applied, Reason::Applied, String::new());
+        let verdict = Verdict::applied(String::new());
         Self {
             topic,
             pending,

@@ -98,7 +98,7 @@ impl Changes<'_> {
                 if record.change.pending().map(|pending| pending.verdict.reason) != Some(reason) {
                     tracing::warn!(%topic, %error, "a pending change cannot be applied");
                 }
-                let verdict = Verdict::of(Outcome::Refused, reason, error.to_string());
+                let verdict = Verdict::blocked(reason, error.to_string());
                 self.cluster.topics().set_pending_verdict(topic, verdict);
                 None
             }
@@ -290,7 +290,7 @@ impl Changes<'_> {
         match (action, run) {
             (ChangeAction::Nothing, _) => {
                 let message = format!("{topic} is as declared");
-                Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message))
+                Ok(Verdict::unchanged(message))
             }
             (ChangeAction::Yield(competitor), _) => Ok(competitor.verdict(topic)),
             (ChangeAction::RaiseOnly(competitor), _) => {
@@ -319,7 +319,7 @@ impl Changes<'_> {
             (ChangeAction::Queue, _) => {
                 let change = describe(&intent.before, &intent.after);
                 let message = format!("{topic}: {change} is being checked against the readers");
-                Ok(Verdict::of(Outcome::Refused, Reason::Progressing, message))
+                Ok(Verdict::blocked(Reason::Progressing, message))
             }
             (ChangeAction::Lower, LoweringRun::UnlessBlocked(state)) => {
                 self.lower_or_clamp(topic, record, intent, Some(state)).await
@@ -349,7 +349,7 @@ impl Changes<'_> {
             ""
         };
         let message = format!("{topic}: {change} applied{known}");
-        let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, message);
+        let mut verdict = Verdict::applied(message);
         for unknown in edits {
             let key = text::name(&unknown.name);
             verdict.add_not_checked(format!("what {key} deletes; Tidemark does not know this setting"));
@@ -418,7 +418,7 @@ impl Changes<'_> {
         if let Some(why) = LoweringBasis::new(self.cluster, record, intent).objection() {
             let change = describe(&intent.before, &intent.after);
             let message = format!("{topic}: {change} blocked: {}", why.message);
-            return Ok(Verdict::of(Outcome::Refused, why.reason, message));
+            return Ok(Verdict::blocked(why.reason, message));
         }
         let changed = self.run_change(topic, record, intent, Apply::new).await?;
         Ok(verdict_after(topic, changed))
@@ -560,7 +560,7 @@ fn verdict_after(topic: &str, changed: Changed) -> Verdict {
                 _ => "rolled back",
             };
             let message = format!("{topic}: the change was {fate}: {cause}");
-            let mut verdict = Verdict::of(Outcome::Refused, Reason::Progressing, message);
+            let mut verdict = Verdict::blocked(Reason::Progressing, message);
             verdict.add_sentence(CHECKED_AGAIN);
             verdict
         }

@@ -79,7 +79,7 @@ pub(super) async fn delete(
             cluster.topics().remove(topic).await?;
         }
         let message = format!("there is no topic {topic}");
-        return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
+        return Ok(Verdict::unchanged(message));
     };
     if is_created_anew(&record, metadata) {
         if !request.dry_run {
@@ -128,11 +128,7 @@ pub(super) async fn delete(
     let allowed_since_ms = match Permit::delete_topic(&decision, metadata, evidence) {
         Err(DeletionBlocked::NotDue(due_ms)) => {
             let message = format!("{topic}: {}", describe_pending(due_ms, now_ms));
-            return Ok(Verdict::of(
-                Outcome::Refused,
-                Reason::DeletionUnconfirmed,
-                message,
-            ));
+            return Ok(Verdict::blocked(Reason::DeletionUnconfirmed, message));
         }
         Err(DeletionBlocked::Blocked) => None,
         Err(DeletionBlocked::ReadToEndSince(since_ms)) => {
@@ -179,7 +175,7 @@ async fn delay(
     let now_ms = cluster.now_ms();
     if let Some(due_ms) = record.deletion_due_ms() {
         let message = format!("{topic}: {}", describe_pending(due_ms, now_ms));
-        return Ok(Verdict::of(Outcome::Unchanged, Reason::Applied, message));
+        return Ok(Verdict::unchanged(message));
     }
     record.delay_deletion(now_ms.saturating_add(delay_ms));
     // Trim has ended, so the groups that read on need no room in the record of the deletion.
@@ -190,7 +186,7 @@ async fn delay(
     cluster.topics().store(topic, &record).await?;
     let message = describe_delay(topic, delay_ms);
     cluster.emit(EventKind::TopicChanged, topic, &record, message.clone());
-    Ok(Verdict::of(Outcome::Applied, Reason::Applied, message))
+    Ok(Verdict::applied(message))
 }
 
 /// Drops the pending deletions of the topics that another client has deleted.
@@ -234,7 +230,7 @@ async fn release(
         cluster.topics().store(topic, &record).await?;
     }
     let message = format!("topic {topic} stays on the cluster, without an owner{why}");
-    Ok(Verdict::of(Outcome::Applied, Reason::Applied, message))
+    Ok(Verdict::applied(message))
 }
 
 /// Whether the topic has another id than when it was last declared.

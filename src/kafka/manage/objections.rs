@@ -1,5 +1,5 @@
 //! What stops a lowering that the guard allows: the check has gone by a declaration or a clock that is out of date.
-use tidemark_core::contract::{NotApplied, Outcome, Owner, PendingChange, ReadersPolicy, Verdict};
+use tidemark_core::contract::{NotApplied, Owner, PendingChange, ReadersPolicy, Verdict};
 use tidemark_core::decision::{Action, Alteration, Doubt, Facts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
@@ -81,7 +81,7 @@ pub(super) fn held_back(topic: &str, pending: PendingChange) -> PendingChange {
     let verdict = Verdict {
         pending: true,
         changes: pending.verdict.changes,
-        ..Verdict::of(Outcome::Refused, Reason::Invalid, message)
+        ..Verdict::blocked(Reason::Invalid, message)
     };
     PendingChange { verdict, ..pending }
 }

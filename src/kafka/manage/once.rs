@@ -114,7 +114,7 @@ impl OneChange<'_> {
             return None;
         };
         let message = format!("{}: another client has {what} since the plan", self.topic);
-        Some(Verdict::of(Outcome::Refused, reason, message))
+        Some(Verdict::blocked(reason, message))
     }
 }
 
@@ -423,7 +423,7 @@ fn blocked_or_failed(topic: &str, error: StorageError) -> ChangeEnd {
     match error.not_applied().reason {
         reason @ (Reason::ReplicaOffline | Reason::TopicMissing) => {
             let message = format!("{topic}: {}", text::without_topic(topic, &error.to_string()));
-            ChangeEnd::Decided(Box::new(Verdict::of(Outcome::Refused, reason, message)))
+            ChangeEnd::Decided(Box::new(Verdict::blocked(reason, message)))
         }
         _ => ChangeEnd::Failed(error),
     }

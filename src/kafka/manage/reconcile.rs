@@ -3,8 +3,8 @@ use std::sync::Arc;
 
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tidemark_core::contract::{
-    DeleteTopic, DesiredTopic, EngineEvent, EventKind, NotApplied, ObservedTopic, Outcome, OwnedTopic,
-    PendingChange, Verdict,
+    DeleteTopic, DesiredTopic, EngineEvent, EventKind, NotApplied, ObservedTopic, OwnedTopic, PendingChange,
+    Verdict,
 };
 use tidemark_core::decision::under_rules;
 use tidemark_core::origin::Origin;
@@ -231,7 +231,7 @@ impl Manager {
         if desired.paused {
             self.cluster.topics().store(topic, &record).await?;
             let message = format!("{topic} is paused");
-            return Ok(Verdict::of(Outcome::Refused, Reason::Paused, message));
+            return Ok(Verdict::blocked(Reason::Paused, message));
         }
         record.remembered.declared_topic_id = Some(format_id(metadata.id));
         if record.change.pending().is_some() && repeated.is_none() {
@@ -284,7 +284,7 @@ impl Manager {
         self.cluster.expect_overrides(topic, &desired.config);
         self.cluster.observer.outdate(topic);
         let message = format!("topic {topic} was created");
-        let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, message);
+        let mut verdict = Verdict::applied(message);
         verdict.created = true;
         self.cluster
             .emit(EventKind::TopicCreated, topic, record, verdict.message.clone());

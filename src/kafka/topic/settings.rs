@@ -1,7 +1,7 @@
 //! Which settings a topic should have, and what is known of others who write them.
 use std::sync::Arc;
 
-use tidemark_core::contract::{Outcome, Verdict};
+use tidemark_core::contract::Verdict;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::{Overrides, shared};
 
@@ -37,7 +37,7 @@ impl CompetingWriter {
                 FLIPS_WITHIN_MS / 60_000
             ),
         };
-        Verdict::of(Outcome::Refused, Reason::Conflict, message)
+        Verdict::blocked(Reason::Conflict, message)
     }
 }
 

@@ -370,7 +370,7 @@ mod tests {
     #[test]
     fn unenforced_access_neither_denies_a_change_nor_hides_what_does() {
         let answer = |reason, readers| {
-            let mut verdict = Verdict::of(Outcome::Refused, reason, "open".to_owned());
+            let mut verdict = Verdict::blocked(reason, "open".to_owned());
             verdict.not_applied = vec![NotApplied::new(Reason::AccessNotEnforced, "open")];
             verdict.readers_at_risk = readers;
             let part = take_unenforced_access(&mut verdict);
@@ -441,7 +441,7 @@ mod tests {
             reader.position = None;
         }
         all.push(verdict(Outcome::Refused, Reason::ReaderUnknown, readers));
-        let mut message = Verdict::of(Outcome::Refused, Reason::PartitionDecrease, long);
+        let mut message = Verdict::blocked(Reason::PartitionDecrease, long);
         message.more_readers_at_risk = u32::MAX;
         all.push(Answer::from(Ok(message)));
         for answer in all {

@@ -17,7 +17,7 @@ use kube::api::DynamicObject;
 use kube::core::admission::{AdmissionRequest, AdmissionResponse, AdmissionReview};
 use kube::{Client, ResourceExt as _};
 use serde_json::json;
-use tidemark_core::contract::{NotApplied, Outcome, Verdict};
+use tidemark_core::contract::{NotApplied, Verdict};
 use tidemark_core::decision::shorter_min_age;
 use tidemark_core::keys::effects::{decide_alike, only_raises};
 use tidemark_core::reason::Reason;
@@ -228,7 +228,7 @@ impl KafkaTopicWebhook {
                 .applied_before()
                 .and_then(|old| check::read(old, cluster).ok());
             if before.is_some_and(|before| only_raises(&before.desired.config, &read.desired.config)) {
-                let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, String::new());
+                let mut verdict = Verdict::applied(String::new());
                 verdict.add_warning(format!(
                     "it deletes nothing sooner than the spec before; the live topic was not checked: {}",
                     why.message

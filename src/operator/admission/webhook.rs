@@ -212,7 +212,7 @@ async fn verdict<S: Storage>(
          as after a restore, set spec.adopt to true",
         owner.namespace, owner.name
     );
-    Ok(Verdict::of(Outcome::Refused, Reason::Conflict, message))
+    Ok(Verdict::blocked(Reason::Conflict, message))
 }
 
 /// What the storage of a topic says about a change, if it does so in time.

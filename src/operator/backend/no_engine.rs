@@ -1,7 +1,7 @@
 //! What stands for the engine in an operator that has none.
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tidemark_core::contract::{
-    DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, Outcome, Problem, ProblemCode, Verdict,
+    DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, Problem, ProblemCode, Verdict,
 };
 use tidemark_core::reason::Reason;
 
@@ -29,11 +29,7 @@ impl Storage for NoEngine {
     }
 
     async fn plan(&self, _: &str, _: &DesiredTopic) -> Result<Verdict, StorageError> {
-        Ok(Verdict::of(
-            Outcome::Refused,
-            Reason::Unsupported,
-            MESSAGE.to_owned(),
-        ))
+        Ok(Verdict::blocked(Reason::Unsupported, MESSAGE.to_owned()))
     }
 
     async fn apply(&self, _: &str, _: &DesiredTopic) -> Result<Verdict, StorageError> {

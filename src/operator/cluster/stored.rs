@@ -3,9 +3,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
-use tidemark_core::contract::{
-    DeclaredReader, DesiredTopic, Outcome, Owner, PendingChange, ReadersPolicy, Verdict,
-};
+use tidemark_core::contract::{DeclaredReader, DesiredTopic, Owner, PendingChange, ReadersPolicy, Verdict};
 use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
@@ -75,7 +73,7 @@ pub(super) fn of_topic(topic: &Topic, us: &Owner) -> TopicRecord {
             partition_config: Vec::new(),
             verdict: Verdict {
                 changes: plan.changes.clone(),
-                ..Verdict::of(Outcome::Refused, reason, message)
+                ..Verdict::blocked(reason, message)
             },
         }
     });

@@ -1,7 +1,7 @@
 //! A KafkaTopic as the guard checks it, and the verdict where it cannot.
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
-use tidemark_core::contract::{DeclaredReader, NotApplied, OnLoss, Outcome, ReadersPolicy, Verdict};
+use tidemark_core::contract::{DeclaredReader, NotApplied, OnLoss, ReadersPolicy, Verdict};
 use tidemark_core::reason::Reason;
 
 use super::{api, denials, lifetimes};
@@ -138,13 +138,13 @@ fn listed(errors: impl Iterator<Item = String>) -> String {
 
 /// The verdict on a KafkaTopic with these errors.
 pub(crate) fn invalid(errors: &InvalidKafkaTopic) -> Verdict {
-    Verdict::of(Outcome::Refused, Reason::Invalid, format!("invalid: {errors}"))
+    Verdict::blocked(Reason::Invalid, format!("invalid: {errors}"))
 }
 
 /// The verdict where no check could be made: blocked.
 pub(crate) fn unchecked(why: &NotApplied) -> Verdict {
     let message = format!("it cannot be checked: {}", why.message);
-    Verdict::of(Outcome::Refused, why.reason, message)
+    Verdict::blocked(why.reason, message)
 }
 
 /// The verdict on a deletion that could not be checked and cannot wait: blocked, with the ways out.

@@ -2,7 +2,7 @@
 //! after its admission. So a duplicate is held until then, and is checked when its hold ends.
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
-use tidemark_core::contract::{Outcome, Verdict};
+use tidemark_core::contract::Verdict;
 use tidemark_core::reason::Reason;
 
 use super::review;
@@ -33,7 +33,7 @@ pub(crate) fn verdict<'a>(
         "{topic}: KafkaTopic {name} declares this topic too, and Strimzi applies only that one; this one is checked \
          when that is gone. To hand the topic over, annotate {name} with {MANAGED_ANNOTATION}: \"false\""
     );
-    (precedence(first) < precedence(object)).then(|| Verdict::of(Outcome::Refused, Reason::Conflict, message))
+    (precedence(first) < precedence(object)).then(|| Verdict::blocked(Reason::Conflict, message))
 }
 
 /// The verdict on the deletion of a KafkaTopic if one of `others` still declares its topic, as its successor does
@@ -51,7 +51,7 @@ pub(crate) fn deletion_verdict<'a>(
         other.name_any(),
         object.name_any()
     );
-    Some(Verdict::of(Outcome::Refused, Reason::Conflict, message))
+    Some(Verdict::blocked(Reason::Conflict, message))
 }
 
 fn declares_same_topic(object: &DynamicObject, other: &DynamicObject) -> bool {

@@ -196,5 +196,5 @@ fn taken(found: &ObservedTopic) -> Option<Verdict> {
         None => return None,
     };
     let message = format!("{}: {why}", found.name);
-    Some(Verdict::of(Outcome::Refused, Reason::Conflict, message))
+    Some(Verdict::blocked(Reason::Conflict, message))
 }

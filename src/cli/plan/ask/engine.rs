@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use tidemark_core::contract::{DesiredTopic, Outcome, ProblemCode, Verdict};
+use tidemark_core::contract::{DesiredTopic, ProblemCode, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::SystemClock;
@@ -29,7 +29,7 @@ impl<S: Storage> Planner for RunningEngine<'_, S> {
     async fn declared(&self, Declared { topic, desired, .. }: &Declared) -> anyhow::Result<Verdict> {
         let mut verdict = match preview::verdict(self.0, ManifestChange::Declared(topic, desired)).await {
             Err(error) if error.code() == Some(ProblemCode::Invalid) => {
-                Verdict::of(Outcome::Refused, Reason::Invalid, error.to_string())
+                Verdict::blocked(Reason::Invalid, error.to_string())
             }
             verdict => verdict?,
         };
@@ -86,7 +86,7 @@ impl Planner for AtRest {
         let Declared { topic, desired, .. } = declared;
         let verdict = match self.plan(topic.topic_name(), &preview::requested(topic, desired)) {
             Err(OfflineError::Refused(refusal)) if refusal.problem().code == ProblemCode::Invalid => {
-                Verdict::of(Outcome::Refused, Reason::Invalid, refusal.to_string())
+                Verdict::blocked(Reason::Invalid, refusal.to_string())
             }
             verdict => verdict?,
         };

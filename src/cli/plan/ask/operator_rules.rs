@@ -61,7 +61,7 @@ impl ClaimedNames {
         let message = format!(
             "{name}: {place} declares topic {other}; only the Topic that is applied first gets its topic"
         );
-        Verdict::of(Outcome::Refused, reason, message)
+        Verdict::blocked(reason, message)
     }
 }
 

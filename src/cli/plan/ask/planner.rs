@@ -97,7 +97,7 @@ async fn answer<'a>(
     if let ClusterBinding::Rejected(rejection) = &question.manifest().cluster
         && question.needs_check()
     {
-        let verdict = Verdict::of(Outcome::Refused, rejection.reason, rejection.message.clone());
+        let verdict = Verdict::blocked(rejection.reason, rejection.message.clone());
         return Ok((question, verdict));
     }
     let verdict = match question {
@@ -149,11 +149,7 @@ async fn deletion(planner: &impl Planner, deleted: &Declared) -> anyhow::Result<
         return Ok(verdict);
     }
     if deleted.topic.is_paused() {
-        return Ok(Verdict::of(
-            Outcome::Refused,
-            Reason::Paused,
-            PAUSED_MESSAGE.to_owned(),
-        ));
+        return Ok(Verdict::blocked(Reason::Paused, PAUSED_MESSAGE.to_owned()));
     }
     let verdict = planner.deleted(deleted).await;
     verdict.with_context(|| format!("plan the deletion of what {} declared", deleted.file))

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, anyhow};
 use clap::Args;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use tidemark_core::contract::{DesiredTopic, Outcome, ProblemCode, TrimPolicy, Verdict};
+use tidemark_core::contract::{DesiredTopic, ProblemCode, TrimPolicy, Verdict};
 use tidemark_core::keys::TopicKey;
 use tidemark_core::names::matches;
 use tidemark_core::reason::Reason;
@@ -195,7 +195,7 @@ impl SettingsFlags {
             let mut verdict = match planner.settings(topic, &former.config, &desired).await {
                 // One topic that cannot have these settings does not hide the verdicts on the others.
                 Err(error) if topics.len() > 1 && is_invalid(&error) => {
-                    Verdict::of(Outcome::Refused, Reason::Invalid, error.to_string())
+                    Verdict::blocked(Reason::Invalid, error.to_string())
                 }
                 verdict => verdict.with_context(|| format!("plan {topic}"))?,
             };

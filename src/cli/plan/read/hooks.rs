@@ -2,8 +2,7 @@
 //!
 //! A hook is deleted before it is created again, and its topic with it.
 use kube::ResourceExt as _;
-use tidemark_core::contract::{DeletionPolicy, Outcome, Verdict};
-use tidemark_core::reason::Reason;
+use tidemark_core::contract::{DeletionPolicy, Verdict};
 use tidemark_core::telemetry::text::shortened;
 use tidemark_core::units::MINUTE_MS;
 use tidemark_operator::resource::topic::Topic;
@@ -73,7 +72,7 @@ pub fn kept(gone: &Declared) -> Option<Question> {
         "the resource leaves the files and stays in Kubernetes; topic {} keeps its data",
         topic.topic_name()
     );
-    let mut verdict = Verdict::of(Outcome::Applied, Reason::Applied, message);
+    let mut verdict = Verdict::applied(message);
     verdict.add_warning(format!(
         "it is kept by {}; a tool that does not honour this deletes the topic",
         tools.join(" and by ")

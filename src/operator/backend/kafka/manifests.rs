@@ -204,5 +204,5 @@ fn condition(error: PlanError) -> Result<Verdict, StorageError> {
         // Also a missing permission: the operator has credentials of its own.
         _ => return Err(error),
     };
-    Ok(Verdict::of(Outcome::Refused, reason, error.to_string()))
+    Ok(Verdict::blocked(reason, error.to_string()))
 }

@@ -55,8 +55,8 @@ fn a_user_who_pauses_a_held_topic_owns_the_pause() {
 
 #[test]
 fn a_verdict_holds_denies_or_ends_a_hold() {
-    let blocked = Verdict::of(Outcome::Refused, Reason::SlowReader, "now".to_owned());
-    let safe = Verdict::of(Outcome::Applied, Reason::Applied, String::new());
+    let blocked = Verdict::blocked(Reason::SlowReader, "now".to_owned());
+    let safe = Verdict::applied(String::new());
     let old = object(1, &hold("before"));
     let (unpaused, edited) = (object(1, &json!({})), object(2, &hold("before")));
     for (new, verdict, effect, expected) in [
