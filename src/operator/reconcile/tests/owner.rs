@@ -54,6 +54,41 @@ async fn the_owner_stays_the_owner_until_it_is_gone() {
     assert_eq!(first.metadata.uid.as_deref(), Some("u1"));
 }
 
+#[tokio::test]
+async fn who_gets_a_topic_that_another_resource_has_or_had() {
+    let unknown = || Existence::Unknown("no response".to_owned());
+    // Whether the former owner has released the topic, whether it exists, and whether the topic goes to a Topic of its
+    // name, to one of another name with `adopt`, and to one without.
+    for (is_released, existence, expected) in [
+        (false, Existence::Exists, [true, false, false]),
+        (false, unknown(), [true, false, false]),
+        (false, Existence::Gone, [true, true, false]),
+        (false, Existence::Moved, [true, true, true]),
+        (true, Existence::Exists, [true, true, false]),
+        (true, unknown(), [true, true, false]),
+        (true, Existence::Gone, [true, true, false]),
+        (true, Existence::Moved, [true, true, false]),
+    ] {
+        let mut taken = Vec::new();
+        for (name, adopts) in [("orders", false), ("second", true), ("second", false)] {
+            let mut scene = Scene::new("{}");
+            scene.settle().await;
+            for topic in scene.storage().topics.lock().values_mut() {
+                topic.retained_for = topic.owner.take_if(|_| is_released);
+            }
+            scene.edit(&format!("{{topicName: orders, adopt: {adopts}}}"));
+            scene.topic.metadata.name = Some(name.to_owned());
+            scene.topic.metadata.uid = Some("u2".to_owned());
+            scene.topic.status = None;
+            scene.other_owner = existence.clone();
+            scene.settle().await;
+            let owner = scene.storage().topics.lock()["orders"].owner.clone();
+            taken.push(owner.is_some_and(|owner| owner.uid == "u2"));
+        }
+        assert_eq!(taken, expected, "released: {is_released}, {existence:?}");
+    }
+}
+
 /// An owner that cannot be read, and whether the source is not allowed to.
 struct Unreadable {
     is_hidden: bool,
