@@ -318,14 +318,19 @@ fn blocked_by_observation(
             );
             Some(NotApplied::new(Reason::Conflict, message))
         }
-        // Only a resource of the same name gets the data of its predecessor without `spec.adopt`.
-        Ownership::Orphaned(owner) if !owner.has_name_of(us) && topic.spec.adopt != Some(true) => {
+        Ownership::Orphaned(owner) if !may_succeed(topic, us, &owner) => {
             Some(SpecRejection::Retained { name, owner }.into())
         }
         Ownership::Unowned | Ownership::Ours | Ownership::Orphaned(_) | Ownership::Moved(_) => topic
             .is_paused()
             .then(|| NotApplied::new(Reason::Paused, PAUSED_MESSAGE)),
     }
+}
+
+/// Whether `topic`, which `us` identifies, gets the records that were kept for `former`. Only a resource of the same
+/// name does without `spec.adopt`.
+pub(crate) fn may_succeed(topic: &Topic, us: &Owner, former: &Owner) -> bool {
+    former.has_name_of(us) || topic.spec.adopt == Some(true)
 }
 
 fn decide_deletion(

@@ -15,6 +15,7 @@ use tokio::sync::{RwLock, watch};
 
 use super::{Shared, WatchedResources, WorkerRole, stored};
 use crate::backend::storage::Backend as _;
+use crate::plan::may_succeed;
 use crate::reconcile::Reconciler;
 use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
 use crate::resource::overdue_deletion::OverdueDeletion;
@@ -365,8 +366,10 @@ fn needs_adoption(kept: &TopicRecord, topic: &Topic, us: &Owner) -> bool {
         .status
         .as_ref()
         .is_some_and(|status| !status.owned_keys.is_empty());
-    let is_of_another = kept.former_owner().is_some_and(|former| !former.has_name_of(us));
-    is_of_another && topic.spec.adopt != Some(true) && !has_owned
+    !has_owned
+        && kept
+            .former_owner()
+            .is_some_and(|former| !may_succeed(topic, us, former))
 }
 
 fn created(topic: &Topic) -> Option<Timestamp> {

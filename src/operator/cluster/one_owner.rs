@@ -13,6 +13,7 @@ use super::same_brokers::{ANSWERS_WITHIN, Route};
 use super::{KafkaClusters, stored};
 use crate::api_server::unlisted::Unlisted;
 use crate::backend::storage::Storage as _;
+use crate::plan::may_succeed;
 use crate::resource::manifest::Key;
 use crate::resource::topic::Topic;
 
@@ -221,10 +222,7 @@ fn conflict(
             Some(theirs) => Precedence::new(theirs, claimant.route) < Precedence::new(topic, ours),
             None if claimant.is_forbidden => true,
             None => {
-                our_id.is_some()
-                    && !claimant.owner.has_name_of(&us)
-                    && topic.spec.adopt != Some(true)
-                    && topic_id(topic).is_none()
+                our_id.is_some() && !may_succeed(topic, &us, &claimant.owner) && topic_id(topic).is_none()
             }
         };
         has_right
