@@ -15,7 +15,7 @@ use tidemark_core::contract::{
     DesiredTopic, InForce, NotApplied, ObservedTopic, Outcome, PendingChange, ProblemCode, ValueSource,
     Verdict, list_readers,
 };
-use tidemark_core::reason::{Progress, Reason};
+use tidemark_core::reason::Reason;
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::spec_rules::{self, StorageKind};
 use tidemark_core::storage::StorageError;
@@ -26,8 +26,7 @@ use self::capacity::{capacity, fits, number};
 use super::notes;
 use super::plan::{Observation, PAUSED_MESSAGE, ReconcilePlan, differences, is_in_force};
 use crate::resource::conditions::{
-    self, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RECONCILING, RETENTION_APPLIED, STALLED,
-    STORAGE_HEALTHY,
+    self, ConditionStatus, EXPOSED, Finding, PAUSED, READY, RETENTION_APPLIED, STORAGE_HEALTHY,
 };
 use crate::resource::status::{
     MAX_LISTED, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition, StatusReaderAtRisk,
@@ -306,13 +305,7 @@ fn findings(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> Vec<Finding> {
     let ready = ready(facts, &retention, &storage);
     let mut all = Vec::new();
     if ready.state != ConditionStatus::True {
-        // kstatus: one of the two, or none under pause.
-        let kind = match ready.reason.progress() {
-            Progress::Settled => None,
-            Progress::Reconciling => Some(RECONCILING),
-            Progress::Stalled => Some(STALLED),
-        };
-        all.extend(kind.map(|kind| Finding {
+        all.extend(conditions::of_progress(ready.reason).map(|kind| Finding {
             kind,
             state: ConditionStatus::True,
             reason: ready.reason,

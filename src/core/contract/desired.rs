@@ -21,6 +21,11 @@ pub struct Owner {
 }
 
 impl Owner {
+    /// `namespace/name`.
+    pub fn qualified_name(&self) -> String {
+        format!("{}/{}", self.namespace, self.name)
+    }
+
     /// Whether both have the same name: only one can exist, so this is a successor of the other.
     pub fn has_name_of(&self, other: &Self) -> bool {
         self.namespace == other.namespace && self.name == other.name

@@ -12,7 +12,10 @@ use serde_json::{Value, json};
 use crate::metrics::OperatorMetrics;
 use crate::resource::bounded::{Bounded, Readable};
 use crate::resource::topic::{Topic, TopicStatus};
-use crate::resource::{MANAGER, conditions};
+use crate::resource::{MANAGER, conditions, patch_params};
+
+/// How often a status is sent to a resource that others keep changing.
+const MAX_ATTEMPTS: usize = 5;
 
 /// Applies the whole status of the operator; returns the new version, `None` if the resource no longer
 /// exists. The API server ignores the uid here, so the write names the version that was read, and is repeated
@@ -87,10 +90,7 @@ async fn remove_outdated(
     let removals = paths.iter().map(|path| json!({"op": "remove", "path": path}));
     let patch = serde_json::from_value([same].into_iter().chain(removals).collect())
         .map_err(kube::Error::SerdeError)?;
-    let parameters = PatchParams {
-        field_manager: Some(MANAGER.to_owned()),
-        ..PatchParams::default()
-    };
+    let parameters = patch_params();
     let patched = api
         .patch_status(&topic.name_any(), &parameters, &Patch::Json::<()>(patch))
         .await;
@@ -121,7 +121,7 @@ where
     let name = resource.name_any();
     let parameters = PatchParams::apply(MANAGER).force();
     let mut version = resource.resource_version();
-    for last in [false, false, false, false, true] {
+    for attempt in 1..=MAX_ATTEMPTS {
         let body = json!({
             "apiVersion": K::api_version(&()),
             "kind": K::kind(&()),
@@ -133,12 +133,14 @@ where
         match written {
             Ok(written) => return Ok(Some(written.0)),
             Err(kube::Error::Api(answer)) if answer.code == 404 => return Ok(None),
-            Err(kube::Error::Api(answer)) if answer.code == 409 && !last => match api.get_opt(&name).await? {
-                Some(found) if found.uid() == resource.uid() => {
-                    version = found.resource_version();
+            Err(kube::Error::Api(answer)) if answer.code == 409 && attempt < MAX_ATTEMPTS => {
+                match api.get_opt(&name).await? {
+                    Some(found) if found.uid() == resource.uid() => {
+                        version = found.resource_version();
+                    }
+                    _ => return Ok(None),
                 }
-                _ => return Ok(None),
-            },
+            }
             Err(error) => return Err(error),
         }
     }

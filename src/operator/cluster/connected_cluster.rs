@@ -19,6 +19,7 @@ use crate::plan::may_succeed;
 use crate::reconcile::Reconciler;
 use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};
 use crate::resource::overdue_deletion::OverdueDeletion;
+use crate::resource::owner;
 use crate::resource::reader_rules::TopicDefaults;
 use crate::resource::topic::Topic;
 
@@ -168,7 +169,7 @@ impl ConnectedCluster {
 
     /// What [`Self::restore`] needs.
     pub(super) fn owners(&self) -> BTreeMap<String, String> {
-        let owner = |record: &TopicRecord| record.last_owner().map(qualified);
+        let owner = |record: &TopicRecord| record.last_owner().map(Owner::qualified_name);
         self.fitting("topicOwners", MOST_OWNER_BYTES, owner, String::len)
     }
 
@@ -225,7 +226,7 @@ impl ConnectedCluster {
             self.full_fields.lock().remove(field);
         } else if self.full_fields.lock().insert(field) {
             tracing::warn!(
-                cluster = qualified(&owner(&*self.resource())),
+                cluster = self.resource().qualified_name(),
                 left_out = left_out.len(),
                 first = left_out.keys().next(),
                 "status.{field} is full at {max_bytes} bytes; a restart forgets it for the topics that are left \
@@ -349,7 +350,8 @@ fn succeeding(former: &TopicRecord, topic: &Topic, us: &Owner) -> TopicRecord {
 /// The recorded owners first, then the oldest.
 fn by_precedence(recorded: &KafkaClusterStatus, mut topics: Vec<Arc<Topic>>) -> Vec<Arc<Topic>> {
     topics.sort_by_cached_key(|topic| {
-        let is_recorded = recorded.topic_owners.get(topic.topic_name()) == Some(&qualified(&owner(&**topic)));
+        let is_recorded =
+            recorded.topic_owners.get(topic.topic_name()) == Some(&owner(&**topic).qualified_name());
         (!is_recorded, created(topic), topic.uid())
     });
     topics
@@ -374,17 +376,4 @@ fn needs_adoption(kept: &TopicRecord, topic: &Topic, us: &Owner) -> bool {
 
 fn created(topic: &Topic) -> Option<Timestamp> {
     topic.metadata.creation_timestamp.as_ref().map(|time| time.0)
-}
-
-fn qualified(owner: &Owner) -> String {
-    format!("{}/{}", owner.namespace, owner.name)
-}
-
-/// A resource as an owner.
-pub fn owner<K: kube::Resource>(resource: &K) -> Owner {
-    Owner {
-        uid: resource.uid().unwrap_or_default(),
-        namespace: resource.namespace().unwrap_or_default(),
-        name: resource.name_any(),
-    }
 }

@@ -8,13 +8,14 @@ use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::SpecRejection;
 use tidemark_kafka::TopicRecord;
 
-use super::connected_cluster::{ConnectedCluster, owner};
+use super::connected_cluster::ConnectedCluster;
 use super::same_brokers::{ANSWERS_WITHIN, Route};
 use super::{KafkaClusters, stored};
 use crate::api_server::unlisted::Unlisted;
 use crate::backend::storage::Storage as _;
 use crate::plan::may_succeed;
 use crate::resource::manifest::Key;
+use crate::resource::owner;
 use crate::resource::topic::Topic;
 
 /// What another KafkaCluster of the same id knows of a topic that a Topic owns or has owned through it.
@@ -172,7 +173,7 @@ impl KafkaClusters {
                 let ids = (claimant.topic_id.as_deref(), our_id.as_deref());
                 claimant.topic.is_none() && claimant.route.shares_topic_with(ours, ids)
             })?;
-        Some(format!("{}/{}", claimant.owner.namespace, claimant.owner.name))
+        Some(claimant.owner.qualified_name())
     }
 
     fn claimants<'a>(&self, routes: &'a [Route], ours: &Route, name: &str) -> Vec<Claimant<'a>> {

@@ -27,7 +27,7 @@ pub(super) fn stored(record: &TopicRecord) -> Option<PendingDeletion> {
     remembered.min_age_ms = None;
     Arc::make_mut(&mut remembered.defaults).retain(|key, _| effect(key) == Some(KeyEffect::Segments));
     Some(PendingDeletion {
-        owner: format!("{}/{}", owner.namespace, owner.name),
+        owner: owner.qualified_name(),
         uid: owner.uid.clone(),
         due_time: due.to_string(),
         readers: json!(record.policy().readers),

@@ -7,13 +7,13 @@ use tidemark_kafka::TopicRecords;
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
 use tidemark_kafka_client::KafkaClient;
 
-use super::connected_cluster::owner;
 use super::connection::connector;
 use super::worker::manages;
 use super::{Shared, discovery, stored};
 use crate::backend::kafka::KafkaStorage;
 use crate::resource::conditions::READY;
 use crate::resource::kafka_cluster::KafkaCluster;
+use crate::resource::owner;
 use crate::resource::topic::Topic;
 use crate::strimzi::guards::Guards;
 

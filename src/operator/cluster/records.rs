@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use kube::api::{Api, ObjectMeta, Patch, PatchParams};
+use kube::api::{Api, ObjectMeta, Patch};
 use kube::{Client, Resource};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -20,9 +20,9 @@ use super::status_writer::StatusWriter;
 use super::{pending_deletions, stored};
 use crate::api_error;
 use crate::metrics::OperatorMetrics;
-use crate::resource::MANAGER;
 use crate::resource::bounded::{Bounded, Readable};
 use crate::resource::kafka_cluster::KafkaCluster;
+use crate::resource::patch_params;
 use crate::resource::topic::Topic;
 
 /// A wave of lowerings stores 200 records at once, and the renewal of the lease would wait behind them all.
@@ -112,10 +112,7 @@ impl StatusRecords {
         );
         let patch = serde_json::from_value(patch.into()).map_err(|error| NotDurable(error.to_string()))?;
         let api: Api<Bounded<K>> = Api::namespaced(self.client.clone(), &resource.namespace);
-        let parameters = PatchParams {
-            field_manager: Some(MANAGER.to_owned()),
-            ..PatchParams::default()
-        };
+        let parameters = patch_params();
         let patched = api
             .patch_status(&resource.name, &parameters, &Patch::Json::<()>(patch))
             .await;

@@ -17,6 +17,7 @@ use crate::plan::has_finalizer;
 use crate::reconcile::Finalizer;
 use crate::resource::kafka_cluster::{GUARD_FINALIZER, KafkaCluster};
 use crate::resource::kafka_topic::MANAGED_ANNOTATION;
+use crate::resource::owner;
 use crate::resource::strimzi_spec::{KafkaTopicScope, StrimziEffect};
 use crate::resource::topic::Topic;
 use crate::resource::waiver::{WAIVER_ANNOTATION, Waiver};
@@ -112,7 +113,10 @@ pub(super) async fn finish(
     let mut topics = topics();
     topics.retain(|topic| topic.metadata.deletion_timestamp.is_some() && has_finalizer(topic));
     let mut remaining = Remaining {
-        topics: topics.iter().map(|topic| qualified(&**topic)).collect(),
+        topics: topics
+            .iter()
+            .map(|topic| owner(&**topic).qualified_name())
+            .collect(),
         ..Remaining::default()
     };
     remaining.topics.sort();
@@ -149,7 +153,7 @@ async fn still_denied(
         if !denials::is_attempted(object, deleted_ms) || !review::deletes_topic(object) {
             continue;
         }
-        let name = qualified(&**object);
+        let name = owner(&**object).qualified_name();
         match check::read_for_deletion(object, cluster) {
             Err(_) => denied.push((name, Reason::Invalid)),
             Ok(read) if tidemark_core::names::is_internal(read.topic.topic_name()) => {
@@ -187,14 +191,6 @@ async fn still_denied(
     }
     denied.sort();
     denied
-}
-
-fn qualified<K: kube::Resource>(resource: &K) -> String {
-    format!(
-        "{}/{}",
-        resource.namespace().unwrap_or_default(),
-        resource.name_any()
-    )
 }
 
 /// What still needs a cluster that is being deleted.

@@ -1,12 +1,12 @@
 //! The status of a KafkaCluster: a pure function of the resource and of the last poll.
 use tidemark_core::contract::NotApplied;
 use tidemark_core::names::matches;
-use tidemark_core::reason::{Progress, Reason};
+use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 use tidemark_kafka::ClusterState;
 
-use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};
+use crate::resource::conditions::{self, ConditionStatus, Finding, READY};
 use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterStatus};
 use crate::status::time;
 
@@ -83,12 +83,7 @@ pub fn status(
             Finding::new(READY, state, blocked.reason, message)
         }
     };
-    let kind = match ready.reason.progress() {
-        Progress::Settled => None,
-        Progress::Reconciling => Some(RECONCILING),
-        Progress::Stalled => Some(STALLED),
-    };
-    let progress = kind.map(|kind| Finding {
+    let progress = conditions::of_progress(ready.reason).map(|kind| Finding {
         kind,
         state: ConditionStatus::True,
         ..ready.clone()

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::connected_cluster::{ConnectedCluster, owner};
+use super::connected_cluster::ConnectedCluster;
 use super::connection::{SecretData, connector};
 use super::discovery::{self, Discovered, KafkaOrError};
 use super::kafka_topics::{self, KafkaTopic};
@@ -36,6 +36,7 @@ use crate::backend::kafka::KafkaStorage;
 use crate::backend::storage::Storage as _;
 use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster, KafkaClusterSpec};
 use crate::resource::manifest::Key;
+use crate::resource::owner;
 use crate::resource::schema::POLL_MS;
 use crate::resource::strimzi_spec::StrimziEffect;
 use crate::resource::topic::Topic;

@@ -3,7 +3,7 @@
 //!
 //! `Reconciling` and `Stalled` follow kstatus: present only while true, and never both, because kstatus takes
 //! the first of the two that it meets.
-use tidemark_core::reason::Reason;
+use tidemark_core::reason::{Progress, Reason};
 use tidemark_core::telemetry::text::truncated;
 
 use super::status::Condition;
@@ -41,6 +41,15 @@ const ORDER: &[&str] = &[
     PAUSED,
     EXPOSED,
 ];
+
+/// The one of the two conditions of kstatus that is true while `Ready` has this reason, if any.
+pub(crate) fn of_progress(reason: Reason) -> Option<&'static str> {
+    match reason.progress() {
+        Progress::Settled => None,
+        Progress::Reconciling => Some(RECONCILING),
+        Progress::Stalled => Some(STALLED),
+    }
+}
 
 /// Whether the operator sets conditions of this type.
 pub(crate) fn is_ours(kind: &str) -> bool {

@@ -32,5 +32,26 @@ pub(crate) mod value;
 pub mod waiver;
 pub mod weakening;
 
+use kube::api::PatchParams;
+use kube::{Resource, ResourceExt as _};
+use tidemark_core::contract::Owner;
+
 /// Name of the operator as field manager and as source of events.
 pub(crate) const MANAGER: &str = "tidemark-operator";
+
+/// The parameters of a patch by the operator that is no server-side apply.
+pub(crate) fn patch_params() -> PatchParams {
+    PatchParams {
+        field_manager: Some(MANAGER.to_owned()),
+        ..PatchParams::default()
+    }
+}
+
+/// A resource as the owner of a topic.
+pub(crate) fn owner(resource: &impl Resource) -> Owner {
+    Owner {
+        uid: resource.uid().unwrap_or_default(),
+        namespace: resource.namespace().unwrap_or_default(),
+        name: resource.name_any(),
+    }
+}

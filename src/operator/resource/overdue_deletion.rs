@@ -23,7 +23,7 @@ pub struct OverdueDeletion {
 impl OverdueDeletion {
     /// The deletion of `topic` for `owner`, which waits because of `why`.
     pub fn new(topic: &str, owner: &Owner, why: &NotApplied) -> Self {
-        let owner = format!("{}/{}", owner.namespace, owner.name);
+        let owner = owner.qualified_name();
         let cause = format!(
             "deletionDelay is over, and topic {topic} is still there: {}",
             why.message

@@ -2,14 +2,14 @@
 //! outlast it. Any replica may deny one, and the leader reads the record, also after a restart.
 use futures::StreamExt as _;
 use k8s_openapi::jiff::Timestamp;
-use kube::api::{DynamicObject, Patch, PatchParams};
+use kube::api::{DynamicObject, Patch};
 use kube::{Client, ResourceExt as _};
 use serde_json::json;
 use tidemark_core::reason::Reason;
 
 use super::api;
 use crate::api_error;
-use crate::resource::MANAGER;
+use crate::resource::patch_params;
 use crate::status::time;
 
 /// When a deletion was last denied, in RFC 3339. `NoReadersKnown` follows once one was denied for that reason.
@@ -58,10 +58,7 @@ pub(crate) fn record(client: &Client, objects: &[DynamicObject], without_reader:
         let (api, name) = (api::api_of(client, object), object.name_any());
         let metadata = json!({"uid": object.uid(), "annotations": {DENIED_ANNOTATION: text}});
         async move {
-            let parameters = PatchParams {
-                field_manager: Some(MANAGER.to_owned()),
-                ..PatchParams::default()
-            };
+            let parameters = patch_params();
             let patch = Patch::Merge(json!({"metadata": metadata}));
             if let Err(error) = api.patch(&name, &parameters, &patch).await {
                 tracing::warn!(

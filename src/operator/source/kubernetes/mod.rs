@@ -29,11 +29,11 @@ use std::time::{Duration, Instant};
 use futures::channel::mpsc::{UnboundedSender, unbounded};
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _, future, stream};
+use kube::Client;
 use kube::api::Api;
 use kube::runtime::events::Reporter;
 use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::runtime::{WatchStreamExt as _, predicates, watcher};
-use kube::{Client, ResourceExt as _};
 use parking_lot::Mutex;
 use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::reason::Reason;
@@ -64,6 +64,7 @@ use crate::events::TopicEvent;
 use crate::metrics::{OperatorMetrics, RunningReconciliation};
 use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
 use crate::resource::bounded::Bounded;
+use crate::resource::owner;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::{DeletionPolicy, FINALIZER, Topic};
 use crate::status::throttle::{STATS_INTERVAL, StatsWrites};
@@ -296,7 +297,7 @@ fn vanished_groups(topic: &Topic) -> Option<u64> {
 /// meanwhile, or if the operator stops.
 async fn reconcile<S: Backend>(reference: &ObjectRef<Topic>, context: &Context<S>) -> Option<Requeue> {
     let topic = context.watched(reference)?;
-    let (backend, us) = (context.clusters.backend_of(&topic), owner(&topic));
+    let (backend, us) = (context.clusters.backend_of(&topic), owner(&*topic));
     let latest = || {
         let watched = || {
             context
@@ -402,15 +403,6 @@ async fn reconcile_now<S: Backend, T: Backend>(
     };
     running.end(result, began.elapsed());
     requeue
-}
-
-/// A Topic as the owner of a topic.
-fn owner(topic: &Topic) -> Owner {
-    Owner {
-        uid: topic.uid().unwrap_or_default(),
-        namespace: topic.namespace().unwrap_or_default(),
-        name: topic.name_any(),
-    }
 }
 
 /// Reconciles a Topic, and writes the result to the API server: the finalizer, then the status, then the events.

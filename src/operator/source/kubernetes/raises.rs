@@ -9,13 +9,14 @@ use kube::core::NamespaceResourceScope;
 use kube::{Client, Resource, ResourceExt as _};
 use parking_lot::Mutex;
 
-use super::{ClusterSettings, owner};
+use super::ClusterSettings;
 use crate::api_error;
 use crate::backend::storage::Storage;
 use crate::cluster::{Shared, raises};
 use crate::reconcile::suspension;
 use crate::resource::bounded::{Bounded, Readable};
 use crate::resource::kafka_cluster::KafkaCluster;
+use crate::resource::owner;
 use crate::resource::topic::Topic;
 use crate::strimzi::guards::Guards;
 

@@ -10,11 +10,11 @@ use tokio::time::{Instant, sleep_until};
 use tracing::Instrument as _;
 
 use super::work_queue::{Lane, Priority};
-use super::{Context, owner, reconcile};
+use super::{Context, reconcile};
 use crate::backend::storage::Backend;
 use crate::cluster::TopicBackend;
-use crate::resource::desired;
 use crate::resource::topic::Topic;
+use crate::resource::{desired, owner};
 
 /// Reconciles the Topics that are `woken` or due, until the context stops. Reconciliations that have begun are then
 /// finished; they are aborted if this future is dropped.

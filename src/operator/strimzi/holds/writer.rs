@@ -1,7 +1,7 @@
 //! Writes the annotations and events of KafkaTopics.
 use futures::{Stream, StreamExt as _};
 use k8s_openapi::api::core::v1::ObjectReference;
-use kube::api::{DynamicObject, Patch, PatchParams};
+use kube::api::{DynamicObject, Patch};
 use kube::runtime::events::Reporter;
 use kube::{Client, ResourceExt as _};
 use serde_json::{Value, json};
@@ -10,8 +10,8 @@ use crate::api_error;
 use crate::api_server::publisher::EventPublisher;
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
-use crate::resource::MANAGER;
 use crate::resource::hold::{Annotations, HOLD_ANNOTATIONS};
+use crate::resource::{MANAGER, patch_params};
 use crate::strimzi::api;
 use crate::strimzi::lifetimes::StatusEdit;
 
@@ -64,10 +64,7 @@ impl KafkaTopicWriter {
     /// Merges annotations into the version that was listed.
     async fn patch(&self, object: &DynamicObject, annotations: Value) -> Option<DynamicObject> {
         let metadata = json!({"resourceVersion": object.resource_version(), "annotations": annotations});
-        let parameters = PatchParams {
-            field_manager: Some(MANAGER.to_owned()),
-            ..PatchParams::default()
-        };
+        let parameters = patch_params();
         let (api, patch) = (
             api::api_of(&self.client, object),
             Patch::Merge(json!({"metadata": metadata})),
