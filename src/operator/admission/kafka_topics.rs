@@ -30,13 +30,13 @@ use crate::api_error;
 use crate::backend::kafka::manifests::deleted_internal_kafka_topic;
 use crate::cluster::ClusterLookup;
 use crate::metrics::OperatorMetrics;
+use crate::resource::accepted_loss::AcceptedLoss;
 use crate::resource::bounded::Bounded;
 use crate::resource::hold::{self, Annotations};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::kafka_topic::StrimziTopic;
 use crate::resource::manifest::Key;
 use crate::resource::strimzi_spec::KafkaTopicScope;
-use crate::resource::waiver::Waiver;
 use crate::strimzi::live_topics::LiveTopics;
 use crate::strimzi::review::{self, KafkaTopicWrite, Propagation, ReviewOutcome};
 use crate::strimzi::{api, check, denials, duplicates, probe};
@@ -272,7 +272,7 @@ impl KafkaTopicWebhook {
                 );
             }
             // No answer of a broker could block it.
-            if Waiver::of_deletion().is_on(&read.topic) && read.desired.readers.min_age_ms.is_none() {
+            if AcceptedLoss::of_deletion().is_on(&read.topic) && read.desired.readers.min_age_ms.is_none() {
                 continue;
             }
             if let Some(verdict) = duplicates::deletion_verdict(object, others.iter().map(AsRef::as_ref)) {

@@ -15,12 +15,12 @@ use crate::api_error;
 use crate::api_server::finalizers::{self, FinalizerState};
 use crate::plan::has_finalizer;
 use crate::reconcile::Finalizer;
+use crate::resource::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
 use crate::resource::kafka_cluster::{GUARD_FINALIZER, KafkaCluster};
 use crate::resource::kafka_topic::MANAGED_ANNOTATION;
 use crate::resource::owner;
 use crate::resource::strimzi_spec::{KafkaTopicScope, StrimziEffect};
 use crate::resource::topic::Topic;
-use crate::resource::waiver::{WAIVER_ANNOTATION, Waiver};
 use crate::status::time;
 use crate::strimzi::listed::ListedKafkaTopics;
 use crate::strimzi::live_topics::{ClusterAccess, LiveTopics};
@@ -159,7 +159,7 @@ async fn still_denied(
             Ok(read) if tidemark_core::names::is_internal(read.topic.topic_name()) => {
                 denied.push((name, Reason::Unsupported));
             }
-            Ok(read) if Waiver::of_deletion().is_on(&read.topic) => {}
+            Ok(read) if AcceptedLoss::of_deletion().is_on(&read.topic) => {}
             Ok(read) => match duplicates::deletion_verdict(object, managed.iter().map(AsRef::as_ref)) {
                 Some(verdict) => denied.push((name, verdict.reason)),
                 None => to_check.push((name, read)),
@@ -218,9 +218,9 @@ impl Remaining {
                 *reason,
                 format!(
                     "the deletion of KafkaTopic {} is denied: wait if a reader is behind, or annotate it with \
-                 {MANAGED_ANNOTATION}: \"false\" to keep its topic, or with {WAIVER_ANNOTATION}: \"{}\"",
+                 {MANAGED_ANNOTATION}: \"false\" to keep its topic, or with {ACCEPT_LOSS_ANNOTATION}: \"{}\"",
                     first_few(&names),
-                    Waiver::of_deletion()
+                    AcceptedLoss::of_deletion()
                 ),
             ));
         }

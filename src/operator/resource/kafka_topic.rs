@@ -12,6 +12,7 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::text::shortened;
 use tidemark_core::{names, suggestions};
 
+use super::accepted_loss::ACCEPT_LOSS_ANNOTATION;
 use super::check;
 use super::contents::{InvalidResource, TopicKind};
 use super::desired::{self, Path, Violation, Violations};
@@ -23,7 +24,6 @@ use super::object::{self, DocumentMeta};
 use super::strimzi::STRIMZI_GROUP;
 use super::target::{self, Target};
 use super::topic::{ConfigValue, PAUSED_ANNOTATION, Readers, Topic, TopicSpec};
-use super::waiver::WAIVER_ANNOTATION;
 
 /// Ours: the YAML of a Topic's `spec.readers`.
 pub const READERS_ANNOTATION: &str = "tidemark.dev/readers";
@@ -312,7 +312,7 @@ fn readers_of(text: &str) -> Result<(Readers, ReadersPolicy), Vec<String>> {
             value: format!("{on_loss:?}"),
             message: format!(
                 "is not possible on a KafkaTopic: Strimzi applies no clamp, and a permission to lose records \
-                      would outlast the change; remove it, or use the annotation {WAIVER_ANNOTATION}"
+                      would outlast the change; remove it, or use the annotation {ACCEPT_LOSS_ANNOTATION}"
             ),
         });
     }

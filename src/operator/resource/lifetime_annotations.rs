@@ -4,11 +4,11 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::TRIM_NEEDS_DELETE;
 use tidemark_core::suggestions;
 
+use super::accepted_loss::ACCEPT_LOSS_ANNOTATION;
 use super::desired::{self, Path, Violation, Violations};
 use super::document::Node;
 use super::kafka_topic::READERS_ANNOTATION;
 use super::topic::{ConfigValue, TopicSpec, Trim};
-use super::waiver::WAIVER_ANNOTATION;
 
 /// Ours: `spec.trim.olderThan` of a Topic.
 pub(crate) const TRIM_ANNOTATION: &str = "tidemark.dev/trim-older-than";
@@ -29,7 +29,7 @@ const WRITTEN_BY_USERS: [&str; 5] = [
     MIN_AGE_ANNOTATION,
     MAX_AGE_ANNOTATION,
     READERS_ANNOTATION,
-    WAIVER_ANNOTATION,
+    ACCEPT_LOSS_ANNOTATION,
 ];
 
 /// Whether the name of an annotation is a misspelling of one of ours.
@@ -64,7 +64,7 @@ pub(super) fn read(
             _ if annotation.name != meant => {
                 violations.add(|| invalid(format!("is not known; did you mean {meant}?")))
             }
-            _ if [READERS_ANNOTATION, WAIVER_ANNOTATION].contains(&meant) => {}
+            _ if [READERS_ANNOTATION, ACCEPT_LOSS_ANNOTATION].contains(&meant) => {}
             None => violations.add(|| invalid("must be text, such as 3d; put a number in quotes".to_owned())),
             Some(older_than) if meant == TRIM_ANNOTATION => spec.trim = Some(Trim { older_than }),
             min_age if meant == MIN_AGE_ANNOTATION => spec.min_age = min_age,

@@ -1,4 +1,5 @@
 //! The resources Topic and KafkaCluster: types, schemas, manifests and status. Everything here is pure.
+pub mod accepted_loss;
 pub mod bounded;
 mod check;
 pub mod cluster_manifest;
@@ -29,7 +30,6 @@ mod tenants;
 pub mod topic;
 mod trim_rules;
 pub(crate) mod value;
-pub mod waiver;
 pub mod weakening;
 
 use kube::api::PatchParams;

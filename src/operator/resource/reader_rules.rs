@@ -8,13 +8,13 @@ use tidemark_core::names;
 use tidemark_core::names::matches;
 use tidemark_core::telemetry::text::shortened;
 
+use super::accepted_loss::AcceptedLoss;
 use super::cluster_manifest::ClusterManifest;
 use super::desired::{self, Path, PathStep, Violation, Violations};
 use super::document::{self, Node, Value};
 use super::kafka_cluster::KafkaCluster;
 use super::manifest::ValidationError;
 use super::topic::{ConfigValue, Readers, Topic, TopicSpec};
-use super::waiver::Waiver;
 use super::{check, object, schema};
 
 const TOPICS: &str = "topics";
@@ -127,7 +127,7 @@ fn longer(one: Option<ConfigValue>, other: Option<ConfigValue>) -> Option<Config
 pub struct ReaderRules {
     written: Vec<TopicRule>,
     policies: PolicyRules,
-    /// Topics, each with the words of a [`Waiver`].
+    /// Topics, each with the words of an [`AcceptedLoss`].
     accepted: Vec<(String, String)>,
     /// What the file is, if it is not a list.
     cluster: Option<Box<KafkaCluster>>,
@@ -230,10 +230,10 @@ impl ReaderRules {
     }
 
     /// Whether an entry accepts that this change of the topic loses records.
-    pub fn accepts(&self, topic: &str, waiver: &Waiver) -> bool {
+    pub fn accepts(&self, topic: &str, accepted_loss: &AcceptedLoss) -> bool {
         self.accepted
             .iter()
-            .any(|(name, words)| name == topic && waiver.is_written_as(words))
+            .any(|(name, words)| name == topic && accepted_loss.is_written_as(words))
     }
 
     fn add(&mut self, entry: &Node, path: &Path, violations: &mut Violations) {

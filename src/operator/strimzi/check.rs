@@ -5,6 +5,7 @@ use tidemark_core::contract::{DeclaredReader, NotApplied, OnLoss, ReadersPolicy,
 use tidemark_core::reason::Reason;
 
 use super::{api, denials, lifetimes};
+use crate::resource::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
 use crate::resource::bounded::{Readable as _, UNREADABLE};
 use crate::resource::desired::{self, Violation};
 use crate::resource::hold::HELD;
@@ -14,7 +15,6 @@ use crate::resource::lifetime_annotations::{MAX_AGE_ANNOTATION, TRIM_ANNOTATION}
 use crate::resource::manifest::ValidationError;
 use crate::resource::reader_rules::TopicDefaults;
 use crate::resource::topic::Topic;
-use crate::resource::waiver::{WAIVER_ANNOTATION, Waiver};
 
 /// Errors of one KafkaTopic that are named.
 const MAX_ERRORS: usize = 5;
@@ -81,8 +81,8 @@ pub fn add_defaults(
         return Err(weakens(&format!("{field} in {READERS_ANNOTATION}")));
     }
     let is_bound = cluster.binds_readers_in(topic.metadata.namespace.as_deref());
-    if is_bound && topic.annotations().contains_key(WAIVER_ANNOTATION) {
-        return Err(weakens(WAIVER_ANNOTATION));
+    if is_bound && topic.annotations().contains_key(ACCEPT_LOSS_ANNOTATION) {
+        return Err(weakens(ACCEPT_LOSS_ANNOTATION));
     }
     let defaults = cluster.defaults_for(topic.topic_name());
     if defaults == TopicDefaults::default() {
@@ -96,7 +96,7 @@ pub fn add_defaults(
     let when_none = topic.spec.readers.as_ref().and_then(|readers| readers.when_none);
     *policy = ReadersPolicy {
         when_none: when_none.unwrap_or(policy.when_none),
-        // Strimzi applies no clamp, and only a waiver accepts a loss.
+        // Strimzi applies no clamp, and only the annotation accepts a loss.
         on_loss: OnLoss::Refuse,
         ..merged
     };
@@ -152,8 +152,8 @@ pub(crate) fn unchecked_deletion(why: &NotApplied) -> Verdict {
     let mut verdict = unchecked(why);
     verdict.add_next_step(format!(
         "To keep the topic, annotate the KafkaTopic with {MANAGED_ANNOTATION}: \"false\"; to delete it unchecked, with \
-         {WAIVER_ANNOTATION}: \"{}\"",
-        Waiver::of_deletion()
+         {ACCEPT_LOSS_ANNOTATION}: \"{}\"",
+        AcceptedLoss::of_deletion()
     ));
     verdict
 }

@@ -10,6 +10,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 
 use super::{api, check, duplicates};
+use crate::resource::accepted_loss::ACCEPT_LOSS_ANNOTATION;
 use crate::resource::bounded::UNREADABLE;
 use crate::resource::hold::{self, Annotations, HELD, Pause, VERDICT};
 use crate::resource::kafka_cluster::KafkaCluster;
@@ -21,7 +22,6 @@ use crate::resource::lifetime_annotations::{
 };
 use crate::resource::strimzi::is_managed;
 use crate::resource::strimzi_spec::{KafkaTopicScope, StrimziEffect};
-use crate::resource::waiver::WAIVER_ANNOTATION;
 
 const STRIMZI_FINALIZER: &str = "strimzi.io/topic-operator";
 
@@ -34,7 +34,7 @@ const REVIEWED_ANNOTATIONS: [&str; 8] = [
     READERS_ANNOTATION,
     TRIM_ANNOTATION,
     MAX_AGE_ANNOTATION,
-    WAIVER_ANNOTATION,
+    ACCEPT_LOSS_ANNOTATION,
     HELD,
 ];
 

@@ -14,8 +14,8 @@ use tidemark_core::telemetry::text;
 use tidemark_core::telemetry::text::shortened;
 use tidemark_kafka::{FALLBACK_WARNING, FallbackRisk};
 use tidemark_operator::preview;
+use tidemark_operator::resource::accepted_loss::AcceptedLoss;
 use tidemark_operator::resource::target::Target;
-use tidemark_operator::resource::waiver::Waiver;
 use tidemark_protocol::admin::{ConfigSource, ConfigSynonym};
 
 use super::planner::progress;
@@ -295,10 +295,10 @@ pub async fn plan<P: SettingsPlanner>(
         if new.is_empty() {
             return Ok(TopicPlan::Unchanged);
         }
-        let waiver = Waiver::of_settings(&values(&new));
+        let accepted_loss = AcceptedLoss::of_settings(&values(&new));
         desired.config.extend(values(&new));
         let own = asked.declared_readers.get(topic).cloned();
-        desired.readers = readers.over(topic, own.unwrap_or(desired.readers), Some(&waiver));
+        desired.readers = readers.over(topic, own.unwrap_or(desired.readers), Some(&accepted_loss));
         let verdict = planner.settings(topic, &former, &desired).await;
         let mut verdict = verdict.with_context(|| format!("plan {topic}"))?;
         let is_known = new.iter().all(|new| new.former.is_some());
@@ -308,7 +308,7 @@ pub async fn plan<P: SettingsPlanner>(
         {
             return Ok(TopicPlan::Unchanged);
         }
-        readers.offer_with_file(topic, &waiver, &mut verdict);
+        readers.offer_with_file(topic, &accepted_loss, &mut verdict);
         let shown = |key: &str| Some(verdict.changes.iter().find(|one| one.key == key)?.from.clone());
         let pins = new
             .iter()

@@ -6,8 +6,8 @@
 use tidemark_core::contract::{Audience, Outcome, ReadersPolicy, Remedy, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules;
+use tidemark_operator::resource::accepted_loss::AcceptedLoss;
 use tidemark_operator::resource::reader_rules::ReaderRules;
-use tidemark_operator::resource::waiver::Waiver;
 
 use super::planner::Planner;
 use crate::flags::readers::ReaderFlags;
@@ -82,17 +82,22 @@ impl<'a> GivenReaders<'a> {
 
     /// `policy` with the groups added, and with the single values replaced by those that are given. `change`
     /// is what the file may accept a loss for.
-    pub fn over(&self, topic: &str, mut policy: ReadersPolicy, change: Option<&Waiver>) -> ReadersPolicy {
+    pub fn over(
+        &self,
+        topic: &str,
+        mut policy: ReadersPolicy,
+        change: Option<&AcceptedLoss>,
+    ) -> ReadersPolicy {
         if let Some(rules) = &self.rules {
             policy = rules.policies().over(topic, policy);
             if change.is_some_and(|change| rules.accepts(topic, change)) {
-                Waiver::lift(&mut policy);
+                AcceptedLoss::lift(&mut policy);
             }
         }
         self.flags.over(policy)
     }
 
-    fn applied_to(&self, declared: &Declared, change: &Waiver) -> Declared {
+    fn applied_to(&self, declared: &Declared, change: &AcceptedLoss) -> Declared {
         let name = declared.topic.topic_name();
         let own = &declared.desired.readers;
         // The apply of a Topic is guarded, and would block what a plan had accepted.
@@ -113,7 +118,7 @@ impl<'a> GivenReaders<'a> {
     }
 
     /// Words a verdict for the command line. It names the entry of a file that would lift it, if there is a file or nothing else would lift it.
-    pub(crate) fn offer_with_file(&self, topic: &str, change: &Waiver, verdict: &mut Verdict) {
+    pub(crate) fn offer_with_file(&self, topic: &str, change: &AcceptedLoss, verdict: &mut Verdict) {
         if self.rules.is_some() || verdict.reason == Reason::CompactedData {
             offer(topic, change, verdict);
         } else {
@@ -122,9 +127,9 @@ impl<'a> GivenReaders<'a> {
     }
 }
 
-fn offer(topic: &str, change: &Waiver, verdict: &mut Verdict) {
+fn offer(topic: &str, change: &AcceptedLoss, verdict: &mut Verdict) {
     verdict.word_for(Audience::Flags);
-    if Waiver::can_lift(verdict) {
+    if AcceptedLoss::can_lift(verdict) {
         let (topic, change) = (topic.to_owned(), change.to_string());
         verdict.add_next_step(Remedy::AcceptLossInFile { topic, change });
     }
@@ -136,27 +141,27 @@ pub struct WithReaderFlags<'a, P> {
     pub given: &'a GivenReaders<'a>,
 }
 
-/// The waiver that also names each setting which the change removes: `retention.ms=default segment.ms=3600000`.
-fn readable_waiver(declared: &Declared, verdict: &Verdict) -> Waiver {
+/// The acceptance that also names each setting which the change removes: `retention.ms=default segment.ms=3600000`.
+fn readable_accepted_loss(declared: &Declared, verdict: &Verdict) -> AcceptedLoss {
     let mut config = declared.desired.config.clone();
     for change in &verdict.changes {
         config
             .entry(change.key.clone())
             .or_insert_with(|| "default".to_owned());
     }
-    Waiver::of_settings(&config)
+    AcceptedLoss::of_settings(&config)
 }
 
 impl<P: Planner> WithReaderFlags<'_, P> {
-    /// The verdict with the loss accepted, if the file has this waiver; else the one that is given.
+    /// The verdict with the loss accepted, if the file has this acceptance; else the one that is given.
     async fn lifted(
         &self,
         declared: &Declared,
-        change: &Waiver,
+        change: &AcceptedLoss,
         verdict: Verdict,
     ) -> anyhow::Result<Verdict> {
         let accepts = |rules: &ReaderRules| rules.accepts(declared.topic.topic_name(), change);
-        if !Waiver::can_lift(&verdict) || !self.given.rules.as_ref().is_some_and(accepts) {
+        if !AcceptedLoss::can_lift(&verdict) || !self.given.rules.as_ref().is_some_and(accepts) {
             return Ok(verdict);
         }
         self.planner
@@ -167,13 +172,13 @@ impl<P: Planner> WithReaderFlags<'_, P> {
 
 impl<P: Planner> Planner for WithReaderFlags<'_, P> {
     async fn declared(&self, declared: &Declared) -> anyhow::Result<Verdict> {
-        let change = Waiver::of_settings(&declared.desired.config);
+        let change = AcceptedLoss::of_settings(&declared.desired.config);
         if matches!(declared.origin, Origin::Terraform(_)) {
             let mut verdict = self
                 .planner
                 .declared(&self.given.applied_to(declared, &change))
                 .await?;
-            let change = readable_waiver(declared, &verdict);
+            let change = readable_accepted_loss(declared, &verdict);
             verdict = self.lifted(declared, &change, verdict).await?;
             offer(declared.topic.topic_name(), &change, &mut verdict);
             return Ok(verdict);
@@ -193,7 +198,7 @@ impl<P: Planner> Planner for WithReaderFlags<'_, P> {
             .planner
             .declared(&self.given.applied_to(declared, &change))
             .await?;
-        let change = readable_waiver(declared, &flagged);
+        let change = readable_accepted_loss(declared, &flagged);
         Ok(compared(
             self.lifted(declared, &change, flagged).await?,
             plain,
@@ -202,7 +207,7 @@ impl<P: Planner> Planner for WithReaderFlags<'_, P> {
     }
 
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
-        let change = Waiver::of_deletion();
+        let change = AcceptedLoss::of_deletion();
         if matches!(deleted.origin, Origin::Terraform(_)) {
             let mut verdict = self
                 .planner

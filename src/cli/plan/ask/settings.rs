@@ -13,8 +13,8 @@ use tidemark_core::storage::StorageError;
 use tidemark_core::survey::TopicSurvey;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::parse_duration_ms;
+use tidemark_operator::resource::accepted_loss::AcceptedLoss;
 use tidemark_operator::resource::target::Target;
-use tidemark_operator::resource::waiver::Waiver;
 
 use super::defaults::BrokerDefaults;
 use super::planner::MAX_CONCURRENT_PLANS;
@@ -177,7 +177,7 @@ impl SettingsFlags {
         asked: &str,
     ) -> anyhow::Result<Vec<PlannedSettings>> {
         let settings = self.asked(P::TARGET)?;
-        let change = Waiver::of_settings(&settings.values);
+        let change = AcceptedLoss::of_settings(&settings.values);
         let plan = async |topic: &String| {
             let Some(former) = planner.in_force(topic).await? else {
                 let name = text::name(topic);

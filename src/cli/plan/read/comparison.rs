@@ -5,10 +5,10 @@ use std::path::Path;
 
 use kube::ResourceExt as _;
 use tidemark_core::contract::{DeletionPolicy, Outcome};
+use tidemark_operator::resource::accepted_loss::ACCEPT_LOSS_ANNOTATION;
 use tidemark_operator::resource::contents::TopicKind;
 use tidemark_operator::resource::kafka_topic::{CLUSTER_LABEL, MANAGED_ANNOTATION};
 use tidemark_operator::resource::topic::Topic;
-use tidemark_operator::resource::waiver::WAIVER_ANNOTATION;
 
 use super::manifests::unchecked::{Relevance, SkippedManifest};
 use super::manifests::{DeploymentId, ForeignFile, InvalidManifest, Read, ResourceId, ValidManifest};
@@ -388,7 +388,7 @@ fn is_same(before: &ValidManifest, after: &ValidManifest) -> bool {
         && was.metadata.labels == is.metadata.labels
         && was.is_paused() == is.is_paused()
         && was.accepts_unenforced_access() == is.accepts_unenforced_access()
-        && was.annotations().get(WAIVER_ANNOTATION) == is.annotations().get(WAIVER_ANNOTATION)
+        && was.annotations().get(ACCEPT_LOSS_ANNOTATION) == is.annotations().get(ACCEPT_LOSS_ANNOTATION)
         && hooks::annotations(was) == hooks::annotations(is)
         && before.declared.replicas == after.declared.replicas
         && before.not_applied == after.not_applied

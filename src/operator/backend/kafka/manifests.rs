@@ -14,9 +14,9 @@ use tidemark_kafka_client::ClusterClient;
 
 use crate::backend::storage::StorageError;
 use crate::preview;
+use crate::resource::accepted_loss::AcceptedLoss;
 use crate::resource::kafka_topic::MANAGED_ANNOTATION;
 use crate::resource::topic::Topic;
-use crate::resource::waiver::Waiver;
 
 /// One version of a manifest.
 #[derive(Debug, Clone, Copy)]
@@ -79,11 +79,14 @@ pub async fn declared<C: ClusterClient>(
         readers: now.readers(),
         ..now.desired.clone()
     };
-    let waiver = manifest
+    let accepted_loss = manifest
         .removes_others
-        .then(|| Waiver::of_settings(&desired.config));
-    if waiver.as_ref().is_some_and(|waiver| waiver.is_on(now.topic)) {
-        Waiver::lift(&mut desired.readers);
+        .then(|| AcceptedLoss::of_settings(&desired.config));
+    if accepted_loss
+        .as_ref()
+        .is_some_and(|accepted_loss| accepted_loss.is_on(now.topic))
+    {
+        AcceptedLoss::lift(&mut desired.readers);
     }
     let was = match earlier {
         EarlierManifest::Was(was) => Some(was),
@@ -120,8 +123,8 @@ pub async fn declared<C: ClusterClient>(
     if !known.has_policies && !manifest.removes_others && !verdict.topic_id.is_empty() {
         note_policies(&mut verdict, record.policy(), &desired);
     }
-    if let Some(waiver) = waiver {
-        waiver.offer(&mut verdict);
+    if let Some(accepted_loss) = accepted_loss {
+        accepted_loss.offer(&mut verdict);
     }
     Ok(verdict)
 }
@@ -151,7 +154,7 @@ async fn deleted_by_anybody<C: ClusterClient>(
         .or_else(condition)
 }
 
-/// The verdict on the deletion of the topic of a KafkaTopic, which accepts a loss by a waiver.
+/// The verdict on the deletion of the topic of a KafkaTopic, which accepts a loss by an annotation.
 ///
 /// # Errors
 /// The cluster cannot be asked.
@@ -162,17 +165,17 @@ pub async fn deleted_kafka_topic<C: ClusterClient>(
     if let Some(verdict) = deleted_internal_kafka_topic(manifest.topic) {
         return Ok(verdict);
     }
-    let (waiver, mut desired) = (Waiver::of_deletion(), manifest.desired.clone());
-    if waiver.is_on(manifest.topic) {
-        Waiver::lift(&mut desired.readers);
+    let (accepted_loss, mut desired) = (AcceptedLoss::of_deletion(), manifest.desired.clone());
+    if accepted_loss.is_on(manifest.topic) {
+        AcceptedLoss::lift(&mut desired.readers);
     }
     let desired = &desired;
     let mut verdict = deleted_by_anybody(planner, ManifestVersion { desired, ..manifest }).await?;
-    waiver.offer(&mut verdict);
+    accepted_loss.offer(&mut verdict);
     Ok(verdict)
 }
 
-/// The verdict on the deletion of a KafkaTopic, if its topic is Kafka's own. No waiver lifts it.
+/// The verdict on the deletion of a KafkaTopic, if its topic is Kafka's own. No annotation lifts it.
 pub(crate) fn deleted_internal_kafka_topic(topic: &Topic) -> Option<Verdict> {
     let mut verdict = internal_deletion(topic.topic_name())?;
     verdict.add_next_step(format!(

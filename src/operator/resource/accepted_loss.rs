@@ -11,14 +11,14 @@ use tidemark_core::settings::Overrides;
 
 use super::topic::Topic;
 
-/// The annotation. Its value is that of a [`Waiver`].
-pub const WAIVER_ANNOTATION: &str = "tidemark.dev/accept-loss";
+/// The annotation. Its value is that of an [`AcceptedLoss`].
+pub const ACCEPT_LOSS_ANNOTATION: &str = "tidemark.dev/accept-loss";
 
-/// The value of [`WAIVER_ANNOTATION`] that permits a change.
+/// The value of [`ACCEPT_LOSS_ANNOTATION`] that permits a change.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Waiver(Vec<String>);
+pub struct AcceptedLoss(Vec<String>);
 
-impl Waiver {
+impl AcceptedLoss {
     /// For the deletion of the topic.
     pub fn of_deletion() -> Self {
         Self(vec!["deletion".to_owned()])
@@ -39,20 +39,20 @@ impl Waiver {
         Self(words)
     }
 
-    /// Whether the resource carries this waiver, with its words in any order.
+    /// Whether the resource carries this acceptance, with its words in any order.
     pub fn is_on(&self, topic: &Topic) -> bool {
-        let written = topic.annotations().get(WAIVER_ANNOTATION);
+        let written = topic.annotations().get(ACCEPT_LOSS_ANNOTATION);
         written.is_some_and(|text| self.is_written_as(text))
     }
 
-    /// Whether the text has the words of this waiver, in any order.
+    /// Whether the text has the words of this acceptance, in any order.
     pub(crate) fn is_written_as(&self, text: &str) -> bool {
         let mut words: Vec<&str> = text.split_whitespace().collect();
         words.sort_unstable();
         words == self.0
     }
 
-    /// Whether a verdict blocks a change for a loss, which a waiver accepts.
+    /// Whether a verdict blocks a change for a loss, which can be accepted.
     pub fn can_lift(verdict: &Verdict) -> bool {
         let is_about_loss = matches!(
             verdict.reason,
@@ -61,25 +61,25 @@ impl Waiver {
         verdict.verdict == Outcome::Refused && is_about_loss
     }
 
-    /// Makes `policy` accept all that a waiver [can lift](Self::can_lift).
+    /// Makes `policy` accept all that an acceptance [can lift](Self::can_lift).
     pub fn lift(policy: &mut ReadersPolicy) {
         policy.on_loss = OnLoss::Allow;
         policy.when_none = WhenNone::Allow;
     }
 
-    /// Words a verdict for a KafkaTopic, and names this waiver if it would lift that.
+    /// Words a verdict for a KafkaTopic, and names this acceptance if it would lift that.
     pub fn offer(&self, verdict: &mut Verdict) {
         verdict.word_for(Audience::KafkaTopic);
         if Self::can_lift(verdict) {
             verdict.add_next_step(format!(
-                "To accept the loss on a KafkaTopic, annotate it with {WAIVER_ANNOTATION}: \"{self}\", unless its KafkaCluster has \
+                "To accept the loss on a KafkaTopic, annotate it with {ACCEPT_LOSS_ANNOTATION}: \"{self}\", unless its KafkaCluster has \
                  spec.bindReaders"
             ));
         }
     }
 }
 
-impl fmt::Display for Waiver {
+impl fmt::Display for AcceptedLoss {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.0.join(" "))
     }
@@ -91,18 +91,18 @@ mod tests {
     use crate::resource::topic::TopicSpec;
 
     #[test]
-    fn a_waiver_covers_only_the_values_that_it_names() {
+    fn an_accepted_loss_covers_only_the_values_that_it_names() {
         let is_on = |written: &str, config: &[(&str, &str)]| {
             let mut topic = Topic::new("orders", TopicSpec::default());
             topic
                 .annotations_mut()
-                .insert(WAIVER_ANNOTATION.to_owned(), written.to_owned());
+                .insert(ACCEPT_LOSS_ANNOTATION.to_owned(), written.to_owned());
             let config = config
                 .iter()
                 .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
             (
-                Waiver::of_settings(&config.collect()).is_on(&topic),
-                Waiver::of_deletion().is_on(&topic),
+                AcceptedLoss::of_settings(&config.collect()).is_on(&topic),
+                AcceptedLoss::of_deletion().is_on(&topic),
             )
         };
         let (day, size) = (("retention.ms", "86400000"), ("retention.bytes", "1024"));
