@@ -10,8 +10,8 @@
 use std::time::Duration;
 
 use tidemark_core::contract::{DesiredTopic, Owner};
+use tidemark_core::storage::Storage as _;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_testkit::temp::TempDir;
 use tidemark_testkit::tidemark::Tidemark;
 

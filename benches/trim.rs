@@ -15,12 +15,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tidemark_core::contract::{DesiredTopic, Owner, TrimPolicy};
+use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_core::units::about_bytes;
 use tidemark_engine::Engine;
 use tidemark_engine::config::EngineConfig;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tidemark_testkit::manual_clock::ManualClock;
 use tidemark_testkit::peer::commit_all;

@@ -53,9 +53,9 @@
 pub use {
     tidemark_core::contract,
     tidemark_core::reason::Reason,
+    tidemark_core::storage::{Storage, StorageError},
     tidemark_core::units::{InvalidUnit, parse_bytes, parse_duration_ms},
     tidemark_operator::backend::engine::ControlClient,
-    tidemark_operator::backend::storage::{Storage, StorageError},
     tidemark_operator::resource::kafka_cluster::{KafkaCluster, KafkaClusterSpec},
     tidemark_operator::resource::manifest::{
         LocatedTopic, Manifests, ValidationError, read as read_manifests,

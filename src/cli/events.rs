@@ -6,9 +6,9 @@ use futures::future::try_join_all;
 use futures::{StreamExt as _, stream};
 use tidemark_core::contract::{EngineEvent, EventKind, EventList, TopicList};
 use tidemark_core::names::matches;
+use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::text;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::backend::storage::Storage as _;
 
 use super::ExitStatus;
 use super::complete::topic_names;

@@ -5,12 +5,12 @@ use tidemark_core::contract::{
     EventQuery, ObservedPartition, ObservedTopic, PlanQuery, ReaderOverviews, ReaderQuery, SegmentList,
     SegmentQuery, TopicOrder, TopicQuery, is_found_by,
 };
+use tidemark_core::storage::StorageError;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage};
 use tidemark_core::survey::{Survey, SurveyQuery};
 use tidemark_core::telemetry::text::shell_word;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::engine_survey;
-use tidemark_operator::backend::storage::StorageError;
 
 use super::address::PageAddress;
 use super::manifests::FolderReading;

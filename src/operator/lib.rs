@@ -2,7 +2,7 @@
 //!
 //! Level-triggered: each reconciliation depends only on the resource and on the state of storage, not on the
 //! event that caused it. The same code serves Kubernetes and a directory of manifests ([`source`]); storage is
-//! reached through [`backend::storage::Backend`] only.
+//! reached through [`tidemark_core::storage::Backend`] only.
 pub mod admission;
 pub mod api_error;
 mod api_server;

@@ -199,7 +199,7 @@ mod tests {
 
     #[tokio::test]
     async fn questions_are_passed_on_and_changes_are_not() {
-        use crate::backend::storage::Storage as _;
+        use tidemark_core::storage::Storage as _;
         let (address, asked) = scene(None).await;
         let client = ControlClient::new(&address, None).unwrap();
         let _: TopicList = client.get("/v1/topics").await.unwrap();

@@ -16,12 +16,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemark_core::contract::Owner;
+use tidemark_core::storage::Backend;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::failpoints::fail_point;
 
 use self::declaration::Declaration;
 pub use self::owners::{Existence, Owners, Removal};
-use crate::backend::storage::Backend;
 use crate::events::TopicEvent;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::Topic;

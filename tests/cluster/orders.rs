@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tidemark_core::contract::{DesiredTopic, Owner, Verdict, WhenNone};
 use tidemark_core::settings::Overrides;
+use tidemark_core::storage::Storage;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_core::write_intent::WriteIntent;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::{TopicRecords, edits, overrides};
 use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
-use tidemark_operator::backend::storage::Storage;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tidemark_protocol::error_code::ErrorCode;

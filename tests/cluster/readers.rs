@@ -4,10 +4,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::StreamExt as _;
 use tidemark_core::contract::{EventKind, Outcome};
+use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka_client::{ClusterClient as _, GroupType};
-use tidemark_operator::backend::storage::Storage as _;
 use tokio::runtime::Handle;
 
 use crate::commands::until_printed;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, GroupId, TopicName};
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, DesiredTopic, Outcome, TrimPolicy, Verdict};
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::{Storage as _, StorageError};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka_client::{ClientProperties, ClusterClient as _, KafkaClient};
-use tidemark_operator::backend::storage::{Storage as _, StorageError};
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::Client;
 

@@ -2,10 +2,10 @@
 use std::time::Duration;
 
 use tidemark_core::contract::{OnLoss, Outcome};
+use tidemark_core::storage::Storage as _;
 use tidemark_engine::config::EngineConfig;
 use tidemark_engine::offline::AtRest;
 use tidemark_log::store::{Batch, Store, Table};
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_operator::plan::is_in_force;
 
 use crate::doors::{POLICY_VIOLATION, set};

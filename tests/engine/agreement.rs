@@ -8,8 +8,8 @@ use std::time::Duration;
 use tidemark_core::contract::{
     ObservedTopic, Outcome, Owner, ReaderAtRisk, ReaderList, SegmentList, Verdict,
 };
+use tidemark_core::storage::Storage;
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_operator::backend::storage::Storage;
 use tidemark_operator::resource::desired::desired;
 use tidemark_operator::resource::status::TopicStatus;
 use tidemark_operator::resource::topic::Topic;

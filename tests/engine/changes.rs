@@ -1,10 +1,10 @@
 //! Desired state in: whose it is, what of it is applied, and what a restart makes of it.
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, OnLoss, Outcome, Owner};
-use tidemark_operator::backend::storage::Storage;
+use tidemark_core::storage::Storage;
 
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T, owner};
 
-fn code(error: &tidemark_operator::backend::storage::StorageError) -> String {
+fn code(error: &tidemark_core::storage::StorageError) -> String {
     error.code().map_or_else(String::new, |code| code.to_string())
 }
 

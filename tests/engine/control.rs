@@ -3,11 +3,10 @@ use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use tidemark_core::contract::EngineEvent;
 use tidemark_core::contract::{EventKind, Problem};
-use tidemark_core::storage::StorageError;
+use tidemark_core::storage::{Storage, StorageError};
 use tidemark_engine::{Engine, EngineError};
 use tidemark_net::secret::Secret;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::backend::storage::Storage;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::scene::{DAY, Desired, Scene, T};

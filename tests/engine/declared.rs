@@ -4,9 +4,9 @@ use std::time::{Duration, UNIX_EPOCH};
 use tidemark_core::contract::{
     DeclaredReader, DeleteTopic, DeletionPolicy, EventKind, OnLoss, Outcome, ReaderKind, WhenNone,
 };
+use tidemark_core::storage::Storage as _;
 use tidemark_engine::config::EngineConfig;
 use tidemark_engine::offline::AtRest;
-use tidemark_operator::backend::storage::Storage as _;
 
 use crate::doors::{POLICY_VIOLATION, delete_records, delete_topic, set};
 use crate::scene::{DAY, Desired, HOUR, Scene, T};

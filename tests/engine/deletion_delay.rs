@@ -2,7 +2,7 @@
 use serde_json::json;
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Outcome, Owner, ProblemCode};
 use tidemark_core::reason::Reason;
-use tidemark_operator::backend::storage::Storage as _;
+use tidemark_core::storage::Storage as _;
 use tidemark_operator::reconcile::due_deletions::request_due;
 
 use crate::doors::{POLICY_VIOLATION, delete_topic};

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::faulty_files::{Effect, Fault, FaultyFiles, Operation};
 use futures::StreamExt as _;
 use tidemark_core::contract::EventKind;
+use tidemark_core::storage::Storage as _;
 use tidemark_engine::upkeep::health::{AskFileSystem, file_system};
 use tidemark_engine::{Engine, EngineError, Platform};
 use tidemark_log::fs::files::DiskFiles;
 use tidemark_log::open_log::Durability;
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::leader_epochs::announced;

@@ -8,7 +8,7 @@ use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, ListGroupsRequest,
 };
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Outcome};
-use tidemark_operator::backend::storage::Storage;
+use tidemark_core::storage::Storage;
 
 use crate::members::{Consumer, Member, assignment, committed, group_id};
 use crate::scene::{DAY, Desired, Scene, eventually};

@@ -1,7 +1,7 @@
 //! What stays although no reader is behind: by `minAge`, under a size limit, for want of a reader, and after a rescue.
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, EventKind, OnLoss, Outcome, WhenNone};
 use tidemark_core::origin::Origin;
-use tidemark_operator::backend::storage::Storage as _;
+use tidemark_core::storage::Storage as _;
 
 use crate::doors::{POLICY_VIOLATION, delete_records, delete_topic, set};
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene, T, eventually};

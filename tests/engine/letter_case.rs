@@ -6,13 +6,13 @@ use std::sync::Arc;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest, TopicName};
 use tidemark_core::contract::ProblemCode;
+use tidemark_core::storage::Storage as _;
 use tidemark_engine::Platform;
 use tidemark_engine::topics::record::{Layers, TopicRecord};
 use tidemark_engine::upkeep::health::{AskFileSystem, file_system};
 use tidemark_log::fs::checkpoints::write_topic_id;
 use tidemark_log::fs::files::{DirectoryEntry, DiskFiles, FileHandle, FileInfo, Files, OpenMode};
 use tidemark_log::store::{Batch, Store, Table};
-use tidemark_operator::backend::storage::Storage as _;
 use uuid::Uuid;
 
 use crate::scene::{Desired, Scene, T};

@@ -3,8 +3,8 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy};
+use tidemark_core::storage::{Storage, StorageError};
 use tidemark_engine::config::EngineConfig;
-use tidemark_operator::backend::storage::{Storage, StorageError};
 
 use crate::scene::{DAY, Desired, Scene, T, eventually};
 

@@ -1,7 +1,7 @@
 //! An edit of several limits is named whole: by a plan, by admission, by a status and by an event.
 use tidemark_core::contract::{EventKind, OnLoss, Outcome};
+use tidemark_core::storage::Storage as _;
 use tidemark_operator::admission::answer::Answer;
-use tidemark_operator::backend::storage::Storage as _;
 
 use crate::scene::{DAY, Desired, Scene};
 

@@ -1,6 +1,6 @@
 //! A topic that is paused: nothing comes into force, whatever its readers do.
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, OnLoss, Outcome};
-use tidemark_operator::backend::storage::Storage as _;
+use tidemark_core::storage::Storage as _;
 
 use crate::scene::{DAY, Desired, Scene, eventually};
 

@@ -53,7 +53,7 @@ async fn a_commit_on_an_earlier_topic_is_an_unknown_position() {
         request_id: "d".to_owned(),
         ..tidemark_core::contract::DeleteTopic::default()
     };
-    use tidemark_operator::backend::storage::Storage;
+    use tidemark_core::storage::Storage;
     let verdict = scene.control.delete("t", &delete).await.unwrap();
     assert_eq!(verdict.verdict, Outcome::Applied, "{}", verdict.message);
     scene.apply("t", &Desired::new()).await;

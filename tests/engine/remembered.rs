@@ -4,8 +4,8 @@ use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, D
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteTopicsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, EventKind, OnLoss, Outcome, PassReport};
+use tidemark_core::storage::Storage;
 use tidemark_log::store::{Batch, Store, Table};
-use tidemark_operator::backend::storage::Storage;
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::{DAY, Desired, Scene, run};

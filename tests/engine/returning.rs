@@ -3,10 +3,10 @@ use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{DeleteGroupsRequest, FetchRequest};
 use kafka_protocol::records::RecordBatchDecoder;
 use tidemark_core::contract::{EventKind, Outcome, WhenNone};
+use tidemark_core::storage::Storage as _;
 use tidemark_core::survey::{FindingKind, Survey, SurveyQuery};
 use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_operator::backend::engine_survey::survey;
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::client::ClientRecord;
 use tidemark_testkit::member::Member;
 

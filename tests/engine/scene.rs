@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use tidemark_core::contract::{
     DesiredTopic, ObservedTopic, Outcome, Owner, PartitionConfig, PassReport, ReadersPolicy, Verdict,
 };
+use tidemark_core::storage::{Storage, StorageError};
 use tidemark_engine::config::EngineConfig;
 use tidemark_engine::{Engine, Platform};
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::backend::storage::{Storage, StorageError};
 use tidemark_protocol::client::{Client, ClientError, ClientRecord};
 
 use crate::support::manual_clock::ManualClock;

@@ -5,10 +5,10 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 use tidemark_core::contract::DesiredTopic;
+use tidemark_core::storage::Storage as _;
 use tidemark_engine::Engine;
 use tidemark_engine::config::EngineConfig;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::client::{Client, ClientRecord};
 
 const HOUR_MS: i64 = 3600 * 1000;

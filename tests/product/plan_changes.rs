@@ -5,10 +5,10 @@ use std::process::{Command, Output, Stdio};
 
 use insta::assert_snapshot;
 use tidemark_core::contract::{DesiredTopic, Owner};
+use tidemark_core::storage::Storage as _;
 use tidemark_engine::Engine;
 use tidemark_engine::config::EngineConfig;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::snapshot::redacted;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use tidemark_core::contract::{DeletionPolicy, DesiredTopic, Owner};
+use tidemark_core::storage::Storage as _;
 use tidemark_engine::Engine;
 use tidemark_engine::config::EngineConfig;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::certificates::Certificates;

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use clap::{Args, ValueEnum};
+use tidemark_core::storage::Storage;
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_operator::admission;
 use tidemark_operator::admission::registration::Scope;
 use tidemark_operator::admission::{AdmissionSettings, CertificateSecret, Surroundings};
-use tidemark_operator::backend::storage::Storage;
 use tidemark_operator::source::kubernetes::ClusterSettings;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use clap::{Args, ValueEnum};
+use tidemark_core::storage::StorageError;
 use tidemark_net::secret::{self, read_small};
 use tidemark_operator::backend::engine::{ControlClient, base_url};
-use tidemark_operator::backend::storage::StorageError;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::backend::without_user;

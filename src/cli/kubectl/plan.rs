@@ -1,9 +1,9 @@
 //! `kubectl tidemark plan`: each Topic is planned where its topic is, on the engine or on its KafkaCluster.
 use anyhow::anyhow;
 use tidemark_core::contract::{ReadersPolicy, Verdict};
+use tidemark_core::storage::Storage as _;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::no_engine::NoEngine;
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_operator::resource::desired::{policy_of, readers_policy};
 use tidemark_operator::resource::reader_rules::TopicDefaults;
 use tidemark_operator::resource::topic::Readers;

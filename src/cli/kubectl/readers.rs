@@ -2,8 +2,8 @@
 use std::collections::BTreeSet;
 
 use anyhow::bail;
+use tidemark_core::storage::Storage as _;
 use tidemark_core::storage::inspect::ClusterSurvey;
-use tidemark_operator::backend::storage::Storage as _;
 
 use super::storages::Installation;
 use crate::readers::{self, PolledRows};

@@ -5,8 +5,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use k8s_openapi::api::core::v1::Pod;
 use kube::{Client, ResourceExt as _};
+use tidemark_core::storage::StorageError;
 use tidemark_operator::backend::engine::ControlClient;
-use tidemark_operator::backend::storage::StorageError;
 use tidemark_operator::read_api::clusters::{IndexedCluster, StorageIndex};
 
 use super::forward;

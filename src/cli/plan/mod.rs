@@ -7,9 +7,9 @@ use std::time::Duration;
 use anyhow::bail;
 use clap::{Args, ValueEnum};
 use tidemark_core::settings::Overrides;
+use tidemark_core::storage::StorageError;
 use tidemark_kafka_client::BatchingClient;
 use tidemark_operator::backend::engine_survey;
-use tidemark_operator::backend::storage::StorageError;
 use tidemark_operator::resource::target::Target;
 
 use super::ExitStatus;

@@ -2,7 +2,7 @@
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, TopicOverviews};
-use tidemark_operator::backend::storage::StorageError;
+use tidemark_core::storage::StorageError;
 
 use super::{Page, figures};
 use crate::address::PageAddress;

@@ -5,10 +5,10 @@
 use tidemark_core::contract::{ClosestReader, NotApplied, Outcome, ProblemCode, ReaderAtRisk, Verdict};
 use tidemark_core::decision::deciding_in_words;
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
 
-use crate::backend::storage::StorageError;
 use crate::resource::desired::Violation;
 
 /// The most characters of a first warning that names a reader.

@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use futures::{FutureExt as _, future};
 use kube::api::Api;
+use tidemark_core::storage::Storage;
 use tidemark_core::telemetry::clock::Clock;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -32,7 +33,6 @@ pub use self::shared_certificate::CertificateSecret;
 use self::shared_certificate::SharedCertificate;
 use self::webhook::Webhook;
 use super::metrics::OperatorMetrics;
-use crate::backend::storage::Storage;
 use crate::cluster::ClusterLookup;
 
 /// How often a certificate in files is read again.

@@ -18,6 +18,7 @@ use serde::Deserialize;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::StorageKind;
+use tidemark_core::storage::{Storage, StorageError};
 use tidemark_net::accept::accept;
 use tidemark_net::http;
 use tokio::net::{TcpListener, TcpStream};
@@ -27,7 +28,6 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_util::sync::CancellationToken;
 
 use super::answer::{Answer, Check, take_unenforced_access};
-use crate::backend::storage::{Storage, StorageError};
 use crate::cluster::{ClusterLookup, TopicBackend};
 use crate::metrics::OperatorMetrics;
 use crate::plan::has_finalizer;

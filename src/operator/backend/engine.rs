@@ -21,13 +21,12 @@ use tidemark_core::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, OwnedTopic, Problem, ProblemCode, TopicList,
     Verdict,
 };
-use tidemark_core::storage::UNREPORTED_EVENTS;
+use tidemark_core::storage::{Backend, Storage, StorageError, UNREPORTED_EVENTS};
 use tidemark_net::http_client::{HttpClient, http_client};
 use tokio_util::codec::{FramedRead, LinesCodec};
 use tokio_util::io::StreamReader;
 
 use super::control_token::{Bearer, ControlToken};
-use super::storage::{Backend, Storage, StorageError};
 
 /// The longest that a call may take.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(10);

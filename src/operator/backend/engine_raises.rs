@@ -2,9 +2,9 @@
 use tidemark_core::contract::{DesiredTopic, ObservedTopic, Outcome, PartitionConfig, SettingChange};
 use tidemark_core::keys::effects::{keeps_as_long, rank};
 use tidemark_core::settings::Overrides;
+use tidemark_core::storage::{Storage as _, StorageError};
 
 use super::engine::ControlClient;
-use super::storage::{Storage as _, StorageError};
 
 /// Carries out `Storage::raise` over the control API.
 pub(super) async fn raise(

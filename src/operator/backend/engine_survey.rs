@@ -1,10 +1,10 @@
 //! A survey over a control API: that of an engine, of `tidemark run --kafka`, or of the operator.
 use std::time::Duration;
 
+use tidemark_core::storage::StorageError;
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 
 use super::engine::ControlClient;
-use super::storage::StorageError;
 
 const PATH: &str = "/v1/survey";
 /// The longest that a page may take: the first one of a Kafka cluster fetches records.

@@ -12,8 +12,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings;
 use tidemark_core::settings::{Overrides, ValueSource};
 use tidemark_core::spec_rules::StorageKind;
-
-use super::storage::{Backend, Storage, StorageError};
+use tidemark_core::storage::{Backend, Storage, StorageError};
 
 /// How the storage behaves.
 #[derive(Debug, Default)]

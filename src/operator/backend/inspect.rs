@@ -13,10 +13,10 @@ use tidemark_core::contract::{
 };
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage, Inspected};
+use tidemark_core::storage::{Storage, StorageError};
 use tokio_util::sync::CancellationToken;
 
 use super::engine::{ControlClient, segment};
-use super::storage::{Storage, StorageError};
 
 /// A storage, and what ends its registration.
 type RegisteredStorage = (Weak<dyn InspectStorage>, CancellationToken);

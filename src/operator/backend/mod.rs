@@ -1,4 +1,4 @@
-//! Where topics are stored: an [`engine`] or a [`kafka`] cluster, behind [`storage::Storage`].
+//! Where topics are stored: an [`engine`] or a [`kafka`] cluster, behind [`tidemark_core::storage::Backend`].
 pub mod control_token;
 pub mod engine;
 mod engine_raises;
@@ -8,5 +8,3 @@ pub(crate) mod fake_storage;
 pub mod inspect;
 pub mod kafka;
 pub mod no_engine;
-
-pub use tidemark_core::storage;

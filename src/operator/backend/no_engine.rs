@@ -4,8 +4,7 @@ use tidemark_core::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, Problem, ProblemCode, Verdict,
 };
 use tidemark_core::reason::Reason;
-
-use super::storage::{Backend, Storage, StorageError};
+use tidemark_core::storage::{Backend, Storage, StorageError};
 
 const MESSAGE: &str = "spec.clusterRef is missing, and this operator runs without an engine (--control off): \
      create the Topic anew with spec.clusterRef.name of a KafkaCluster, since the field cannot be added later";

@@ -8,13 +8,13 @@ use kube::ResourceExt as _;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tidemark_core::contract::Owner;
+use tidemark_core::storage::Backend as _;
 use tidemark_kafka::TopicRecord;
 use tidemark_kafka::manage::{ClusterStorage, TopicCopy};
 use tidemark_kafka_client::KafkaClient;
 use tokio::sync::{RwLock, watch};
 
 use super::{Shared, WatchedResources, WorkerRole, stored};
-use crate::backend::storage::Backend as _;
 use crate::plan::may_succeed;
 use crate::reconcile::Reconciler;
 use crate::resource::kafka_cluster::{KafkaCluster, KafkaClusterStatus};

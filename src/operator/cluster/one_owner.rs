@@ -6,13 +6,13 @@ use kube::ResourceExt as _;
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, NotApplied, Owner};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::SpecRejection;
+use tidemark_core::storage::Storage as _;
 use tidemark_kafka::TopicRecord;
 
 use super::connected_cluster::ConnectedCluster;
 use super::same_brokers::{ANSWERS_WITHIN, Route};
 use super::{KafkaClusters, stored};
 use crate::api_server::unlisted::Unlisted;
-use crate::backend::storage::Storage as _;
 use crate::plan::may_succeed;
 use crate::resource::manifest::Key;
 use crate::resource::owner;

@@ -9,11 +9,11 @@ use kube::ResourceExt as _;
 use kube::runtime::reflector::{ObjectRef, Store};
 use parking_lot::Mutex;
 use tidemark_core::contract::Owner;
+use tidemark_core::storage::Storage as _;
 
 use super::KafkaClusters;
 use super::connected_cluster::ConnectedCluster;
 use crate::api_server::unlisted::{Unlisted, UnlistedNamespaces};
-use crate::backend::storage::Storage as _;
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::manifest::Key;
 use crate::resource::topic::Topic;

@@ -8,10 +8,10 @@ use axum::{Json, Router};
 use kube::ResourceExt as _;
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::ProblemCode;
+use tidemark_core::storage::StorageError;
 
 use super::storage_routes::{self, ProblemResponse};
 use crate::backend::engine::segment;
-use crate::backend::storage::StorageError;
 use crate::cluster::{ClusterLookup, TopicBackend};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::reader_rules::TopicRule;

@@ -17,10 +17,10 @@ use tidemark_core::contract::{
     DeleteTopic, DeletionPolicy, DesiredTopic, EventList, EventQuery, ObservedTopic, PositionQuery, Problem,
     ProblemCode, ReaderList, ReaderOverviews, SegmentList, TopicList, TopicOverviews, Verdict,
 };
+use tidemark_core::storage::{Storage, StorageError};
 use tidemark_core::survey::{SurveyPage, SurveyQuery};
 
 use super::MAX_BODY_BYTES;
-use crate::backend::storage::{Storage, StorageError};
 use tidemark_core::storage::inspect::InspectStorage;
 
 /// How often a stream looks for new events, and shows that it is alive.

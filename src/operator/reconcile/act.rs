@@ -2,13 +2,13 @@
 use tidemark_core::contract::{Outcome, ProblemCode, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::StorageKind;
+use tidemark_core::storage::{Backend, StorageError};
 use tidemark_core::telemetry::failpoints::fail_point;
 use tracing::debug;
 
 use super::declaration::Declaration;
 use super::observe::Observed;
 use super::{Finalizer, Reconciler, suspension};
-use crate::backend::storage::{Backend, StorageError};
 use crate::events::{self, TopicEvent};
 use crate::plan::{self, Observation, PlannedAction, ReconcilePlan};
 use crate::resource::topic::Topic;

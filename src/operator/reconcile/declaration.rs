@@ -1,8 +1,8 @@
 //! What a Topic declares, and whether its source can vouch for that.
 use tidemark_core::contract::{NotApplied, Owner};
+use tidemark_core::storage::Backend;
 
 use super::owners::Owners;
-use crate::backend::storage::Backend;
 use crate::plan::{self, Observation, Ownership, ReconcilePlan};
 use crate::resource::desired;
 use crate::resource::topic::Topic;

@@ -3,6 +3,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use tidemark_core::contract::{DeletionPolicy, NotApplied, Owner};
+use tidemark_core::storage::Backend;
 use tidemark_core::telemetry::failpoints::fail_point;
 use tracing::{info, warn};
 
@@ -10,7 +11,6 @@ use super::declaration::Declaration;
 use super::observe::Observed;
 use super::owners::{Owners, Removal};
 use super::{Reconciler, Reconciliation};
-use crate::backend::storage::Backend;
 use crate::plan::{self, ReconcilePlan};
 use crate::resource::conditions::with_ending;
 use crate::resource::topic::Topic;

@@ -7,10 +7,10 @@ use tidemark_core::contract::{
     DeleteTopic, DeletionPolicy, NotApplied, Outcome, OwnedTopic, Owner, ReadersPolicy,
 };
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::Storage;
 use tidemark_core::telemetry::text::without_topic;
 use tracing::info;
 
-use crate::backend::storage::Storage;
 use crate::events::{self, TopicEvent};
 use crate::resource::overdue_deletion::OverdueDeletion;
 

@@ -1,13 +1,13 @@
 //! Reads the state of a topic from storage, and finds out which resource owns it.
 use tidemark_core::contract::Owner;
 use tidemark_core::spec_rules::StorageKind;
+use tidemark_core::storage::{Backend, StorageError};
 use tidemark_core::telemetry::failpoints::fail_point;
 use tracing::warn;
 
 use super::Reconciler;
 use super::declaration::Declaration;
 use super::owners::{Existence, Owners};
-use crate::backend::storage::{Backend, StorageError};
 use crate::plan::{Observation, Ownership};
 use crate::resource::topic::Topic;
 

@@ -3,11 +3,11 @@ use std::time::Duration;
 
 use tidemark_core::contract::{Outcome, ProblemCode};
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::Backend;
 use tracing::warn;
 
 use super::act::Effects;
 use super::{Next, Reconciler, Reconciliation};
-use crate::backend::storage::Backend;
 use crate::events::{self, TopicEvent};
 use crate::plan::{Observation, ReconcilePlan};
 use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED};

@@ -5,8 +5,8 @@
 //! `Backend::confirm_trim` has named.
 use tidemark_core::contract::{DesiredTopic, Owner, ProblemCode};
 use tidemark_core::spec_rules::StorageKind;
+use tidemark_core::storage::{Backend, Storage, StorageError};
 
-use crate::backend::storage::{Backend, Storage, StorageError};
 use crate::plan::frozen;
 use crate::resource::desired;
 use crate::resource::topic::Topic;

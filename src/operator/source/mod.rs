@@ -46,7 +46,7 @@ pub enum SourceReport {
     },
     /// Storage became reachable or unreachable.
     Storage {
-        /// What it is: [`Storage::NAME`](crate::backend::storage::Storage::NAME).
+        /// What it is: [`Storage::NAME`](tidemark_core::storage::Storage::NAME).
         name: &'static str,
         /// Whether it answers.
         reachable: bool,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{NotApplied, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{PositionState, Reader, counted_readers, released_by_absence};
+use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::manage::ClusterStorage;
@@ -13,7 +14,6 @@ use tidemark_kafka_client::KafkaClient;
 
 use super::review;
 use crate::backend::kafka::manifests::{self, AppliedManifest, EarlierManifest, ManifestVersion};
-use crate::backend::storage::StorageError;
 use crate::resource::kafka_topic::StrimziTopic;
 
 /// The connection to the Kafka cluster of KafkaTopics, or why there is none.

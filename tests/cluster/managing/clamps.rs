@@ -2,9 +2,9 @@
 use tidemark_core::contract::{DesiredTopic, OnLoss, Outcome};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
+use tidemark_core::storage::Storage as _;
 use tidemark_kafka::edits;
 use tidemark_kafka_client::ClusterClient as _;
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::admin::ConfigResource;
 
 use super::{AGE, Broker, DAY};

@@ -1,8 +1,8 @@
 //! Errors of a broker that the simulation lacks: a rejected value, an unreadable disk and a failed lookup.
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, Outcome};
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::Storage as _;
 use tidemark_kafka_client::ClusterError;
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::interfering::Moment;

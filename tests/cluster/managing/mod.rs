@@ -10,13 +10,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemark_core::contract::{DesiredTopic, EventKind, Verdict};
+use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::{TopicRecords, edits, overrides};
 use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, Setting};
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 

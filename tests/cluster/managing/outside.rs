@@ -5,9 +5,9 @@ use kafka_protocol::protocol::StrBytes;
 use tidemark_core::contract::{DeclaredReader, DeleteTopic, DeletionPolicy, EventKind, Outcome, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::inspect::InspectStorage;
+use tidemark_core::storage::{Backend as _, Storage as _};
 use tidemark_kafka::edits;
 use tidemark_kafka_client::{ClusterClient as _, TopicPartition};
-use tidemark_operator::backend::storage::{Backend as _, Storage as _};
 
 use super::{AGE, Broker, DAY, until};
 use crate::orders::{HOUR, declared};

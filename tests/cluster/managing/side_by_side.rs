@@ -2,8 +2,8 @@
 use futures::future::join_all;
 use tidemark_core::contract::{EventKind, Outcome};
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::{Backend as _, Storage as _};
 use tidemark_kafka_client::{ConnectOptions, KafkaClient};
-use tidemark_operator::backend::storage::{Backend as _, Storage as _};
 use tokio_util::sync::CancellationToken;
 
 use super::{AGE, Broker, DAY, Manager, until};

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tidemark_core::contract::EventKind;
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::Storage as _;
 use tidemark_kafka_client::ClusterClient as _;
-use tidemark_operator::backend::storage::Storage as _;
 use tidemark_protocol::client::Client;
 use tidemark_simulation::Membership;
 

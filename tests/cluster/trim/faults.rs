@@ -6,11 +6,11 @@ use std::time::Duration;
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, EventKind};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::PositionState;
+use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::edits;
 use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient};
-use tidemark_operator::backend::storage::Storage as _;
 use tokio::sync::Notify;
 
 use super::cures;

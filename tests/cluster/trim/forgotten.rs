@@ -2,7 +2,7 @@
 
 use tidemark_core::contract::{DesiredTopic, EventKind, OnLoss};
 use tidemark_core::reason::Reason;
-use tidemark_operator::backend::storage::Storage as _;
+use tidemark_core::storage::Storage as _;
 
 use super::desired;
 use super::peers::{Peers, now_ms};

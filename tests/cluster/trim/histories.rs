@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
+use tidemark_core::storage::Backend as _;
 use tidemark_core::telemetry::clock::Clock as _;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::TopicRecord;
 use tidemark_kafka_client::OffsetAt;
-use tidemark_operator::backend::storage::Backend as _;
 
 use super::peers::{OFFSETS_TOPIC, Peers, now_ms};
 use super::{HEADROOM_MS, MONTH, TrimProcess, desired};

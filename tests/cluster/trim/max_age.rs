@@ -3,12 +3,12 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{DesiredTopic, ObservedMaxAge};
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::Exporter;
 use tidemark_kafka_client::KafkaClient;
-use tidemark_operator::backend::storage::Storage as _;
 
 use super::peers::{Peers, now_ms};
 use super::scenes::process;

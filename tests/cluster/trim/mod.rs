@@ -15,12 +15,12 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{DesiredTopic, ObservedTrim, Owner, TrimPolicy};
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::TopicRecords;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka_client::ClusterClient;
-use tidemark_operator::backend::storage::Storage as _;
 
 use self::peers::Peers;
 use crate::managing::{DAY, until};

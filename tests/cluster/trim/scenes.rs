@@ -6,10 +6,10 @@ use tidemark_core::contract::{
     DeclaredReader, DeleteTopic, DesiredTopic, EventKind, IgnoredReader, OnLoss, Outcome,
 };
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::{Backend as _, Storage as _};
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::manage::{Declarations, WatchedTopic};
 use tidemark_kafka_client::{ClusterClient as _, KafkaClient};
-use tidemark_operator::backend::storage::{Backend as _, Storage as _};
 
 use super::peers::{Peers, now_ms};
 use super::{HEADROOM_MS, MONTH, TrimProcess, desired};

@@ -2,8 +2,8 @@
 use std::time::Duration;
 
 use tidemark_core::contract::{OnLoss, Outcome, Verdict};
+use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::clock::Clock as _;
-use tidemark_operator::backend::storage::Storage as _;
 
 use crate::groups::in_time;
 use crate::members::{Member, assignment};

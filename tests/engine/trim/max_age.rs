@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use tidemark_core::contract::{EventKind, ObservedMaxAge, Outcome};
 use tidemark_core::reason::Reason;
-use tidemark_operator::backend::storage::Storage as _;
+use tidemark_core::storage::Storage as _;
 use tidemark_protocol::client::ClientRecord;
 
 use super::reports::{events, metric};

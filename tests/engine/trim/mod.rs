@@ -10,7 +10,7 @@ pub mod vanished;
 
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, ObservedTrim, Outcome, TrimPolicy};
 use tidemark_core::reason::Reason;
-use tidemark_operator::backend::storage::Storage as _;
+use tidemark_core::storage::Storage as _;
 
 use crate::doors::delete_records;
 use crate::open_transaction::leave_in_the_middle;

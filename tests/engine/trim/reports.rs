@@ -1,7 +1,7 @@
 //! Plan, status, readers, segments, overview, metrics and events say the same of trim.
 use tidemark_core::contract::{EventKind, ReaderList, SegmentList, TopicOverviews};
 use tidemark_core::reason::Reason;
-use tidemark_operator::backend::storage::Storage as _;
+use tidemark_core::storage::Storage as _;
 
 use super::{at_once, requiring, state, trimmed};
 use crate::groups::in_time;

@@ -7,12 +7,12 @@ use tidemark_core::contract::{
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules;
+use tidemark_core::storage::StorageError;
 use tidemark_kafka::PlanError;
 use tidemark_kafka::TopicRecord;
 use tidemark_kafka::planned::{KnownSpec, TopicPlanner, internal_deletion};
 use tidemark_kafka_client::ClusterClient;
 
-use crate::backend::storage::StorageError;
 use crate::preview;
 use crate::resource::accepted_loss::AcceptedLoss;
 use crate::resource::kafka_topic::MANAGED_ANNOTATION;

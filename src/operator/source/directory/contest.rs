@@ -3,8 +3,9 @@
 //! Any of them may be a stale copy with a lower retention, so none is applied to a topic that exists.
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidemark_core::storage::Storage;
+
 use super::scan::{Declaration, Key};
-use crate::backend::storage::Storage;
 
 /// The declarations of one Topic, by file.
 pub type Declarations = BTreeMap<String, Declaration>;

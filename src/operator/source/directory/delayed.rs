@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, ReadersPolicy};
+use tidemark_core::storage::{Storage, StorageError};
 
 use super::rules::RulesInForce;
-use crate::backend::storage::{Storage, StorageError};
 use crate::reconcile::due_deletions::with_rules;
 use crate::resource::reader_rules::TopicRule;
 

@@ -2,11 +2,11 @@
 use std::future::ready;
 
 use tidemark_core::contract::{DeletionPolicy, OwnedTopic};
+use tidemark_core::storage::Backend;
 use tokio::time::Instant;
 
 use super::reading::DirectoryReading;
 use super::{DirectorySource, presence, shown};
-use crate::backend::storage::Backend;
 use crate::reconcile::due_deletions::{
     DUE_DELETIONS_INTERVAL, DeletionBlocker, report_outcomes, request_due,
 };

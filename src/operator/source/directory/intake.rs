@@ -5,6 +5,7 @@ use std::io;
 use kube::ResourceExt as _;
 use tidemark_core::contract::{DeletionPolicy, NotApplied};
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::Backend;
 use tidemark_core::telemetry::clock::millis;
 use tokio::time::Instant;
 
@@ -16,7 +17,6 @@ use super::scan::{self, Key, Scan};
 use super::scheduled::ScheduledTopic;
 use super::status_files::MANIFEST_ANNOTATION;
 use super::{DirectorySettings, DirectorySource, contest, keep, shown};
-use crate::backend::storage::Backend;
 use crate::reconcile::suspension::owned_name;
 use crate::resource::manifest::ValidationError;
 use crate::resource::target::Target;

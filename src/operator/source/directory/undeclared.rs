@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::Backend;
 use tokio::time::Instant;
 
 use super::declared::owner;
 use super::scan::Key;
-use crate::backend::storage::Backend;
 use crate::events::TopicEvent;
 use crate::reconcile::suspension::{owned_name, suspend};
 use crate::resource::conditions::{self, ConditionStatus, Finding, READY, RECONCILING, STALLED, TRIM_ACTIVE};

@@ -3,13 +3,13 @@ use futures::{FutureExt as _, future};
 use kube::Resource as _;
 use parking_lot::Mutex;
 use tidemark_core::contract::{OwnedTopic, ReadersPolicy};
+use tidemark_core::storage::Backend;
 
 use super::Context;
 use super::owners::Successor;
 use crate::api_error;
 use crate::api_server::publisher::deleted_topic;
 use crate::api_server::unlisted::Unlisted;
-use crate::backend::storage::Backend;
 use crate::cluster::ConnectedCluster;
 use crate::reconcile::due_deletions::{
     DUE_DELETIONS_INTERVAL, DeletionBlocker, report_outcomes, request_due,

@@ -3,6 +3,7 @@ use std::sync::Arc;
 
 use futures::{FutureExt as _, future};
 use kube::{Api, Client};
+use tidemark_core::storage::Backend;
 use tidemark_core::telemetry::clock::Clock;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -12,7 +13,6 @@ use super::definitions::{unready_until_current, while_current};
 use super::raises::keep_raising;
 use super::{ClusterSettings, lead, standby};
 use crate::backend::no_engine::NoEngine;
-use crate::backend::storage::Backend;
 use crate::cluster::WorkerRole;
 use crate::lease::{Elector, LeaseRole};
 use crate::probes::Readiness;

@@ -6,9 +6,9 @@ use futures::StreamExt as _;
 use futures::channel::mpsc::UnboundedReceiver;
 use kube::runtime::reflector::{ObjectRef, Store};
 use tidemark_core::contract::{EngineEvent, EventKind};
+use tidemark_core::storage::Backend;
 
 use super::Context;
-use crate::backend::storage::Backend;
 use crate::cluster::ClusterEvent;
 use crate::events;
 use crate::resource::manifest::Key;

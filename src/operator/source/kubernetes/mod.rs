@@ -37,6 +37,7 @@ use kube::runtime::{WatchStreamExt as _, predicates, watcher};
 use parking_lot::Mutex;
 use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::{Backend, NoStorage};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::failpoints::fail_point;
 use tokio::sync::Notify;
@@ -55,7 +56,6 @@ use crate::api_server::finalizers::{self, FinalizerState};
 use crate::api_server::publisher::EventPublisher;
 use crate::api_server::unlisted::UnlistedNamespaces;
 use crate::api_server::writes;
-use crate::backend::storage::{Backend, NoStorage};
 use crate::backoff::{Backoff, spread};
 use crate::cluster::{
     Claim, ConnectedCluster, KafkaClusters, RecordWrites, Shared, TopicBackend, WorkerRole,

@@ -8,9 +8,9 @@ use std::time::Duration;
 use backon::BackoffBuilder as _;
 use kube::runtime::watcher::Event;
 use tidemark_core::contract::{DeleteTopic, DeletionPolicy, OwnedTopic, Owner};
+use tidemark_core::storage::Backend;
 
 use super::Context;
-use crate::backend::storage::Backend;
 use crate::backoff::doubling;
 use crate::reconcile::{Existence, Owners as _};
 use crate::resource::topic::Topic;

@@ -10,12 +10,12 @@ use serde_json::json;
 use thiserror::Error;
 use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::reason::Reason;
+use tidemark_core::storage::Backend;
 
 use super::Context;
 use super::work_queue::Lane;
 use crate::api_error;
 use crate::api_server::unlisted::Unlisted;
-use crate::backend::storage::Backend;
 use crate::cluster::Declaration;
 use crate::plan::{DELAY_LABEL, may_be_delayed};
 use crate::reconcile::{Existence, Owners, Removal};

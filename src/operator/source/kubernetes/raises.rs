@@ -8,10 +8,10 @@ use futures::future;
 use kube::core::NamespaceResourceScope;
 use kube::{Client, Resource, ResourceExt as _};
 use parking_lot::Mutex;
+use tidemark_core::storage::Storage;
 
 use super::ClusterSettings;
 use crate::api_error;
-use crate::backend::storage::Storage;
 use crate::cluster::{Shared, raises};
 use crate::reconcile::suspension;
 use crate::resource::bounded::{Bounded, Readable};

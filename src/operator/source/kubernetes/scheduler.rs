@@ -5,13 +5,13 @@ use futures::{Stream, StreamExt as _};
 use kube::runtime::reflector::ObjectRef;
 use tidemark_core::contract::ValueSource;
 use tidemark_core::keys::effects::only_raises;
+use tidemark_core::storage::Backend;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tracing::Instrument as _;
 
 use super::work_queue::{Lane, Priority};
 use super::{Context, reconcile};
-use crate::backend::storage::Backend;
 use crate::cluster::TopicBackend;
 use crate::resource::topic::Topic;
 use crate::resource::{desired, owner};

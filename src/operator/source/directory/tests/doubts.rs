@@ -1,8 +1,8 @@
 //! A topic is deleted for a positive reason only, and handed over when its Topic moves.
 use tidemark_core::contract::WhenNone;
+use tidemark_core::storage::Storage as _;
 
 use super::*;
-use crate::backend::storage::Storage as _;
 
 fn deleting() -> String {
     ORDERS.replace("spec: {", "spec: {deletionPolicy: Delete, ")
