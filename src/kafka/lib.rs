@@ -2,6 +2,20 @@
 //!
 //! Two things are weaker here than on the engine, because no disk and no lock are at hand: the would-be log
 //! start is an upper bound, and check and change are not atomic.
+//!
+//! Each module uses only those of earlier rows:
+//!
+//! | module | job |
+//! |---|---|
+//! | `observe` | one poll: groups, logs, settings, sizes and the records that readers read next |
+//! | `memory` | what a cluster forgets between two polls |
+//! | `check` | the proof that a change deletes no unread record |
+//! | `ages`, `outside` | `maxAge`; what other clients have changed |
+//! | `trim`, `survey` | what trim may delete; the figures of topics and readers |
+//! | `topic`, `exporter` | the record and the state of each topic; metrics |
+//! | `write`, `planned` | permits, and the only code that changes a cluster; the verdict on a whole spec |
+//! | `apply` | the steps of one change |
+//! | `manage` | polls and calls, which drive all of these |
 mod ages;
 mod apply;
 mod check;

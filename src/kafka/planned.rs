@@ -28,6 +28,7 @@ use crate::check::plan::{gather, mark_clamped, verdict_on};
 use crate::edits::edits;
 use crate::observe::settings::{describe_topic, overrides, source};
 use crate::observe::truncation::is_unsupported;
+use crate::survey::freed::count_whole_segments;
 use crate::topic::record::TopicRecord;
 use crate::trim::compacted::TableEdit;
 use crate::{CheckedChange, ClusterState, PlanError, can_clamp};
@@ -358,7 +359,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let gathered = gather(self.client, self.state, (topic, change), policy, self.now_ms);
         let mut facts = Box::pin(gathered).await?;
         if matches!(change, CheckedChange::Proposed(_)) {
-            self.count_whole_segments(topic, &mut facts).await;
+            count_whole_segments(self.client, self.state, topic, self.now_ms, &mut facts).await;
         }
         let listed = &facts.readers.listed;
         if listed.iter().all(|reader| reader.behind_ms.is_none()) {

@@ -16,7 +16,8 @@
 //! | trim and `maxAge` | `trimming`, over `trimmer` and `age_watch` |
 //! | what the cluster forgets: groups, topics, arrivals | `history` |
 //! | metrics and events of readers | `reader_events` |
-//! | the steps of a poll | `poller` |
+//! | when a poll is made, and its steps | `observer`, `poller` |
+//! | a topic as its status shows it | `observed` |
 //! | the console and the read-only API | `inspect` |
 //! | one change or one trim, for `tidemark apply` | `once` |
 //! | questions that must leave no trace, for the webhook | `topic_copy` |

@@ -13,6 +13,7 @@ use super::{KnownSpec, TopicPlanner};
 use crate::ages::{DeclaredMaxAge, LifetimeSettings};
 use crate::memory::{PolledTopic, TopicMemory};
 use crate::observe::declared::declared_readers;
+use crate::survey::freed::freed_by_trim;
 use crate::trim::examine::{TrimCandidate, examine};
 use crate::trim::memory::TrimMemory;
 use crate::trim::topic::{TrimReaders, TrimmedTopic};
@@ -100,7 +101,15 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             let below = trim.partitions.iter().map(|one| (one.partition, one.start_after));
             let mut facts = trimmed.facts(self.state, topic, &below.collect());
             facts.logs.retention_ms = retention_ms;
-            freed_bytes = Box::pin(self.freed_by_trim(topic, &trim, &mut facts)).await;
+            freed_bytes = Box::pin(freed_by_trim(
+                self.client,
+                self.state,
+                topic,
+                self.now_ms,
+                &trim,
+                &mut facts,
+            ))
+            .await;
             // The plan's own trim says what is in doubt.
             facts.doubts.clear();
             decide(facts).add_warnings_to(verdict);

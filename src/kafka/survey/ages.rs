@@ -2,20 +2,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::survey::{PositionSurvey, Survey, TopicSurvey, UnknownCause};
-use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
-use super::{SurveyRequest, Surveyor, others};
-use crate::observe::fetch_limit::FetchLimit;
-use crate::observe::memory::LogMemory;
 use crate::observe::next_records::{NextRecord, NextRecords, UnreadFrom};
-use crate::observe::positions::{self, unread_from};
-use crate::observe::state::ClusterState;
-
-/// The bytes of records that the first poll may fetch, and each later one on average.
-const FIRST_POLL_BYTES: i64 = 4 << 20;
-const POLL_BYTES: i64 = 512 << 10;
+use crate::observe::positions::unread_from;
 
 /// Who waits for a survey, which decides what it spends on exact ages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +20,7 @@ pub enum SurveyPace {
 
 impl SurveyPace {
     /// The searches by time that each broker gets at most.
-    fn searches(self) -> usize {
+    pub(super) fn searches(self) -> usize {
         match self {
             Self::Command => 60,
             Self::Request => 24,
@@ -48,82 +38,12 @@ impl SurveyPace {
     }
 }
 
-impl Surveyor {
-    pub(super) fn fetch_limit<'a, C: ClusterClient>(
-        &self,
-        client: &'a C,
-        pace: SurveyPace,
-    ) -> FetchLimit<'a, C> {
-        match pace {
-            SurveyPace::Command => FetchLimit::patient(client),
-            SurveyPace::Request => FetchLimit::brief(client),
-            SurveyPace::Poll => {
-                // A batch that was larger than the rest of one poll is paid for by the next ones.
-                let left = self.memory.lock().poll_bytes_left;
-                FetchLimit::brief(client)
-                    .of_bytes(left.map_or(FIRST_POLL_BYTES, |left| left.min(0) + POLL_BYTES))
-            }
-        }
-    }
-
-    /// Adds the ages of the next records, and returns why some cannot be fetched. Surveys that run at the same time
-    /// each work on a copy of what is known, so that none waits for another.
-    pub(super) async fn add_ages(
-        &self,
-        limit: &FetchLimit<'_, impl ClusterClient>,
-        state: &ClusterState,
-        request: &SurveyRequest,
-        survey: &mut Survey,
-        policies: &[ReadersPolicy],
-    ) -> Option<String> {
-        let client = limit.client;
-        let mut known = NextRecords::clone(&self.memory.lock().next_records);
-        known.follow(state);
-        let compacted = survey.topics.iter().filter(|topic| topic.compacted);
-        known.follow_compaction(compacted.map(|topic| topic.name.as_str()), survey.at_ms);
-        let (most, progress) = (request.max_fetches, &self.progress);
-        Box::pin(known.fetch(limit, &names(survey), &unread(survey), most, progress)).await;
-        // An application may have committed since the poll, and purged what it has read.
-        let purged = known.out_of_range();
-        if !purged.is_empty() {
-            let is_purged = |topic: &str, one: &PositionSurvey| {
-                purged.contains(&TopicPartition::new(&Arc::from(topic), one.partition))
-            };
-            Box::pin(positions::read_again(client, survey, policies, is_purged)).await;
-            Box::pin(known.fetch(limit, &names(survey), &unread(survey), most, progress)).await;
-        }
-        let searches = request.pace.searches();
-        Box::pin(known.search(client, (&names(survey), &unread(survey)), survey.at_ms, searches)).await;
-        for topic in &mut survey.topics {
-            add_next_records(topic, &known, survey.at_ms);
-        }
-        let known = {
-            let last = &mut self.memory.lock().next_records;
-            known.add_compacted(last);
-            *last = Arc::new(known);
-            Arc::clone(last)
-        };
-        if let Some(memory) = LogMemory::of(client) {
-            *memory.next_records.lock() = Arc::clone(&known);
-        }
-        let Some((TopicPartition { topic, partition }, error)) = known.failures.first_key_value() else {
-            return client
-                .fetch_quota()
-                .map(|quota| format!("ages are bounds: {quota}"));
-        };
-        let others = others(known.failures.len() - 1);
-        Some(format!(
-            "records of {topic}, partition {partition}{others} cannot be fetched, so a headroom may be unknown: {error}"
-        ))
-    }
-}
-
-fn names(survey: &Survey) -> BTreeSet<&str> {
+pub(super) fn names(survey: &Survey) -> BTreeSet<&str> {
     survey.topics.iter().map(|topic| topic.name.as_str()).collect()
 }
 
 /// The positions that have a next record.
-fn unread(survey: &Survey) -> Vec<UnreadFrom> {
+pub(super) fn unread(survey: &Survey) -> Vec<UnreadFrom> {
     let mut unread = Vec::new();
     for topic in &survey.topics {
         let name: Arc<str> = Arc::from(topic.name.as_str());

@@ -3,35 +3,12 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use futures::future::join_all;
-use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::survey::DirectorySurvey;
 use tidemark_core::survey::Survey;
-use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka_client::{ClusterClient, LogDirectory};
 
-use super::{SurveyError, SurveyRequest, Surveyor};
 use crate::observe::sizes::is_remote;
 use crate::observe::state::ClusterState;
-
-impl Surveyor {
-    /// As [`read`](Self::read), with the log directories of all brokers, the fullest first.
-    ///
-    /// # Errors
-    /// As [`read`](Self::read).
-    pub async fn read_disks(
-        &self,
-        client: &impl ClusterClient,
-        request: SurveyRequest,
-        policy: impl Fn(&str) -> ReadersPolicy,
-        clock: &dyn Clock,
-    ) -> Result<(Survey, Vec<DirectorySurvey>), SurveyError> {
-        let lists_all = request.topics.is_none();
-        let (survey, now) = self.read_with_poll(client, request, policy, clock).await?;
-        self.progress.set("reading log directories");
-        let directories = directories(client, &now.state, &survey, lists_all).await;
-        Ok((survey, directories))
-    }
-}
 
 /// The log directories of all brokers, the fullest first. With `lists_all` they also have the topics that `survey` lacks.
 pub(crate) async fn directories(

@@ -9,7 +9,7 @@ mod deleted;
 mod details;
 pub(crate) mod disks;
 pub(crate) mod expiring;
-mod freed;
+pub(crate) mod freed;
 mod limits;
 mod scan;
 mod segments;
@@ -21,8 +21,8 @@ use parking_lot::Mutex;
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::retention::DEFAULT_OUTAGE_MS;
 use tidemark_core::survey::{
-    NoSafeValue, PartitionSurvey, PositionSurvey, RetentionLimits, Survey, SurveyProblem, TopicSurvey,
-    UnknownCause,
+    DirectorySurvey, NoSafeValue, PartitionSurvey, PositionSurvey, RetentionLimits, Survey, SurveyProblem,
+    TopicSurvey, UnknownCause,
 };
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::units::scaled;
@@ -38,7 +38,9 @@ use crate::ages::LifetimeSettings;
 use crate::memory::COMMIT_EXPECTED_MS;
 use crate::memory::markers::{MarkersByTopic, TrailingMarkers};
 use crate::observe::assumptions::{Assumption, assumptions};
+use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::growth;
+use crate::observe::memory::LogMemory;
 use crate::observe::next_records::NextRecords;
 use crate::observe::positions::{self, find};
 use crate::observe::progress::SurveyProgress;
@@ -50,6 +52,9 @@ use crate::observe::state::{ClusterState, Polled, partition_keys};
 
 /// The period for which arrivals are rounded to whole records, seconds.
 const RATE_PERIOD_S: i64 = 600;
+/// The bytes of records that the first poll may fetch, and each later one on average.
+const FIRST_POLL_BYTES: i64 = 4 << 20;
+const POLL_BYTES: i64 = 512 << 10;
 
 /// How much a survey reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -140,6 +145,24 @@ impl Surveyor {
         clock: &dyn Clock,
     ) -> Result<Survey, SurveyError> {
         Ok(self.read_with_poll(client, request, policy, clock).await?.0)
+    }
+
+    /// As [`read`](Self::read), with the log directories of all brokers, the fullest first.
+    ///
+    /// # Errors
+    /// As [`read`](Self::read).
+    pub async fn read_disks(
+        &self,
+        client: &impl ClusterClient,
+        request: SurveyRequest,
+        policy: impl Fn(&str) -> ReadersPolicy,
+        clock: &dyn Clock,
+    ) -> Result<(Survey, Vec<DirectorySurvey>), SurveyError> {
+        let lists_all = request.topics.is_none();
+        let (survey, now) = self.read_with_poll(client, request, policy, clock).await?;
+        self.progress.set("reading log directories");
+        let directories = disks::directories(client, &now.state, &survey, lists_all).await;
+        Ok((survey, directories))
     }
 
     async fn read_with_poll(
@@ -288,6 +311,76 @@ impl Surveyor {
                 .extend(assumed.iter().map(|one| SurveyProblem::Unknown(one.to_string())));
         }
         survey
+    }
+
+    fn fetch_limit<'a, C: ClusterClient>(&self, client: &'a C, pace: SurveyPace) -> FetchLimit<'a, C> {
+        match pace {
+            SurveyPace::Command => FetchLimit::patient(client),
+            SurveyPace::Request => FetchLimit::brief(client),
+            SurveyPace::Poll => {
+                // A batch that was larger than the rest of one poll is paid for by the next ones.
+                let left = self.memory.lock().poll_bytes_left;
+                FetchLimit::brief(client)
+                    .of_bytes(left.map_or(FIRST_POLL_BYTES, |left| left.min(0) + POLL_BYTES))
+            }
+        }
+    }
+
+    /// Adds the ages of the next records, and returns why some cannot be fetched. Surveys that run at the same time
+    /// each work on a copy of what is known, so that none waits for another.
+    async fn add_ages(
+        &self,
+        limit: &FetchLimit<'_, impl ClusterClient>,
+        state: &ClusterState,
+        request: &SurveyRequest,
+        survey: &mut Survey,
+        policies: &[ReadersPolicy],
+    ) -> Option<String> {
+        let client = limit.client;
+        let mut known = NextRecords::clone(&self.memory.lock().next_records);
+        known.follow(state);
+        let compacted = survey.topics.iter().filter(|topic| topic.compacted);
+        known.follow_compaction(compacted.map(|topic| topic.name.as_str()), survey.at_ms);
+        let (most, progress) = (request.max_fetches, &self.progress);
+        Box::pin(known.fetch(limit, &ages::names(survey), &ages::unread(survey), most, progress)).await;
+        // An application may have committed since the poll, and purged what it has read.
+        let purged = known.out_of_range();
+        if !purged.is_empty() {
+            let is_purged = |topic: &str, one: &PositionSurvey| {
+                purged.contains(&TopicPartition::new(&Arc::from(topic), one.partition))
+            };
+            Box::pin(positions::read_again(client, survey, policies, is_purged)).await;
+            Box::pin(known.fetch(limit, &ages::names(survey), &ages::unread(survey), most, progress)).await;
+        }
+        let searches = request.pace.searches();
+        Box::pin(known.search(
+            client,
+            (&ages::names(survey), &ages::unread(survey)),
+            survey.at_ms,
+            searches,
+        ))
+        .await;
+        for topic in &mut survey.topics {
+            add_next_records(topic, &known, survey.at_ms);
+        }
+        let known = {
+            let last = &mut self.memory.lock().next_records;
+            known.add_compacted(last);
+            *last = Arc::new(known);
+            Arc::clone(last)
+        };
+        if let Some(memory) = LogMemory::of(client) {
+            *memory.next_records.lock() = Arc::clone(&known);
+        }
+        let Some((TopicPartition { topic, partition }, error)) = known.failures.first_key_value() else {
+            return client
+                .fetch_quota()
+                .map(|quota| format!("ages are bounds: {quota}"));
+        };
+        let others = others(known.failures.len() - 1);
+        Some(format!(
+            "records of {topic}, partition {partition}{others} cannot be fetched, so a headroom may be unknown: {error}"
+        ))
     }
 
     async fn assumptions(&self, client: &impl ClusterClient, state: &ClusterState) -> &[Assumption] {
