@@ -1,5 +1,6 @@
 //! The what-if question: other limits, at another time.
 use tidemark_core::contract::{DesiredTopic, ObservedTopic, PartitionConfig};
+use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::{keys, units};
 use tidemark_operator::preview;
 
@@ -15,10 +16,10 @@ pub struct LimitField {
 impl LimitField {
     pub const ALL: [Self; 4] = [
         Self {
-            parameter: "retention.ms",
+            parameter: RETENTION_MS,
         },
         Self {
-            parameter: "retention.bytes",
+            parameter: RETENTION_BYTES,
         },
         Self {
             parameter: "partition.retention.ms",
@@ -40,7 +41,7 @@ impl LimitField {
 
     /// Whether it is a duration, and not a size.
     pub(crate) fn is_age(self) -> bool {
-        self.key() == "retention.ms"
+        self.key() == RETENTION_MS
     }
 
     /// Its value in a desired state of a topic, ms or bytes; the value in effect where none is declared.

@@ -5,6 +5,7 @@ use tidemark_core::contract::{
     ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, PartitionTrim, PartitionVerdict,
     ReaderList, ReaderPosition, SegmentList, Verdict,
 };
+use tidemark_core::keys::CLEANUP_POLICY;
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::storage::inspect::ClusterSurvey;
 use tidemark_core::survey::TopicSurvey;
@@ -75,13 +76,13 @@ impl TopicView {
     }
 
     pub fn is_compacted(&self) -> bool {
-        self.setting("cleanup.policy")
+        self.setting(CLEANUP_POLICY)
             .is_some_and(|policy| CleanupPolicy::parse(policy).compact)
     }
 
     /// Whether `retention.ms` and `retention.bytes` apply.
     pub fn deletes(&self) -> bool {
-        self.setting("cleanup.policy")
+        self.setting(CLEANUP_POLICY)
             .is_none_or(|policy| CleanupPolicy::parse(policy).delete)
     }
 

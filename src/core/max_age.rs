@@ -10,6 +10,10 @@ use std::fmt;
 
 use crate::contract::ObservedMaxAge;
 use crate::keys;
+use crate::keys::{
+    CLEANUP_POLICY, FILE_DELETE_DELAY_MS, MESSAGE_TIMESTAMP_AFTER_MAX_MS, MESSAGE_TIMESTAMP_TYPE,
+    REMOTE_STORAGE_ENABLE, RETENTION_MS, SEGMENT_MS,
+};
 use crate::reason::Reason;
 use crate::settings::{CleanupPolicy, Overrides, TimestampType, TopicSettings};
 use crate::units::show_duration_ms;
@@ -82,16 +86,16 @@ impl AgeSettings {
         };
         let number = |key: &str| text(key).parse().unwrap_or(-1);
         Self {
-            cleanup_policy: CleanupPolicy::parse(text("cleanup.policy")),
-            tiered: text("remote.storage.enable").eq_ignore_ascii_case("true"),
-            retention_ms: number("retention.ms"),
-            segment_ms: number("segment.ms"),
-            ahead_ms: match text("message.timestamp.type").parse() {
+            cleanup_policy: CleanupPolicy::parse(text(CLEANUP_POLICY)),
+            tiered: text(REMOTE_STORAGE_ENABLE).eq_ignore_ascii_case("true"),
+            retention_ms: number(RETENTION_MS),
+            segment_ms: number(SEGMENT_MS),
+            ahead_ms: match text(MESSAGE_TIMESTAMP_TYPE).parse() {
                 Ok(TimestampType::LogAppendTime) => 0,
-                _ => number("message.timestamp.after.max.ms"),
+                _ => number(MESSAGE_TIMESTAMP_AFTER_MAX_MS),
             },
             check_interval_ms,
-            file_delete_delay_ms: number("file.delete.delay.ms"),
+            file_delete_delay_ms: number(FILE_DELETE_DELAY_MS),
             ignore_ahead_ms: number("tidemark.ignore.timestamps.ahead.ms"),
             has_partition_config: false,
             is_of_broker: false,
@@ -102,11 +106,11 @@ impl AgeSettings {
     /// The terms of the worst case, by name.
     pub fn terms(&self) -> [(&'static str, i64); 5] {
         [
-            ("retention.ms", self.retention_ms),
-            ("segment.ms", self.segment_ms),
-            ("message.timestamp.after.max.ms", self.ahead_ms),
+            (RETENTION_MS, self.retention_ms),
+            (SEGMENT_MS, self.segment_ms),
+            (MESSAGE_TIMESTAMP_AFTER_MAX_MS, self.ahead_ms),
             ("the check interval", self.check_interval_ms),
-            ("file.delete.delay.ms", self.file_delete_delay_ms),
+            (FILE_DELETE_DELAY_MS, self.file_delete_delay_ms),
         ]
     }
 

@@ -3,8 +3,10 @@
 use std::fmt;
 
 use crate::contract::NotApplied;
+use crate::keys::{CLEANUP_POLICY, RETENTION_MS};
 use crate::reason::Reason;
 use crate::retention::is_lower;
+use crate::settings::CleanupPolicy;
 use crate::units::{about_duration_ms, show_bytes, show_duration_ms};
 
 /// The ages from which the settings of a partition delete records, ms.
@@ -41,7 +43,7 @@ impl MinAgeBreach {
 
 /// The limit by age that these values of `cleanup.policy` and `retention.ms` make.
 pub(crate) fn age_limit_ms(policy: &str, retention_ms: i64) -> Option<i64> {
-    (policy.contains("delete") && retention_ms >= 0).then_some(retention_ms)
+    (CleanupPolicy::parse(policy).delete && retention_ms >= 0).then_some(retention_ms)
 }
 
 /// Why a topic whose `retention.ms` is in force does not keep its `minAge`, if it does not.
@@ -65,8 +67,8 @@ pub fn below_min_age_on<'a>(
 ) -> Option<NotApplied> {
     let retention_ms = |partition: i32| {
         // The engine leaves Kafka's default out of what is in force.
-        let policy = value(partition, "cleanup.policy").unwrap_or("delete");
-        age_limit_ms(policy, value(partition, "retention.ms")?.parse().ok()?)
+        let policy = value(partition, CLEANUP_POLICY).unwrap_or("delete");
+        age_limit_ms(policy, value(partition, RETENTION_MS)?.parse().ok()?)
     };
     let limits = Vec::from_iter(min_age_ms.map(|_| 0..partitions.max(1))?.map(retention_ms));
     let (partition, mut below) = (0..)

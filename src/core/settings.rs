@@ -13,6 +13,7 @@ pub use self::shared::shared;
 pub use super::keys::choices::{CleanupPolicy, CompressionType, TimestampType};
 use super::keys::{self, InvalidValue, TOPIC_KEYS};
 pub use super::keys::{Overrides, TopicSettings};
+use crate::keys::{MAX_COMPACTION_LAG_MS, MIN_COMPACTION_LAG_MS, REMOTE_STORAGE_ENABLE};
 
 /// Where the value in force comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -90,7 +91,7 @@ fn check_together(values: &BTreeMap<&str, &str>) -> Result<(), InvalidValue> {
             .or_else(|| keys::topic_key(name)?.default)?;
         text.trim().parse().ok()
     };
-    if let (Some(min), Some(max)) = (number("min.compaction.lag.ms"), number("max.compaction.lag.ms"))
+    if let (Some(min), Some(max)) = (number(MIN_COMPACTION_LAG_MS), number(MAX_COMPACTION_LAG_MS))
         && min > max
     {
         return Err(InvalidValue::Together(format!(
@@ -98,7 +99,7 @@ fn check_together(values: &BTreeMap<&str, &str>) -> Result<(), InvalidValue> {
         )));
     }
     if values
-        .get("remote.storage.enable")
+        .get(REMOTE_STORAGE_ENABLE)
         .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
     {
         return Err(InvalidValue::Together(

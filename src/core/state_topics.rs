@@ -3,11 +3,11 @@
 //! Only names tell them apart. The patterns of an owner are narrower than those by which a topic merely looks like state,
 //! because they lead to advice. A name never lifts a block.
 use crate::contract::Warning;
+use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use crate::names::matches;
 use crate::settings::Overrides;
 use crate::units::DAY_MS;
 
-const POLICY: &str = "cleanup.policy";
 /// The least `retention.ms` of which Debezium does not warn (`KafkaSchemaHistory.RETENTION_MS_MIN`).
 const DEBEZIUM_MIN_MS: i64 = 5 * 365 * DAY_MS;
 
@@ -53,11 +53,11 @@ impl StateOwner {
     /// The settings that it requires.
     pub fn required(self) -> &'static [(&'static str, &'static str)] {
         match self {
-            Self::SchemaRegistry | Self::Connect => &[(POLICY, "compact")],
+            Self::SchemaRegistry | Self::Connect => &[(CLEANUP_POLICY, "compact")],
             Self::Debezium => &[
-                (POLICY, "delete"),
-                ("retention.ms", "-1"),
-                ("retention.bytes", "-1"),
+                (CLEANUP_POLICY, "delete"),
+                (RETENTION_MS, "-1"),
+                (RETENTION_BYTES, "-1"),
             ],
         }
     }
@@ -65,7 +65,7 @@ impl StateOwner {
     /// Whether it can do with this value; `None` for a key that it does not care about.
     fn accepts(self, key: &str, value: &str) -> Option<bool> {
         let (_, required) = self.required().iter().find(|(required, _)| *required == key)?;
-        let is_long = key == "retention.ms" && value.parse().is_ok_and(|ms: i64| ms >= DEBEZIUM_MIN_MS);
+        let is_long = key == RETENTION_MS && value.parse().is_ok_and(|ms: i64| ms >= DEBEZIUM_MIN_MS);
         Some(value.trim() == *required || is_long)
     }
 
@@ -82,9 +82,9 @@ impl StateOwner {
     /// that have Kafka's defaults.
     pub(crate) fn unmet_by_new(self, config: &Overrides) -> Vec<String> {
         let defaults = [
-            (POLICY, "delete"),
-            ("retention.ms", "604800000"),
-            ("retention.bytes", "-1"),
+            (CLEANUP_POLICY, "delete"),
+            (RETENTION_MS, "604800000"),
+            (RETENTION_BYTES, "-1"),
         ];
         self.unmet(defaults.map(|(key, default)| (key, config.get(key).map_or(default, String::as_str))))
     }
@@ -211,6 +211,11 @@ mod tests {
         assert_eq!(StateOwner::Debezium.unmet_by_new(&none), ["retention.ms=-1"]);
         let longest = [("retention.ms".to_owned(), i64::MAX.to_string())].into();
         assert_eq!(StateOwner::Debezium.unmet_by_new(&longest), [""; 0]);
-        assert_eq!(StateOwner::Connect.unmet([(POLICY, "compact,delete")]).len(), 1);
+        assert_eq!(
+            StateOwner::Connect
+                .unmet([(CLEANUP_POLICY, "compact,delete")])
+                .len(),
+            1
+        );
     }
 }

@@ -2,6 +2,7 @@
 //! `RetentionApplied`.
 use tidemark_core::contract::{DesiredTopic, ObservedTopic};
 use tidemark_core::decision::{TrimFacts, decide};
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::spec_rules::{self, StorageKind};
 use tidemark_core::telemetry::text;
 
@@ -26,7 +27,7 @@ pub(crate) fn of_trim(found: &ObservedTopic, desired: &DesiredTopic) -> String {
     let Some(trim) = desired.trim else {
         return String::new();
     };
-    let retention = found.in_force.config.get("retention.ms");
+    let retention = found.in_force.config.get(RETENTION_MS);
     let facts = TrimFacts {
         topic: &found.name,
         topic_id: found.id.clone(),

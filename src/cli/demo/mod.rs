@@ -8,6 +8,7 @@ use anyhow::{Context, anyhow, ensure};
 use clap::Args;
 use tidemark_console::sandbox::{Sandbox, TOPIC};
 use tidemark_console::serve::ConsoleContent;
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_operator::resource::conditions::{RETENTION_APPLIED, TRIM_ACTIVE};
 use tidemark_operator::resource::status::TopicStatus;
@@ -219,7 +220,7 @@ async fn in_force(stage: &Stage, topic: &str) -> anyhow::Result<String> {
     let value = observed
         .in_force
         .config
-        .get("retention.ms")
+        .get(RETENTION_MS)
         .context("no retention.ms is in force")?;
     Ok(value.value.clone())
 }

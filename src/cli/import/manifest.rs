@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use anyhow::ensure;
 use tidemark_core::access::UNENFORCED_ACCESS_ANNOTATION;
 use tidemark_core::contract::{DeletionPolicy, OnLoss, ReadersPolicy, WhenNone};
-use tidemark_core::keys::{self, ConfigType};
+use tidemark_core::keys::{self, ConfigType, RETENTION_MS};
 use tidemark_core::max_age::show_max_age;
 use tidemark_core::settings::Overrides;
 use tidemark_core::units;
@@ -159,7 +159,7 @@ fn config(
             continue;
         }
         // Declared, a clamp would no longer be raised as its reader falls behind.
-        if target == Target::Kafka && key == "retention.ms" && value.parse().is_ok_and(is_clamp) {
+        if target == Target::Kafka && key == RETENTION_MS && value.parse().is_ok_and(is_clamp) {
             left_out.push(format!(
                 "{key} is left out: its value is that of a clamp; declare the limit that you want"
             ));

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use tidemark_core::keys::effects::is_deciding;
-use tidemark_core::keys::{BrokerName, TOPIC_KEYS, TopicKey};
+use tidemark_core::keys::{BrokerName, RETENTION_MS, TOPIC_KEYS, TopicKey};
 use tidemark_core::suggestions;
 use tidemark_core::telemetry::text::shortened;
 use tidemark_kafka::FALLBACK_RETENTION_MS;
@@ -226,7 +226,7 @@ pub fn inherited(key: &TopicKey, values: &[ConfigSynonym]) -> Option<String> {
 /// The same on a broker that has fallen back to seven days, because it knows only `log.retention.ms`.
 pub(crate) fn inherited_after_fallback(key: &TopicKey, values: &[ConfigSynonym]) -> Option<String> {
     let is_in_ms = deciding(key, values).is_some_and(|first| first.name == key.broker_names[0].name);
-    match key.name == "retention.ms" && !is_in_ms {
+    match key.name == RETENTION_MS && !is_in_ms {
         true => Some(FALLBACK_RETENTION_MS.to_owned()),
         false => inherited(key, values),
     }

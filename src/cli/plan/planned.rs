@@ -7,6 +7,7 @@ use serde::Serialize;
 use tidemark_core::contract::{
     Attention, ObservedMaxAge, ObservedTrim, Outcome, ReaderKind, SettingChange, Verdict,
 };
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
@@ -230,7 +231,7 @@ impl Planned {
         let verdict = &self.verdict;
         let has_stopped = verdict.readers.iter().any(|reader| reader.live == Some(false));
         let mut changes = verdict.changes.iter();
-        let change = changes.find(|change| change.key == "retention.ms" && change.partition.is_none());
+        let change = changes.find(|change| change.key == RETENTION_MS && change.partition.is_none());
         let in_force = change.and_then(|change| change.from.parse().ok());
         let in_force = in_force.filter(|ms| *ms >= 0 && has_stopped && verdict.reason == Reason::SlowReader);
         verdict.advised_retention_ms(&self.topic).or(in_force)
@@ -346,11 +347,11 @@ pub(super) mod examples {
             is_deletion: false,
             has_way_out: false,
             written_in: WrittenIn::Topic,
-            setting_lines: [("retention.ms".to_owned(), 9)].into(),
+            setting_lines: [(RETENTION_MS.to_owned(), 9)].into(),
             verdict: Verdict::of(verdict, reason, message.to_owned()),
         };
         let change = SettingChange {
-            key: "retention.ms".to_owned(),
+            key: RETENTION_MS.to_owned(),
             partition: None,
             from: "2592000000".to_owned(),
             to: "432000000".to_owned(),

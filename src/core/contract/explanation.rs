@@ -6,6 +6,7 @@ use super::{
     Audience, ClosestReader, LoweringEffect, ObservedMaxAge, Outcome, Remedy, RemedyKind, SettingChange,
     Verdict, Warning, WarningKind, is_policy_field,
 };
+use crate::keys::CLEANUP_POLICY;
 use crate::keys::effects::effect;
 use crate::reason::Reason;
 use crate::settings::CleanupPolicy;
@@ -313,7 +314,7 @@ impl Verdict {
         let of_partitions = self.in_force.partition_config.iter().map(|own| &own.config);
         std::iter::once(&self.in_force.config)
             .chain(of_partitions)
-            .filter_map(|config| config.get("cleanup.policy"))
+            .filter_map(|config| config.get(CLEANUP_POLICY))
             .any(|policy| CleanupPolicy::parse(&policy.value).compact)
     }
 

@@ -12,6 +12,7 @@ use super::trim::{ObservedMaxAge, ObservedTrim};
 use super::warning::WarningKind;
 use crate::access::{AccessRule, UNENFORCED_ACCESS_ANNOTATION};
 use crate::keys;
+use crate::keys::RETENTION_MS;
 use crate::origin::Origin;
 use crate::reason::Reason;
 use crate::settings::EffectiveValue;
@@ -479,7 +480,7 @@ impl SettingChange {
             _ => format!(" on {} partitions", partitions.len()),
         };
         let from = match (self.key.as_str(), self.from.parse()) {
-            ("retention.ms", Ok(ms)) => show_former_duration_ms(ms),
+            (RETENTION_MS, Ok(ms)) => show_former_duration_ms(ms),
             _ => value(&self.from),
         };
         format!("{} {from} → {}{on}", self.key, value(&self.to))

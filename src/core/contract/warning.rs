@@ -2,6 +2,7 @@
 use super::reader_total::{ReaderTotal, list_readers, totals_in_words};
 use super::sentences::sentences;
 use super::verdict::ReaderKind;
+use crate::keys::RETENTION_BYTES;
 use crate::telemetry::text;
 use crate::units::{DAY_MS, about_bytes, about_duration_ms, scaled, show_bytes, show_duration_ms};
 
@@ -45,7 +46,7 @@ sentences! {
         "a consumer of partition {partition} that stops for {} loses records ({limit}{}); that is shorter than the \
          safety margin",
         about_duration_ms(ms),
-        if limit == "retention.bytes" { format!(" at {}/s", about_bytes(bytes_per_second)) } else { String::new() }
+        if limit == RETENTION_BYTES { format!(" at {}/s", about_bytes(bytes_per_second)) } else { String::new() }
     );
     SteepLowering { from_ms: Option<i64>, to_ms: i64 } => format!(
         "retention.ms {} is {}, so a reader that stops for longer loses records",

@@ -3,6 +3,7 @@ use super::facts::deciding;
 use super::{Action, Alteration, Facts};
 use crate::contract::SettingChange;
 use crate::keys::effects::LIMIT_KEYS;
+use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS};
 use crate::retention::{GuardVerdict, Proposed, Rules};
 use crate::settings::CleanupPolicy;
 use crate::telemetry::text;
@@ -77,9 +78,9 @@ fn checked_change(losses: &GuardVerdict) -> String {
 fn changed_settings(old: &Rules, new: &Rules) -> Vec<(&'static str, String)> {
     let numbers = |rules: &Rules| {
         [
-            ("retention.bytes", show_bytes(rules.retention_bytes)),
-            ("segment.ms", show_duration_ms(rules.segment_ms)),
-            ("segment.bytes", show_bytes(rules.segment_bytes)),
+            (RETENTION_BYTES, show_bytes(rules.retention_bytes)),
+            (SEGMENT_MS, show_duration_ms(rules.segment_ms)),
+            (SEGMENT_BYTES, show_bytes(rules.segment_bytes)),
             (
                 "tidemark.ignore.timestamps.ahead.ms",
                 show_duration_ms(rules.ignore_ahead_ms),
@@ -97,11 +98,11 @@ fn changed_settings(old: &Rules, new: &Rules) -> Vec<(&'static str, String)> {
             show_former_duration_ms(old.retention_ms),
             show_duration_ms(new.retention_ms),
         );
-        changes.insert(0, ("retention.ms", format!("{from} → {to}")));
+        changes.insert(0, (RETENTION_MS, format!("{from} → {to}")));
     }
     match (old.delete, new.delete) {
-        (false, true) => changes.push(("cleanup.policy", "with delete".to_owned())),
-        (true, false) => changes.push(("cleanup.policy", "without delete".to_owned())),
+        (false, true) => changes.push((CLEANUP_POLICY, "with delete".to_owned())),
+        (true, false) => changes.push((CLEANUP_POLICY, "without delete".to_owned())),
         _ => {}
     }
     changes
@@ -110,7 +111,7 @@ fn changed_settings(old: &Rules, new: &Rules) -> Vec<(&'static str, String)> {
 /// Whether the limits of the partition that decides can show this change.
 fn is_of_limits(change: &SettingChange) -> bool {
     match change.key.as_str() {
-        "cleanup.policy" => {
+        CLEANUP_POLICY => {
             !CleanupPolicy::parse(&change.from).compact && !CleanupPolicy::parse(&change.to).compact
         }
         key => LIMIT_KEYS.contains(&key) || key.starts_with("tidemark."),

@@ -4,7 +4,7 @@
 //! A setting without a row here is reported as not checked; it is never taken to be harmless.
 use std::collections::BTreeSet;
 
-use super::Overrides;
+use super::{MESSAGE_TIMESTAMP_TYPE, Overrides, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS};
 
 /// What a change of a topic setting can delete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,12 +105,12 @@ pub fn effect(name: &str) -> Option<KeyEffect> {
 }
 
 /// The limits by age and size, and the two that close a segment. A clamp sets these and no others.
-pub const LIMIT_KEYS: [&str; 4] = ["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
+pub const LIMIT_KEYS: [&str; 4] = [RETENTION_MS, RETENTION_BYTES, SEGMENT_MS, SEGMENT_BYTES];
 
 /// Whether a setting of Kafka decides what is deleted, or a proof depends on it.
 pub fn is_deciding(name: &str) -> bool {
     let decides = effect(name).is_some_and(KeyEffect::decides) && !name.starts_with("tidemark.");
-    decides || name == "message.timestamp.type"
+    decides || name == MESSAGE_TIMESTAMP_TYPE
 }
 
 /// Whether these differ only in settings that do not decide what is deleted.

@@ -3,11 +3,12 @@ use std::fmt;
 
 use super::{AgeSettings, is_unlimited};
 use crate::keys;
+use crate::keys::{
+    CLEANUP_POLICY, FILE_DELETE_DELAY_MS, MESSAGE_TIMESTAMP_AFTER_MAX_MS,
+    MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS, REMOTE_STORAGE_ENABLE, RETENTION_MS, SEGMENT_MS,
+};
 use crate::settings::CleanupPolicy;
 use crate::units::show_duration_ms;
-
-/// What limits timestamps before Kafka 3.6, in both directions.
-const DIFFERENCE_KEY: &str = "message.timestamp.difference.max.ms";
 
 /// Edits after which no partition or broker exceeds `maxAge`. None raises the largest value of a setting.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -39,14 +40,14 @@ impl MaxAgeAdvice {
         let retention_ms = largest(|one| one.retention_ms)?;
         let mut check_interval_ms = largest(|one| one.check_interval_ms)?;
         let ahead_key = if settings.iter().any(|one| one.lacks_ahead_key) {
-            DIFFERENCE_KEY
+            MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS
         } else {
-            "message.timestamp.after.max.ms"
+            MESSAGE_TIMESTAMP_AFTER_MAX_MS
         };
         let mut terms = [
-            ("segment.ms", largest(|one| one.segment_ms)?),
+            (SEGMENT_MS, largest(|one| one.segment_ms)?),
             (ahead_key, largest(|one| one.ahead_ms)?),
-            ("file.delete.delay.ms", largest(|one| one.file_delete_delay_ms)?),
+            (FILE_DELETE_DELAY_MS, largest(|one| one.file_delete_delay_ms)?),
         ];
         let sum = |terms: &[(&str, i64)]| terms.iter().fold(0_i64, |sum, (_, ms)| sum.saturating_add(*ms));
         let twelfth = rounded_down(max_age_ms / 12).max(1);
@@ -70,7 +71,7 @@ impl MaxAgeAdvice {
         if excess_ms > 0 {
             let advised_ms =
                 Some(rounded_down(budget_ms.saturating_sub(sum(&terms)))).filter(|ms| *ms > 0)?;
-            advice.config.push(("retention.ms", advised_ms.to_string()));
+            advice.config.push((RETENTION_MS, advised_ms.to_string()));
             advice.trim_older_than_ms = trim_older_than_ms
                 .filter(|older_than| *older_than >= advised_ms)
                 .map(|_| rounded_down(advised_ms / 2));
@@ -87,11 +88,11 @@ impl MaxAgeAdvice {
             .iter()
             .any(|one| one.cleanup_policy != CleanupPolicy::DELETE)
         {
-            config.push(("cleanup.policy", "delete".to_owned()));
+            config.push((CLEANUP_POLICY, "delete".to_owned()));
         }
         if settings.iter().any(|one| one.tiered) {
             // Kafka refuses the first without the second.
-            config.push(("remote.storage.enable", "false".to_owned()));
+            config.push((REMOTE_STORAGE_ENABLE, "false".to_owned()));
             config.push(("remote.log.delete.on.disable", "true".to_owned()));
         }
         Self {
@@ -108,7 +109,7 @@ impl fmt::Display for MaxAgeAdvice {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let config = self.config.iter();
         let mut edits: Vec<String> = config
-            .map(|(key, value)| match keys::shown("retention.ms", value) {
+            .map(|(key, value)| match keys::shown(RETENTION_MS, value) {
                 shown if !key.ends_with(".ms") || shown == *value => format!("{key}: {value}"),
                 shown if self.in_milliseconds => format!("{key}: {value} ({shown})"),
                 shown => format!("{key}: {shown}"),
@@ -132,7 +133,11 @@ impl fmt::Display for MaxAgeAdvice {
         if self.in_partition_config {
             formatter.write_str(", also where partitionConfig has these keys")?;
         }
-        if self.config.iter().any(|(key, _)| *key == DIFFERENCE_KEY) {
+        if self
+            .config
+            .iter()
+            .any(|(key, _)| *key == MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS)
+        {
             formatter.write_str("; these brokers then also reject timestamps that lie as far in the past")?;
         }
         if self.ends_compaction {

@@ -2,6 +2,7 @@
 use super::plan::PassView;
 use super::projected_partition::ExpiryTimes;
 use super::rules::Rules;
+use crate::keys::{RETENTION_BYTES, RETENTION_MS};
 use crate::units::{DAY_MS, scaled};
 
 /// How long readers must be able to stop under an advised value, unless the user names a time: a long weekend, ms.
@@ -51,10 +52,10 @@ impl Headroom {
             0 if self.ms.is_some() => Some(0),
             _ => (bytes_per_second > 0).then(|| bytes.saturating_mul(1_000) / bytes_per_second),
         });
-        let by_size = by_size.map(|ms| (ms, "retention.bytes"));
+        let by_size = by_size.map(|ms| (ms, RETENTION_BYTES));
         by_size
             .into_iter()
-            .chain(self.ms.map(|ms| (ms, "retention.ms")))
+            .chain(self.ms.map(|ms| (ms, RETENTION_MS)))
             .min()
     }
 }

@@ -1,6 +1,7 @@
 //! `spec.trim` and `spec.maxAge` against the rest of a spec.
 use super::SpecRejection;
 use crate::contract::{DesiredTopic, PartitionConfig, TrimPolicy};
+use crate::keys::{CLEANUP_POLICY, RETENTION_MS};
 use crate::max_age::MIN_MAX_AGE_MS;
 use crate::min_age::{age_limit_ms, below_min_age};
 use crate::settings::Overrides;
@@ -26,8 +27,8 @@ pub fn trim_conflict(
     let of_partitions = partitions.iter().map(|own| (Some(own.partition), &own.config));
     let mut layers = std::iter::once((None, config)).chain(of_partitions);
     layers.find_map(|(partition, config)| {
-        let retention_ms = config.get("retention.ms").and_then(|ms| ms.trim().parse().ok());
-        let policy = config.get("cleanup.policy");
+        let retention_ms = config.get(RETENTION_MS).and_then(|ms| ms.trim().parse().ok());
+        let policy = config.get(CLEANUP_POLICY);
         let policy = policy.and_then(|policy| policy.replace(' ', "").parse().ok());
         Some((partition, validate(trim, retention_ms, policy).err()?))
     })
@@ -75,8 +76,8 @@ pub(super) fn check_new(desired: &DesiredTopic) -> Result<(), SpecRejection> {
     let mut layers = std::iter::once(&desired.config).chain(of_partitions);
     let below = layers.find_map(|config| {
         let value = |key: &str| config.get(key).or(desired.config.get(key));
-        let policy = value("cleanup.policy").map_or("delete", String::as_str);
-        let limit_ms = age_limit_ms(policy, value("retention.ms")?.trim().parse().ok()?);
+        let policy = value(CLEANUP_POLICY).map_or("delete", String::as_str);
+        let limit_ms = age_limit_ms(policy, value(RETENTION_MS)?.trim().parse().ok()?);
         below_min_age(desired.readers.min_age_ms, limit_ms)
     });
     below.map_or(Ok(()), |below| {

@@ -5,6 +5,7 @@ use crate::contract::{
 };
 use crate::decision::meant_in_seconds;
 use crate::keys::effects::keeps_as_long;
+use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES};
 use crate::min_age::below_min_age_on;
 use crate::reason::Reason;
 use crate::settings::{CleanupPolicy, Overrides};
@@ -49,13 +50,13 @@ impl DeclaredCeiling {
                 .map(|number| self.value(verdict, key, number))
                 .collect()
         };
-        let (ages, sizes) = (each("retention.ms"), each("retention.bytes"));
+        let (ages, sizes) = (each(RETENTION_MS), each(RETENTION_BYTES));
         let is_unlimited = sizes.iter().flatten().any(|bytes| *bytes < 0);
         if let Some(ages) = ages {
             trim.retention_ms = ages.into_iter().filter(|ms| *ms >= 0).min();
         }
         trim.worst_case_bytes = sizes
-            .zip(each("segment.bytes"))
+            .zip(each(SEGMENT_BYTES))
             .filter(|_| !is_unlimited && self.partitions.is_some())
             .map(|(sizes, segments)| sizes.into_iter().chain(segments).fold(0, i64::saturating_add));
         let changes_ceiling = verdict
@@ -183,11 +184,11 @@ pub(super) fn brief_min_age(before_ms: Option<i64>, after_ms: Option<i64>) -> Op
 pub(super) fn odd_retention(desired: &DesiredTopic) -> Option<Warning> {
     let of_partitions = desired.partition_config.iter().map(|own| &own.config);
     let all = std::iter::once(&desired.config).chain(of_partitions);
-    let mut limits = all.filter_map(|config| config.get("retention.ms")?.parse::<i64>().ok());
+    let mut limits = all.filter_map(|config| config.get(RETENTION_MS)?.parse::<i64>().ok());
     limits.find_map(|ms| match ms {
         ..=0 => None,
         1..1_000 => Some(Warning::BriefRetention { ms }),
-        _ => meant_in_seconds("retention.ms", ms),
+        _ => meant_in_seconds(RETENTION_MS, ms),
     })
 }
 
@@ -218,14 +219,14 @@ pub(super) fn unkept_min_age(min_age_ms: Option<i64>, verdict: &Verdict) -> Opti
 pub(super) fn raises_retention(verdict: &Verdict) -> bool {
     let mut changes = verdict.changes.iter();
     changes.any(|SettingChange { key, from, to, .. }| {
-        key == "retention.ms" && keeps_as_long(key, Some(from), Some(to))
+        key == RETENTION_MS && keeps_as_long(key, Some(from), Some(to))
     })
 }
 
 /// Whether a partition is compacted after the apply that has this verdict.
 pub(super) fn is_compacted_after(verdict: &Verdict) -> bool {
     let changes = verdict.changes.iter();
-    let mut policies = changes.filter(|change| change.key == "cleanup.policy");
+    let mut policies = changes.filter(|change| change.key == CLEANUP_POLICY);
     let ends_compaction =
         verdict.verdict == Outcome::Applied && policies.clone().any(|change| change.partition.is_none());
     policies.any(|change| CleanupPolicy::parse(&change.to).compact)

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use super::findings::ABANDONED_AFTER_MS;
 use super::{PositionSurvey, TopicSurvey};
 use crate::contract::{EffectiveValue, Verdict, WarningKind};
+use crate::keys::RETENTION_MS;
 use crate::retention::{DEFAULT_OUTAGE_MS, is_for_ever, is_lasting_reader};
 use crate::settings::ValueSource;
 use crate::state_topics::looks_like_state;
@@ -94,7 +95,7 @@ impl Verdict {
         let [lowest] = self.lowest_safe.as_slice() else {
             return None;
         };
-        if lowest.key != "retention.ms" || lowest.partition.is_some() || lowest.value < 0 {
+        if lowest.key != RETENTION_MS || lowest.partition.is_some() || lowest.value < 0 {
             return None;
         }
         let change = self

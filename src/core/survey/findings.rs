@@ -8,6 +8,7 @@ use super::{
     GoesEarly, KeptBy, PartitionSurvey, ReaderSurvey, RetentionAdvice, RetentionLimits, Survey, TopicSurvey,
     render,
 };
+use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use crate::retention::{is_short_headroom, is_uuid, step_for_reader};
 use crate::state_topics::StateOwner;
 use crate::telemetry::text;
@@ -570,9 +571,9 @@ impl Inspection<'_> {
         };
         let [age, size] = [limits.age_ms, limits.size_bytes].map(|limit| limit.unwrap_or(-1).to_string());
         let values = [
-            ("cleanup.policy", policy),
-            ("retention.ms", &age),
-            ("retention.bytes", &size),
+            (CLEANUP_POLICY, policy),
+            (RETENTION_MS, &age),
+            (RETENTION_BYTES, &size),
         ];
         let mut message = owner.complaint(&owner.unmet(values))?.to_string();
         let oldest_ms = self.topic.partitions.iter().filter_map(|one| one.oldest_ms).min();

@@ -5,6 +5,7 @@ use super::advice::round_retention_ms;
 use super::{PositionSurvey, ReaderSurvey, least};
 use crate::min_age::MinAgeCut;
 use crate::retention::DEFAULT_OUTAGE_MS;
+use crate::settings::CleanupPolicy;
 use crate::units::show_duration_ms;
 
 /// The limits by which records of a topic are deleted; `None` where there is none.
@@ -21,7 +22,7 @@ pub struct RetentionLimits {
 impl RetentionLimits {
     /// The limits that these values of `cleanup.policy`, `retention.ms` and `retention.bytes` make.
     pub fn from_settings(policy: &str, retention_ms: i64, retention_bytes: i64) -> Self {
-        let limit = |value: i64| (policy.contains("delete") && value >= 0).then_some(value);
+        let limit = |value: i64| (CleanupPolicy::parse(policy).delete && value >= 0).then_some(value);
         Self {
             age_ms: limit(retention_ms),
             size_bytes: limit(retention_bytes),

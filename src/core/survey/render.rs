@@ -1,5 +1,6 @@
 //! A surveyed topic in words, for the command line and the console.
 use super::{KeptBy, RetentionLimits, TopicSurvey};
+use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use crate::units::{about_bytes, about_duration_ms, rounded_up, show_bytes, show_duration_ms};
 
 /// Its limits: `7d or 2Gi`, `compact`. Each value that it inherits from the brokers is followed by `mark`.
@@ -12,16 +13,14 @@ pub fn limits(topic: &TopicSurvey, mark: &str) -> Option<String> {
         true => value + mark,
         false => value,
     };
-    let age = limits
-        .age_ms
-        .map(|ms| marked(show_duration_ms(ms), "retention.ms"));
+    let age = limits.age_ms.map(|ms| marked(show_duration_ms(ms), RETENTION_MS));
     let size = limits
         .size_bytes
-        .map(|bytes| marked(show_bytes(bytes), "retention.bytes"));
+        .map(|bytes| marked(show_bytes(bytes), RETENTION_BYTES));
     let limits = Vec::from_iter(age.into_iter().chain(size)).join(" or ");
     Some(match (limits.is_empty(), topic.compacted) {
-        (true, true) => marked("compact".to_owned(), "cleanup.policy"),
-        (true, false) => marked("unlimited".to_owned(), "retention.ms"),
+        (true, true) => marked("compact".to_owned(), CLEANUP_POLICY),
+        (true, false) => marked("unlimited".to_owned(), RETENTION_MS),
         (false, true) => format!("{limits}, compact"),
         (false, false) => limits,
     })

@@ -3,6 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidemark_core::keys;
+use tidemark_core::keys::{
+    CLEANUP_POLICY, DELETE_RETENTION_MS, MAX_COMPACTION_LAG_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES,
+    RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS,
+};
 use tidemark_core::retention::Rules;
 use tidemark_core::settings::Overrides;
 
@@ -12,16 +16,16 @@ use crate::topics::record::Layers;
 /// The keys that decide what a pass or the cleaner deletes. Changes of them are applied together or not at all,
 /// changes of other keys at once.
 const GUARDED_KEYS: [&str; 11] = [
-    "cleanup.policy",
-    "delete.retention.ms",
+    CLEANUP_POLICY,
+    DELETE_RETENTION_MS,
     "internal.segment.bytes",
-    "max.compaction.lag.ms",
-    "min.compaction.lag.ms",
-    "retention.bytes",
-    "retention.ms",
-    "segment.bytes",
+    MAX_COMPACTION_LAG_MS,
+    MIN_COMPACTION_LAG_MS,
+    RETENTION_BYTES,
+    RETENTION_MS,
+    SEGMENT_BYTES,
     "segment.jitter.ms",
-    "segment.ms",
+    SEGMENT_MS,
     "tidemark.ignore.timestamps.ahead.ms",
 ];
 
@@ -76,13 +80,13 @@ pub(crate) fn with_clamped(proposed: &Layers, clamped: &BTreeMap<i32, Rules>) ->
         let own = layers.partition_config.entry(*partition).or_default();
         let mut set = |key: &str, value: i64| own.insert(key.to_owned(), value.to_string());
         if rules.retention_ms != asked.retention_ms {
-            set("retention.ms", rules.retention_ms);
+            set(RETENTION_MS, rules.retention_ms);
         }
         if rules.retention_bytes != asked.retention_bytes {
-            set("retention.bytes", rules.retention_bytes);
+            set(RETENTION_BYTES, rules.retention_bytes);
         }
         if rules.segment_ms != asked.segment_ms {
-            set("segment.ms", rules.segment_ms);
+            set(SEGMENT_MS, rules.segment_ms);
         }
         if rules.segment_bytes != asked.segment_bytes {
             // Below Kafka's minimum for `segment.bytes` only the internal key holds the value.

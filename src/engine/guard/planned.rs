@@ -2,6 +2,7 @@
 use std::collections::BTreeMap;
 
 use tidemark_core::contract::{Owner, SafeLimit, Verdict};
+use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::retention::Rules;
 use tidemark_core::spec_rules::{CurrentTopic, SpecFacts, SpecRejection, StorageKind};
 
@@ -100,8 +101,8 @@ pub(crate) fn lowest_safe(
         }
         let overrides = asked.partition_config.get(&partition);
         for (key, asked, safe) in [
-            ("retention.ms", settings.retention_ms, safe.retention_ms),
-            ("retention.bytes", settings.retention_bytes, safe.retention_bytes),
+            (RETENTION_MS, settings.retention_ms, safe.retention_ms),
+            (RETENTION_BYTES, settings.retention_bytes, safe.retention_bytes),
         ] {
             if safe != asked {
                 let scope = overrides.filter(|own| own.contains_key(key)).map(|_| partition);

@@ -1,5 +1,6 @@
 //! What a survey advises for a topic on the engine, whose segments are known.
 use tidemark_core::contract::{ObservedSegment, SegmentQuery, TrimPolicy};
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::spec_rules::trim_conflict;
 use tidemark_core::survey::{
     Diagnosis, DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, LogDetails, NoSafeValue, RetentionAdvice,
@@ -65,7 +66,7 @@ pub(super) fn advise(
     survey.lowest_safe_ms = safe_retention_ms(survey, &policy, observer.readers.headroom_ms(&record.readers));
     let has_own_limit = |number: &i32| {
         let own = layers.partition_config.get(number);
-        own.is_some_and(|own| own.contains_key("retention.ms"))
+        own.is_some_and(|own| own.contains_key(RETENTION_MS))
     };
     let freed = |survey: &TopicSurvey, retention_ms: i64| -> i64 {
         let logs = logs.iter().filter(|(number, _)| !has_own_limit(number));

@@ -2,6 +2,7 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{PositionQuery, ReaderKind, ReadersPolicy};
+use tidemark_core::keys::CLEANUP_POLICY;
 use tidemark_core::retention::{CountedReader, Role, counted_readers};
 use tidemark_core::survey::{
     NoSafeValue, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, Survey, SurveyQuery, TopicSurvey,
@@ -172,7 +173,7 @@ fn survey_partition(record: &TopicRecord, number: i32, log: &OpenedLog, now_ms: 
     let own = record.layers.partition_config.get(&number);
     if own.is_some_and(|own| {
         own.keys()
-            .any(|key| key.starts_with("retention.") || key == "cleanup.policy")
+            .any(|key| key.starts_with("retention.") || key == CLEANUP_POLICY)
     }) {
         partition.limits = record.layers.settings(number).ok().as_ref().map(limits_of);
     }

@@ -4,6 +4,7 @@
 //! may have unread records, so a limit needs a known reader or an accepted loss.
 use tidemark_core::contract::{OnLoss, ReadersPolicy, WhenNone};
 use tidemark_core::decision::Doubt;
+use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Reader, counted_readers, has_known_reader};
 use tidemark_core::settings::Overrides;
@@ -11,7 +12,7 @@ use tidemark_core::settings::Overrides;
 use super::promises::rules;
 use super::record::{Layers, TopicRecord};
 
-const LIMITS: [&str; 2] = ["retention.ms", "retention.bytes"];
+const LIMITS: [&str; 2] = [RETENTION_MS, RETENTION_BYTES];
 /// No partition has this number, so it has the settings of the topic.
 const WHOLE_TOPIC: i32 = -1;
 
@@ -34,7 +35,7 @@ impl TopicRecord {
             && without_limits()
                 .iter()
                 .all(|(key, value)| config.get(key) == Some(value))
-            && !config.contains_key("cleanup.policy")
+            && !config.contains_key(CLEANUP_POLICY)
             && self.layers.partition_config.is_empty()
     }
 
@@ -57,7 +58,7 @@ impl TopicRecord {
 
     fn suspends_default_limits(&self, config: &Overrides) -> bool {
         let is_named = |key: &str| config.contains_key(key);
-        self.adopted && !is_named("cleanup.policy") && !LIMITS.into_iter().any(is_named)
+        self.adopted && !is_named(CLEANUP_POLICY) && !LIMITS.into_iter().any(is_named)
     }
 
     /// Makes it a topic like any other, if the declared settings that have come into force have a limit.

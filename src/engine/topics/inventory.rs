@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use tidemark_core::contract::Health;
+use tidemark_core::keys::CLEANUP_POLICY;
 use tidemark_core::names;
 use tidemark_log::fs::names::{DirectoryState, PartitionDirectoryName};
 use uuid::Uuid;
@@ -186,7 +187,7 @@ fn adopt(name: &str, directories: &[LiveDirectory<'_>], now_ms: i64) -> Option<T
     if names::is_internal(name) {
         layers
             .config
-            .insert("cleanup.policy".to_owned(), "compact".to_owned());
+            .insert(CLEANUP_POLICY.to_owned(), "compact".to_owned());
     } else {
         layers.config = adoption::without_limits();
     }

@@ -3,12 +3,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::{InForce, PartitionConfig, PartitionInForce, SettingChange, ValueSource};
-use tidemark_core::keys::{self, InvalidValue};
+use tidemark_core::keys::{self, InvalidValue, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS};
 use tidemark_core::settings;
 use tidemark_core::settings::{EffectiveValue, Overrides, TopicSettings};
 
 /// The keys that a status always shows, overridden or not.
-const ALWAYS_SHOWN: [&str; 4] = ["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
+const ALWAYS_SHOWN: [&str; 4] = [RETENTION_MS, RETENTION_BYTES, SEGMENT_MS, SEGMENT_BYTES];
 
 /// The layers above Kafka's defaults, from the lowest to the highest.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

@@ -4,6 +4,7 @@
 //! A verdict predicts what passes delete, and cannot predict how fast records arrive. So the promise is
 //! stored beside the settings, survives restarts, and binds every pass (see [`tidemark_core::retention::PassView`]).
 use serde::{Deserialize, Serialize};
+use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::retention::{Promise, Rules};
 use tidemark_core::settings::Overrides;
 
@@ -48,7 +49,7 @@ impl PromiseRecord {
 
     /// One that keeps whatever either of them keeps.
     fn merge(self, other: &Self) -> Self {
-        let unlimited = ["retention.ms", "retention.bytes"].map(|key| (key.to_owned(), "-1".to_owned()));
+        let unlimited = [RETENTION_MS, RETENTION_BYTES].map(|key| (key.to_owned(), "-1".to_owned()));
         let longest = self.log_ends.len().max(other.log_ends.len());
         let end = |ends: &[i64], index: usize| ends.get(index).copied().unwrap_or(0);
         Self {

@@ -6,7 +6,7 @@
 //! Topic needs an exception.
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{JSONSchemaProps, ValidationRule};
 use serde_json::{Map, Value, json};
-use tidemark_core::keys::{ConfigType, TOPIC_KEYS, TopicKey, spec_range};
+use tidemark_core::keys::{CLEANUP_POLICY, ConfigType, TOPIC_KEYS, TopicKey, spec_range};
 
 use super::{schema, target};
 
@@ -22,7 +22,7 @@ pub(super) fn wider_schema(key: &TopicKey) -> Option<Map<String, Value>> {
             "enum": [true, false, "true", "false", "True", "False", "TRUE", "FALSE"],
         }),
         (_, "compression.type") => json!({"type": "string", "maxLength": 64}),
-        (_, "cleanup.policy") => {
+        (_, CLEANUP_POLICY) => {
             json!({"type": "string", "pattern": "^ *((compact|delete)( *, *(compact|delete))* *)?$"})
         }
         _ => return None,

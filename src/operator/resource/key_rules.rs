@@ -11,13 +11,13 @@
 //! `[?'KEY']`, the one form that works both on `self` and on an optional `oldSelf`, whose field names are not
 //! escaped.
 use kube::core::{Message, Reason, Rule};
-use tidemark_core::keys::{self, TOPIC_KEYS, WrongName};
+use tidemark_core::keys::{self, MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS, TOPIC_KEYS, WrongName};
 
 /// Wrong on the engine, but topic settings of Apache Kafka 3.9 or of Redpanda.
 const OF_OTHER_BROKERS: [&str; 4] = [
     "message.downconversion.enable",
     "message.format.version",
-    "message.timestamp.difference.max.ms",
+    MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS,
     "replication.factor",
 ];
 

@@ -11,7 +11,7 @@ use kube::core::Rule;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 use tidemark_core::deletion::DELETION_DELAY_MS;
-use tidemark_core::keys::{ConfigType, TOPIC_KEYS, TopicKey, Unit};
+use tidemark_core::keys::{ConfigType, REMOTE_STORAGE_ENABLE, TOPIC_KEYS, TopicKey, Unit};
 use tidemark_core::keys::{allowed, spec_range};
 use tidemark_core::names;
 use tidemark_core::spec_rules::{MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS};
@@ -399,7 +399,7 @@ pub(super) fn key_schema(key: &TopicKey) -> Map<String, Value> {
         }),
         ConfigType::Boolean => json!({
             "x-kubernetes-preserve-unknown-fields": true,
-            "enum": if key.name == "remote.storage.enable" {
+            "enum": if key.name == REMOTE_STORAGE_ENABLE {
                 json!([false, "false"])
             } else {
                 json!([true, false, "true", "false"])

@@ -3,7 +3,7 @@
 //! The engine has one table of settings. Brokers have many, by release and vendor, so for a cluster only what
 //! the guard needs is parsed here, and the broker validates the rest.
 use kube::ResourceExt as _;
-use tidemark_core::keys::{self, ConfigType, InvalidValue, TOPIC_KEYS, TopicKey};
+use tidemark_core::keys::{self, ConfigType, InvalidValue, SEGMENT_BYTES, TOPIC_KEYS, TopicKey};
 use tidemark_core::telemetry::text::shortened;
 use tidemark_core::{names, suggestions, units};
 
@@ -17,7 +17,7 @@ const KAFKA: &str = "kafka";
 /// Settings that Kafka before 4.0 takes lower values for, with the lowest.
 const LOWER_ON_KAFKA: [(&str, i64); 3] = [
     ("flush.messages", 0),
-    ("segment.bytes", 1),
+    (SEGMENT_BYTES, 1),
     ("segment.index.bytes", 0),
 ];
 

@@ -1,6 +1,7 @@
 //! Whether the limits of a topic fit on the engine's volume, alone and with those of the other topics.
 use tidemark_core::capacity::VolumeDemand;
 use tidemark_core::contract::ObservedTopic;
+use tidemark_core::keys::{RETENTION_BYTES, SEGMENT_BYTES};
 use tidemark_core::reason::Reason;
 use tidemark_core::units::about_bytes;
 
@@ -14,7 +15,7 @@ pub fn capacity(found: &ObservedTopic) -> Option<StatusCapacity> {
         return None;
     }
     let worst = found.partitions.iter().try_fold(0_i64, |sum, partition| {
-        let limit = number(found, "retention.bytes", partition.partition);
+        let limit = number(found, RETENTION_BYTES, partition.partition);
         let limit = limit.filter(|limit| *limit >= 0 && !only_compacts(found, partition.partition))?;
         let segment = segment_bytes(found, partition.partition);
         Some(sum.saturating_add(limit).saturating_add(segment))
@@ -28,7 +29,7 @@ pub fn capacity(found: &ObservedTopic) -> Option<StatusCapacity> {
 fn segment_bytes(found: &ObservedTopic, partition: i32) -> i64 {
     let internal = number(found, "internal.segment.bytes", partition).filter(|bytes| *bytes > 0);
     internal
-        .or_else(|| number(found, "segment.bytes", partition))
+        .or_else(|| number(found, SEGMENT_BYTES, partition))
         .unwrap_or(1 << 30)
 }
 

@@ -3,6 +3,7 @@
 
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::trim::TrimObstacle;
@@ -61,7 +62,7 @@ pub(crate) fn declare(
     let is_held = Pause::from_annotations(object.annotations()) == Pause::Hold;
     let retention_ms = desired
         .config
-        .get("retention.ms")
+        .get(RETENTION_MS)
         .and_then(|ms| ms.trim().parse().ok());
     let topic_id = object.data.pointer("/status/topicId").and_then(|id| id.as_str());
     let is_declared = desired.trim.is_some() || desired.max_age_ms.is_some();

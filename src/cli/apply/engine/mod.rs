@@ -9,6 +9,7 @@ use std::time::Duration;
 use tidemark_core::contract::{
     DesiredTopic, ObservedTopic, OnLoss, Outcome, PassReport, ProblemCode, Verdict,
 };
+use tidemark_core::keys::FILE_DELETE_DELAY_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::{Storage as _, StorageError};
 use tidemark_core::telemetry::text;
@@ -25,8 +26,7 @@ use crate::plan::RunningEngine;
 
 /// A pass goes over all partitions, and a write may wait for one.
 const WRITTEN_WITHIN: Duration = Duration::from_secs(300);
-const DELETE_DELAY: &str = "file.delete.delay.ms";
-/// The default of [`DELETE_DELAY`].
+/// The default of [`FILE_DELETE_DELAY_MS`].
 const DELETE_DELAY_MS: i64 = 60_000;
 
 pub(super) struct EngineApplier {
@@ -173,7 +173,7 @@ fn failed(one: &Candidate, error: &StorageError) -> TrimEnd {
 
 /// How long the files of deleted segments stay, ms.
 fn freed_within_ms(found: &ObservedTopic) -> Option<i64> {
-    let delay = found.in_force.config.get(DELETE_DELAY);
+    let delay = found.in_force.config.get(FILE_DELETE_DELAY_MS);
     delay.map_or(Some(DELETE_DELAY_MS), |delay| delay.value.parse().ok())
 }
 

@@ -3,6 +3,7 @@ use std::cmp::Reverse;
 
 use tidemark_core::contract::{Attention, ReaderTotal, Verdict};
 use tidemark_core::keys;
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::{about_bytes, scaled, show_duration_ms};
@@ -73,7 +74,7 @@ pub(crate) fn sections(listed: &[&Planned], shared: &SharedSentences, layout: La
 fn changed_keys(verdict: &Verdict) -> impl Iterator<Item = &str> {
     let keys = verdict.changes.iter().map(|change| change.key.as_str());
     keys.filter(|key| *key != TRIM_KEY)
-        .chain(verdict.trim.is_some().then_some("retention.ms"))
+        .chain(verdict.trim.is_some().then_some(RETENTION_MS))
 }
 
 fn folded(mut rows: Vec<Row<'_>>) -> Vec<Row<'_>> {
@@ -99,7 +100,7 @@ impl<'a> Row<'a> {
             let change = verdict.changes.iter().find(|change| change.key == *key);
             let shown =
                 change.map(|one| format!("{} → {}", keys::shown(key, &one.from), keys::shown(key, &one.to)));
-            let trim = verdict.trim.as_ref().filter(|_| *key == "retention.ms");
+            let trim = verdict.trim.as_ref().filter(|_| *key == RETENTION_MS);
             let beside_trim = trim.map(|trim| show_duration_ms(trim.retention_ms.unwrap_or(-1)));
             text::escaped(&shown.or(beside_trim).unwrap_or_else(|| "-".to_owned()))
         };

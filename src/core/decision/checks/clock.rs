@@ -2,15 +2,14 @@
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::subject::subject;
 use crate::decision::{Action, Doubt, Facts};
+use crate::keys::RETENTION_MS;
 use crate::reason::Reason;
 
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     let needs_clock = match &facts.action {
         Action::Trim(..) => true,
         // For this limit alone, such a clock only blocks more, unless it also moves a declared reader ahead.
-        Action::Alter(change) if change.edits.keys().eq(["retention.ms"]) => {
-            !facts.policy.declared.is_empty()
-        }
+        Action::Alter(change) if change.edits.keys().eq([RETENTION_MS]) => !facts.policy.declared.is_empty(),
         _ => facts.policy.goes_by_age(),
     };
     (facts.doubts.contains(&Doubt::Clock) && needs_clock)

@@ -3,6 +3,7 @@ use crate::contract::Remedy;
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::subject::subject;
 use crate::decision::{Action, Facts};
+use crate::keys::{MIN_COMPACTION_LAG_MS, RETENTION_MS};
 use crate::min_age::MinAgeBreach;
 use crate::reason::Reason;
 use crate::trim::check_min_age;
@@ -23,11 +24,11 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     let (why, remedy) = match breach {
         MinAgeBreach::Retention => (
             format!("retention.ms would be below minAge {min_age}"),
-            raise("retention.ms"),
+            raise(RETENTION_MS),
         ),
         MinAgeBreach::Compaction => (
             format!("compaction would remove records that are younger than minAge {min_age}"),
-            raise("min.compaction.lag.ms"),
+            raise(MIN_COMPACTION_LAG_MS),
         ),
         MinAgeBreach::Records { partition } => (
             format!("it may delete records of partition {partition} that are younger than minAge {min_age}"),

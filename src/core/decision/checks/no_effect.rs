@@ -3,13 +3,17 @@
 use crate::contract::Warning;
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::{Action, Facts};
+use crate::keys::{
+    DELETE_RETENTION_MS, MAX_COMPACTION_LAG_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES, RETENTION_MS,
+    SEGMENT_MS,
+};
 
-const OF_DELETE: [&str; 2] = ["retention.ms", "retention.bytes"];
+const OF_DELETE: [&str; 2] = [RETENTION_MS, RETENTION_BYTES];
 const OF_COMPACT: [&str; 4] = [
-    "delete.retention.ms",
-    "max.compaction.lag.ms",
+    DELETE_RETENTION_MS,
+    MAX_COMPACTION_LAG_MS,
     "min.cleanable.dirty.ratio",
-    "min.compaction.lag.ms",
+    MIN_COMPACTION_LAG_MS,
 ];
 
 pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
@@ -25,7 +29,7 @@ fn kept_in_segments(facts: &Facts) -> Option<Warning> {
     let (bytes, freed_bytes) = facts.logs.deleted_and_freed?;
     let sets_segments = facts
         .alteration()
-        .is_some_and(|alteration| alteration.edits.contains_key("segment.ms"));
+        .is_some_and(|alteration| alteration.edits.contains_key(SEGMENT_MS));
     (freed_bytes < bytes / 2 && !sets_segments).then_some(Warning::KeptInSegments {
         is_trim: matches!(facts.action, Action::Trim(..)),
         bytes,

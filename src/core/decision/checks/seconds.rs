@@ -2,6 +2,7 @@
 use crate::contract::{LoweringEffect, Warning};
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::{Action, Facts};
+use crate::keys::RETENTION_MS;
 use crate::units::MINUTE_MS;
 
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
@@ -14,7 +15,7 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
 /// The check of the readers itself warns of a thousandth of the value in force.
 fn of_lowering(effect: &LoweringEffect) -> Option<Warning> {
     let ms = effect.to_retention_ms?;
-    meant_in_seconds("retention.ms", ms).filter(|_| ms.checked_mul(1_000) != effect.from_retention_ms)
+    meant_in_seconds(RETENTION_MS, ms).filter(|_| ms.checked_mul(1_000) != effect.from_retention_ms)
 }
 
 pub(crate) fn meant_in_seconds(field: &'static str, ms: i64) -> Option<Warning> {

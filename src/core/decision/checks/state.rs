@@ -2,6 +2,7 @@
 use crate::contract::{LoweringEffect, Warning};
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::{Action, Facts};
+use crate::keys::CLEANUP_POLICY;
 use crate::reason::Reason;
 use crate::retention::is_for_ever;
 use crate::state_topics::{StateOwner, looks_like_state};
@@ -34,7 +35,7 @@ fn unmet_requirement(facts: &Facts) -> Option<Warning> {
         .map(|change| (change.key.as_str(), change.to.as_str()));
     // A lower limit harms a topic that should be compacted, although its program requires no limit.
     let deletes_sooner = alteration.lowers && facts.logs.cleanup.is_some_and(|policy| policy.delete);
-    owner.complaint(&owner.unmet(values.chain(deletes_sooner.then_some(("cleanup.policy", "delete")))))
+    owner.complaint(&owner.unmet(values.chain(deletes_sooner.then_some((CLEANUP_POLICY, "delete")))))
 }
 
 fn of_lowering(topic: &str, is_compacted: bool, effect: &LoweringEffect) -> Option<Warning> {

@@ -14,6 +14,7 @@ pub(super) use words::{COMPACTION_CURE, FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE
 
 use self::step::{Examined, floors_ms};
 use super::TopicSurvey;
+use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS};
 use crate::units::HOUR_MS;
 
 /// A timestamp is in the future if it is so far ahead that no skew of clocks explains it, ms.
@@ -41,11 +42,11 @@ pub struct DiskSettings {
 impl DiskSettings {
     /// The keys that [`inherited`](Self::inherited) can have.
     pub const KEYS: [&str; 5] = [
-        "cleanup.policy",
-        "retention.bytes",
-        "retention.ms",
-        "segment.bytes",
-        "segment.ms",
+        CLEANUP_POLICY,
+        RETENTION_BYTES,
+        RETENTION_MS,
+        SEGMENT_BYTES,
+        SEGMENT_MS,
     ];
 
     /// What to do about a segment that keeps bytes.

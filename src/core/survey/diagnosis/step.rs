@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cause::LogCause;
 use super::{DiagnosisTerms, DiskSettings, GoesEarly, KeptBy};
+use crate::keys::RETENTION_MS;
 use crate::survey::{PartitionSurvey, TopicSurvey};
 use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up, scaled, show_bytes, show_duration_ms};
 
@@ -339,7 +340,7 @@ impl<'a> Examined<'a> {
         let (floor_ms, freed) = chosen.ok_or(NoStep::NoWholeSegment)?;
         let step = FreeingStep {
             condition: Some(LIFT_LIMIT.to_owned()),
-            ..self.step_by_age("retention.ms", floor_ms)
+            ..self.step_by_age(RETENTION_MS, floor_ms)
         };
         self.found(step, freed)
     }

@@ -2,6 +2,7 @@
 use super::step::{Examined, NoStep};
 use super::{FreeingStep, KeptBy, RemoteStorage};
 use crate::contract::list_readers;
+use crate::keys::{LOCAL_RETENTION_MS, RETENTION_BYTES, RETENTION_MS};
 use crate::survey::{PartitionSurvey, ReaderSurvey, TopicSurvey};
 use crate::telemetry::text;
 use crate::units::{about_duration_ms, show_duration_ms};
@@ -18,8 +19,8 @@ pub(in crate::survey) const SECONDS_CURE: &str =
 
 pub(super) fn summary(topic: &TopicSurvey, largest: &PartitionSurvey, kept_by: KeptBy) -> String {
     match kept_by {
-        KeptBy::RetentionMs => "retention.ms".to_owned(),
-        KeptBy::RetentionBytes => "retention.bytes".to_owned(),
+        KeptBy::RetentionMs => RETENTION_MS.to_owned(),
+        KeptBy::RetentionBytes => RETENTION_BYTES.to_owned(),
         KeptBy::NoLimit => "no limit".to_owned(),
         KeptBy::OlderThan => "trim.olderThan".to_owned(),
         KeptBy::Reader => {
@@ -32,7 +33,7 @@ pub(super) fn summary(topic: &TopicSurvey, largest: &PartitionSurvey, kept_by: K
         KeptBy::Compaction => "compaction".to_owned(),
         KeptBy::NextPass => "the next pass".to_owned(),
         KeptBy::OpenTransaction => "an open transaction".to_owned(),
-        KeptBy::LocalRetention => "local.retention.ms".to_owned(),
+        KeptBy::LocalRetention => LOCAL_RETENTION_MS.to_owned(),
         KeptBy::Uploads => "disabled uploads".to_owned(),
         KeptBy::ForeignTiering => "remote storage".to_owned(),
     }
