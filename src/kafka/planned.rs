@@ -8,12 +8,12 @@ use tidemark_core::contract::{
     DesiredTopic, Disposition, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy,
     SettingChange, Verdict, Warning,
 };
-use tidemark_core::decision::{Action, Alteration, Facts, TableLoss, decide};
+use tidemark_core::decision::{Action, Alteration, Facts, KeyLoss, decide};
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES};
 use tidemark_core::names;
 use tidemark_core::positions::forgotten_by_ignoring;
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::TableChange;
+use tidemark_core::retention::KeyRetentionChange;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, CurrentTopic, Review, SpecFacts, StorageKind};
 use tidemark_kafka_client::{
@@ -245,8 +245,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             trims: desired.trim.is_some(),
         };
         let can_limit = table.was_compacted || table.trims;
-        let is_table =
-            can_limit && Box::pin(table.effect(self.client, self.state)).await? == TableChange::FirstLimit;
+        let is_table = can_limit
+            && Box::pin(table.effect(self.client, self.state)).await? == KeyRetentionChange::FirstLimit;
         let checked = self.facts(topic, CheckedChange::Proposed(&edits), &policy).await;
         let offsets_retention_ms = checked
             .as_ref()
@@ -260,7 +260,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 .min_age_ms
                 .filter(|_| known.has_policies);
             if is_table {
-                facts.logs.table_loss.get_or_insert(TableLoss::AfterCompaction);
+                facts.logs.key_loss.get_or_insert(KeyLoss::AfterCompaction);
             }
             verdict_on(&decide(facts), self.state)
         });

@@ -211,8 +211,8 @@ pub fn fetcher(name: &str, positions: impl IntoIterator<Item = PositionState>) -
 }
 
 /// Who is at risk, in short: name and records.
-pub fn at_risk(guard_verdict: &Checked) -> Vec<(&str, i64)> {
-    guard_verdict
+pub fn at_risk(impact: &Checked) -> Vec<(&str, i64)> {
+    impact
         .at_risk
         .iter()
         .map(|risk| (&*risk.name, risk.records()))

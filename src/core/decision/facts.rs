@@ -11,7 +11,7 @@ use crate::contract::{
 use crate::keys::effects::{KeyEffect, effect, is_deciding};
 use crate::min_age::MinAgeBreach;
 use crate::reason::Reason;
-use crate::retention::{GuardVerdict, check_readers};
+use crate::retention::{Impact, check_readers};
 use crate::settings::{CleanupPolicy, Overrides};
 
 /// All that is known about one action on one topic.
@@ -32,7 +32,7 @@ pub struct Facts {
     /// What it has left out, or had to assume.
     pub unchecked: Vec<Unchecked>,
     /// Other steps that lead to the same end on this storage, should the action be blocked.
-    pub way_around: Option<Remedy>,
+    pub workaround: Option<Remedy>,
 }
 
 /// What is to be done.
@@ -92,7 +92,7 @@ pub struct LogFacts {
     /// How the action would delete a record that is younger than `minAge`.
     pub below_min_age: Option<MinAgeBreach>,
     /// How it would delete the latest value of a key.
-    pub table_loss: Option<TableLoss>,
+    pub key_loss: Option<KeyLoss>,
     /// Whether a partition is compacted before it.
     pub is_compacted: bool,
     /// Whether a partition is compacted only after it.
@@ -110,7 +110,7 @@ pub struct LogFacts {
 
 /// How a topic that keeps the latest value of every key gets its first limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TableLoss {
+pub enum KeyLoss {
     /// By its settings.
     Limit,
     /// By trim, or by its settings after it has stopped being compacted.
@@ -121,10 +121,10 @@ pub enum TableLoss {
 #[derive(Debug, Clone)]
 pub struct ReaderFacts {
     /// Who loses which records.
-    pub losses: GuardVerdict,
+    pub impact: Impact,
     /// The readers with most to lose, with whether they run and how far behind they are.
     pub listed: Vec<ReaderTotal>,
-    /// For each of [`GuardVerdict::at_risk`], the age of the first record that it has not read, ms.
+    /// For each of [`Impact::at_risk`], the age of the first record that it has not read, ms.
     pub behind_ms: Vec<Option<i64>>,
     /// The reader with least time left under the new limits.
     pub closest: Option<ClosestReader>,
@@ -177,11 +177,11 @@ pub enum Unchecked {
 }
 
 impl Facts {
-    /// The facts of an action with these `losses`, of which nothing else is known yet.
-    pub fn new(topic_id: String, action: Action, policy: &ReadersPolicy, losses: GuardVerdict) -> Self {
-        let totals = losses.losses.totals().into_iter();
+    /// The facts of an action with this `impact`, of which nothing else is known yet.
+    pub fn new(topic_id: String, action: Action, policy: &ReadersPolicy, impact: Impact) -> Self {
+        let totals = impact.losses.totals().into_iter();
         Self {
-            topic: losses.topic.clone(),
+            topic: impact.topic.clone(),
             topic_id,
             action,
             policy: policy.clone(),
@@ -189,7 +189,7 @@ impl Facts {
             logs: LogFacts::default(),
             readers: ReaderFacts {
                 listed: totals.take(MOST_READERS_LISTED).cloned().collect(),
-                losses,
+                impact,
                 behind_ms: Vec::new(),
                 closest: None,
                 unread: Vec::new(),
@@ -202,26 +202,26 @@ impl Facts {
             },
             doubts: Vec::new(),
             unchecked: Vec::new(),
-            way_around: None,
+            workaround: None,
         }
     }
 
     /// The facts of an action whose readers were not read. A decision on them can block it, and gives no permit.
     pub fn without_readers(topic: &str, action: Action, policy: &ReadersPolicy) -> Self {
-        let losses = check_readers(&[], &[], policy, &mut |_, _| None).on(topic);
-        Self::new(String::new(), action, policy, losses)
+        let impact = check_readers(&[], &[], policy, &mut |_, _| None).on(topic);
+        Self::new(String::new(), action, policy, impact)
     }
 
     /// What the rule on readers alone makes of the action. A storage asks it so as to gather only the facts that count.
     pub fn ruling_on_readers(&self) -> (Outcome, Reason) {
-        readers::ruling(&self.policy, &self.readers.losses)
+        readers::ruling(&self.policy, &self.readers.impact)
     }
 
     /// The partitions that lose records and have no reader, although the topic has one.
     pub(super) fn partitions_without_reader(&self) -> &[i32] {
         match self.ruling_on_readers().1 {
             Reason::NoReadersKnown => &[],
-            _ => &self.readers.losses.without_reader,
+            _ => &self.readers.impact.without_reader,
         }
     }
 

@@ -17,7 +17,7 @@ pub use checks::min_age_weakened::shorter_min_age;
 pub use checks::readers::remedies::for_forgotten_groups;
 pub(crate) use checks::seconds::meant_in_seconds;
 pub use facts::{
-    Action, Alteration, Doubt, Edits, Facts, LogFacts, ReaderFacts, TableLoss, Unchecked, UnreadBytes, edits,
+    Action, Alteration, Doubt, Edits, Facts, KeyLoss, LogFacts, ReaderFacts, Unchecked, UnreadBytes, edits,
 };
 pub use finding::Remarks;
 pub use followed_rules::under_rules;

@@ -28,7 +28,7 @@ impl Decision {
         for unchecked in facts.unchecked.iter().filter(|_| !self.findings.is_overruled()) {
             unchecked.add_to(&mut verdict);
         }
-        if let Some(remedy) = facts.way_around.as_ref().filter(|_| self.findings.is_blocked()) {
+        if let Some(remedy) = facts.workaround.as_ref().filter(|_| self.findings.is_blocked()) {
             verdict.push_next_step(remedy);
         }
         verdict.render();
@@ -66,8 +66,8 @@ impl Decision {
     /// A verdict without words.
     fn figures(&self) -> Verdict {
         let count = |of: usize| u32::try_from(of).unwrap_or(u32::MAX);
-        let (facts, readers, losses) = (&self.facts, &self.facts.readers, &self.facts.readers.losses);
-        let at_risk = losses
+        let (facts, readers, impact) = (&self.facts, &self.facts.readers, &self.facts.readers.impact);
+        let at_risk = impact
             .at_risk
             .iter()
             .enumerate()
@@ -84,16 +84,16 @@ impl Decision {
             });
         Verdict {
             topic_id: facts.topic_id.clone(),
-            readers_checked: count(losses.readers_checked),
+            readers_checked: count(impact.readers_checked),
             readers: readers.listed.clone(),
-            more_readers: count(losses.losses.totals().len().saturating_sub(MOST_READERS_LISTED)),
+            more_readers: count(impact.losses.totals().len().saturating_sub(MOST_READERS_LISTED)),
             readers_at_risk: at_risk.collect(),
-            more_readers_at_risk: count(losses.losses.len().saturating_sub(losses.at_risk.len())),
-            partitions: losses.partitions.clone(),
+            more_readers_at_risk: count(impact.losses.len().saturating_sub(impact.at_risk.len())),
+            partitions: impact.partitions.clone(),
             partitions_without_reader: count(facts.partitions_without_reader().len()),
-            ignored: losses.ignored.clone(),
+            ignored: impact.ignored.clone(),
             ignored_losses: self.ignored_losses(),
-            lowering: losses.effect.map(Box::new),
+            lowering: impact.effect.map(Box::new),
             lowest_safe: match self.findings.decided_by() {
                 Some(Rule::Readers) => readers.lowest_safe.clone(),
                 _ => Vec::new(),
@@ -103,7 +103,7 @@ impl Decision {
     }
 
     fn ignored_losses(&self) -> Vec<ReaderTotal> {
-        let totals = self.facts.readers.losses.ignored_losses.totals().into_iter();
+        let totals = self.facts.readers.impact.ignored_losses.totals().into_iter();
         totals.take(MOST_READERS_LISTED).cloned().collect()
     }
 
@@ -113,7 +113,7 @@ impl Decision {
         let message = if self.reason() == Reason::LossAccepted {
             format!(
                 "{topic}: deletion pending: the topic is deleted after a minute, because its loss is accepted: {}",
-                readers_at_risk(&self.facts.readers.losses, false)
+                readers_at_risk(&self.facts.readers.impact, false)
             )
         } else {
             format!(

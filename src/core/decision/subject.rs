@@ -4,7 +4,7 @@ use super::{Action, Alteration, Facts};
 use crate::contract::SettingChange;
 use crate::keys::effects::LIMIT_KEYS;
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS};
-use crate::retention::{GuardVerdict, Proposed, Rules};
+use crate::retention::{Impact, Proposed, Rules};
 use crate::settings::CleanupPolicy;
 use crate::telemetry::text;
 use crate::units::{show_bytes, show_duration_ms, show_former_duration_ms};
@@ -26,9 +26,9 @@ pub(super) fn finding_with_verdict_first(facts: &Facts, cause: &str) -> Option<S
 
 /// Whether the subject lists the changes, because the limits of the partition that decides do not show them all.
 fn lists_changes(facts: &Facts, alteration: &Alteration) -> bool {
-    let (mut changes, losses) = (deciding(&alteration.changes), &facts.readers.losses);
+    let (mut changes, impact) = (deciding(&alteration.changes), &facts.readers.impact);
     let count = changes.clone().count();
-    let changes_key = |key: &str| match losses.change {
+    let changes_key = |key: &str| match impact.change {
         Some((old, Proposed::Rules(new))) => changed_settings(&old, &new).iter().any(|one| one.0 == key),
         _ => false,
     };
@@ -36,7 +36,7 @@ fn lists_changes(facts: &Facts, alteration: &Alteration) -> bool {
     let is_shown = |change: &SettingChange| {
         change.partition.is_none() && is_of_limits(change) && (count == 1 || changes_key(&change.key))
     };
-    !changes.all(is_shown) || (losses.change.is_none() && alteration.lowers && count > 0)
+    !changes.all(is_shown) || (impact.change.is_none() && alteration.lowers && count > 0)
 }
 
 /// The action in words: `orders: retention.ms 30d → 5d`.
@@ -46,18 +46,18 @@ pub(super) fn subject(facts: &Facts) -> String {
         Action::Alter(alteration) if lists_changes(facts, alteration) => {
             format!("{topic}: {}", deciding_in_words(&alteration.changes))
         }
-        Action::Alter(alteration) if facts.logs.table_loss.is_some() && alteration.changes.is_empty() => {
+        Action::Alter(alteration) if facts.logs.key_loss.is_some() && alteration.changes.is_empty() => {
             format!("{topic}: spec.trim")
         }
-        Action::Alter(_) | Action::DeleteRecords => checked_change(&facts.readers.losses),
+        Action::Alter(_) | Action::DeleteRecords => checked_change(&facts.readers.impact),
         Action::Trim(trim, _) => format!("{topic}: trim after {}", show_duration_ms(trim.older_than_ms)),
         Action::DeleteTopic => format!("{topic}: deletion"),
     }
 }
 
 /// The change on the partition that decides.
-fn checked_change(losses: &GuardVerdict) -> String {
-    let change = match losses.change {
+fn checked_change(impact: &Impact) -> String {
+    let change = match impact.change {
         Some((_, Proposed::DeleteTopic)) => "deletion".to_owned(),
         Some((_, Proposed::DeleteRecords(..0))) => "deletion of all records".to_owned(),
         Some((_, Proposed::DeleteRecords(offset))) => format!("deletion of records below offset {offset}"),
@@ -68,7 +68,7 @@ fn checked_change(losses: &GuardVerdict) -> String {
         None => String::new(),
     };
     let change = if change.is_empty() { "change" } else { &change };
-    match losses.topic.as_str() {
+    match impact.topic.as_str() {
         "" => change.to_owned(),
         topic => format!("{topic}: {change}"),
     }

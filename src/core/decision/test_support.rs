@@ -5,7 +5,7 @@ use super::finding::Findings;
 use super::{Action, Decision, Facts, Rule};
 use crate::contract::{Outcome, ReadersPolicy, Verdict};
 use crate::reason::Reason;
-use crate::retention::{self, GuardVerdict, ProjectedPartition, Reader};
+use crate::retention::{self, Impact, ProjectedPartition, Reader};
 
 /// What a change does to readers, and what that rule makes of it.
 #[derive(Debug, Clone)]
@@ -21,9 +21,9 @@ pub fn check_readers(
     policy: &ReadersPolicy,
     last_data: &mut dyn FnMut(i32, Range<i64>) -> Option<i64>,
 ) -> Checked {
-    let losses = retention::check_readers(projections, readers, policy, last_data);
+    let impact = retention::check_readers(projections, readers, policy, last_data);
     // The words for this action are those of the projections.
-    let facts = Facts::new(String::new(), Action::DeleteRecords, policy, losses);
+    let facts = Facts::new(String::new(), Action::DeleteRecords, policy, impact);
     let (outcome, reason) = facts.ruling_on_readers();
     Checked {
         outcome,
@@ -35,7 +35,7 @@ pub fn check_readers(
 impl Checked {
     #[must_use]
     pub fn on(mut self, topic: &str) -> Self {
-        self.facts.readers.losses = self.facts.readers.losses.on(topic);
+        self.facts.readers.impact = self.facts.readers.impact.on(topic);
         self
     }
 
@@ -53,9 +53,9 @@ impl Checked {
 }
 
 impl Deref for Checked {
-    type Target = GuardVerdict;
+    type Target = Impact;
 
-    fn deref(&self) -> &GuardVerdict {
-        &self.facts.readers.losses
+    fn deref(&self) -> &Impact {
+        &self.facts.readers.impact
     }
 }

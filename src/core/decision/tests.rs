@@ -85,7 +85,7 @@ impl Scene {
             lowers: true,
             ..Alteration::default()
         });
-        facts.readers.losses.effect = Some(LoweringEffect {
+        facts.readers.impact.effect = Some(LoweringEffect {
             bytes_at_least: false,
             records: 100,
             of_records: 200,
@@ -126,8 +126,8 @@ fn row(rule: Rule) -> (fn(&mut Scene), [Cell; 3]) {
             |scene| scene.found = |facts| facts.doubts.push(Doubt::Unreadable(vec![1])),
             [Blocks(Reason::ReaderUnknown); 3],
         ),
-        Rule::Table => (
-            |scene| scene.found = |facts| facts.logs.table_loss = Some(TableLoss::Limit),
+        Rule::Compacted => (
+            |scene| scene.found = |facts| facts.logs.key_loss = Some(KeyLoss::Limit),
             [
                 Blocks(Reason::CompactedData),
                 Blocks(Reason::CompactedData),

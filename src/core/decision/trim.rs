@@ -56,13 +56,13 @@ impl From<TrimFacts<'_>> for Facts {
                 .map(|cut| ProjectedPartition::of_cut(cut.partition, cut.log_start..cut.log_end, cut.below)),
         );
         let mut last_data = |_: i32, range: std::ops::Range<i64>| Some(range.end.saturating_sub(1));
-        let losses = check_readers(&projections, trim.readers, &policy, &mut last_data).on(trim.topic);
+        let impact = check_readers(&projections, trim.readers, &policy, &mut last_data).on(trim.topic);
         let below = trim.cuts.iter().map(|cut| (cut.partition, cut.below));
         let mut facts = Self::new(
             trim.topic_id,
             Action::Trim(trim.trim, below.collect()),
             &policy,
-            losses,
+            impact,
         );
         facts.logs.retention_ms = trim.retention_ms;
         facts.readers.restores_table = trim.readers.iter().any(|reader| restores_table(&reader.name));

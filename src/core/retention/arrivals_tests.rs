@@ -56,11 +56,11 @@ fn what_arrives_within_the_headroom_leaves_less_room() {
 #[test]
 fn a_limit_that_fills_within_the_headroom_goes_in_with_a_warning() {
     let segment_bytes = ten_days().total_bytes() / 10;
-    let guard_verdict = verdict_for(6, segment_bytes, 900);
-    assert_eq!(guard_verdict.outcome, Outcome::Applied);
-    let (_, stop) = guard_verdict.short_stop.unwrap();
+    let impact = verdict_for(6, segment_bytes, 900);
+    assert_eq!(impact.outcome, Outcome::Applied);
+    let (_, stop) = impact.short_stop.unwrap();
     assert_eq!((stop.ms, stop.limit), (6_000, "retention.bytes"));
-    let message = guard_verdict.message();
+    let message = impact.message();
     assert!(
         message.contains("partition 0 that stops for 6s loses records"),
         "{message}"

@@ -1,7 +1,7 @@
 //! The rule of the guard: a partition blocks a change that deletes a data record which its slowest reader has not read.
 use std::sync::Arc;
 
-use super::guard::{BlockedPartition, LastData};
+use super::impact::{BlockedPartition, LastData};
 use super::losses::{AtRisk, LastSeen, Losses, Worst};
 use super::projected_partition::ProjectedPartition;
 use super::readers::{Counted, CountedPosition, PositionState, Reader, Reading, Unknown, has_known_reader};

@@ -2,7 +2,7 @@
 use std::ops::Range;
 
 use super::activity::STOPPED_MARGIN_MS;
-use super::guard::{BlockedPartition, LastData};
+use super::impact::{BlockedPartition, LastData};
 use super::projected_partition::{CheckPeriod, PartitionView, Proposed, last_append_kept_apart, taken};
 use super::rules::Rules;
 
@@ -43,7 +43,7 @@ impl From<&BlockedPartition> for Slowest {
     }
 }
 
-/// Finds the safe settings for one partition of [`GuardVerdict::blocked`](super::GuardVerdict::blocked). `None`
+/// Finds the safe settings for one partition of [`Impact::blocked`](super::Impact::blocked). `None`
 /// where what is asked for is not a matter of settings.
 ///
 /// Each of `retention.ms` and `retention.bytes` is the least that is safe given the other, to the millisecond

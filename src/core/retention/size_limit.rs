@@ -1,7 +1,7 @@
 //! A size limit below what is unread. A pass takes whole segments and leaves the limit behind them, so on an idle log
 //! it takes nothing; once the active segment is closed, one more batch can make it take all. The size of that batch is
 //! unknown, so a record counts as taken if the bytes from it on exceed the limit.
-use super::guard::{GuardVerdict, LastData, check_readers};
+use super::impact::{Impact, LastData, check_readers};
 use super::plan::PassView;
 use super::projected_partition::ProjectedPartition;
 use super::readers::Reader;
@@ -15,7 +15,7 @@ pub fn check_size_limit(
     readers: &[Reader],
     policy: &ReadersPolicy,
     last_data: &mut LastData<'_>,
-) -> GuardVerdict {
+) -> Impact {
     let verdict = check_readers(projections, readers, policy, last_data);
     let is_exceeded = |one: &ProjectedPartition| one.within_size_limit_from > Some(one.start_proposed);
     // Under `Allow` records that only may go would be counted as lost.
@@ -30,7 +30,7 @@ pub fn check_size_limit(
     if blocked.losses.is_empty() {
         return verdict;
     }
-    GuardVerdict {
+    Impact {
         exceeds_size_limit: true,
         effect: verdict.effect,
         ..blocked

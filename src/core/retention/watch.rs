@@ -3,7 +3,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use super::clamp::Clamped;
-use super::guard::GuardVerdict;
+use super::impact::Impact;
 use super::projected_partition::ReleaseConditions;
 use super::readers::Reading;
 use crate::contract::ReaderKind;
@@ -74,21 +74,21 @@ impl Bits {
 
 impl Watch {
     /// Until every reader that blocks the change has read what it would lose. `reason` is why they block it.
-    pub fn until_safe(guard_verdict: &GuardVerdict, reason: Reason) -> Self {
-        let positions = guard_verdict
+    pub fn until_safe(impact: &Impact, reason: Reason) -> Self {
+        let positions = impact
             .blocked
             .iter()
             .map(|blocked| (blocked.partition, blocked.safe_at));
-        let mut watch = Self::over(guard_verdict, false, positions);
+        let mut watch = Self::over(impact, false, positions);
         watch.anyone |= reason == Reason::NoReadersKnown;
         watch
     }
 
     /// Waits until a clamped change can step down on any partition. `steps` are the partitions of
-    /// [`GuardVerdict::blocked`] with what was applied there.
-    pub fn until_step(guard_verdict: &GuardVerdict, steps: &[(i32, Clamped)]) -> Self {
+    /// [`Impact::blocked`] with what was applied there.
+    pub fn until_step(impact: &Impact, steps: &[(i32, Clamped)]) -> Self {
         // A size limit is safe as soon as the unread bytes fit, which can be in the middle of a segment.
-        let blocked = guard_verdict.blocked.iter();
+        let blocked = impact.blocked.iter();
         let safe_at: HashMap<i32, i64> = blocked.map(|one| (one.partition, one.safe_at)).collect();
         let positions = steps.iter().map(|(partition, step)| {
             (
@@ -98,31 +98,31 @@ impl Watch {
                     .map_or(step.steps_at, |at| step.steps_at.min(*at)),
             )
         });
-        Self::over(guard_verdict, true, positions)
+        Self::over(impact, true, positions)
     }
 
-    fn over(guard_verdict: &GuardVerdict, any: bool, positions: impl Iterator<Item = (i32, i64)>) -> Self {
+    fn over(impact: &Impact, any: bool, positions: impl Iterator<Item = (i32, i64)>) -> Self {
         let mut watch = Self {
             any,
-            anyone: guard_verdict.readers_checked == 0,
-            release: guard_verdict
+            anyone: impact.readers_checked == 0,
+            release: impact
                 .blocked
                 .iter()
                 .map(|blocked| (blocked.partition, blocked.release))
                 .collect(),
-            beyond_end: guard_verdict
+            beyond_end: impact
                 .blocked
                 .iter()
                 .filter_map(|blocked| Some((blocked.partition, blocked.beyond_end?)))
                 .collect(),
-            stopped: guard_verdict.losses.stopped.clone(),
+            stopped: impact.losses.stopped.clone(),
             ..Self::default()
         };
         let positions: HashMap<i32, i64> = positions.collect();
-        let (readers, partitions) = guard_verdict.losses.places();
+        let (readers, partitions) = impact.losses.places();
         // The columns come first: how many there are is how long a row is.
         let mut columns: Vec<Option<usize>> = vec![None; partitions];
-        for loss in guard_verdict.losses.iter() {
+        for loss in impact.losses.iter() {
             let column = &mut columns[loss.place.1];
             if column.is_none()
                 && let Some(position) = positions.get(&loss.partition).copied()
@@ -134,7 +134,7 @@ impl Watch {
             }
         }
         let mut rows: Vec<Option<usize>> = vec![None; readers];
-        for loss in guard_verdict.losses.iter() {
+        for loss in impact.losses.iter() {
             let Some(column) = columns[loss.place.1].filter(|at| loss.from < watch.columns[*at].position)
             else {
                 continue;

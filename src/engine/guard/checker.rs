@@ -9,15 +9,15 @@ use tidemark_core::decision::{Doubt, ReaderFacts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention;
 use tidemark_core::retention::{
-    Activities, CheckPeriod, Clamped, GuardVerdict, PartitionView, ProjectedPartition, Proposed, Reader,
-    Rules, Watch, counted_readers,
+    Activities, CheckPeriod, Clamped, Impact, PartitionView, ProjectedPartition, Proposed, Reader, Rules,
+    Watch, counted_readers,
 };
 use tidemark_core::telemetry::clock::millis;
 
+use crate::guard::blockers::describe_readers;
 use crate::guard::compaction::DataTimes;
 use crate::guard::evaluation::Evaluation;
 use crate::guard::facts::{ProposedChange, StoppedFacts};
-use crate::guard::in_the_way::describe_readers;
 use crate::guard::slowest::SlowestReader;
 use crate::guard::transition::DeclaredTopic;
 use crate::guard::{layers, planned};
@@ -199,22 +199,22 @@ impl Checker {
         }
         if let Some(asked) = proposal.layers()
             && outcome == Outcome::Refused
-            && facts.readers.losses.losses.are_all_of_stopped_readers()
+            && facts.readers.impact.losses.are_all_of_stopped_readers()
             && !facts.logs.cleans_sooner
             && topic.record.before.is_none()
         {
-            let losses = &facts.readers.losses;
-            let clamped = clamp(topic, losses, &proposed, period).into_iter();
+            let impact = &facts.readers.impact;
+            let clamped = clamp(topic, impact, &proposed, period).into_iter();
             let clamped = clamped.map(|(partition, clamped)| (partition, clamped.rules));
-            facts.readers.lowest_safe = lowest_safe(topic, asked, losses, clamped.collect());
+            facts.readers.lowest_safe = lowest_safe(topic, asked, impact, clamped.collect());
         }
-        let losses = &facts.readers.losses;
+        let impact = &facts.readers.impact;
         let (clamped, watch) = if outcome == Outcome::Clamped {
-            let clamped = clamp(topic, losses, &proposed, period);
-            let watch = Watch::until_step(losses, &clamped);
+            let clamped = clamp(topic, impact, &proposed, period);
+            let watch = Watch::until_step(impact, &clamped);
             (clamped, watch)
         } else {
-            (Vec::new(), Watch::until_safe(losses, reason))
+            (Vec::new(), Watch::until_safe(impact, reason))
         };
         let logs = topic.partitions.iter();
         Evaluation {
@@ -248,7 +248,7 @@ impl Checker {
         activities: &Activities,
         facts: &mut ReaderFacts,
     ) {
-        if facts.losses.effect.is_none() {
+        if facts.impact.effect.is_none() {
             return;
         }
         let (counted, now_ms) = (
@@ -315,10 +315,10 @@ fn project(topic: &TopicState, proposal: Proposal<'_>, period: CheckPeriod) -> P
 fn lowest_safe(
     topic: &TopicState,
     asked: &Layers,
-    losses: &GuardVerdict,
+    impact: &Impact,
     clamped: BTreeMap<i32, Rules>,
 ) -> Vec<SafeLimit> {
-    let unread = losses.blocked.iter().filter_map(|blocked| {
+    let unread = impact.blocked.iter().filter_map(|blocked| {
         let bytes = topic
             .log(blocked.partition)?
             .with_pass_view(0, |view| view.bytes_from(blocked.slowest));
@@ -333,7 +333,7 @@ const CLAMP_MARGIN_MS: i64 = 60 * 60 * 1000;
 /// The lowest limits that lose nothing, on each partition with a reader in the way.
 fn clamp(
     topic: &TopicState,
-    guard_verdict: &GuardVerdict,
+    impact: &Impact,
     proposed: &[(i32, Rules, Proposed)],
     period: CheckPeriod,
 ) -> Vec<(i32, Clamped)> {
@@ -356,5 +356,5 @@ fn clamp(
         })?;
         Some((partition, clamped))
     };
-    guard_verdict.blocked.iter().filter_map(on).collect()
+    impact.blocked.iter().filter_map(on).collect()
 }

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use tidemark_core::contract::ReadersPolicy;
-use tidemark_core::decision::{LogFacts, TableLoss};
+use tidemark_core::decision::{KeyLoss, LogFacts};
 use tidemark_core::retention::{
-    CheckPeriod, KeyRetention, ProjectedPartition, Reader, Rules, TableChange, counted_readers,
+    CheckPeriod, KeyRetention, KeyRetentionChange, ProjectedPartition, Reader, Rules, counted_readers,
 };
 use tidemark_core::settings::{CleanupPolicy, TopicSettings};
 
@@ -116,18 +116,18 @@ impl CompactionCheck {
             );
             let all = projection.log_start..projection.log_end;
             let has_data = || !all.is_empty() && facts.data.last_data(partition, all).is_some();
-            match TableChange::between(
+            match KeyRetentionChange::between(
                 keys_of(&before),
                 facts.was_compacted,
                 keys_of(&after),
                 facts.trims,
             ) {
-                TableChange::None => {}
-                TableChange::Uncompacted => {
+                KeyRetentionChange::None => {}
+                KeyRetentionChange::Uncompacted => {
                     check.was_compacted = check.was_compacted || facts.was_compacted || has_data();
                 }
-                TableChange::FirstLimit => {
-                    logs.table_loss = logs.table_loss.or_else(|| has_data().then_some(TableLoss::Limit));
+                KeyRetentionChange::FirstLimit => {
+                    logs.key_loss = logs.key_loss.or_else(|| has_data().then_some(KeyLoss::Limit));
                 }
             }
             if let Some(limit_ms) = change.age_limit_ms(facts.keeps_tombstones) {

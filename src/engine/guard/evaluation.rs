@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::decision::{Decision, decide};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{Clamped, GuardVerdict, Rules, Watch};
+use tidemark_core::retention::{Clamped, Impact, Rules, Watch};
 
 use crate::guard::accepted_losses::AcceptedLosses;
 use crate::topics::record::TopicRecord;
@@ -25,8 +25,8 @@ pub(crate) struct Evaluation {
 
 impl Evaluation {
     /// Who loses which records.
-    pub fn losses(&self) -> &GuardVerdict {
-        &self.decision.facts().readers.losses
+    pub fn impact(&self) -> &Impact {
+        &self.decision.facts().readers.impact
     }
 
     /// The worse of two, where it is unknown which of them is right. What is safe in between is not known
@@ -42,9 +42,9 @@ impl Evaluation {
             return worse;
         }
         let mut facts = worse.decision.into_facts();
-        facts.readers.losses.can_clamp = false;
+        facts.readers.impact.can_clamp = false;
         Self {
-            watch: Watch::until_safe(&facts.readers.losses, facts.ruling_on_readers().1),
+            watch: Watch::until_safe(&facts.readers.impact, facts.ruling_on_readers().1),
             decision: decide(facts),
             clamped: Vec::new(),
             ..worse
@@ -54,7 +54,7 @@ impl Evaluation {
     /// What readers lose if the change is applied because the loss is accepted.
     pub fn accepted(&self, topic: &str) -> AcceptedLosses {
         if self.decision.reason() == Reason::LossAccepted {
-            AcceptedLosses::from_losses(topic, &self.losses().losses)
+            AcceptedLosses::from_losses(topic, &self.impact().losses)
         } else {
             AcceptedLosses::default()
         }

@@ -46,24 +46,24 @@ impl ProposedChange<'_> {
             self.add_stopped(&mut projections, &settings, stopped);
         }
         let mut last_data = |partition: i32, range: Range<i64>| self.data.last_data(partition, range);
-        let mut losses =
+        let mut impact =
             check_size_limit(&projections, self.readers, policy, &mut last_data).on(&record.name);
         // Under a clamp, a new partition would be a table until the next check takes that back.
         let after = self.proposal.layers();
         let compacts_later = after.is_some_and(|after| compacts_new_partitions(record.baseline(), after));
         // No limit by age or size protects a record from the cleaner, or the keys of a table.
-        if compaction.logs.cleans_sooner || compaction.logs.table_loss.is_some() || compacts_later {
-            losses.can_clamp = false;
+        if compaction.logs.cleans_sooner || compaction.logs.key_loss.is_some() || compacts_later {
+            impact.can_clamp = false;
         }
         // The cleaner moves no log start, so that stays exact.
-        for partition in &mut losses.partitions {
+        for partition in &mut impact.partitions {
             (partition.exact, partition.would_be_start_at_least) = (true, None);
         }
-        if let Some(effect) = &mut losses.effect {
+        if let Some(effect) = &mut impact.effect {
             effect.records = self.records_below(&projections, |one| one.start_proposed);
             effect.of_records = self.records_below(&projections, |one| one.log_end);
         }
-        let mut facts = Facts::new(format_id(record.id), self.action(), policy, losses);
+        let mut facts = Facts::new(format_id(record.id), self.action(), policy, impact);
         facts.former_min_age_ms = record.readers.min_age_ms;
         facts.logs = compaction.logs;
         facts.logs.below_min_age = policy.min_age_ms.and_then(|min_age_ms| {

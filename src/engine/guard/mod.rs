@@ -15,6 +15,7 @@
 //! Topics without an owner behave as in Kafka: the guard blocks no request of a Kafka client on them. Changes
 //! through the control API are always checked.
 pub(crate) mod accepted_losses;
+mod blockers;
 pub(crate) mod checker;
 mod clients;
 pub(crate) mod compaction;
@@ -23,10 +24,9 @@ mod deletion;
 pub(crate) mod evaluation;
 pub(crate) mod facts;
 mod history;
-mod in_the_way;
 pub(crate) mod layers;
 mod min_age;
-mod movers;
+mod offset_resets;
 pub mod pending;
 pub(crate) mod pending_runner;
 pub(crate) mod planned;
@@ -100,7 +100,7 @@ impl Checked {
             pending: self.pending.as_ref().map(|pending| PendingFacts {
                 record: &pending.record,
                 reason: pending.verdict.reason,
-                movers: &pending.movers,
+                offset_resets: &pending.offset_resets,
             }),
             now_ms,
             headroom_ms: self.headroom_ms,
@@ -201,7 +201,7 @@ impl Guard {
         }
         let (evaluation, pending) = (&checked.evaluation, checked.pending.as_ref());
         if matches!(transition.verdict.verdict, Outcome::Refused | Outcome::Clamped) {
-            consumers::remember_blockers(&self.checker.readers, topic, &evaluation.losses().losses);
+            consumers::remember_blockers(&self.checker.readers, topic, &evaluation.impact().losses);
         }
         let pending_record = pending.map(|pending| &pending.record);
         history::note(&mut transition, checked.history, pending_record);

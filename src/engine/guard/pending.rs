@@ -17,7 +17,7 @@ use tidemark_core::settings::Overrides;
 use tidemark_net::principal::Principal;
 
 use crate::guard::evaluation::Evaluation;
-use crate::guard::movers::Movers;
+use crate::guard::offset_resets::OffsetResets;
 use crate::state::clock_guard::Times;
 use crate::topics::catalog::TopicState;
 use crate::topics::record::Layers;
@@ -129,7 +129,7 @@ pub struct Pending {
     /// The same by the wall clock, ms.
     pub checked_ms: i64,
     pub outdated: Outdated,
-    pub movers: Movers,
+    pub offset_resets: OffsetResets,
 }
 
 /// What a roll, a deletion, a pass or an append changes of a partition.
@@ -192,7 +192,7 @@ impl Pending {
             checked: Instant::now(),
             checked_ms: before.now_ms,
             outdated: Outdated::Nothing,
-            movers: Movers::default(),
+            offset_resets: OffsetResets::default(),
         }
     }
 
@@ -210,7 +210,7 @@ impl Pending {
             checked: Instant::now(),
             checked_ms: i64::MIN,
             outdated: Outdated::Readers,
-            movers: Movers::default(),
+            offset_resets: OffsetResets::default(),
         }
     }
 
@@ -267,11 +267,15 @@ impl ReaderListener for PendingChanges {
     fn moving(&self, TopicRef(topic): TopicRef<'_>, reader: &str, by: &Principal) {
         if !by.is_anonymous()
             && let Some(mut state) = self.lock_any()
-            && let Some(Pending { verdict, movers, .. }) = state.by_topic.get_mut(topic)
+            && let Some(Pending {
+                verdict,
+                offset_resets,
+                ..
+            }) = state.by_topic.get_mut(topic)
             && (verdict.more_readers_at_risk > 0
                 || verdict.readers_at_risk.iter().any(|risk| risk.name == reader))
         {
-            movers.add(reader, by);
+            offset_resets.add(reader, by);
         }
     }
 
@@ -336,7 +340,7 @@ impl PendingChanges {
         if let Some(before) = state.by_topic.remove(topic)
             && before.record == pending.record
         {
-            pending.movers = before.movers;
+            pending.offset_resets = before.offset_resets;
         }
         state.by_topic.insert(topic.to_owned(), pending);
         self.count.store(state.by_topic.len(), Ordering::Release);

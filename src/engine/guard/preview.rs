@@ -63,7 +63,7 @@ impl Guard {
                     .checker
                     .check_from(query.at_ms, topic, Proposal::Settings(&layers), &policy);
                 if clamp.decision.outcome() == Outcome::Clamped {
-                    let unread = clamp.losses().blocked.iter().filter_map(|blocked| {
+                    let unread = clamp.impact().blocked.iter().filter_map(|blocked| {
                         let log = topic.log(blocked.partition)?;
                         Some((
                             blocked.partition,

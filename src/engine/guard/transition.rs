@@ -4,12 +4,12 @@ use tidemark_core::access;
 use tidemark_core::access::AccessRule;
 use tidemark_core::contract::{EventKind, NotApplied, Outcome, Owner, TopicPolicy, Verdict};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::GuardVerdict;
+use tidemark_core::retention::Impact;
 
 use crate::guard::accepted_losses::AcceptedLosses;
 use crate::guard::evaluation::Evaluation;
 use crate::guard::layers;
-use crate::guard::movers::Movers;
+use crate::guard::offset_resets::OffsetResets;
 use crate::guard::pending::{PendingRecord, PendingTarget};
 use crate::guard::trim_spec;
 use crate::topics::promises::PromiseRecord;
@@ -88,7 +88,7 @@ pub(crate) struct ChangeFacts<'a> {
 pub(crate) struct PendingFacts<'a> {
     pub record: &'a PendingRecord,
     pub reason: Reason,
-    pub movers: &'a Movers,
+    pub offset_resets: &'a OffsetResets,
 }
 
 /// What happens to the topic.
@@ -185,7 +185,9 @@ pub(crate) fn transition(change: Change, facts: &ChangeFacts<'_>) -> Transition 
     if let (Some(pending), PendingUpdate::Drop, Outcome::Applied) =
         (facts.pending, &transition.pending, transition.verdict.verdict)
     {
-        transition.events.extend(pending.movers.event(&facts.record.name));
+        transition
+            .events
+            .extend(pending.offset_resets.event(&facts.record.name));
     }
     transition
 }
@@ -213,7 +215,7 @@ pub(crate) fn take_back(record: &TopicRecord, now_ms: i64) -> Option<Transition>
 }
 
 /// What came of a change of settings.
-struct Settled {
+struct SettingsOutcome {
     verdict: Verdict,
     is_pending: bool,
     /// Whether other settings are in force now.
@@ -224,7 +226,7 @@ struct Settled {
 ///
 /// Under pause nothing does, and a part of a change that is in force goes no further; it only gives way where
 /// it has become too low for a reader.
-fn settle(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFacts<'_>) -> Settled {
+fn apply_allowed(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFacts<'_>) -> SettingsOutcome {
     let mut verdict = facts.evaluation.verdict(facts.record);
     let baseline = facts.record.baseline();
     if record.paused {
@@ -250,7 +252,7 @@ fn settle(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFacts<'_>) 
         note_promise(record, facts);
     }
     verdict.in_force = record.layers.in_force();
-    Settled {
+    SettingsOutcome {
         is_pending: verdict.pending,
         is_applied: record.layers != facts.record.layers
             || record.was_compacted != facts.record.was_compacted,
@@ -292,11 +294,11 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     record.deletion_due_ms = None;
     record.paused = declaration.paused;
     let trim_changed = trim_spec::declare(&mut record, declaration.policy, facts.now_ms);
-    let Settled {
+    let SettingsOutcome {
         mut verdict,
         is_pending,
         is_applied,
-    } = settle(&mut record, &declaration.layers, facts);
+    } = apply_allowed(&mut record, &declaration.layers, facts);
     verdict.not_applied = declaration.not_applied;
     let access_changed = (record.access != facts.record.access)
         .then(|| format!("{}: access: {}", record.name, access::summary(&record.access)));
@@ -373,11 +375,11 @@ fn verdict_event(
 /// accepted.
 fn note_promise(record: &mut TopicRecord, facts: &ChangeFacts<'_>) {
     let baseline = facts.record.baseline();
-    let GuardVerdict {
+    let Impact {
         lowering,
         readers_checked,
         ..
-    } = *facts.evaluation.losses();
+    } = *facts.evaluation.impact();
     let reason = facts.evaluation.decision.reason();
     // A first limit has the reason `NoReadersKnown` also where it deletes nothing yet, and so has any lowering
     // whose readers are not lasting.
@@ -406,11 +408,11 @@ fn loss_accepted(verdict: &Verdict, facts: &ChangeFacts<'_>) -> Vec<(EventKind, 
 
 fn resume(proposed: &Layers, facts: &ChangeFacts<'_>) -> Transition {
     let mut record = facts.record.clone();
-    let Settled {
+    let SettingsOutcome {
         verdict,
         is_pending,
         is_applied,
-    } = settle(&mut record, proposed, facts);
+    } = apply_allowed(&mut record, proposed, facts);
     let is_written = is_applied || record.before != facts.record.before || !is_pending;
     record.last_applied_ms = facts.now_ms;
     let is_other_reason = facts
@@ -449,9 +451,9 @@ fn resume(proposed: &Layers, facts: &ChangeFacts<'_>) -> Transition {
 
 fn engine_defaults(target: PendingTarget, proposed: &Layers, facts: &ChangeFacts<'_>) -> Transition {
     let mut record = facts.record.clone();
-    let Settled {
+    let SettingsOutcome {
         verdict, is_pending, ..
-    } = settle(&mut record, proposed, facts);
+    } = apply_allowed(&mut record, proposed, facts);
     let (pending, events) = if is_pending {
         let pending = PendingRecord {
             target,

@@ -39,7 +39,7 @@ impl CheckAtRest<'_> {
             alteration.changes_nothing = *self.proposed == self.change.record.layers;
         }
         let readers = &mut facts.readers;
-        for risk in &readers.losses.at_risk {
+        for risk in &readers.impact.at_risk {
             let unread_ms = self.reports.timestamp_from(risk.partition, risk.lost.start);
             readers
                 .behind_ms
@@ -79,10 +79,10 @@ impl CheckAtRest<'_> {
             ..self.change
         };
         let facts = self.facts_of(&clamping, projections);
-        let (losses, (outcome, _)) = (&facts.readers.losses, facts.ruling_on_readers());
+        let (impact, (outcome, _)) = (&facts.readers.impact, facts.ruling_on_readers());
         let mut last_data = |number: i32, range: Range<i64>| self.reports.last_data(number, range);
         let (mut clamped, mut unread) = (BTreeMap::new(), BTreeMap::new());
-        for blocked in losses.blocked.iter().filter(|_| outcome == Outcome::Clamped) {
+        for blocked in impact.blocked.iter().filter(|_| outcome == Outcome::Clamped) {
             let (number, slowest) = (blocked.partition, blocked.slowest);
             let clamp = |view: &PartitionView<'_>| {
                 let rules = retention::clamp(view, blocked.into(), period, &mut last_data)?.rules;

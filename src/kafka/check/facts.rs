@@ -8,7 +8,7 @@ use tidemark_core::contract::{
     Outcome, ReaderKind, ReadersPolicy, Remedy, SafeLimit, SettingChange, Warning,
 };
 use tidemark_core::decision::{
-    Action, Alteration, Doubt, Facts, NOT_ATOMIC, ReaderFacts, TableLoss, Unchecked, UnreadBytes,
+    Action, Alteration, Doubt, Facts, KeyLoss, NOT_ATOMIC, ReaderFacts, Unchecked, UnreadBytes,
     WITHOUT_COMMITS,
 };
 use tidemark_core::keys::effects::{KeyEffect, effect};
@@ -16,9 +16,8 @@ use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::newtypes::Millis;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{
-    AtRisk, CountedPosition, GuardVerdict, PositionState, ProjectedPartition, Proposed, Reader,
-    ReleaseConditions, Role, Rules, ShortStop, StoppedReaders, TableChange, Unknown, check_readers,
-    counted_readers,
+    AtRisk, CountedPosition, Impact, KeyRetentionChange, PositionState, ProjectedPartition, Proposed, Reader,
+    ReleaseConditions, Role, Rules, ShortStop, StoppedReaders, Unknown, check_readers, counted_readers,
 };
 use tidemark_core::telemetry::text;
 use tidemark_kafka_client::ClusterError;
@@ -183,7 +182,7 @@ impl ObservedChange<'_> {
         let mut facts = self.facts(true, &projections, readers);
         let has_records = |one: &ProjectedPartition| one.log_start < one.high_watermark;
         let is_table = self.deletes_compacted_data() && projections.iter().any(has_records);
-        facts.logs.table_loss = is_table.then_some(TableLoss::Limit);
+        facts.logs.key_loss = is_table.then_some(KeyLoss::Limit);
         facts.logs.cleans_sooner = prover.change.compacts_sooner();
         facts.unchecked = self.limits_of_check(prover, size_error);
         let is_blocked = facts.ruling_on_readers().0 != Outcome::Applied;
@@ -208,9 +207,9 @@ impl ObservedChange<'_> {
                 .filter_map(|checked| checked.unread_bytes(limit))
                 .collect();
         }
-        if !found.losses.at_risk.is_empty() && self.policy.readers_from_start().next().is_none() {
+        if !found.impact.at_risk.is_empty() && self.policy.readers_from_start().next().is_none() {
             let numbers: HashSet<i32> = found
-                .losses
+                .impact
                 .blocked
                 .iter()
                 .map(|blocked| blocked.partition)
@@ -226,7 +225,7 @@ impl ObservedChange<'_> {
         }
         found.remarks.warnings.extend(match is_blocked {
             true if self.state.is_recalled(self.topic) => None,
-            true => self.expiry_warning(&found.losses),
+            true => self.expiry_warning(&found.impact),
             false => self.unproven_mirror(),
         });
         if !is_blocked || self.policy.clamps() {
@@ -236,8 +235,8 @@ impl ObservedChange<'_> {
         }
         found.offsets_retention_ms = self.settings.offsets_retention_ms;
         found.remarks.remedies.extend(
-            self.doubt_about_mirror(&found.losses)
-                .or(self.cure_of_epoch(&found.losses)),
+            self.doubt_about_mirror(&found.impact)
+                .or(self.cure_of_epoch(&found.impact)),
         );
         facts
     }
@@ -246,8 +245,8 @@ impl ObservedChange<'_> {
     fn facts(&self, lowers: bool, projections: &[ProjectedPartition], readers: &[Reader]) -> Facts {
         // A range of offsets may hold markers only; where it does, its bound would have been lower.
         let mut last_data = |_: i32, range: std::ops::Range<i64>| Some(range.end.saturating_sub(1));
-        let losses = check_readers(projections, readers, self.policy, &mut last_data).on(self.topic);
-        let mut facts = Facts::new(format_id(self.topic_id), self.action(lowers), self.policy, losses);
+        let impact = check_readers(projections, readers, self.policy, &mut last_data).on(self.topic);
+        let mut facts = Facts::new(format_id(self.topic_id), self.action(lowers), self.policy, impact);
         for (before, after) in self.brokers {
             facts.logs.is_compacted |= before.replica.compact;
             facts.logs.adds_compaction |= after.replica.compact && !before.replica.compact;
@@ -312,8 +311,8 @@ impl ObservedChange<'_> {
 
     /// A warning about the first stopped group that blocks the change, for a check that remembers nothing. A
     /// cluster does not say when a group has stopped.
-    fn expiry_warning(&self, losses: &GuardVerdict) -> Option<Warning> {
-        let group = losses.at_risk.iter().find(|reader| {
+    fn expiry_warning(&self, impact: &Impact) -> Option<Warning> {
+        let group = impact.at_risk.iter().find(|reader| {
             reader.kind == ReaderKind::Group
                 && Role::named(reader.kind, &reader.name, self.policy) == Role::Counted
                 && !self.state.groups.is_subscribed(&reader.name, self.topic)
@@ -351,8 +350,8 @@ impl ObservedChange<'_> {
         })
     }
 
-    fn doubt_about_mirror(&self, losses: &GuardVerdict) -> Option<Remedy> {
-        let mut mirrors = losses
+    fn doubt_about_mirror(&self, impact: &Impact) -> Option<Remedy> {
+        let mut mirrors = impact
             .at_risk
             .iter()
             .filter(|reader| reader.kind == ReaderKind::Mirror);
@@ -363,7 +362,7 @@ impl ObservedChange<'_> {
     }
 
     /// A reset commits no epoch. After a cut, that would take from a consumer what makes it go back.
-    fn cure_of_epoch(&self, losses: &GuardVerdict) -> Option<Remedy> {
+    fn cure_of_epoch(&self, impact: &Impact) -> Option<Remedy> {
         /// The most partitions in one command. The next verdict names the rest.
         const MAX_CURED: usize = 100;
         let is_it = |risk: &&AtRisk| {
@@ -372,8 +371,8 @@ impl ObservedChange<'_> {
                 CountedPosition::Unknown(Unknown::BeyondEpoch(_))
             )
         };
-        let group = &losses.at_risk.iter().find(is_it)?.name;
-        let doubted = losses
+        let group = &impact.at_risk.iter().find(is_it)?.name;
+        let doubted = impact
             .at_risk
             .iter()
             .filter(|risk| is_it(risk) && risk.name == *group);
@@ -468,8 +467,8 @@ impl ObservedChange<'_> {
     /// Whether a compacted topic gets its first limit by age or size.
     fn deletes_compacted_data(&self) -> bool {
         self.brokers.iter().any(|(before, after)| {
-            TableChange::between(before.key_retention(), false, after.key_retention(), false)
-                == TableChange::FirstLimit
+            KeyRetentionChange::between(before.key_retention(), false, after.key_retention(), false)
+                == KeyRetentionChange::FirstLimit
         })
     }
 
@@ -549,7 +548,7 @@ fn add_missing_proofs(
         let sentence = format!("No proof for partition {partition}: {missing}");
         match missing {
             // Each sentence says when waiting helps, which it does not for such a reader.
-            _ if facts.losses.losses.has_gone_reader() => {}
+            _ if facts.impact.losses.has_gone_reader() => {}
             // The reader is simply behind, which its loss shows.
             MissingProof::NextIsOld(RETENTION_MS) | MissingProof::TooManyBytes => {
                 remarks.details.push(sentence);

@@ -171,7 +171,7 @@ pub(crate) async fn gather(
     };
     let mut facts = check.facts(tightening).await?;
     let is_in_transition = matches!(change, CheckedChange::Proposed(_)) && brokers != settings.brokers;
-    facts.way_around = is_in_transition.then_some(Remedy::ChangePolicyFirst);
+    facts.workaround = is_in_transition.then_some(Remedy::ChangePolicyFirst);
     Ok(facts)
 }
 

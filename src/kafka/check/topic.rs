@@ -138,14 +138,14 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         let mut facts = self
             .observed
             .lowering(prover, &readers, &partitions, size_error.as_ref());
-        if facts.readers.losses.losses.is_empty() {
+        if facts.readers.impact.losses.is_empty() {
             let why = Box::pin(self.describe_stranded(&counted, &partitions)).await?;
             facts
                 .doubts
                 .extend(why.map(|why| Doubt::Because(Reason::SlowReader, why)));
         }
         let (topic, found) = (self.observed.topic, &mut facts.readers);
-        for risk in &mut found.losses.at_risk {
+        for risk in &mut found.impact.at_risk {
             risk.has_skipped =
                 risk.kind == ReaderKind::Group && state.has_skipped(topic, &risk.name, risk.partition);
         }

@@ -2,10 +2,10 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::{Disposition, EventKind, Outcome, ProblemCode, Verdict};
-use tidemark_core::decision::{self, Action, Alteration, Facts, TableLoss, decide};
+use tidemark_core::decision::{self, Action, Alteration, Facts, KeyLoss, decide};
 use tidemark_core::keys::effects::{effect, only_raises};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::TableChange;
+use tidemark_core::retention::KeyRetentionChange;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
@@ -18,7 +18,7 @@ use super::clamp::clamp;
 use super::cluster::Cluster;
 use super::decide::{
     ChangeAction, DeclaredChange, DeclaredSettings, decide_change, history, is_clamped, recognise_clamp,
-    settle,
+    record_outcome,
 };
 use super::objections::LoweringBasis;
 use super::queue::LoweringQueue;
@@ -188,15 +188,15 @@ impl Changes<'_> {
             None => Some(Box::pin(self.table_change(topic, record, &intent)).await?),
             Some(_) => None,
         };
-        if table == Some(TableChange::Uncompacted) && !record.remembered.was_compacted {
+        if table == Some(KeyRetentionChange::Uncompacted) && !record.remembered.was_compacted {
             // First: afterwards nothing shows it.
             record.remembered.was_compacted = true;
             self.cluster.topics().store(topic, record).await?;
         }
-        let of_table = (table == Some(TableChange::FirstLimit)).then(|| {
+        let of_table = (table == Some(KeyRetentionChange::FirstLimit)).then(|| {
             let action = Action::Alter(Alteration::between(&intent.before, &intent.after));
             let mut facts = Facts::without_readers(topic, action, &record.policy.readers);
-            facts.logs.table_loss = Some(TableLoss::AfterCompaction);
+            facts.logs.key_loss = Some(KeyLoss::AfterCompaction);
             Box::new(decide(facts))
         });
         let mut verdict = if let Some(blocked) = of_table.as_ref().filter(|decision| !decision.is_allowed()) {
@@ -210,12 +210,12 @@ impl Changes<'_> {
             decision.add_accepted_loss_to(&mut verdict);
         }
         if let (Some(table), Outcome::Applied | Outcome::Unchanged) = (table, verdict.verdict) {
-            record.remembered.was_compacted = table == TableChange::Uncompacted
+            record.remembered.was_compacted = table == KeyRetentionChange::Uncompacted
                 && !(verdict.verdict == Outcome::Applied && Box::pin(self.is_empty_now(topic)).await);
         }
         Box::pin(history::remember_blockers(self.cluster, topic, record, &verdict)).await;
         let blocked = record.change.pending().map(|pending| pending.verdict.clone());
-        let event = settle(record, declared, &mut verdict, self.cluster.now_ms());
+        let event = record_outcome(record, declared, &mut verdict, self.cluster.now_ms());
         self.cluster.topics().store(topic, record).await?;
         if let (Some(EventKind::Resumed), Some(blocked)) = (event, blocked)
             && let Ok(state) = self.cluster.observer.fresh_state_with(topic).await
@@ -253,7 +253,7 @@ impl Changes<'_> {
         topic: &Arc<str>,
         record: &TopicRecord,
         intent: &WriteIntent,
-    ) -> Result<TableChange, StorageError> {
+    ) -> Result<KeyRetentionChange, StorageError> {
         let edit = TableEdit {
             topic,
             before: &intent.before,
@@ -262,7 +262,7 @@ impl Changes<'_> {
             trims: record.policy.trim.is_some(),
         };
         if !edit.may_matter() {
-            return Ok(TableChange::None);
+            return Ok(KeyRetentionChange::None);
         }
         // Records may have come since the last poll.
         let state = self.cluster.observer.fresh_state_with(topic).await?;

@@ -27,7 +27,7 @@ pub(crate) async fn count_whole_segments(
     let size_limit = size_limit
         .and_then(|change| change.to.parse().ok())
         .filter(|bytes: &i64| *bytes >= 0);
-    let losses = &mut facts.readers.losses;
+    let losses = &mut facts.readers.impact;
     let effect = losses
         .effect
         .as_mut()

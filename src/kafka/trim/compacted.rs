@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tidemark_core::keys::CLEANUP_POLICY;
-use tidemark_core::retention::TableChange;
+use tidemark_core::retention::KeyRetentionChange;
 use tidemark_core::settings::Overrides;
 use tidemark_kafka_client::ClusterClient;
 use tidemark_protocol::admin::ConfigEdit;
@@ -41,26 +41,26 @@ impl TableEdit<'_> {
         &self,
         client: &impl ClusterClient,
         state: &ClusterState,
-    ) -> Result<TableChange, PlanError> {
+    ) -> Result<KeyRetentionChange, PlanError> {
         let has_records = !is_empty(state, self.topic);
         let (was_compacted, trims) = (self.was_compacted && has_records, self.trims && has_records);
         if !self.may_matter() {
-            return Ok(TableChange::None);
+            return Ok(KeyRetentionChange::None);
         }
         let settings = ClusterSettings::read_one(client, state, self.topic).await;
         let settings = settings.map_err(|error| PlanError::Topic(self.topic.to_string(), error))?;
-        let mut found = TableChange::None;
+        let mut found = KeyRetentionChange::None;
         for broker in &settings.with_overrides(&Arc::new(self.before.clone())).brokers {
             let before = DecidingSettings::parse(&broker.values())?;
             let after = DecidingSettings::parse(&broker.edited(self.edits).values())?.replacing(&before);
             let (before, after) = (before.key_retention(), after.key_retention());
-            if TableChange::between(before, false, after, false) == TableChange::FirstLimit {
+            if KeyRetentionChange::between(before, false, after, false) == KeyRetentionChange::FirstLimit {
                 continue;
             }
-            match TableChange::between(before, was_compacted, after, trims) {
-                TableChange::FirstLimit => return Ok(TableChange::FirstLimit),
-                TableChange::Uncompacted => found = TableChange::Uncompacted,
-                TableChange::None => {}
+            match KeyRetentionChange::between(before, was_compacted, after, trims) {
+                KeyRetentionChange::FirstLimit => return Ok(KeyRetentionChange::FirstLimit),
+                KeyRetentionChange::Uncompacted => found = KeyRetentionChange::Uncompacted,
+                KeyRetentionChange::None => {}
             }
         }
         Ok(found)

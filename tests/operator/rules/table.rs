@@ -70,7 +70,7 @@ pub fn row(rule: Rule) -> (Scene, [Cell; 3]) {
             [Blocks("below minAge 3d"), Blocks("at least minAge"), Blocks("younger than minAge 3d")],
         ),
         Rule::Unknown => (calm, [ShownBy("tests/simulation/faults.rs"); 3]),
-        Rule::Table => (
+        Rule::Compacted => (
             Scene { config: json!({"cleanup.policy": "compact"}), ..setting("cleanup.policy", json!("delete")) },
             [Blocks("the latest value"), Blocks("the keys of a table"), NotApplicable("whoever deletes a table means all of its keys")],
         ),

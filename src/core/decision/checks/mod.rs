@@ -1,5 +1,6 @@
 //! The rules. Each is one file with a function `check`, which gets the facts and what the rules before it have found.
 mod clock;
+mod compacted;
 mod headroom;
 mod ignored;
 mod keyless;
@@ -13,7 +14,6 @@ mod size_limit;
 mod size_under_min_age;
 mod state;
 mod steep;
-mod table;
 mod unknown;
 
 use super::Facts;
@@ -45,8 +45,8 @@ rules! {
     MinAge => min_age;
     /// Nothing goes while logs or readers are unknown.
     Unknown => unknown;
-    /// A table keeps the latest value of every key.
-    Table => table;
+    /// A compacted topic keeps the latest value of every key.
+    Compacted => compacted;
     /// No counted reader loses a record.
     Readers => readers;
     /// Nothing that is kept for its age goes while the wall clock is in doubt.

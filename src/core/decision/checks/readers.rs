@@ -8,7 +8,7 @@ use crate::contract::{OnLoss, Outcome, ReadersPolicy, WhenNone};
 use crate::decision::Facts;
 use crate::decision::finding::{Finding, Findings};
 use crate::reason::Reason;
-use crate::retention::GuardVerdict;
+use crate::retention::Impact;
 
 /// Decides, unless an earlier rule has.
 pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
@@ -22,21 +22,21 @@ pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
     Some(wording::finding(facts))
 }
 
-pub(in crate::decision) fn ruling(policy: &ReadersPolicy, found: &GuardVerdict) -> (Outcome, Reason) {
+pub(in crate::decision) fn ruling(policy: &ReadersPolicy, impact: &Impact) -> (Outcome, Reason) {
     // `whenNone` blocks the change, and `onLoss` cannot lift that. A throw-away reader that blocks it gives the reason,
     // unless the change has been waiting for a lasting reader already.
-    let is_lossless = found.losses.is_empty();
-    let needs_reader = found.lacks_reader && policy.when_none == WhenNone::Refuse;
+    let is_lossless = impact.losses.is_empty();
+    let needs_reader = impact.lacks_reader && policy.when_none == WhenNone::Refuse;
     if needs_reader && (is_lossless || policy.on_loss == OnLoss::Allow || policy.awaits_reader()) {
         return (Outcome::Refused, Reason::NoReadersKnown);
     }
     match policy.on_loss {
-        _ if is_lossless && found.lacks_reader => (Outcome::Applied, Reason::NoReadersKnown),
+        _ if is_lossless && impact.lacks_reader => (Outcome::Applied, Reason::NoReadersKnown),
         _ if is_lossless => (Outcome::Applied, Reason::Applied),
         OnLoss::Allow => (Outcome::Applied, Reason::LossAccepted),
-        OnLoss::Clamp if found.can_clamp && !needs_reader => (Outcome::Clamped, Reason::Clamped),
+        OnLoss::Clamp if impact.can_clamp && !needs_reader => (Outcome::Clamped, Reason::Clamped),
         // An unknown position needs a user, while a slow reader may catch up by itself.
-        OnLoss::Clamp | OnLoss::Refuse if found.any_unknown => (Outcome::Refused, Reason::ReaderUnknown),
+        OnLoss::Clamp | OnLoss::Refuse if impact.any_unknown => (Outcome::Refused, Reason::ReaderUnknown),
         OnLoss::Clamp | OnLoss::Refuse => (Outcome::Refused, Reason::SlowReader),
     }
 }

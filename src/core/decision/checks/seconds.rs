@@ -8,7 +8,7 @@ use crate::units::MINUTE_MS;
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     Finding::of_warnings(match facts.action {
         Action::Trim(trim, _) => meant_in_seconds("trim.olderThan", trim.older_than_ms),
-        _ => of_lowering(facts.readers.losses.effect.as_ref()?),
+        _ => of_lowering(facts.readers.impact.effect.as_ref()?),
     })
 }
 

@@ -10,7 +10,7 @@ use crate::state_topics::{StateOwner, looks_like_state};
 pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
     let (topic, logs) = (&facts.topic, facts.logs);
     let unmet = unmet_requirement(facts).filter(|_| earlier.is_allowed());
-    let by_topic = match (&facts.action, &facts.readers.losses.effect) {
+    let by_topic = match (&facts.action, &facts.readers.impact.effect) {
         (Action::Trim(..), _) => warning(topic, logs.is_compacted, Some(logs.retention_ms)),
         (_, Some(effect)) => of_lowering(topic, logs.is_compacted, effect),
         (_, None) => return Finding::of_warnings(unmet),

@@ -5,7 +5,7 @@ use crate::decision::finding::{Finding, Findings};
 use crate::retention::DEFAULT_OUTAGE_MS;
 
 pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
-    let effect = facts.readers.losses.effect.filter(|_| earlier.is_lossless())?;
+    let effect = facts.readers.impact.effect.filter(|_| earlier.is_lossless())?;
     let from_ms = effect.from_retention_ms;
     let to_ms = effect.to_retention_ms.filter(|ms| *ms < DEFAULT_OUTAGE_MS)?;
     let is_steep = from_ms.is_none_or(|from_ms| to_ms.saturating_mul(10) < from_ms);

@@ -80,12 +80,12 @@ fn a_refusal_is_checked_again_when_the_last_reader_is_past_what_it_would_lose() 
 
 #[test]
 fn a_clamped_change_is_checked_again_as_soon_as_one_partition_can_step_down() {
-    let guard_verdict = verdict_for(&readers(), OnLoss::Clamp);
+    let impact = verdict_for(&readers(), OnLoss::Clamp);
     let step = |steps_at| Clamped {
         rules: Rules::default(),
         steps_at,
     };
-    let mut watch = Watch::until_step(&guard_verdict, &[(0, step(100)), (1, step(100))]);
+    let mut watch = Watch::until_step(&impact, &[(0, step(100)), (1, step(100))]);
     assert!(
         !watch.moved(ReaderKind::Group, "slow", 0, 100),
         "the fetcher is still before it"

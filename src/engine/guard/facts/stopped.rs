@@ -53,7 +53,7 @@ impl ProposedChange<'_> {
         for total in &mut facts.listed {
             let activity = activities.for_name(&counted, total.kind, &total.name);
             let losses = facts
-                .losses
+                .impact
                 .losses
                 .iter()
                 .filter(|loss| **loss.name == *total.name);

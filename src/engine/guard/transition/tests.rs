@@ -176,12 +176,11 @@ impl Model {
         let projection = ProjectedPartition::of(&view, period);
         let readers = [Reader::group("billing", [PositionState::At(self.position)])];
         let mut last_data = |_: i32, range: std::ops::Range<i64>| Some(range.end - 1);
-        let guard_verdict =
-            decision::test_support::check_readers(&[projection], &readers, policy, &mut last_data);
-        let clamped: Vec<_> = guard_verdict
+        let impact = decision::test_support::check_readers(&[projection], &readers, policy, &mut last_data);
+        let clamped: Vec<_> = impact
             .blocked
             .iter()
-            .filter(|_| guard_verdict.outcome == Outcome::Clamped)
+            .filter(|_| impact.outcome == Outcome::Clamped)
             .map(|blocked| {
                 let clamped = tidemark_core::retention::clamp(&view, blocked.into(), period, &mut last_data);
                 (0, clamped.unwrap())
@@ -193,14 +192,9 @@ impl Model {
             Proposed::DeleteTopic => decision::Action::DeleteTopic,
         };
         Evaluation {
-            watch: Watch::until_safe(&guard_verdict, guard_verdict.reason),
+            watch: Watch::until_safe(&impact, impact.reason),
             log_ends: vec![self.log_end()],
-            decision: decision::decide(Facts::new(
-                String::new(),
-                action,
-                policy,
-                GuardVerdict::clone(&guard_verdict),
-            )),
+            decision: decision::decide(Facts::new(String::new(), action, policy, Impact::clone(&impact))),
             was_compacted: false,
             clamped,
         }
@@ -223,7 +217,7 @@ impl Model {
         let evaluation = self.evaluate(proposed, &policy);
         let part = Proposed::Rules(Self::rules(&self.record.layers));
         let part_in_force = (is_paused && self.record.before.is_some()).then(|| self.evaluate(part, &policy));
-        let movers = Movers::default();
+        let offset_resets = OffsetResets::default();
         let transition = transition(
             change,
             &ChangeFacts {
@@ -233,7 +227,7 @@ impl Model {
                 pending: self.pending.as_ref().map(|(record, reason)| PendingFacts {
                     record,
                     reason: *reason,
-                    movers: &movers,
+                    offset_resets: &offset_resets,
                 }),
                 now_ms: self.now_ms,
                 headroom_ms: policy.headroom_ms.unwrap_or(0),

@@ -89,7 +89,7 @@ pub fn history(record: &TopicRecord, declared: DeclaredSettings<'_>, present: &O
 
 /// Takes the verdict on a change into the record of its topic. Returns the event that reports it, unless it is
 /// no news.
-pub fn settle(
+pub fn record_outcome(
     record: &mut TopicRecord,
     declared: DeclaredSettings<'_>,
     verdict: &mut Verdict,

@@ -124,7 +124,7 @@ fn each_turn_of_a_change_is_one_event() {
             request_id: "",
         };
         assert_eq!(
-            settle(&mut record, declared, &mut verdict, NOW),
+            record_outcome(&mut record, declared, &mut verdict, NOW),
             expected,
             "{verdict:?}"
         );

@@ -25,8 +25,8 @@ fn obstacle(
     evidence: DeletionEvidence,
 ) -> Option<DeletionBlocked> {
     let policy = ReadersPolicy::default();
-    let losses = check_readers(&[], &[], &policy, &mut |_, _| None).on("orders");
-    let mut facts = Facts::new(format_id(topic_id), action, &policy, losses);
+    let impact = check_readers(&[], &[], &policy, &mut |_, _| None).on("orders");
+    let mut facts = Facts::new(format_id(topic_id), action, &policy, impact);
     let doubt = Doubt::Because(Reason::ReadersIncomplete, String::new());
     facts
         .doubts

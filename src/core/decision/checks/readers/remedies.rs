@@ -2,13 +2,13 @@
 use crate::contract::{Outcome, ReaderKind, Remedy};
 use crate::decision::Facts;
 use crate::reason::Reason;
-use crate::retention::{GuardVerdict, Losses, Proposed};
+use crate::retention::{Impact, Losses, Proposed};
 
 /// The remedies for a change that readers block or clamp for this reason.
-pub(super) fn for_block(found: &GuardVerdict, reason: Reason) -> Vec<Remedy> {
+pub(super) fn for_block(impact: &Impact, reason: Reason) -> Vec<Remedy> {
     let Losses {
         gone, expired, hints, ..
-    } = &found.losses;
+    } = &impact.losses;
     let mut remedies = hints.remedies.clone();
     remedies.extend(gone.first_key_value().map(|(name, &kind)| match gone.len() {
         1 => Remedy::IgnoreGoneReader {
@@ -20,7 +20,7 @@ pub(super) fn for_block(found: &GuardVerdict, reason: Reason) -> Vec<Remedy> {
     remedies.extend(expired.first().map(|group| Remedy::CommitAgain {
         group: group.to_string(),
     }));
-    let is_deletion = matches!(found.change, Some((_, Proposed::DeleteTopic)));
+    let is_deletion = matches!(impact.change, Some((_, Proposed::DeleteTopic)));
     if reason == Reason::NoReadersKnown {
         remedies.push(Remedy::AllowWithoutReaders);
     } else if hints.leaves_no_reader && (is_deletion || !gone.is_empty()) {
@@ -39,7 +39,7 @@ pub fn for_forgotten_groups(facts: &Facts, has_never_committed: impl Fn(&str) ->
     if facts.ruling_on_readers().0 == Outcome::Applied {
         return Vec::new();
     }
-    let Losses { gone, expired, .. } = &facts.readers.losses.losses;
+    let Losses { gone, expired, .. } = &facts.readers.impact.losses;
     let groups = gone.iter().filter(|(_, kind)| **kind == ReaderKind::Group);
     let (uncommitted, committed): (Vec<_>, Vec<_>) = groups
         .map(|(name, _)| name)

@@ -6,7 +6,7 @@ use crate::decision::subject::subject;
 use crate::decision::{Alteration, Facts, ReaderFacts, Unchecked};
 use crate::keys::effects::effect;
 use crate::reason::Reason;
-use crate::retention::{AtRisk, GuardVerdict, Reading, STOPPED_MARGIN_MS, unread_records};
+use crate::retention::{AtRisk, Impact, Reading, STOPPED_MARGIN_MS, unread_records};
 use crate::telemetry::text;
 use crate::units::{HOUR_MS, MINUTE_MS, about_bytes, rounded_up, show_duration_ms};
 
@@ -16,9 +16,9 @@ const ONLY_PASSING: &str = "only mirrors, throw-away groups or consumers without
 type Sentence = fn(&AtRisk) -> String;
 
 pub(in crate::decision::checks) fn finding(facts: &Facts) -> Finding {
-    let (readers, found) = (&facts.readers, &facts.readers.losses);
+    let (readers, impact) = (&facts.readers, &facts.readers.impact);
     let (mut outcome, reason) = facts.ruling_on_readers();
-    let sentence = match found.exceeds_size_limit {
+    let sentence = match impact.exceeds_size_limit {
         true => AtRisk::sentence_with_size_limit,
         false => sentence(facts.logs.cleans_sooner),
     };
@@ -40,8 +40,8 @@ pub(in crate::decision::checks) fn finding(facts: &Facts) -> Finding {
         reason: reported_reason(reason, readers),
         lead,
         cause,
-        sums_up_readers: found.losses.len() > 1
-            && !found.at_risk.is_empty()
+        sums_up_readers: impact.losses.len() > 1
+            && !impact.at_risk.is_empty()
             && reason != Reason::NoReadersKnown,
     };
     Finding {
@@ -53,9 +53,9 @@ pub(in crate::decision::checks) fn finding(facts: &Facts) -> Finding {
 
 /// What becomes of the change, and why.
 fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
-    let found = &facts.readers.losses;
-    let (allowed, blocked, has_readers) = ("allowed:", "blocked:", found.readers_checked > 0);
-    let (no_reader, no_loss) = match found.ignored_losses.is_empty() {
+    let impact = &facts.readers.impact;
+    let (allowed, blocked, has_readers) = ("allowed:", "blocked:", impact.readers_checked > 0);
+    let (no_reader, no_loss) = match impact.ignored_losses.is_empty() {
         true => (
             "no reader of this topic is known",
             "no unread record would be deleted",
@@ -83,10 +83,10 @@ fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
             );
             (blocked, cause)
         }
-        (Outcome::Refused, _) => (blocked, list(found, sentence)),
+        (Outcome::Refused, _) => (blocked, list(impact, sentence)),
         (Outcome::Clamped, _) => (
             "applied in part, the rest follows as readers commit:",
-            list(found, sentence),
+            list(impact, sentence),
         ),
         (_, Reason::NoReadersKnown) if has_readers => {
             (allowed, format!("{ONLY_PASSING} are known to read this topic"))
@@ -94,12 +94,12 @@ fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
         (_, Reason::NoReadersKnown) => ("allowed without a check:", no_reader.to_owned()),
         (_, Reason::LossAccepted) => (
             "allowed although unread records are deleted,",
-            format!("because spec.readers.onLoss is Allow: {}", list(found, sentence)),
+            format!("because spec.readers.onLoss is Allow: {}", list(impact, sentence)),
         ),
         _ => {
             let (count, plural) = (
-                found.readers_checked,
-                if found.readers_checked == 1 { "" } else { "s" },
+                impact.readers_checked,
+                if impact.readers_checked == 1 { "" } else { "s" },
             );
             (allowed, format!("{count} reader{plural} checked, {no_loss}"))
         }
@@ -108,17 +108,17 @@ fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
 
 /// What the losses show, followed by what only the storage can say.
 fn remarks(facts: &Facts, sentence: Sentence) -> Remarks {
-    let (readers, found) = (&facts.readers, &facts.readers.losses);
+    let (readers, impact) = (&facts.readers, &facts.readers.impact);
     let (outcome, reason) = facts.ruling_on_readers();
     let mut remarks = Remarks {
         warnings: warnings(facts),
         ..Remarks::default()
     };
     if outcome != Outcome::Applied {
-        remarks.remedies = remedies::for_block(found, reason);
+        remarks.remedies = remedies::for_block(impact, reason);
     }
     if outcome == Outcome::Refused
-        && found
+        && impact
             .at_risk
             .iter()
             .any(|risk| risk.reading == Reading::FromStart)
@@ -126,23 +126,23 @@ fn remarks(facts: &Facts, sentence: Sentence) -> Remarks {
         let note = "Waiting does not help: such a reader blocks every lowering and the deletion";
         remarks.notes.push(note.to_owned());
     }
-    if !found.already_lost.is_empty() {
-        let lost = found.already_lost.iter().map(|lost| lost.records);
+    if !impact.already_lost.is_empty() {
+        let lost = impact.already_lost.iter().map(|lost| lost.records);
         let lost = unread_records(lost.fold(0, i64::saturating_add));
         remarks
             .notes
             .push(format!("Earlier deletions took up to {lost} below the log start"));
     }
-    if let Some(worst) = found.at_risk.first().filter(|_| found.losses.len() > 1) {
+    if let Some(worst) = impact.at_risk.first().filter(|_| impact.losses.len() > 1) {
         remarks.details.push(format!("Most at risk: {}", sentence(worst)));
     }
-    if let Some((partition, bytes)) = found.arrivals {
+    if let Some((partition, bytes)) = impact.arrivals {
         remarks.details.push(format!(
             "The check of retention.bytes includes {} that may arrive on partition {partition} within readers.headroom",
             about_bytes(bytes)
         ));
     }
-    if found.losses.has_stopped_reader() && reason != Reason::NoReadersKnown {
+    if impact.losses.has_stopped_reader() && reason != Reason::NoReadersKnown {
         explain_stopped_readers(readers, outcome, &mut remarks);
     }
     let of_storage = readers.remarks.clone();
@@ -155,22 +155,25 @@ fn remarks(facts: &Facts, sentence: Sentence) -> Remarks {
 
 /// What is risky about the new settings, whatever the decision.
 fn warnings(facts: &Facts) -> Vec<Warning> {
-    let found = &facts.readers.losses;
+    let impact = &facts.readers.impact;
     let without_reader = facts.partitions_without_reader().split_first();
-    let deletes = found.lowering || found.effect.is_some();
+    let deletes = impact.lowering || impact.effect.is_some();
     let all = [
         without_reader.map(|(&partition, others)| Warning::PartitionWithoutReader {
             partition,
             more: others.len(),
         }),
-        (deletes && found.losses.are_all_gone && found.losses.is_empty()).then_some(Warning::AllReadersGone),
-        found.short_stop.map(|(partition, stop)| Warning::ShortStop {
+        (deletes && impact.losses.are_all_gone && impact.losses.is_empty())
+            .then_some(Warning::AllReadersGone),
+        impact.short_stop.map(|(partition, stop)| Warning::ShortStop {
             partition,
             ms: stop.ms,
             limit: stop.limit,
             bytes_per_second: stop.bytes_per_second,
         }),
-        found.looks_like_seconds.then_some(Warning::ThousandthOfRetention),
+        impact
+            .looks_like_seconds
+            .then_some(Warning::ThousandthOfRetention),
     ];
     all.into_iter().flatten().collect()
 }
@@ -184,25 +187,25 @@ fn sentence(cleans_sooner: bool) -> Sentence {
 }
 
 /// One reader on one partition with its offsets, else the totals of the first readers.
-fn list(found: &GuardVerdict, sentence: Sentence) -> String {
-    match found.at_risk.as_slice() {
+fn list(impact: &Impact, sentence: Sentence) -> String {
+    match impact.at_risk.as_slice() {
         [only] => sentence(only),
-        _ => totals_in_words(&found.losses.totals(), ""),
+        _ => totals_in_words(&impact.losses.totals(), ""),
     }
 }
 
 /// Who would lose what.
-pub(in crate::decision) fn readers_at_risk(found: &GuardVerdict, cleans_sooner: bool) -> String {
-    match found.losses.is_empty() {
+pub(in crate::decision) fn readers_at_risk(impact: &Impact, cleans_sooner: bool) -> String {
+    match impact.losses.is_empty() {
         true => "no reader is known to lose a record".to_owned(),
-        false => list(found, sentence(cleans_sooner)),
+        false => list(impact, sentence(cleans_sooner)),
     }
 }
 
 /// Says why a stopped reader blocks a change that the next pass would not harm it by, and what ends that. The times are
 /// rounded up, because a status is written whenever its message changes.
 fn explain_stopped_readers(readers: &ReaderFacts, outcome: Outcome, remarks: &mut Remarks) {
-    let losses = &readers.losses.losses;
+    let losses = &readers.impact.losses;
     let closest = losses
         .closest_stopped
         .as_ref()
@@ -237,14 +240,14 @@ fn explain_stopped_readers(readers: &ReaderFacts, outcome: Outcome, remarks: &mu
 
 /// A note on the readers that lose records by an action whose loss another rule has accepted.
 pub(super) fn further_losses(facts: &Facts) -> Option<Finding> {
-    let verdict = &facts.readers.losses;
-    let readers = (!verdict.losses.is_empty()).then(|| readers_at_risk(verdict, facts.logs.cleans_sooner))?;
+    let impact = &facts.readers.impact;
+    let readers = (!impact.losses.is_empty()).then(|| readers_at_risk(impact, facts.logs.cleans_sooner))?;
     Some(Finding::default().with_note(format!("Unread records are deleted too: {readers}")))
 }
 
 /// A reader is not called slow if its records only count as lost because a log is unknown.
 fn reported_reason(reason: Reason, readers: &ReaderFacts) -> Reason {
-    let is_certain = readers.losses.at_risk.iter().any(|risk| risk.certain);
+    let is_certain = readers.impact.at_risk.iter().any(|risk| risk.certain);
     match reason {
         Reason::SlowReader if readers.is_log_unknown && !is_certain => Reason::LogUnknown,
         other => other,

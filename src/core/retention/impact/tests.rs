@@ -56,15 +56,15 @@ fn the_message_names_reader_partition_position_start_and_records() {
         projection(0, Proposed::Rules(by_days(30))),
         projection(1, lowering()),
     ];
-    let guard_verdict = check_readers(&projections, &[slow], &ReadersPolicy::default(), &mut all_data);
+    let impact = check_readers(&projections, &[slow], &ReadersPolicy::default(), &mut all_data);
     let blocked = "retention.ms 30d → 108h blocked: group billing, partition 1: committed offset 250, new log start 600, \
                    350 unread records (250-599) would be deleted";
-    assert_eq!(guard_verdict.message(), blocked);
+    assert_eq!(impact.message(), blocked);
     assert_eq!(
-        guard_verdict.clone().on("orders").message(),
+        impact.clone().on("orders").message(),
         format!("orders: {blocked}")
     );
-    let verdict = guard_verdict.verdict();
+    let verdict = impact.verdict();
     assert_eq!(
         (verdict.verdict, verdict.reason.as_str()),
         (Outcome::Refused, "SlowReader")
@@ -97,7 +97,7 @@ fn the_log_is_asked_only_for_a_range_that_is_not_empty_and_once_for_a_partition(
         projection(1, lowering()),
         projection(2, lowering()),
     ];
-    let guard_verdict = check_readers(
+    let impact = check_readers(
         &projections,
         &readers,
         &ReadersPolicy::default(),
@@ -107,14 +107,14 @@ fn the_log_is_asked_only_for_a_range_that_is_not_empty_and_once_for_a_partition(
         },
     );
     assert_eq!(asked, [(0, 599..600), (1, 300..600), (2, 0..600)]);
-    let at_risk: Vec<_> = guard_verdict
+    let at_risk: Vec<_> = impact
         .at_risk
         .iter()
         .map(|risk| (risk.partition, risk.records()))
         .collect();
     assert_eq!(at_risk, [(1, 300)], "599 is a marker");
     assert_eq!(
-        guard_verdict.blocked[0].safe_at, 451,
+        impact.blocked[0].safe_at, 451,
         "from there on only markers would go"
     );
 }
@@ -122,17 +122,17 @@ fn the_log_is_asked_only_for_a_range_that_is_not_empty_and_once_for_a_partition(
 #[test]
 fn markers_alone_are_no_loss_to_any_reader() {
     let readers = [Reader::group("a", [PositionState::At(500)])];
-    let guard_verdict = check_readers(
+    let impact = check_readers(
         &[projection(0, lowering())],
         &readers,
         &ReadersPolicy::default(),
         &mut |_, _| None,
     );
     assert_eq!(
-        (guard_verdict.outcome, guard_verdict.reason),
+        (impact.outcome, impact.reason),
         (Outcome::Applied, Reason::Applied)
     );
-    assert!(guard_verdict.lowering);
+    assert!(impact.lowering);
 }
 
 #[test]
@@ -141,17 +141,17 @@ fn an_unknown_position_is_the_reason_shown_even_beside_a_slow_reader() {
         Reader::group("slow", [PositionState::At(0)]),
         Reader::group("lost", [PositionState::At(1001)]),
     ];
-    let guard_verdict = check_readers(
+    let impact = check_readers(
         &[projection(0, lowering())],
         &readers,
         &ReadersPolicy::default(),
         &mut all_data,
     );
     assert_eq!(
-        (guard_verdict.outcome, guard_verdict.reason),
+        (impact.outcome, impact.reason),
         (Outcome::Refused, Reason::ReaderUnknown)
     );
-    assert!(guard_verdict.message().contains(
+    assert!(impact.message().contains(
         "group lost, partition 0: position unknown (committed offset 1001 is beyond the log end), new log start 600, \
          600 unread records (0-599) would be deleted"
     ));
@@ -161,14 +161,14 @@ fn an_unknown_position_is_the_reason_shown_even_beside_a_slow_reader() {
 fn an_unknown_position_refuses_only_what_takes_data() {
     let readers = [Reader::group("lost", [PositionState::EarlierTopic(3)])];
     let raise = Proposed::Rules(by_days(60));
-    let guard_verdict = check_readers(
+    let impact = check_readers(
         &[projection(0, raise)],
         &readers,
         &ReadersPolicy::default(),
         &mut all_data,
     );
     assert_eq!(
-        (guard_verdict.outcome, guard_verdict.reason),
+        (impact.outcome, impact.reason),
         (Outcome::Applied, Reason::Applied)
     );
 }
@@ -189,22 +189,19 @@ fn what_is_below_the_log_start_is_reported_apart_and_refuses_nothing() {
         proposed: lowering(),
     };
     let readers = [Reader::group("late", [PositionState::At(250)])];
-    let guard_verdict = check_readers(
+    let impact = check_readers(
         &[ProjectedPartition::of(&view, AT_ONCE)],
         &readers,
         &ReadersPolicy::default(),
         &mut all_data,
     );
-    assert_eq!(guard_verdict.outcome, Outcome::Applied);
+    assert_eq!(impact.outcome, Outcome::Applied);
     assert_eq!(
-        (
-            guard_verdict.already_lost[0].position,
-            guard_verdict.already_lost[0].records
-        ),
+        (impact.already_lost[0].position, impact.already_lost[0].records),
         (250, 350)
     );
     assert!(
-        guard_verdict
+        impact
             .message()
             .contains("Earlier deletions took up to 350 unread records below the log start")
     );
@@ -215,20 +212,20 @@ fn at_most_ten_readers_are_listed_with_most_to_lose_first() {
     let readers: Vec<Reader> = (0..15)
         .map(|k| Reader::group(&format!("g{k:02}"), [PositionState::At(k * 10)]))
         .collect();
-    let guard_verdict = check_readers(
+    let impact = check_readers(
         &[projection(0, lowering())],
         &readers,
         &ReadersPolicy::default(),
         &mut all_data,
     );
-    let verdict = guard_verdict.verdict();
+    let verdict = impact.verdict();
     assert_eq!(
         (verdict.readers_at_risk.len(), verdict.more_readers_at_risk),
         (10, 5)
     );
     assert_eq!(verdict.readers_at_risk[0].name, "g00");
-    assert_eq!(guard_verdict.losses.len(), 15, "the watch needs all of them");
-    let message = guard_verdict.message();
+    assert_eq!(impact.losses.len(), 15, "the watch needs all of them");
+    let message = impact.message();
     assert!(message.contains("g02") && !message.contains("g03") && message.contains("; and 12 more"));
 }
 
@@ -236,8 +233,8 @@ fn at_most_ten_readers_are_listed_with_most_to_lose_first() {
 fn a_policy_decides_what_a_loss_comes_to() {
     let slow = [Reader::group("slow", [PositionState::At(1)])];
     let outcome = |policy, proposed| {
-        let guard_verdict = check_readers(&[projection(0, proposed)], &slow, &policy, &mut all_data);
-        (guard_verdict.outcome, guard_verdict.reason)
+        let impact = check_readers(&[projection(0, proposed)], &slow, &policy, &mut all_data);
+        (impact.outcome, impact.reason)
     };
     assert_eq!(
         outcome(on_loss(OnLoss::Refuse), lowering()),
@@ -266,12 +263,8 @@ fn without_any_reader_a_lowering_is_applied_by_name_or_refused_on_demand() {
         ..ReadersPolicy::default()
     };
     let outcome = |policy: &ReadersPolicy, proposed| {
-        let guard_verdict = check_readers(&[projection(0, proposed)], &[], policy, &mut all_data);
-        (
-            guard_verdict.outcome,
-            guard_verdict.reason,
-            guard_verdict.readers_checked,
-        )
+        let impact = check_readers(&[projection(0, proposed)], &[], policy, &mut all_data);
+        (impact.outcome, impact.reason, impact.readers_checked)
     };
     let (allow, refuse) = (policy(WhenNone::Allow), policy(WhenNone::Refuse));
     assert_eq!(
@@ -290,16 +283,13 @@ fn without_any_reader_a_lowering_is_applied_by_name_or_refused_on_demand() {
 fn deleting_records_and_topics_is_checked_by_where_the_log_would_start() {
     let at = |position, proposed| {
         let readers = [Reader::group("g", [PositionState::At(position)])];
-        let guard_verdict = check_readers(
+        let impact = check_readers(
             &[projection(0, proposed)],
             &readers,
             &ReadersPolicy::default(),
             &mut all_data,
         );
-        guard_verdict
-            .at_risk
-            .first()
-            .map(|risk| (risk.start, risk.records()))
+        impact.at_risk.first().map(|risk| (risk.start, risk.records()))
     };
     assert_eq!(at(250, Proposed::DeleteRecords(251)), Some((251, 1)));
     assert_eq!(at(250, Proposed::DeleteRecords(250)), None);

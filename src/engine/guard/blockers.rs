@@ -18,7 +18,7 @@ pub(super) fn describe_readers(
         let next = topic.log(partition)?.next_record_from(offset)?;
         (next.record_ms >= 0).then(|| now_ms.saturating_sub(next.record_ms).max(0))
     };
-    let at_risk = facts.losses.at_risk.iter();
+    let at_risk = facts.impact.at_risk.iter();
     facts.behind_ms = at_risk
         .map(|risk| behind_ms(risk.partition, risk.lost.start))
         .collect();
@@ -26,7 +26,7 @@ pub(super) fn describe_readers(
     for total in &mut facts.listed {
         total.live = readers.is_live(topic, total.kind, &total.name);
         let losses = facts
-            .losses
+            .impact
             .losses
             .iter()
             .filter(|loss| **loss.name == *total.name);

@@ -6,17 +6,17 @@ use tidemark_core::telemetry::text;
 use tidemark_net::principal::Principal;
 
 /// The most that an event names.
-const MOST_MOVERS: usize = 10;
+const MOST_RESETS: usize = 10;
 
 /// Readers with the principals that moved or removed their positions, the latest first. Not stored.
 #[derive(Debug, Clone, Default)]
-pub struct Movers(VecDeque<(String, Principal)>);
+pub struct OffsetResets(VecDeque<(String, Principal)>);
 
-impl Movers {
+impl OffsetResets {
     pub fn add(&mut self, reader: &str, principal: &Principal) {
         self.0.retain(|known| known.0 != reader || known.1 != *principal);
         self.0.push_front((reader.to_owned(), principal.clone()));
-        self.0.truncate(MOST_MOVERS);
+        self.0.truncate(MOST_RESETS);
     }
 
     /// The event for when the change is applied.

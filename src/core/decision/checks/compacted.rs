@@ -2,15 +2,15 @@
 use crate::contract::{OnLoss, Outcome, Remedy};
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::subject::subject;
-use crate::decision::{Facts, TableLoss};
+use crate::decision::{Facts, KeyLoss};
 use crate::reason::Reason;
 
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
-    let loss = match facts.logs.table_loss? {
-        TableLoss::Limit => {
+    let loss = match facts.logs.key_loss? {
+        KeyLoss::Limit => {
             "the topic is compacted, and its limit by age or size would delete the latest value of old keys"
         }
-        TableLoss::AfterCompaction => {
+        KeyLoss::AfterCompaction => {
             "the topic is or was compacted, and trim or a first limit would delete the latest value of old keys"
         }
     };

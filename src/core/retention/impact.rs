@@ -61,7 +61,7 @@ pub struct BlockedPartition {
 
 /// What a change does to the readers of a topic. The rule on readers decides by it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GuardVerdict {
+pub struct Impact {
     /// The topic; empty where the caller has not named it with [`Self::on`].
     pub topic: String,
     /// The settings in force and what is proposed, on the partition that decided.
@@ -110,7 +110,7 @@ pub fn check_readers(
     readers: &[Reader],
     policy: &ReadersPolicy,
     last_data: &mut LastData<'_>,
-) -> GuardVerdict {
+) -> Impact {
     let mut counted = Counted::select(readers, policy);
     add_readers_from_start(&mut counted, projections, policy);
     let (slowest, already_lost) = slowest_positions(projections, &counted);
@@ -139,7 +139,7 @@ pub fn check_readers(
         true => Vec::new(),
         false => partitions_without_reader(projections, &slowest, last_data),
     };
-    GuardVerdict {
+    Impact {
         without_reader,
         exceeds_size_limit: false,
         effect: effect(projections),
@@ -294,7 +294,7 @@ fn partition_verdicts(projections: &[ProjectedPartition]) -> Vec<PartitionVerdic
         .collect()
 }
 
-impl GuardVerdict {
+impl Impact {
     /// The same, with the name of the topic for its messages.
     pub fn on(mut self, topic: &str) -> Self {
         topic.clone_into(&mut self.topic);
