@@ -520,6 +520,16 @@ impl Verdict {
         Self::of(Outcome::Refused, reason, message)
     }
 
+    /// The verdict on a change that waits for its check. The JSON has no outcome of its own for that.
+    pub fn queued(message: String) -> Self {
+        Self::blocked(Reason::Progressing, message)
+    }
+
+    /// Whether the change waits for a check, and nothing is known to block it.
+    pub fn is_queued(&self) -> bool {
+        self.reason == Reason::Progressing
+    }
+
     /// A verdict of one sentence, without figures.
     pub fn of(outcome: Outcome, reason: Reason, message: String) -> Self {
         Self {

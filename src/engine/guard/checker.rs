@@ -312,7 +312,7 @@ fn project(topic: &TopicState, proposal: Proposal<'_>, period: CheckPeriod) -> P
 }
 
 /// The lowest limits that pass in the place of those `asked` for, given the `clamped` rules of the blocked partitions.
-fn lowest_safe(
+pub(super) fn lowest_safe(
     topic: &TopicState,
     asked: &Layers,
     impact: &Impact,

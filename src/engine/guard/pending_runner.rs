@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::{EventKind, Outcome, Verdict};
-use tidemark_core::reason::Reason;
 use tidemark_log::store::{Batch, Table};
 
 use crate::guard::pending::{PartitionState, Pending, PendingRecord, PendingTarget};
@@ -185,7 +184,7 @@ impl PendingRunner {
                 continue;
             };
             // The check takes the history of the change from there.
-            let unchecked = Verdict::blocked(Reason::Progressing, String::new());
+            let unchecked = Verdict::queued(String::new());
             pending.put(&name, Pending::restored(record.clone(), unchecked));
             let change = self.change_of(&topic.record, &record);
             let verdict = self.guard.change(lock, &topic, change, true)?;

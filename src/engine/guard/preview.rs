@@ -3,7 +3,7 @@ use tidemark_core::contract::{DesiredTopic, NotApplied, OnLoss, Outcome, PlanQue
 use tidemark_core::positions::forgotten_by_ignoring;
 use tidemark_core::spec_rules::{self, SpecFacts};
 
-use super::checker::Proposal;
+use super::checker::{Proposal, lowest_safe};
 use super::{Guard, declare, planned};
 use crate::refusal::Refusal;
 
@@ -63,18 +63,7 @@ impl Guard {
                     .checker
                     .check_from(query.at_ms, topic, Proposal::Settings(&layers), &policy);
                 if clamp.decision.outcome() == Outcome::Clamped {
-                    let unread = clamp.impact().blocked.iter().filter_map(|blocked| {
-                        let log = topic.log(blocked.partition)?;
-                        Some((
-                            blocked.partition,
-                            log.with_pass_view(0, |view| view.bytes_from(blocked.slowest)),
-                        ))
-                    });
-                    verdict.lowest_safe = planned::lowest_safe(
-                        (topic.record.baseline(), &layers),
-                        clamp.clamped_rules(),
-                        &unread.collect(),
-                    );
+                    verdict.lowest_safe = lowest_safe(topic, &layers, clamp.impact(), clamp.clamped_rules());
                     verdict.note_offsets_retention(self.checker.readers.offsets_retention_ms);
                 }
             }

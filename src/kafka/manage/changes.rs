@@ -319,7 +319,7 @@ impl Changes<'_> {
             (ChangeAction::Queue, _) => {
                 let change = describe(&intent.before, &intent.after);
                 let message = format!("{topic}: {change} is being checked against the readers");
-                Ok(Verdict::blocked(Reason::Progressing, message))
+                Ok(Verdict::queued(message))
             }
             (ChangeAction::Lower, LoweringRun::UnlessBlocked(state)) => {
                 self.lower_or_clamp(topic, record, intent, Some(state)).await
@@ -560,7 +560,7 @@ fn verdict_after(topic: &str, changed: Changed) -> Verdict {
                 _ => "rolled back",
             };
             let message = format!("{topic}: the change was {fate}: {cause}");
-            let mut verdict = Verdict::blocked(Reason::Progressing, message);
+            let mut verdict = Verdict::queued(message);
             verdict.add_sentence(CHECKED_AGAIN);
             verdict
         }

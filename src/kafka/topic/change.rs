@@ -35,7 +35,7 @@ impl From<PendingChange> for Phase {
     /// The stored form has the phase only in its verdict.
     fn from(pending: PendingChange) -> Self {
         match pending.verdict.reason {
-            Reason::Progressing => Self::Queued(pending.into()),
+            _ if pending.verdict.is_queued() => Self::Queued(pending.into()),
             Reason::Clamped => Self::Clamped(pending.into()),
             _ => Self::Blocked(pending.into()),
         }

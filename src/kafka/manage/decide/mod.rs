@@ -121,6 +121,7 @@ pub fn record_outcome(
         (record.change.phase, record.change.clamp) = (Phase::InForce, None);
         record.own(declared.config);
     }
+    let is_queued = matches!(record.change.phase, Phase::Queued(_));
     // A broker that restarts is no news about a change that was blocked before.
     let is_of_broker = |reason| {
         matches!(
@@ -133,7 +134,7 @@ pub fn record_outcome(
         .reported
         .filter(|_| verdict.pending && earlier_reason.is_some());
     let is_known = reported.is_some_and(|was| was == verdict.reason || is_of_broker(verdict.reason));
-    record.change.reported = match is_known || !verdict.pending || verdict.reason == Reason::Progressing {
+    record.change.reported = match is_known || !verdict.pending || is_queued {
         true => reported,
         false => Some(verdict.reason),
     };
@@ -142,7 +143,7 @@ pub fn record_outcome(
         Outcome::Applied | Outcome::Unchanged if was_blocked => Some(EventKind::Resumed),
         Outcome::Applied => Some(EventKind::Applied),
         Outcome::Unchanged => None,
-        _ if verdict.reason == Reason::Progressing || earlier_reason == Some(verdict.reason) => None,
+        _ if is_queued || earlier_reason == Some(verdict.reason) => None,
         Outcome::Refused if is_known => None,
         Outcome::Refused if verdict.reason == Reason::ObserveOnly => Some(EventKind::WouldApply),
         Outcome::Refused => Some(EventKind::Refused),
