@@ -22,9 +22,6 @@ const LONGEST_FILE: usize = 1_000;
 /// The crates whose top-level modules may use each other in a cycle.
 const MAY_HAVE_CYCLES: [&str; 2] = ["broker", "log"];
 
-/// The other crates that still have a cycle. The list is exact, so a crate that loses its last one leaves it.
-const STILL_HAVE_CYCLES: &[&str] = &["core"];
-
 fn rust_files(directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     let entries =
@@ -258,14 +255,7 @@ fn the_modules_of_a_crate_form_no_cycle() {
     assert!(crates.contains("core"), "the crates were not found");
     for krate in crates.into_iter().filter(|name| !MAY_HAVE_CYCLES.contains(name)) {
         let arrows = arrows_in_cycles(krate, &modules).join("\n");
-        if STILL_HAVE_CYCLES.contains(&krate) {
-            assert!(
-                !arrows.is_empty(),
-                "{krate} has no cycle now; take it off the list"
-            );
-        } else {
-            assert!(arrows.is_empty(), "modules of {krate} form a cycle:\n{arrows}");
-        }
+        assert!(arrows.is_empty(), "modules of {krate} form a cycle:\n{arrows}");
     }
 }
 
