@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use clap::Args;
 use tidemark_console::serve::ConsoleContent;
-use tidemark_operator::backend::inspect::RemoteCluster;
 use tokio_util::sync::CancellationToken;
 
 use super::storages::SelectedStorages;
@@ -42,8 +41,7 @@ impl LocalConsole {
         // The console does not keep them alive.
         let mut clusters = Vec::new();
         for (cluster, api) in storages.clusters {
-            let records_events = storages.is_leader;
-            let remote = Arc::new(RemoteCluster { api, records_events });
+            let remote = Arc::new(api.of_cluster(storages.is_leader));
             content
                 .storages
                 .insert(&cluster.qualified_name(), &remote, &CancellationToken::new());

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use anyhow::bail;
 use tidemark_core::storage::Storage as _;
 use tidemark_core::storage::inspect::ClusterSurvey;
+use tidemark_core::survey::SurveyQuery;
+use tidemark_operator::backend::engine_survey;
 
 use super::storages::Installation;
-use crate::readers::{self, PolledRows};
+use crate::readers::PolledRows;
 use crate::surveying::{has_pattern, keep_matching};
 
 /// The readers of these topics, or of all. A cluster that does not answer is a problem beside the other rows.
@@ -32,7 +34,11 @@ async fn poll_named(installation: &Installation, topics: &[String]) -> anyhow::R
             }
         }
         if topics.is_empty() || !named.is_empty() {
-            polled = readers::engine::poll(engine, &named).await?;
+            let query = SurveyQuery {
+                topics: named,
+                ..SurveyQuery::default()
+            };
+            polled = PolledRows::from_survey(&engine_survey::survey(engine, &query).await?.survey);
         }
     }
     for (cluster, api) in &storages.clusters {

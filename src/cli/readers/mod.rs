@@ -22,7 +22,6 @@ use crate::flags::rules::RulesFile;
 use crate::flags::shared::runtime;
 use crate::surveying::{AdviceTerms, LastReadGroups, SurveySource};
 
-pub(crate) mod engine;
 mod row;
 mod tables;
 

@@ -21,6 +21,7 @@ use tidemark_core::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, OwnedTopic, Problem, ProblemCode, TopicList,
     Verdict,
 };
+use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::{Backend, Storage, StorageError, UNREPORTED_EVENTS};
 use tidemark_net::http_client::{HttpClient, http_client};
 use tokio_util::codec::{FramedRead, LinesCodec};
@@ -62,6 +63,9 @@ pub struct ControlClient {
     hang: Arc<Hang>,
     volume_demand: Arc<Mutex<Option<VolumeDemand>>>,
     http: HttpClient,
+    /// What the API answers for, as far as the console is concerned.
+    pub(super) kind: StorageKind,
+    pub(super) records_events: bool,
 }
 
 /// The URL that paths are appended to, of `HOST:PORT` or of an HTTP or HTTPS URL.
@@ -137,7 +141,17 @@ impl ControlClient {
             hang: Arc::default(),
             volume_demand: Arc::default(),
             http,
+            kind: StorageKind::Engine,
+            records_events: true,
         })
+    }
+
+    /// The same for a Kafka cluster behind the read-only API of an operator, which has events only if it leads.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_cluster(mut self, is_leader: bool) -> Self {
+        (self.kind, self.records_events) = (StorageKind::Kafka, is_leader);
+        self
     }
 
     pub fn url(&self) -> &str {

@@ -70,7 +70,21 @@ fn get<T: DeserializeOwned>(client: &ControlClient, path: Result<String, Storage
 
 impl InspectStorage for ControlClient {
     fn kind(&self) -> StorageKind {
-        StorageKind::Engine
+        self.kind
+    }
+
+    fn records_events(&self) -> bool {
+        self.records_events
+    }
+
+    fn survey(&self) -> Inspected<'_, Option<Arc<ClusterSurvey>>> {
+        Box::pin(async {
+            let survey: Option<ClusterSurvey> = match self.kind {
+                StorageKind::Engine => None,
+                StorageKind::Kafka => self.get("/v1/survey").await?,
+            };
+            Ok(survey.map(Arc::new))
+        })
     }
 
     fn overview<'a>(&'a self, query: &'a TopicQuery) -> Inspected<'a, TopicOverviews> {
@@ -120,67 +134,5 @@ impl InspectStorage for ControlClient {
 
     fn changes(&self) -> Inspected<'_, BoxStream<'static, Result<EngineEvent, StorageError>>> {
         Box::pin(self.watch())
-    }
-}
-
-/// A Kafka cluster behind the read-only API of an operator.
-#[derive(Debug)]
-pub struct RemoteCluster {
-    pub api: ControlClient,
-    /// Whether that operator leads.
-    pub records_events: bool,
-}
-
-impl InspectStorage for RemoteCluster {
-    fn kind(&self) -> StorageKind {
-        StorageKind::Kafka
-    }
-
-    fn overview<'a>(&'a self, query: &'a TopicQuery) -> Inspected<'a, TopicOverviews> {
-        self.api.overview(query)
-    }
-
-    fn topic<'a>(&'a self, topic: &'a str) -> Inspected<'a, Option<ObservedTopic>> {
-        self.api.topic(topic)
-    }
-
-    fn readers<'a>(&'a self, topic: &'a str, partition: Option<i32>) -> Inspected<'a, ReaderList> {
-        self.api.readers(topic, partition)
-    }
-
-    fn all_topics(&self) -> Inspected<'_, TopicList> {
-        self.api.all_topics()
-    }
-
-    fn survey(&self) -> Inspected<'_, Option<Arc<ClusterSurvey>>> {
-        Box::pin(async {
-            let survey: Option<ClusterSurvey> = self.api.get("/v1/survey").await?;
-            Ok(survey.map(Arc::new))
-        })
-    }
-
-    fn records_events(&self) -> bool {
-        self.records_events
-    }
-
-    fn all_readers(&self, query: ReaderQuery) -> Inspected<'_, ReaderOverviews> {
-        self.api.all_readers(query)
-    }
-
-    fn events<'a>(&'a self, query: &'a EventQuery) -> Inspected<'a, EventList> {
-        self.api.events(query)
-    }
-
-    fn what_if<'a>(
-        &'a self,
-        topic: &'a str,
-        desired: &'a DesiredTopic,
-        query: PlanQuery,
-    ) -> Inspected<'a, Verdict> {
-        self.api.what_if(topic, desired, query)
-    }
-
-    fn changes(&self) -> Inspected<'_, BoxStream<'static, Result<EngineEvent, StorageError>>> {
-        self.api.changes()
     }
 }
