@@ -58,7 +58,7 @@ impl Applier for ClusterApplier<'_> {
         let Asking { readers, asked, .. } = asking;
         let plans = asking
             .settings
-            .plan(&planner, (topics, asking.was_planned.get()), readers, asked)
+            .plan(&planner, topics, asking.was_planned.get(), readers, asked)
             .await?;
         let candidates = plans.into_iter().map(|plan| {
             let topic = plan.planned.topic.as_str();

@@ -195,14 +195,8 @@ impl PlanCommand {
                     let report = async {
                         let named = self.topics(&subject, topics_of_engine(&client)).await?;
                         let engine = RunningEngine(&client);
-                        self.ask(
-                            &engine,
-                            &asked,
-                            (subject, &named),
-                            readers,
-                            topics_behind(&client),
-                        )
-                        .await
+                        self.ask(&engine, &asked, subject, &named, readers, topics_behind(&client))
+                            .await
                     };
                     let mut report = report.await.map_err(|error| helped(error, &asked))?;
                     if let Some(id) = cluster_id {
@@ -227,7 +221,7 @@ impl PlanCommand {
         let asked = format!("the data directory {}", data.display());
         let at_rest = ask::engine::at_rest(data, self.check_interval)?;
         let named = self.topics(&subject, async { Ok(at_rest.topic_names()) }).await?;
-        self.ask(&at_rest, &asked, (subject, &named), readers, async {
+        self.ask(&at_rest, &asked, subject, &named, readers, async {
             Some(at_rest.topic_names())
         })
         .await
@@ -248,7 +242,7 @@ impl PlanCommand {
         let named = self.topics(&subject, listed_topics(&client)).await?;
         let polling = ClusterPlanner::poll(&client, &subject, &named);
         let planner = with_progress(cluster.bootstrap, polling).await?;
-        self.ask(&planner, &asked, (subject, &named), readers, topics_of(&client))
+        self.ask(&planner, &asked, subject, &named, readers, topics_of(&client))
             .await
     }
 
@@ -279,7 +273,8 @@ impl PlanCommand {
         &self,
         planner: &P,
         asked: &str,
-        (mut subject, named): (Subject, &[String]),
+        mut subject: Subject,
+        named: &[String],
         readers: &GivenReaders<'_>,
         topics: impl Future<Output = Option<Vec<String>>>,
     ) -> anyhow::Result<PlanOutput> {
@@ -287,10 +282,7 @@ impl PlanCommand {
         let defaults = ask::defaults::plan(planner, &mut subject, named, readers).await?;
         let mut report = report(planner, readers, asked, &subject).await?;
         if self.settings.is_given() {
-            let plans = self
-                .settings
-                .plan(planner, (named, false), readers, asked)
-                .await?;
+            let plans = self.settings.plan(planner, named, false, readers, asked).await?;
             report.planned.extend(plans.into_iter().map(|plan| plan.planned));
         }
         report.planned.extend(defaults.planned);

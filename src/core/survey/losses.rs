@@ -37,7 +37,8 @@ impl ReaderLoss {
 /// rest. `ages_ms` are the ages of the first record that went and of the first that is left.
 pub fn after_a_loss(
     topic: &str,
-    (kind, name): (ReaderKind, &str),
+    kind: ReaderKind,
+    name: &str,
     partitions: &[i32],
     ages_ms: (Option<i64>, Option<i64>),
 ) -> String {

@@ -135,7 +135,7 @@ impl ReaderWatch {
                 let now_ms = self.clock_guard.now_for_verdict();
                 let age = |time_ms: Option<i64>| time_ms.map(|time_ms| now_ms.saturating_sub(time_ms));
                 let ages_ms = (age(from_ms.into_iter().min().flatten()), age(to_ms));
-                let after = after_a_loss(name, (reader.kind, &reader.name), &partitions, ages_ms);
+                let after = after_a_loss(name, reader.kind, &reader.name, &partitions, ages_ms);
                 let message = format!(
                     "retention deleted up to {lost} records of topic {name} that {shown} had not read{after}"
                 );

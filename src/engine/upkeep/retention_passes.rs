@@ -213,7 +213,7 @@ impl RetentionPasses {
                 promised.push(partition);
                 continue;
             }
-            self.pass_over_partition(topic, (partition, log), now_ms, &Promises::NONE, found);
+            self.pass_over_partition(topic, partition, log, now_ms, &Promises::NONE, found);
         }
         for partitions in promised.chunks(PARTITIONS_AT_ONCE) {
             // No reader moves back meanwhile.
@@ -222,7 +222,7 @@ impl RetentionPasses {
                 return;
             };
             for (partition, log, promises) in self.promises_on(&current, partitions, now_ms) {
-                self.pass_over_partition(&current, (partition, log), now_ms, &promises, found);
+                self.pass_over_partition(&current, partition, log, now_ms, &promises, found);
             }
         }
     }
@@ -258,7 +258,8 @@ impl RetentionPasses {
     fn pass_over_partition(
         &self,
         topic: &TopicState,
-        (partition, log): (i32, &Arc<PartitionLog>),
+        partition: i32,
+        log: &Arc<PartitionLog>,
         now_ms: i64,
         promises: &Promises,
         found: &mut Found,

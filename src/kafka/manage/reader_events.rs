@@ -207,7 +207,7 @@ fn after_losses(survey: &Survey, tracker: &LossTracker) -> BTreeMap<(String, Rea
                 first_ms.map(|ms| survey.at_ms.saturating_sub(ms)),
                 overtaken().map(|one| one.behind_ms).min().flatten(),
             );
-            let after = after_a_loss(&topic.name, (reader.kind, &reader.name), &partitions, ages_ms);
+            let after = after_a_loss(&topic.name, reader.kind, &reader.name, &partitions, ages_ms);
             words.insert((topic.name.clone(), reader.kind, reader.name.clone()), after);
         }
     }

@@ -102,7 +102,7 @@ impl Applier for EngineApplier {
         let mut candidates = Vec::new();
         for mut plan in asking
             .settings
-            .plan(&engine, (topics, asking.was_planned.get()), readers, asked)
+            .plan(&engine, topics, asking.was_planned.get(), readers, asked)
             .await?
         {
             let found = self.observe(&plan.planned.topic).await?;

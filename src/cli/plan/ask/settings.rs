@@ -172,7 +172,8 @@ impl SettingsFlags {
     pub async fn plan<P: SettingsPlanner>(
         &self,
         planner: &P,
-        (topics, was_planned): (&[String], bool),
+        topics: &[String],
+        was_planned: bool,
         readers: &GivenReaders<'_>,
         asked: &str,
     ) -> anyhow::Result<Vec<PlannedSettings>> {

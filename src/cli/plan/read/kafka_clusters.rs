@@ -124,7 +124,7 @@ impl KafkaClusters {
 
     /// Gives the manifests of both sides the defaults of their clusters. One that the change removes gets those after the
     /// change, under which it is deleted.
-    pub(super) fn bind_all(&self, now: &mut Read, (before, base): (&Self, &mut Read)) {
+    pub(super) fn bind_all(&self, now: &mut Read, before: &Self, base: &mut Read) {
         for (id, valid) in &mut now.valid {
             self.bind(&id.deployment, &mut valid.declared);
         }
@@ -240,7 +240,7 @@ impl KafkaClusters {
             }
             Ok(cluster) => {
                 let cluster = self.as_deployed(cluster, declared);
-                let defaults = self.with_protection_of_others(deployment, (first, &cluster), declared);
+                let defaults = self.with_protection_of_others(deployment, first, &cluster, declared);
                 match with_defaults(declared, &cluster, &defaults) {
                     Err(rejection) => ClusterBinding::Rejected(rejection),
                     Ok(())
@@ -260,7 +260,8 @@ impl KafkaClusters {
     fn with_protection_of_others(
         &self,
         deployment: &DeploymentId,
-        (own, cluster): (&ClusterManifest, &KafkaCluster),
+        own: &ClusterManifest,
+        cluster: &KafkaCluster,
         declared: &mut Declared,
     ) -> TopicDefaults {
         let topic = declared.topic.topic_name();

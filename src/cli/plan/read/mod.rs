@@ -97,7 +97,7 @@ impl ManifestFlags {
         let clusters = KafkaClusters::new(&now, planned.iter().filter_map(PlannedCluster::after), given);
         let former = KafkaClusters::new(&base, planned.iter().filter_map(PlannedCluster::before), given);
         if on_kafka {
-            clusters.bind_all(&mut now, (&former, &mut base));
+            clusters.bind_all(&mut now, &former, &mut base);
         }
         let paths = self.pair(&now);
         let comparison = ManifestComparison {
@@ -132,7 +132,8 @@ impl ManifestFlags {
         }
         terraform::add(
             &now.terraform,
-            (options, selector),
+            options,
+            selector,
             &mut subject,
             |mut found, subject| {
                 if on_kafka {

@@ -58,11 +58,11 @@ impl ReaderSeries {
         readers: &TopicReaders,
         topic: &TopicState,
         name: &Arc<str>,
-        (partition, log): (i32, &Arc<PartitionLog>),
+        log: &PartitionLog,
         counted: &CountedReader,
         now_ms: i64,
     ) -> Option<Self> {
-        let reader = &counted.reader;
+        let (reader, partition) = (&counted.reader, log.partition());
         let bounds = log.bounds();
         let position = counted.counted_position(partition, bounds.log_end)?;
         let next = position.next_offset(bounds.log_start);
@@ -112,17 +112,9 @@ impl ReadersScraped {
             let (policy, activities) = (&topic.record.readers, checker.readers.activities(topic));
             let running_ms = checker.headroom_ms(policy).max(0);
             for counted in checker.readers.counted(topic) {
-                let on = |(partition, log): (i32, &Arc<PartitionLog>)| {
-                    ReaderSeries::for_partition(
-                        &checker.readers,
-                        topic,
-                        &name,
-                        (partition, log),
-                        &counted,
-                        now_ms,
-                    )
-                };
-                let of_reader: Vec<ReaderSeries> = topic.logs().filter_map(on).collect();
+                let on =
+                    |log| ReaderSeries::for_partition(&checker.readers, topic, &name, log, &counted, now_ms);
+                let of_reader: Vec<ReaderSeries> = topic.logs().filter_map(|(_, log)| on(log)).collect();
                 let lagging = of_reader.iter().filter(|one| one.lag != Some(0));
                 let safe_ms = lagging.filter_map(|one| {
                     let log = topic.log(one.partition)?;

@@ -49,21 +49,21 @@ impl Block<'_> {
 impl WrittenLimits {
     /// `names` has the name of the file, which is the same on both sides of a change.
     pub(crate) fn in_text(file: &str, names: &str, text: &str) -> Option<Self> {
-        Self::search(file, names, (text, true), false)
+        Self::search(file, names, text, true, false)
     }
 
     pub(crate) fn in_terraform(file: &str, names: &str, text: &str) -> Option<Self> {
-        Self::search(file, names, (text, true), true)
+        Self::search(file, names, text, true, true)
     }
 
     /// `names` tells the document from all others.
     pub(crate) fn in_document(file: &str, names: &str, document: &Node) -> Option<Self> {
         let mut text = String::new();
         outline(document, 0, &mut text);
-        Self::search(file, names, (&text, false), false)
+        Self::search(file, names, &text, false, false)
     }
 
-    fn search(file: &str, names: &str, (text, has_lines): (&str, bool), is_terraform: bool) -> Option<Self> {
+    fn search(file: &str, names: &str, text: &str, has_lines: bool, is_terraform: bool) -> Option<Self> {
         let lower = text.to_ascii_lowercase();
         STEMS.iter().find(|stem| lower.contains(**stem))?;
         let lines = lines(text);
@@ -93,7 +93,7 @@ impl WrittenLimits {
             let attribute = attribute(&line.text).map(|(name, _)| around.scope_of(&words(name)));
             found.scopes.extend(attribute);
             let number = if has_lines { line.number } else { 0 };
-            let values = values(line, (around, own));
+            let values = values(line, around, own);
             if !values.is_empty() {
                 let (statement, topic) = (statement(&line.text), topic(&line.text));
                 found
@@ -247,7 +247,7 @@ fn terraform_variable(header: &str) -> Option<&str> {
 }
 
 /// The limits that a line sets, and the deletion that it runs, each with its [`WrittenLimit::own_key`] and its value.
-fn values(line: &Line, (around, own): (&Block<'_>, &Block<'_>)) -> Vec<(LimitSubject, Option<u64>, String)> {
+fn values(line: &Line, around: &Block<'_>, own: &Block<'_>) -> Vec<(LimitSubject, Option<u64>, String)> {
     if let Some(tool) = deleting_tool(&line.text) {
         return vec![(LimitSubject::Deletion(tool), None, String::new())];
     }

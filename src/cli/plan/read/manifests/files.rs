@@ -169,7 +169,7 @@ pub fn read(input: usize, path: &Path, options: ReadOptions<'_>) -> anyhow::Resu
         let found = if has_name_of_kustomization(path) {
             (FileRole::Kustomization, Unjudged::default())
         } else if let Some((skipped, text)) = unchecked::program(path) {
-            let unjudged = Unjudged::search_skipped_file(skipped, (path, within), &text);
+            let unjudged = Unjudged::search_skipped_file(skipped, path, within, &text);
             (FileRole::Manifests(Vec::new()), unjudged)
         } else if let Some(entry) = file_contents::unread(path) {
             (FileRole::Manifests(vec![entry]), Unjudged::default())
@@ -249,7 +249,7 @@ fn classify(
     }
     let fingerprint = document::fingerprint(&text);
     if let Some(skipped) = unchecked::whole_file(path, &text) {
-        let unjudged = Unjudged::search_skipped_file(skipped, (path, within), &text);
+        let unjudged = Unjudged::search_skipped_file(skipped, path, within, &text);
         return (FileRole::Foreign { fingerprint }, unjudged);
     }
     let mut entries = file_contents::entries(path, &text, options);

@@ -52,7 +52,8 @@ impl Unjudged {
     /// on the command line.
     pub(crate) fn search_skipped_file(
         skipped: SkippedManifest,
-        (path, within): (&Path, &str),
+        path: &Path,
+        within: &str,
         text: &str,
     ) -> Self {
         let limits = match skipped.relevance {

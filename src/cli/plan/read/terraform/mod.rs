@@ -32,7 +32,8 @@ mod providers;
 /// Adds what these plans do to topics, one plan at a time. `select_defaults` gets their changes of the brokers' defaults.
 pub fn add(
     plans: &[TerraformFile],
-    (options, selector): (ReadOptions<'_>, Option<&TopicSelector>),
+    options: ReadOptions<'_>,
+    selector: Option<&TopicSelector>,
     subject: &mut Subject,
     select_defaults: impl FnOnce(Vec<ClusterDefaults>, &mut Subject),
 ) {
