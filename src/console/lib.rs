@@ -9,7 +9,7 @@
 //! | `load` | fetches what a page shows, and no more |
 //! | [`manifests`] | reads a directory of manifests |
 //! | `pages` | pure: observations in, HTML out |
-//! | `address`, `question`, `stops`, `timeline`, `topic_view` | pure: links, questions, coordinates |
+//! | `address`, `precision`, `stops`, `timeline`, `topic_view`, `what_if` | pure: links, bounds, coordinates, the what-if question |
 //!
 //! Every figure is in the page as text. `assets/console.js` only adds live updates, sliders and keys.
 pub mod access;
@@ -21,9 +21,9 @@ pub mod manifests;
 pub mod network;
 mod pages;
 mod precision;
-mod question;
 pub mod sandbox;
 pub mod serve;
 mod stops;
 mod timeline;
 mod topic_view;
+mod what_if;

@@ -16,9 +16,9 @@ use super::address::PageAddress;
 use super::manifests::FolderReading;
 use super::pages::{self, Page, ROWS, error_pages};
 use super::precision::Precision;
-use super::question::WhatIf;
 use super::timeline::MOST_BARS;
 use super::topic_view::{Backend, TopicView};
+use super::what_if::WhatIf;
 
 /// Events on the page of a topic.
 const MOST_EVENTS: usize = 8;

@@ -12,8 +12,8 @@ use tidemark_core::survey::TopicSurvey;
 
 use super::address::PageAddress;
 use super::precision::Precision;
-use super::question::WhatIf;
 use super::timeline::{Axis, MOST_MARKS};
+use super::what_if::WhatIf;
 
 /// Where a topic is, with what only that backend knows.
 #[derive(Debug)]

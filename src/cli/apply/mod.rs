@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use self::engine::EngineApplier;
 use self::kafka::ClusterApplier;
 use self::progress::Progress;
-use self::words::{Narrator, named as named_topics, topics};
+use self::render::{Narrator, named as named_topics, topics};
 use crate::ExitStatus;
 use crate::flags::backend::{Backend, BackendFlags};
 use crate::flags::readers::ReaderFlags;
@@ -29,7 +29,7 @@ use crate::plan::{GivenReaders, Output, PlanOutput, PlannedSettings, SettingsFla
 mod engine;
 mod kafka;
 mod progress;
-mod words;
+mod render;
 
 const EXAMPLES: &str = "\
 Examples:

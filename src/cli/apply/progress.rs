@@ -15,7 +15,7 @@ use tidemark_kafka::manage::once::{ChangeEnd, TrimEnd};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-use super::words::{Narrator, named, topics};
+use super::render::{Narrator, named, topics};
 use super::{Applier, Candidate};
 use crate::ExitStatus;
 use crate::flags::shared::StopSignals;

@@ -145,7 +145,7 @@ impl Plugin {
                     view.selector = Some(forward::selector(&installation.pod).parse()?);
                 }
                 let (storages, config) = (installation.storages().await?, cluster.config().await?);
-                view.ask(
+                view.evaluate(
                     &storages,
                     &storages.described(),
                     &config.default_namespace,

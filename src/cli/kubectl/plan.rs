@@ -10,7 +10,7 @@ use tidemark_operator::resource::topic::Readers;
 
 use super::storages::SelectedStorages;
 use crate::flags::rules::topics_behind;
-use crate::plan::{Declared, Planner, Question, RunningEngine};
+use crate::plan::{Declared, PlanItem, Planner, RunningEngine};
 
 impl SelectedStorages {
     /// What the output calls them.
@@ -100,8 +100,8 @@ impl Planner for SelectedStorages {
         }
     }
 
-    fn cannot_plan(&self, question: &Question) -> Option<String> {
-        self.storage_of(question.manifest()).err()
+    fn cannot_plan(&self, item: &PlanItem) -> Option<String> {
+        self.storage_of(item.manifest()).err()
     }
 }
 

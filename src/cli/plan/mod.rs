@@ -1,6 +1,6 @@
 //! `tidemark plan`: what would this manifest delete, and who would lose what?
 //!
-//! `read` turns files into questions, `ask` gets a verdict on each, and `show` prints them.
+//! `read` turns files into items, `evaluate` gets a verdict on each, and `show` prints them.
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -24,26 +24,26 @@ use crate::flags::rules::{RulesFile, topics_behind, topics_of};
 use crate::flags::shared::{ASK_KAFKA, START_TIDEMARK, runtime};
 use crate::live_topics::topics_of_engine;
 
-mod ask;
 mod declared;
 mod defaults;
+mod evaluate;
+mod input;
 mod planned;
-mod question;
 mod read;
 mod show;
 
-use ask::defaults::DefaultFlags;
-pub(crate) use ask::engine::RunningEngine;
-pub(crate) use ask::kafka::{ClusterPlanner, listed_topics};
-pub(crate) use ask::planner::Planner;
-pub(crate) use ask::reader_flags::GivenReaders;
-use ask::reader_flags::WithReaderFlags;
-use ask::settings::SettingsPlanner;
-pub(crate) use ask::settings::{PlannedSettings, SettingsFlags, TRIM_KEY};
 pub(crate) use declared::Declared;
+use evaluate::defaults::DefaultFlags;
+pub(crate) use evaluate::engine::RunningEngine;
+pub(crate) use evaluate::kafka::{ClusterPlanner, listed_topics};
+pub(crate) use evaluate::planner::Planner;
+pub(crate) use evaluate::reader_flags::GivenReaders;
+use evaluate::reader_flags::WithReaderFlags;
+use evaluate::settings::SettingsPlanner;
+pub(crate) use evaluate::settings::{PlannedSettings, SettingsFlags, TRIM_KEY};
+use input::PlanInput;
+pub(crate) use input::PlanItem;
 pub(crate) use planned::Planned;
-pub(crate) use question::Question;
-use question::Subject;
 use read::ManifestFlags;
 use read::manifests::Kinds;
 use read::selector::TopicSelector;
@@ -179,23 +179,23 @@ impl PlanCommand {
             match backend {
                 Backend::Kafka(cluster) => self.on_kafka(cluster, asked, readers).await,
                 Backend::Engine(engine) => {
-                    let mut subject = self.subject(Kinds::Topic, readers)?;
+                    let mut input = self.input(Kinds::Topic, readers)?;
                     let client = engine.client()?;
-                    let cluster_id = match subject.has_only_errors() {
+                    let cluster_id = match input.has_only_errors() {
                         true => None,
                         false => engine_survey::cluster_id(&client).await,
                     };
                     if cluster_id.is_some() {
                         anyhow::ensure!(
-                            subject.defaults.is_none(),
+                            input.defaults.is_none(),
                             "--default needs the settings of the brokers; name them with --kafka HOST:PORT"
                         );
-                        subject.refuse_without_readers();
+                        input.refuse_without_readers();
                     }
                     let report = async {
-                        let named = self.topics(&subject, topics_of_engine(&client)).await?;
+                        let named = self.topics(&input, topics_of_engine(&client)).await?;
                         let engine = RunningEngine(&client);
-                        self.ask(&engine, &asked, subject, &named, readers, topics_behind(&client))
+                        self.evaluate(&engine, &asked, input, &named, readers, topics_behind(&client))
                             .await
                     };
                     let mut report = report.await.map_err(|error| helped(error, &asked))?;
@@ -214,14 +214,14 @@ impl PlanCommand {
             bail!("--data and --kafka both name what is asked; leave one out");
         }
         self.given.note_ignored::<BackendFlags>(&[], "with --data");
-        let subject = self.subject(Kinds::Topic, readers)?;
-        if subject.has_only_errors() {
-            return Ok(PlanOutput::for_subject(&subject));
+        let input = self.input(Kinds::Topic, readers)?;
+        if input.has_only_errors() {
+            return Ok(PlanOutput::for_input(&input));
         }
         let asked = format!("the data directory {}", data.display());
-        let at_rest = ask::engine::at_rest(data, self.check_interval)?;
-        let named = self.topics(&subject, async { Ok(at_rest.topic_names()) }).await?;
-        self.ask(&at_rest, &asked, subject, &named, readers, async {
+        let at_rest = evaluate::engine::at_rest(data, self.check_interval)?;
+        let named = self.topics(&input, async { Ok(at_rest.topic_names()) }).await?;
+        self.evaluate(&at_rest, &asked, input, &named, readers, async {
             Some(at_rest.topic_names())
         })
         .await
@@ -234,53 +234,53 @@ impl PlanCommand {
         readers: &GivenReaders<'_>,
     ) -> anyhow::Result<PlanOutput> {
         // KafkaTopics are about topics of a Kafka cluster.
-        let subject = self.subject(Kinds::TopicAndKafkaTopic, readers)?;
-        if subject.has_only_errors() {
-            return Ok(PlanOutput::for_subject(&subject));
+        let input = self.input(Kinds::TopicAndKafkaTopic, readers)?;
+        if input.has_only_errors() {
+            return Ok(PlanOutput::for_input(&input));
         }
         let client = BatchingClient::new(std::sync::Arc::new(cluster.client()?));
-        let named = self.topics(&subject, listed_topics(&client)).await?;
-        let polling = ClusterPlanner::poll(&client, &subject, &named);
+        let named = self.topics(&input, listed_topics(&client)).await?;
+        let polling = ClusterPlanner::poll(&client, &input, &named);
         let planner = with_progress(cluster.bootstrap, polling).await?;
-        self.ask(&planner, &asked, subject, &named, readers, topics_of(&client))
+        self.evaluate(&planner, &asked, input, &named, readers, topics_of(&client))
             .await
     }
 
     /// The manifests, or the defaults; nothing with `--topic`.
-    fn subject(&self, kinds: Kinds, readers: &GivenReaders<'_>) -> anyhow::Result<Subject> {
+    fn input(&self, kinds: Kinds, readers: &GivenReaders<'_>) -> anyhow::Result<PlanInput> {
         if self.view.manifests.is_given() {
             return self.view.read(kinds, &self.namespace, readers);
         }
-        Ok(Subject {
+        Ok(PlanInput {
             defaults: self.defaults.change(kinds.options(&self.namespace).target)?,
-            ..Subject::default()
+            ..PlanInput::default()
         })
     }
 
     /// The topics that `--topic` names, or all topics that may inherit a default.
     async fn topics(
         &self,
-        subject: &Subject,
+        input: &PlanInput,
         listed: impl Future<Output = anyhow::Result<Vec<String>>>,
     ) -> anyhow::Result<Vec<String>> {
-        match subject.defaults {
+        match input.defaults {
             Some(_) => listed.await,
             None => self.settings.topics(listed).await,
         }
     }
 
-    async fn ask<P: Planner + SettingsPlanner>(
+    async fn evaluate<P: Planner + SettingsPlanner>(
         &self,
         planner: &P,
         asked: &str,
-        mut subject: Subject,
+        mut input: PlanInput,
         named: &[String],
         readers: &GivenReaders<'_>,
         topics: impl Future<Output = Option<Vec<String>>>,
     ) -> anyhow::Result<PlanOutput> {
-        readers.note_unmatched(&subject, topics).await;
-        let defaults = ask::defaults::plan(planner, &mut subject, named, readers).await?;
-        let mut report = report(planner, readers, asked, &subject).await?;
+        readers.note_unmatched(&input, topics).await;
+        let defaults = evaluate::defaults::plan(planner, &mut input, named, readers).await?;
+        let mut report = report(planner, readers, asked, &input).await?;
         if self.settings.is_given() {
             let plans = self.settings.plan(planner, named, false, readers, asked).await?;
             report.planned.extend(plans.into_iter().map(|plan| plan.planned));
@@ -317,7 +317,7 @@ fn helped(error: anyhow::Error, asked: &str) -> anyhow::Error {
 impl PlanView {
     /// Asks `planner` about the manifests, and prints the verdicts. The output calls it `asked`, and it has these
     /// `topics`. `namespace` is that of manifests that name none.
-    pub(crate) async fn ask(
+    pub(crate) async fn evaluate(
         &self,
         planner: &impl Planner,
         asked: &str,
@@ -325,14 +325,14 @@ impl PlanView {
         topics: impl Future<Output = Option<Vec<String>>>,
     ) -> anyhow::Result<ExitStatus> {
         let readers = self.given_readers()?;
-        let subject = self.read(Kinds::Topic, namespace, &readers)?;
-        readers.note_unmatched(&subject, topics).await;
-        let report = report(planner, &readers, asked, &subject).await?;
+        let input = self.read(Kinds::Topic, namespace, &readers)?;
+        readers.note_unmatched(&input, topics).await;
+        let report = report(planner, &readers, asked, &input).await?;
         readers.note_unmatched_groups(&report.planned);
         report.print(&self.output, self.strict, self.verbose)
     }
 
-    fn read(&self, kinds: Kinds, namespace: &str, readers: &GivenReaders<'_>) -> anyhow::Result<Subject> {
+    fn read(&self, kinds: Kinds, namespace: &str, readers: &GivenReaders<'_>) -> anyhow::Result<PlanInput> {
         self.manifests
             .read(kinds, self.selector.as_ref(), namespace, readers.rules())
     }
@@ -346,12 +346,12 @@ async fn report(
     planner: &impl Planner,
     given: &GivenReaders<'_>,
     asked: &str,
-    subject: &Subject,
+    input: &PlanInput,
 ) -> anyhow::Result<PlanOutput> {
-    let mut report = PlanOutput::for_subject(subject);
-    if !subject.has_only_errors() {
+    let mut report = PlanOutput::for_input(input);
+    if !input.has_only_errors() {
         let planner = WithReaderFlags { planner, given };
-        report.planned = planner.ask(&subject.questions, &mut report.errors).await?;
+        report.planned = planner.evaluate(&input.items, &mut report.errors).await?;
         report.asked = Some(asked.to_owned());
     }
     Ok(report)

@@ -9,7 +9,7 @@ use tidemark_core::storage::inspect::{ClusterSurvey, TopicDeclaration};
 use tidemark_core::survey::{NoSafeValue, ReaderSurvey, TopicSurvey};
 use tidemark_core::units;
 
-use super::figures::{self, Tone, plural};
+use super::widgets::{self, Tone, plural};
 use super::{Page, ROWS, findings, first_row, manifests, max_age, pager, trim};
 use crate::address::PageAddress;
 use crate::manifests::FolderReading;
@@ -28,19 +28,19 @@ pub(crate) fn page(
     let survey = &cluster.survey;
     let order = order(address);
     let topics = selected(cluster, address.get("q"), order);
-    let sort = |label, word| figures::sorting(label, word, order, address);
+    let sort = |label, word| widgets::sorting(label, word, order, address);
     let content = html! {
         h1 { "Topics" }
-        p.note { "Kafka cluster " (figures::name(&cluster.cluster_id)) " · " (plural(cluster.brokers, "broker")) }
+        p.note { "Kafka cluster " (widgets::name(&cluster.cluster_id)) " · " (plural(cluster.brokers, "broker")) }
         (totals(cluster, folder, address))
         (manifests::invalid(folder))
         (findings::section(Some(&survey.findings(flags)), address))
         div.card {
-            (figures::incomplete(&survey.all_problems()))
+            (widgets::incomplete(&survey.all_problems()))
             @if survey.topics.is_empty() {
                 p { "There is no topic yet." }
             } @else if topics.is_empty() {
-                p { "No topic has “" (figures::name(address.get("q"))) "” in its name." }
+                p { "No topic has “" (widgets::name(address.get("q"))) "” in its name." }
             } @else {
                 div.scroll tabindex="0" { table #topics {
                     thead { tr {
@@ -111,22 +111,22 @@ fn totals(cluster: &ClusterSurvey, folder: Option<&FolderReading>, address: &Pag
     let is_complete = cluster.survey.incomplete.is_empty();
     html! {
         dl #totals .tiles {
-            (figures::tile("Topics", &html! { (topics.len()) }, &html! {
+            (widgets::tile("Topics", &html! { (topics.len()) }, &html! {
                 (topics.iter().filter(is_declared).count()) " declared"
             }))
-            (figures::tile("Size", &html! { (figures::size(sum(TopicSurvey::size_bytes))) }, &html! {
+            (widgets::tile("Size", &html! { (widgets::size(sum(TopicSurvey::size_bytes))) }, &html! {
                 @if without_size == 0 { "on all replicas" } @else { "without " (plural(without_size, "topic")) " of unknown size" }
             }))
             @if is_complete {
-                (figures::tile("Read by all", &html! { (saving(sum(advised_saving))) }, &html! { "freed at the advised values" }))
+                (widgets::tile("Read by all", &html! { (saving(sum(advised_saving))) }, &html! { "freed at the advised values" }))
             } @else {
-                (figures::tile("Read by all", &html! { "unknown" }, &html! { "readers may be missing" }))
+                (widgets::tile("Read by all", &html! { "unknown" }, &html! { "readers may be missing" }))
             }
             @match limited.min_by_key(|(_, reader)| reader.urgency()) {
-                Some((topic, reader)) => (figures::tile("Closest to a loss", &headroom_of(&[reader], reader.headroom_ms(), reader.headroom_bytes()), &html! {
-                    (figures::reader_link(&reader.name, address)) " on " (figures::name(&topic.name))
+                Some((topic, reader)) => (widgets::tile("Closest to a loss", &headroom_of(&[reader], reader.headroom_ms(), reader.headroom_bytes()), &html! {
+                    (widgets::reader_link(&reader.name, address)) " on " (widgets::name(&topic.name))
                 })),
-                None => (figures::tile("Closest to a loss", &html! { "–" }, &html! { "no known reader is behind a limit" })),
+                None => (widgets::tile("Closest to a loss", &html! { "–" }, &html! { "no known reader is behind a limit" })),
             }
         }
     }
@@ -147,12 +147,12 @@ fn row(
     html! {
         tr {
             th.name scope="row" {
-                a href=(address.topic(&topic.name, partition.as_ref().map(|number| number as _))) { (figures::name(&topic.name)) }
+                a href=(address.topic(&topic.name, partition.as_ref().map(|number| number as _))) { (widgets::name(&topic.name)) }
                 small { (plural(topic.partitions.len(), "partition")) @if topic.replicas > 1 { " × " (topic.replicas) } }
             }
             td.wide {
                 @match declared.and_then(|declared| declared.pending.as_ref()) {
-                    _ if blocked_deletion.is_some() || topic.deletion_due_ms.is_some() => (figures::pending_deletion(blocked_deletion)),
+                    _ if blocked_deletion.is_some() || topic.deletion_due_ms.is_some() => (widgets::pending_deletion(blocked_deletion)),
                     Some((reason, _)) if reason.progress() == Progress::Reconciling => (Tone::Partly.mark(reason.as_str())),
                     Some((reason, _)) => (Tone::Bad.mark(reason.as_str())),
                     None if !has_manifest && folder.is_some_and(|folder| folder.invalid.contains(&topic.name)) => (Tone::Bad.mark("invalid manifest")),
@@ -168,13 +168,13 @@ fn row(
                 (max_age::note(declared.and_then(|declared| declared.max_age.as_ref())))
             }
             td.number.wide[order != "size"] {
-                (figures::size(topic.size_bytes()))
+                (widgets::size(topic.size_bytes()))
                 (trim::kept_note(trim, topic.slowest().map(|reader| reader.name.as_str())))
             }
             td.name.wide[order != "lag"] { (slowest(topic, address)) }
             td.number {
                 (headroom(topic))
-                (figures::gauge(topic.headroom_ms(), retention_ms))
+                (widgets::gauge(topic.headroom_ms(), retention_ms))
             }
             td.number.wide[order != "saving"] {
                 (advised(topic, address))
@@ -205,12 +205,12 @@ fn limits(topic: &TopicSurvey, declared: Option<&TopicDeclaration>) -> String {
     let pending = declared.and_then(|declared| declared.pending.as_ref());
     let limit = |(key, value): (&str, Option<i64>)| {
         let effective = value.unwrap_or(-1).to_string();
-        let shown = figures::setting(key, &effective);
+        let shown = widgets::setting(key, &effective);
         match pending
             .and_then(|(_, config)| config.get(key))
             .filter(|pending| **pending != effective)
         {
-            Some(pending) => Some(format!("{shown} → {}", figures::setting(key, pending))),
+            Some(pending) => Some(format!("{shown} → {}", widgets::setting(key, pending))),
             None => value.map(|_| shown),
         }
     };
@@ -235,9 +235,9 @@ fn slowest(topic: &TopicSurvey, address: &PageAddress) -> Markup {
     html! {
         @match (topic.slowest().or(unknown), first) {
             (Some(reader), _) => {
-                (figures::reader_link(&reader.name, address))
+                (widgets::reader_link(&reader.name, address))
                 small {
-                    "lag " (figures::lag(reader.lag(), topic.compacted))
+                    "lag " (widgets::lag(reader.lag(), topic.compacted))
                     @if let Some(behind_ms) = reader.behind_ms() { " · " @if reader.is_age_bound() { "≤ " } (units::about_duration_ms(behind_ms)) }
                 }
             },
@@ -282,7 +282,7 @@ fn advised(topic: &TopicSurvey, address: &PageAddress) -> Markup {
                 @let partition = closest_partition(topic).map(|number| number.to_string()).unwrap_or_default();
                 a href=(address.topic(&topic.name, Some(&"what-if")).with("retention.ms", &value).with("partition", &partition)) { (value) }
             },
-            None => abbr.quiet title=(figures::plain_sentence(&advice_note(topic))) {
+            None => abbr.quiet title=(widgets::plain_sentence(&advice_note(topic))) {
                 @match &topic.lowest_safe_ms {
                     _ if topic.looks_like_state().is_some() => "state",
                     Err(NoSafeValue::Unknown(_) | NoSafeValue::IncompleteReaders) => "unknown",
@@ -323,17 +323,17 @@ fn saving(bytes: Option<i64>) -> Markup {
 pub(crate) fn tiles(topic: &TopicSurvey, address: &PageAddress) -> Markup {
     html! {
         dl #totals .tiles {
-            (figures::tile("Size", &html! { (figures::size(topic.size_bytes())) }, &html! {
+            (widgets::tile("Size", &html! { (widgets::size(topic.size_bytes())) }, &html! {
                 "on " (plural(topic.replicas, "replica"))
             }))
-            (figures::tile("Least headroom", &headroom(topic), &html! {
+            (widgets::tile("Least headroom", &headroom(topic), &html! {
                 @match topic.counted().min_by_key(|reader| reader.urgency()) {
-                    Some(reader) => (figures::reader_link(&reader.name, address)),
+                    Some(reader) => (widgets::reader_link(&reader.name, address)),
                     None => "no reader is known",
                 }
             }))
-            (figures::tile("Advised retention.ms", &advised(topic, address), &figures::sentence(&advice_note(topic))))
-            (figures::tile("It would free", &saving(advised_saving(topic)), &html! { "in whole segments" }))
+            (widgets::tile("Advised retention.ms", &advised(topic, address), &widgets::sentence(&advice_note(topic))))
+            (widgets::tile("It would free", &saving(advised_saving(topic)), &html! { "in whole segments" }))
         }
     }
 }

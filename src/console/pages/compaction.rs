@@ -2,7 +2,7 @@
 use maud::{Markup, html};
 use tidemark_core::units;
 
-use super::figures::{self, MOMENT};
+use super::widgets::{self, MOMENT};
 use crate::topic_view::TopicView;
 
 /// The default `transaction.timeout.ms` of producers. A reader that waits for less is no cause for a warning.
@@ -29,7 +29,7 @@ pub fn facts(view: &TopicView) -> Markup {
                 }
             }
             @if let Some(at_ms) = compaction.last_cleaned_ms {
-                div { dt { "Last cleaned" } dd { (figures::time(at_ms, MOMENT)) } }
+                div { dt { "Last cleaned" } dd { (widgets::time(at_ms, MOMENT)) } }
             }
         }
     }
@@ -55,7 +55,7 @@ pub fn notes(view: &TopicView) -> Markup {
                 @let is_long = on.behind_ms.is_some_and(|ms| ms > LONG_TRANSACTION_MS);
                 p class=(if is_long { "banner partly" } else { "note" }) {
                     strong { "A transaction is open from offset " (offset) ". " }
-                    (figures::reader_link(&reader.name, &view.address))
+                    (widgets::reader_link(&reader.name, &view.address))
                     " has reached it, and with read_committed gets no further until it ends."
                 }
             }
@@ -70,7 +70,7 @@ pub fn notes(view: &TopicView) -> Markup {
 fn slowest(view: &TopicView) -> Markup {
     html! {
         @match view.positions().first().filter(|(reader, _)| reader.ignored.is_none()) {
-            Some((reader, _)) => (figures::reader_link(&reader.name, &view.address)),
+            Some((reader, _)) => (widgets::reader_link(&reader.name, &view.address)),
             None => "a reader",
         }
     }

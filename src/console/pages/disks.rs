@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use tidemark_core::survey::{DirectorySurvey, FreeingStep, SharedStep, Survey, TopicOnDisk};
 use tidemark_core::units::about_bytes;
 
-use super::{Page, figures};
+use super::{Page, widgets};
 use crate::address::PageAddress;
 
 /// The largest topics of a directory that are listed, and as many of those that free most.
@@ -37,8 +37,8 @@ pub(crate) fn page(
     let about = if is_engine { "" } else { "≈ " };
     let content = html! {
         h1 { "Disks" }
-        @if let Some(problem) = full_volume { p.banner.bad { (figures::with_code(problem)) } }
-        (figures::incomplete(problems))
+        @if let Some(problem) = full_volume { p.banner.bad { (widgets::with_code(problem)) } }
+        (widgets::incomplete(problems))
         @if directories.is_empty() { p.card { "This server does not report the log directories of its brokers." } }
         @else if !is_engine { (brokers(directories)) }
         @if !steps.is_empty() {
@@ -55,7 +55,7 @@ pub(crate) fn page(
             section.card {
                 h2 {
                     @if is_engine { "The engine's volume" }
-                    @else { "Broker " (directory.broker) @if let Some(path) = &directory.path { ", " (figures::name(path)) } }
+                    @else { "Broker " (directory.broker) @if let Some(path) = &directory.path { ", " (widgets::name(path)) } }
                 }
                 div.scroll tabindex="0" { table {
                     thead { tr {
@@ -82,12 +82,12 @@ fn brokers(directories: &[DirectorySurvey]) -> Markup {
                     tr {
                         th scope="row" { (one.broker) }
                         td.name {
-                            (figures::name(one.path.as_deref().unwrap_or("unknown")))
-                            @if let Some(why) = &one.unknown { small { (figures::sentence(why)) } }
+                            (widgets::name(one.path.as_deref().unwrap_or("unknown")))
+                            @if let Some(why) = &one.unknown { small { (widgets::sentence(why)) } }
                         }
                         td.number { @match one.used_percent() { Some(percent) => { (percent) " %" }, None => "unknown" } }
-                        td.number.wide { (figures::size(one.volume.map(|(_, free)| free))) }
-                        td.number.wide { (figures::size(known(one.log_bytes))) }
+                        td.number.wide { (widgets::size(one.volume.map(|(_, free)| free))) }
+                        td.number.wide { (widgets::size(known(one.log_bytes))) }
                         td.number { (freed(known(one.freed_bytes).unwrap_or(0))) }
                     }
                 } }
@@ -102,8 +102,8 @@ fn row(topic: &TopicOnDisk, address: &PageAddress, about: &str) -> Markup {
         tr {
             th.name scope="row" {
                 // A topic that was not surveyed has no page.
-                @if topic.name.starts_with("__") || topic.limits.is_none() { (figures::name(&topic.name)) }
-                @else { a href=(address.topic(&topic.name, None)) { (figures::name(&topic.name)) } }
+                @if topic.name.starts_with("__") || topic.limits.is_none() { (widgets::name(&topic.name)) }
+                @else { a href=(address.topic(&topic.name, None)) { (widgets::name(&topic.name)) } }
             }
             td.number {
                 (about_bytes(topic.bytes))
@@ -111,8 +111,8 @@ fn row(topic: &TopicOnDisk, address: &PageAddress, about: &str) -> Markup {
             }
             td.wide { (topic.limits.as_deref().unwrap_or("unknown")) }
             td.name {
-                @if let Some((_, words)) = &topic.kept_by { (figures::sentence(words)) }
-                @if let Some(why) = &topic.no_advice { small { (figures::with_code(why)) } }
+                @if let Some((_, words)) = &topic.kept_by { (widgets::sentence(words)) }
+                @if let Some(why) = &topic.no_advice { small { (widgets::with_code(why)) } }
             }
             td.number.wide { (freed(topic.freed_bytes)) }
         }
@@ -123,13 +123,13 @@ fn step(shared: &SharedStep<'_>, flags: &str) -> Markup {
     let names = shared.names();
     html! {
         p {
-            strong { "At least " (about_bytes(shared.freed_bytes)) } " of " (figures::sentence(&names.join(", "))) ": "
-            (figures::sentence(&shared.cautions())) "."
-            @if shared.topics[0].is_declared { " To take it, " (figures::with_code(&shared.step.edit_of_topic())) "." }
+            strong { "At least " (about_bytes(shared.freed_bytes)) } " of " (widgets::sentence(&names.join(", "))) ": "
+            (widgets::sentence(&shared.cautions())) "."
+            @if shared.topics[0].is_declared { " To take it, " (widgets::with_code(&shared.step.edit_of_topic())) "." }
         }
         @if !shared.topics[0].is_declared {
             @for command in shared.step.commands(flags, &names) {
-                div.copy { pre { (figures::breakable(&command)) } button.scripted type="button" data-copy { "Copy command" } }
+                div.copy { pre { (widgets::breakable(&command)) } button.scripted type="button" data-copy { "Copy command" } }
             }
         }
     }

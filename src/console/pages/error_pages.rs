@@ -4,20 +4,20 @@ use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, TopicOverviews};
 use tidemark_core::storage::StorageError;
 
-use super::{Page, figures};
+use super::{Page, widgets};
 use crate::address::PageAddress;
 
 fn instead(status: StatusCode, title: &str, text: &Markup) -> Page {
     Page::new(
         status,
         title,
-        html! { div.card.prose { h1 { (figures::name(title)) } (text) } },
+        html! { div.card.prose { h1 { (widgets::name(title)) } (text) } },
     )
 }
 
 /// The storage does not answer, and no earlier version of the page is kept.
 pub fn unreachable(error: &StorageError) -> Page {
-    let text = html! { p { (figures::sentence(&error.to_string())) } p { a href="" { "Try again" } } };
+    let text = html! { p { (widgets::sentence(&error.to_string())) } p { a href="" { "Try again" } } };
     instead(StatusCode::BAD_GATEWAY, "The storage does not answer", &text).following("")
 }
 
@@ -27,7 +27,7 @@ pub(crate) fn no_topic(topic: &str, similar: &TopicOverviews, address: &PageAddr
         @if !similar.topics.is_empty() {
             p { "Did you mean:" }
             ul { @for name in similar.topics.iter().map(|one| &one.topic.name) {
-                li { a href=(address.topic(name, None)) { (figures::name(name)) } }
+                li { a href=(address.topic(name, None)) { (widgets::name(name)) } }
             } }
         }
         p { a href=(address.page("/")) { "All topics" } }
@@ -42,7 +42,7 @@ pub(crate) fn no_topic(topic: &str, similar: &TopicOverviews, address: &PageAddr
 /// No topic has a reader of this name, as far as that is known.
 pub(crate) fn no_reader(name: &str, incomplete: &[String], address: &PageAddress) -> Page {
     let text =
-        html! { (figures::incomplete(incomplete)) p { a href=(address.page("/readers")) { "All readers" } } };
+        html! { (widgets::incomplete(incomplete)) p { a href=(address.page("/readers")) { "All readers" } } };
     instead(
         StatusCode::NOT_FOUND,
         &format!("No reader {name} is known"),
@@ -65,8 +65,8 @@ pub(crate) fn no_events() -> Page {
 pub(crate) fn no_partition(topic: &ObservedTopic, address: &PageAddress) -> Page {
     let text = html! {
         p {
-            a href=(address.topic(&topic.name, None)) { (figures::name(&topic.name)) }
-            " has " (figures::plural(topic.partition_count(), "partition")) ", numbered from 0."
+            a href=(address.topic(&topic.name, None)) { (widgets::name(&topic.name)) }
+            " has " (widgets::plural(topic.partition_count(), "partition")) ", numbered from 0."
         }
     };
     instead(

@@ -3,7 +3,7 @@ use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::EngineEvent;
 
-use super::figures::{self, Tone};
+use super::widgets::{self, Tone};
 use super::{Page, ROWS};
 use crate::address::PageAddress;
 
@@ -12,7 +12,7 @@ pub(crate) fn page(events: &[EngineEvent], address: &PageAddress) -> Page {
     let (older, shown) = events.split_at(events.len().saturating_sub(ROWS));
     let topic = address.get("topic");
     let content = html! {
-        h1 { "Events" @if !topic.is_empty() { " of " (figures::name(topic)) } }
+        h1 { "Events" @if !topic.is_empty() { " of " (widgets::name(topic)) } }
         p.note { "Newest first. Up to 10,000 are kept." }
         div.card { (table(shown, Some(address))) }
         @if let Some(oldest) = shown.first().filter(|_| !older.is_empty()) {
@@ -38,7 +38,7 @@ pub fn table(events: &[EngineEvent], address: Option<&PageAddress>) -> Markup {
                 }
                 tbody { @for event in events.iter().rev() {
                     tr {
-                        td.quiet { (figures::time(event.at_ms, "%-d %b %H:%M:%S")) }
+                        td.quiet { (widgets::time(event.at_ms, "%-d %b %H:%M:%S")) }
                         td {
                             @if event.kind.is_warning() { (Tone::Bad.mark(event.kind.as_str())) }
                             @else if event.kind.is_success() { (Tone::Good.mark(event.kind.as_str())) }
@@ -46,10 +46,10 @@ pub fn table(events: &[EngineEvent], address: Option<&PageAddress>) -> Markup {
                         }
                         @if let Some(address) = address {
                             td.name { @if !event.topic.is_empty() {
-                                a href=(address.topic(&event.topic, None)) { (figures::name(&event.topic)) }
+                                a href=(address.topic(&event.topic, None)) { (widgets::name(&event.topic)) }
                             } }
                         }
-                        td.message { (figures::sentence_about(&event.topic, &event.message)) }
+                        td.message { (widgets::sentence_about(&event.topic, &event.message)) }
                     }
                 } }
             } }

@@ -3,7 +3,7 @@ use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::survey::TopicFinding;
 
-use super::{Page, ROWS, figures, first_row, pager};
+use super::{Page, ROWS, first_row, pager, widgets};
 use crate::address::PageAddress;
 
 /// The findings above the list of topics.
@@ -35,7 +35,7 @@ pub(crate) fn page(findings: &[TopicFinding], incomplete: &[String], address: &P
         h1 { "Findings" }
         p.note { "Dangers first, then the most bytes." }
         div #findings .card {
-            (figures::incomplete(incomplete))
+            (widgets::incomplete(incomplete))
             @if !incomplete.is_empty() { p { "Readers may be missing, so nothing is recommended." } }
             @else if findings.is_empty() { p { "Nothing stands out." } }
             @else { (list(findings.iter().skip(first_row(address)).take(ROWS), address)) }
@@ -50,16 +50,16 @@ fn list<'a>(findings: impl Iterator<Item = &'a TopicFinding>, address: &PageAddr
         ul.findings { @for finding in findings {
             li {
                 p {
-                    a href=(address.topic(&finding.topic, None)) { (figures::name(&finding.topic)) }
-                    ": " (figures::sentence(&finding.message))
+                    a href=(address.topic(&finding.topic, None)) { (widgets::name(&finding.topic)) }
+                    ": " (widgets::sentence(&finding.message))
                 }
                 small {
                     "Next: "
                     @match finding.next_step.split_once(": tidemark ") {
                         Some((step, arguments)) => {
-                            (figures::sentence(step)) ": " code { "tidemark " (figures::sentence(arguments)) }
+                            (widgets::sentence(step)) ": " code { "tidemark " (widgets::sentence(arguments)) }
                         },
-                        None => (figures::with_code(&finding.next_step)),
+                        None => (widgets::with_code(&finding.next_step)),
                     }
                 }
             }

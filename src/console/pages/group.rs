@@ -5,7 +5,7 @@ use tidemark_core::contract::{ObservedReader, ReaderPosition};
 use tidemark_core::storage::inspect::ReaderTopics;
 use tidemark_core::units;
 
-use super::figures::{self, Tone, column, plural};
+use super::widgets::{self, Tone, column, plural};
 use super::{Page, ROWS, error_pages, first_row, pager, readers};
 use crate::address::PageAddress;
 use crate::precision::Precision;
@@ -27,19 +27,19 @@ pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, prec
     let content = html! {
         div #state {
             div.row {
-                h1 { (figures::name(name)) }
+                h1 { (widgets::name(name)) }
                 @if lost > 0 { (Tone::Bad.mark(&format!("lost {}", plural(lost, "record")))) }
                 @else if found.topics.iter().any(|(_, reader)| reader.at_risk) { (Tone::Bad.mark("at risk")) }
             }
             p.note {
                 (first.kind.noun())
-                @if let Some(state) = readers::group_state(first, precision) { " · " (figures::name(&state)) }
+                @if let Some(state) = readers::group_state(first, precision) { " · " (widgets::name(&state)) }
             }
         }
         (tiles(found, &positions().collect::<Vec<_>>(), precision))
         section #positions .card {
             h2 { "Positions" }
-            (figures::incomplete(&found.incomplete))
+            (widgets::incomplete(&found.incomplete))
             div.scroll tabindex="0" { table {
                 thead { tr {
                     th { "Topic" } th.number { "Partition" } (column("Position", "tidemark_reader_committed_offset"))
@@ -50,7 +50,7 @@ pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, prec
                 } }
                 tbody { @for (topic, reader, on) in rows.iter().skip(first_row(address)).take(ROWS) {
                     tr {
-                        th.name scope="row" { a href=(address.topic(topic, Some(&on.partition))) { (figures::name(topic)) } }
+                        th.name scope="row" { a href=(address.topic(topic, Some(&on.partition))) { (widgets::name(topic)) } }
                         td.number { (on.partition) }
                         (readers::figures(on, precision, false))
                         @if has_trim { td.number { (precision.kept(on.kept_bytes)) } }
@@ -66,13 +66,13 @@ pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, prec
         @if !first.clients.is_empty() {
             section #members .card {
                 h2 { "Members" }
-                ul.findings { @for client in &first.clients { li { (figures::name(client)) } } }
+                ul.findings { @for client in &first.clients { li { (widgets::name(client)) } } }
                 @if let more @ 1.. = (first.members as usize).saturating_sub(first.clients.len()) {
                     p.note { "and " (more) " more" }
                 }
             }
         }
-        (figures::lag_note())
+        (widgets::lag_note())
         (precision.note())
     };
     Page::new(StatusCode::OK, name, content).following("")
@@ -88,26 +88,26 @@ fn tiles(found: &ReaderTopics, positions: &[&ReaderPosition], precision: Precisi
     let kept_bytes = each().filter_map(|on| on.kept_bytes).reduce(i64::saturating_add);
     html! {
         dl #totals .tiles {
-            (figures::tile("Topics", &html! { (found.topics.len() + found.omitted) }, &html! {
+            (widgets::tile("Topics", &html! { (found.topics.len() + found.omitted) }, &html! {
                 (plural(positions.len(), "partition"))
             }))
-            (figures::tile("Lag", &html! { (figures::count(lag)) }, &html! {
+            (widgets::tile("Lag", &html! { (widgets::count(lag)) }, &html! {
                 @if without_lag == 0 { "records" } @else { "records; unknown on " (plural(without_lag, "partition")) }
             }))
-            (figures::tile("Behind by", &html! {
+            (widgets::tile("Behind by", &html! {
                 @match behind_ms {
                     Some(ms) => (units::about_duration_ms(ms)),
                     None if lag == Some(0) && without_lag == 0 => "–",
                     None => "unknown",
                 }
             }, &html! { "age of its oldest unread record" }))
-            (figures::tile("Least headroom", &html! {
+            (widgets::tile("Least headroom", &html! {
                 @if each().any(readers::is_headroom_unknown) { "unknown" }
                 @else if !precision.has_headroom(lag) && without_lag == 0 { "–" }
                 @else { (precision.headroom(headroom_ms, headroom_bytes.filter(|_| headroom_ms.is_none()))) }
             }, &html! { "until it may lose a record" }))
             @if kept_bytes.is_some() {
-                (figures::tile("Kept for it", &precision.kept(kept_bytes), &html! { "older than the floor of trim" }))
+                (widgets::tile("Kept for it", &precision.kept(kept_bytes), &html! { "older than the floor of trim" }))
             }
         }
     }
@@ -116,7 +116,7 @@ fn tiles(found: &ReaderTopics, positions: &[&ReaderPosition], precision: Precisi
 fn note(reader: &ObservedReader, on: &ReaderPosition) -> Markup {
     html! {
         @if on.already_lost > 0 { (Tone::Bad.mark(&format!("lost {}", plural(on.already_lost, "record")))) " " }
-        @if let Some(ignored) = readers::ignored(reader) { span.quiet { (figures::name(&ignored)) } " " }
-        @if let Some(cause) = &on.unknown { span.quiet { (figures::sentence(cause)) } }
+        @if let Some(ignored) = readers::ignored(reader) { span.quiet { (widgets::name(&ignored)) } " " }
+        @if let Some(cause) = &on.unknown { span.quiet { (widgets::sentence(cause)) } }
     }
 }

@@ -1,7 +1,7 @@
 //! The invalid manifests of a directory, above the list of topics.
 use maud::{Markup, html};
 
-use super::figures::{self, Tone, plural};
+use super::widgets::{self, Tone, plural};
 use crate::manifests::FolderReading;
 
 /// The errors that are listed.
@@ -16,7 +16,7 @@ pub fn invalid(reading: Option<&FolderReading>) -> Markup {
             section #invalid .card {
                 div.row { h2 { "Invalid manifests" } (Tone::Bad.mark(&plural(files, "file"))) }
                 ul.findings { @for (file, error) in errors.iter().take(MAX_ERRORS) {
-                    li { code { strong { (figures::name(file)) } } ": " (figures::sentence(error)) }
+                    li { code { strong { (widgets::name(file)) } } ": " (widgets::sentence(error)) }
                 } }
                 @if errors.len() > MAX_ERRORS {
                     p.note {

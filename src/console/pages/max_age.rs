@@ -5,7 +5,7 @@ use tidemark_core::max_age::{exact_duration, show_max_age};
 use tidemark_core::reason::Reason;
 use tidemark_core::units;
 
-use super::figures::{self, Tone};
+use super::widgets::{self, Tone};
 use crate::topic_view::TopicView;
 
 /// The card, on a topic that declares it.
@@ -26,7 +26,7 @@ pub(crate) fn section(view: &TopicView) -> Markup {
         html! {
             tr.over[ms > promise_ms] {
                 th scope="row" { abbr title=(metric) { (label) } }
-                td.share { (figures::share(ms, longest_ms)) }
+                td.share { (widgets::share(ms, longest_ms)) }
                 td.number { (text) }
             }
         }
@@ -37,7 +37,7 @@ pub(crate) fn section(view: &TopicView) -> Markup {
     html! {
         section #max-age .card {
             div.row { h2 { "Maximum age" } (tone(max_age).mark(max_age.reason.as_str())) }
-            p.sentence { (figures::explained(&view.topic.name, &max_age.message, max_age.reason, &view.address)) }
+            p.sentence { (widgets::explained(&view.topic.name, &max_age.message, max_age.reason, &view.address)) }
             div.scroll tabindex="0" { table.shares { tbody {
                 (row("Promised", "tidemark_max_age_seconds", promise_ms, &show_max_age(promise_ms)))
                 @if is_checked(max_age) {

@@ -4,7 +4,6 @@ mod compaction;
 pub(crate) mod disks;
 pub(crate) mod error_pages;
 pub(crate) mod events;
-mod figures;
 pub(crate) mod findings;
 pub(crate) mod group;
 mod manifests;
@@ -19,6 +18,7 @@ pub(crate) mod topics;
 mod trim;
 mod verdict;
 mod what_if;
+mod widgets;
 
 use axum::http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
@@ -129,7 +129,7 @@ pub fn document(page: &Page, frame: &PageFrame) -> Markup {
                     div #alerts role="alert" {
                         @if let Some((data, error)) = stale {
                             p.banner.partly {
-                                "The storage does not answer (" (figures::sentence(error)) "). This data is "
+                                "The storage does not answer (" (widgets::sentence(error)) "). This data is "
                                 (units::about_duration_ms(data.age_ms)) " old."
                             }
                         }
@@ -170,7 +170,7 @@ fn header(frame: &PageFrame) -> Markup {
             p #as-of {
                 @if let Some(data) = &frame.freshness {
                     @if data.error.is_none() { span.live { "live" } " " }
-                    a href="" title="Reload" { (figures::time(data.at_ms, "%-d %b %H:%M:%S UTC")) }
+                    a href="" title="Reload" { (widgets::time(data.at_ms, "%-d %b %H:%M:%S UTC")) }
                 }
             }
             @let (list, label) = if here == "/readers" { (here, "Search readers") } else { ("/", "Search topics") };
@@ -191,7 +191,7 @@ fn storages(frame: &PageFrame) -> Markup {
                 @for name in &frame.storages {
                     @let label = if name.is_empty() { "Engine".to_owned() } else { format!("Kafka {name}") };
                     @let start = frame.address.page("/").with("cluster", name);
-                    (figures::choice(&start, &label, name == frame.address.get("cluster")))
+                    (widgets::choice(&start, &label, name == frame.address.get("cluster")))
                 }
             }
         }

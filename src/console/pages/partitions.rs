@@ -3,7 +3,7 @@ use maud::{Markup, html};
 use tidemark_core::survey::{PartitionSurvey, PositionSurvey, ReaderSurvey, TopicSurvey};
 use tidemark_core::units;
 
-use super::figures::{self, Tone, plural};
+use super::widgets::{self, Tone, plural};
 use super::{ROWS, first_row_of, pager_of};
 use crate::precision::Precision;
 use crate::topic_view::TopicView;
@@ -25,8 +25,8 @@ pub(crate) fn section(view: &TopicView, topic: &TopicSurvey) -> Markup {
                 thead { tr {
                     th { "Partition" } th.number { "Leader" } th.number { "Log start" } th.number { "High watermark" }
                     th.number { "Size" } th.number { "Oldest record" } th { "Closest reader" }
-                    (figures::column("Lag", "tidemark_reader_lag_records"))
-                    (figures::column("Headroom", "tidemark_reader_headroom_seconds"))
+                    (widgets::column("Lag", "tidemark_reader_lag_records"))
+                    (widgets::column("Headroom", "tidemark_reader_headroom_seconds"))
                 } }
                 tbody { @for partition in shown { (row(view, topic, partition)) } }
             } }
@@ -55,11 +55,11 @@ fn row(view: &TopicView, topic: &TopicSurvey, partition: &PartitionSurvey) -> Ma
             th.index scope="row" { a href=(link) aria-label={ "Partition " (number) } { (number) } }
             td.number { @match partition.leader { Some(broker) => (broker), None => "none" } }
             @match &partition.offsets {
-                Err(why) => td.message colspan="7" { (Tone::Partly.mark("unknown")) " " (figures::sentence(why)) },
+                Err(why) => td.message colspan="7" { (Tone::Partly.mark("unknown")) " " (widgets::sentence(why)) },
                 Ok(offsets) => {
                     td.number { (offsets.log_start) }
                     td.number { (offsets.high_watermark) }
-                    td.number { (figures::size(partition.size_bytes)) }
+                    td.number { (widgets::size(partition.size_bytes)) }
                     td.number {
                         @match partition.oldest_ms {
                             Some(at_ms) => (units::about_duration_ms(view.now_ms.saturating_sub(at_ms).max(0))),
@@ -70,10 +70,10 @@ fn row(view: &TopicView, topic: &TopicSurvey, partition: &PartitionSurvey) -> Ma
                     @match closest(topic, number) {
                         Some((reader, on)) => {
                             td.name {
-                                (figures::reader_link(&reader.name, address))
-                                @if let Some(cause) = on.unknown.first() { small { (figures::sentence(&cause.to_string())) } }
+                                (widgets::reader_link(&reader.name, address))
+                                @if let Some(cause) = on.unknown.first() { small { (widgets::sentence(&cause.to_string())) } }
                             }
-                            td.number { (figures::lag(on.lag, topic.compacted)) }
+                            td.number { (widgets::lag(on.lag, topic.compacted)) }
                             td.number { (headroom(on)) }
                         },
                         None => td.quiet colspan="3" { "none known" },

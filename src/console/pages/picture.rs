@@ -5,7 +5,7 @@ use tidemark_core::telemetry::text;
 use tidemark_core::{trim, units};
 
 use super::compaction;
-use super::figures::{self, MOMENT, choice, plural};
+use super::widgets::{self, MOMENT, choice, plural};
 use crate::timeline::{Axis, MOST_MARKS, Timeline};
 use crate::topic_view::TopicView;
 
@@ -55,7 +55,7 @@ pub(crate) fn section(view: &TopicView) -> Markup {
                 (compaction::notes(view))
             }
             @for warning in problems.chain(&partition.warnings) {
-                p.banner.partly { (figures::sentence(warning)) }
+                p.banner.partly { (widgets::sentence(warning)) }
             }
             @if view.positions().len() > MOST_MARKS {
                 p.note { "The picture marks the " (MOST_MARKS) " readers that are furthest behind." }
@@ -212,7 +212,7 @@ fn drawing(view: &TopicView, timeline: &Timeline<'_>) -> Markup {
 /// The offsets at which trim and `read_committed` stop, with their names.
 fn borders(view: &TopicView) -> Vec<(i64, String)> {
     let trim = view.topic.trim.as_ref().zip(view.trim());
-    let floor = trim.map(|(trim, here)| (here.floor_offset, format!("floor {}", figures::floor(trim))));
+    let floor = trim.map(|(trim, here)| (here.floor_offset, format!("floor {}", widgets::floor(trim))));
     let open = view
         .partition
         .last_stable_offset
@@ -239,7 +239,7 @@ fn marks(view: &TopicView, timeline: &Timeline<'_>) -> Vec<(f64, &'static str, S
     for (offset, text) in borders(view) {
         marks.push((timeline.place(offset), "border", text));
     }
-    let names = figures::short_names(view.marks().into_iter().map(|(reader, _)| reader.name.as_str()));
+    let names = widgets::short_names(view.marks().into_iter().map(|(reader, _)| reader.name.as_str()));
     for (reader, offset) in view.marks() {
         // `at_risk` has only the first ten partitions of all readers.
         let is_listed = view
@@ -283,7 +283,7 @@ fn ticks(view: &TopicView, timeline: &Timeline<'_>) -> Markup {
             text x=(percent(place)) y="12" {
                 @match view.axis() {
                     Axis::Time if part == parts => "now",
-                    Axis::Time => (figures::time_text(timeline.value(place), format)),
+                    Axis::Time => (widgets::time_text(timeline.value(place), format)),
                     Axis::Offset if timeline.length() == 0 => (view.partition.log_end),
                     Axis::Offset => (timeline.value(place)),
                     Axis::Bytes => (units::about_bytes(timeline.value(place))),
@@ -316,7 +316,7 @@ fn expiry(segment: &ObservedSegment) -> Markup {
     html! {
         @match (&segment.deletable, segment.expires_ms) {
             (Some(rule), _) => { "now, by " (rule) },
-            (None, Some(at_ms)) => (figures::time(at_ms, MOMENT)),
+            (None, Some(at_ms)) => (widgets::time(at_ms, MOMENT)),
             (None, None) => "not by age",
         }
     }
@@ -335,7 +335,7 @@ fn facts(view: &TopicView) -> Markup {
         dl.facts {
             (fact("Log start", "tidemark_log_start_offset", partition.log_start.to_string()))
             (fact("High watermark", "tidemark_high_watermark", partition.high_watermark.to_string()))
-            (fact("Size", "tidemark_log_size_bytes", figures::size(size_bytes)))
+            (fact("Size", "tidemark_log_size_bytes", widgets::size(size_bytes)))
             @if let Some(oldest) = view.segments().and_then(<[_]>::first) {
                 (fact("Segments", "tidemark_log_segments", partition.segments.to_string()))
                 @if view.deletes() { div { dt { "Oldest segment expires" } dd { (expiry(oldest)) } } }

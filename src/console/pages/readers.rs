@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use tidemark_core::contract::{ObservedReader, ReaderOverviews, ReaderPosition};
 use tidemark_core::units;
 
-use super::figures::{self, MOMENT, Tone, column};
+use super::widgets::{self, MOMENT, Tone, column};
 use super::{Page, ROWS, first_row, pager};
 use crate::address::PageAddress;
 use crate::precision::Precision;
@@ -18,9 +18,9 @@ pub(crate) fn page(list: &ReaderOverviews, address: &PageAddress, precision: Pre
         h1 { "Readers" }
         p.note { "Least headroom first: how long a reader may stop before it loses a record." }
         div.card {
-            (figures::incomplete(&list.incomplete))
+            (widgets::incomplete(&list.incomplete))
             @if list.readers.is_empty() && !address.get("q").is_empty() {
-                p.note { "No reader or topic has “" (figures::name(address.get("q"))) "” in its name." }
+                p.note { "No reader or topic has “" (widgets::name(address.get("q"))) "” in its name." }
             } @else if list.readers.is_empty() {
                 p.note { "No reader is known." }
             } @else {
@@ -36,7 +36,7 @@ pub(crate) fn page(list: &ReaderOverviews, address: &PageAddress, precision: Pre
                             (name(&reader.name, reader.at_risk, lost(reader.already_lost, false), reader.unknown.as_deref(), address))
                             td.name {
                                 a href=(address.topic(&reader.topic, Some(&reader.partition))) {
-                                    (figures::name(&reader.topic))
+                                    (widgets::name(&reader.topic))
                                 }
                             }
                             @if reader.position.is_none() {
@@ -57,7 +57,7 @@ pub(crate) fn page(list: &ReaderOverviews, address: &PageAddress, precision: Pre
             }
         }
         (pager(total, address))
-        @if !list.readers.is_empty() { (figures::lag_note()) }
+        @if !list.readers.is_empty() { (widgets::lag_note()) }
         (precision.note())
     };
     Page::new(StatusCode::OK, "Readers", content).following("")
@@ -65,7 +65,7 @@ pub(crate) fn page(list: &ReaderOverviews, address: &PageAddress, precision: Pre
 
 fn lost(records: i64, is_compacted: bool) -> Option<String> {
     let bound = if is_compacted { "at most " } else { "" };
-    (records > 0).then(|| format!("lost {bound}{}", figures::plural(records, "record")))
+    (records > 0).then(|| format!("lost {bound}{}", widgets::plural(records, "record")))
 }
 
 /// The head of the column of what trim keeps for a reader.
@@ -82,10 +82,10 @@ fn name(
 ) -> Markup {
     html! {
         th.name scope="row" {
-            (figures::reader_link(name, address))
+            (widgets::reader_link(name, address))
             @if is_at_risk { " " (Tone::Bad.mark("at risk")) }
             @if let Some(lost) = lost { " " (Tone::Bad.mark(&lost)) }
-            @if let Some(cause) = unknown { small { (figures::sentence(cause)) } }
+            @if let Some(cause) = unknown { small { (widgets::sentence(cause)) } }
         }
     }
 }
@@ -96,7 +96,7 @@ pub(crate) fn section(view: &TopicView) -> Markup {
     html! {
         section #readers .card {
             h2 { "Readers of partition " (view.partition.partition) }
-            (figures::incomplete(&view.readers.incomplete))
+            (widgets::incomplete(&view.readers.incomplete))
             @if positions.is_empty() { p.note { "No reader is known." } } @else {
                 div.scroll tabindex="0" { table {
                     thead { tr {
@@ -130,7 +130,7 @@ pub(super) fn ignored(reader: &ObservedReader) -> Option<String> {
 
 /// The state of a group, in words. A Kafka cluster is not asked whether the group rebalances.
 pub(super) fn group_state(reader: &ObservedReader, precision: Precision) -> Option<String> {
-    let members = figures::plural(reader.members, "member");
+    let members = widgets::plural(reader.members, "member");
     Some(match reader.state.as_deref()? {
         "Empty" => "stopped".to_owned(),
         state if precision == Precision::Exact => format!("{state}, {members}"),
@@ -151,8 +151,8 @@ pub(super) fn is_headroom_unknown(on: &ReaderPosition) -> bool {
 /// The cells for position, lag, age of the next record and headroom.
 pub(super) fn figures(on: &ReaderPosition, precision: Precision, is_compacted: bool) -> Markup {
     html! {
-        td.number { (figures::count(on.position)) }
-        td.number { (figures::lag(on.lag, is_compacted)) }
+        td.number { (widgets::count(on.position)) }
+        td.number { (widgets::lag(on.lag, is_compacted)) }
         td.number { @if let Some(behind) = on.behind_ms { @if on.is_age_bound { "≤ " } (units::about_duration_ms(behind)) } }
         td.number {
             @if is_headroom_unknown(on) { "unknown" }
@@ -176,13 +176,13 @@ fn row(view: &TopicView, reader: &ObservedReader, on: &ReaderPosition) -> Markup
                     Some(0) if precision == Precision::Exact => "at the next pass",
                     Some(ms) => {
                         (precision.hedge("not before "))
-                        (figures::time(view.now_ms.saturating_add(ms), MOMENT))
+                        (widgets::time(view.now_ms.saturating_add(ms), MOMENT))
                     },
                     None => "",
                 }
             }
             td.quiet {
-                (figures::name(&state))
+                (widgets::name(&state))
                 @if view.is_at_open_transaction(on) { small.warning { "at an open transaction" } }
             }
         }

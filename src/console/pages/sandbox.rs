@@ -1,7 +1,7 @@
 //! The controls of the sandbox, under the picture of its topic.
 use maud::{Markup, html};
 
-use super::figures;
+use super::widgets;
 use crate::address::PageAddress;
 use crate::sandbox::SandboxState;
 use crate::sandbox::stories::{BUTTONS, STORIES, Story};
@@ -43,7 +43,7 @@ pub(crate) fn controls(state: &SandboxState, address: &PageAddress) -> Markup {
                     }
                     div #log role="log" aria-label="What happened" { @for line in &state.log {
                         @let text = line.as_ref().unwrap_or_else(|error| error);
-                        p.bad[line.is_err()] { (figures::sentence(text)) }
+                        p.bad[line.is_err()] { (widgets::sentence(text)) }
                     } }
                 }
             }

@@ -7,7 +7,7 @@ use tidemark_operator::preview;
 use tidemark_operator::resource::desired;
 use tidemark_operator::resource::topic::Topic;
 
-use super::figures::{self, MOMENT, Tone};
+use super::widgets::{self, MOMENT, Tone};
 use super::{Page, cluster, events, max_age, partitions, picture, readers, topics, trim, verdict, what_if};
 use crate::manifests::FolderReading;
 use crate::topic_view::{Backend, TopicView};
@@ -53,8 +53,8 @@ pub(crate) fn fragment(view: &TopicView) -> Markup {
 
 fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
     let topic = &view.topic;
-    let (tone, reason, message) = figures::ready(topic);
-    let is_deleted = topic.deletion_due_ms.is_some() || figures::blocked_deletion(topic).is_some();
+    let (tone, reason, message) = widgets::ready(topic);
+    let is_deleted = topic.deletion_due_ms.is_some() || widgets::blocked_deletion(topic).is_some();
     // Nothing is applied to such a topic, so it has no condition.
     let is_only_observed = view.cluster().is_some() && topic.owner.is_none() && !is_deleted;
     let is_watched = view
@@ -63,21 +63,21 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
     html! {
         div #state {
             div.row {
-                h1 { (figures::name(&topic.name)) }
-                @if is_deleted { (figures::pending_deletion(None)) }
+                h1 { (widgets::name(&topic.name)) }
+                @if is_deleted { (widgets::pending_deletion(None)) }
                 @else if !is_only_observed { (tone.mark(reason.as_str())) }
                 @else if manifest.is_some() || is_watched { span.mark.plain { "declared" } }
             }
             p.note {
-                (figures::plural(topic.partition_count(), "partition"))
+                (widgets::plural(topic.partition_count(), "partition"))
                 " · retention " (topics::limits(topic)) (trim::heading_note(topic)) " · "
                 @match &topic.owner {
                     Some(owner) => {
-                        "Topic " (figures::name(&owner.namespace)) "/" (figures::name(&owner.name))
+                        "Topic " (widgets::name(&owner.namespace)) "/" (widgets::name(&owner.name))
                     },
                     None if topic.deletion_due_ms.is_some() => "its Topic is deleted",
                     None if is_only_observed => @match manifest {
-                        Some((file, _)) => code { (figures::name(file)) },
+                        Some((file, _)) => code { (widgets::name(file)) },
                         None if view.has_manifest => a href=(view.address.page("/")) { "its manifest is invalid" },
                         None if is_watched => "declared by a KafkaTopic",
                         None => { "not declared; " code { "tidemark import" } " writes its manifest" },
@@ -87,7 +87,7 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
             }
             @if let Some(due_ms) = topic.deletion_due_ms {
                 p.banner.partly {
-                    "From " (figures::time(due_ms, MOMENT)) " UTC on, this topic is deleted once its readers allow that. "
+                    "From " (widgets::time(due_ms, MOMENT)) " UTC on, this topic is deleted once its readers allow that. "
                     "A Topic that declares it again takes it back with its records."
                 }
             }
@@ -99,11 +99,11 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
                         @if let Some(pending) = &topic.pending {
                             strong {
                                 "Pending"
-                                @if pending.since_ms > 0 { " since " (figures::time(pending.since_ms, MOMENT)) " UTC" }
+                                @if pending.since_ms > 0 { " since " (widgets::time(pending.since_ms, MOMENT)) " UTC" }
                                 ": "
                             }
                         }
-                        (figures::explained(&topic.name, &verdict.map_or(message, |verdict| verdict.parts().finding), reason, &view.address))
+                        (widgets::explained(&topic.name, &verdict.map_or(message, |verdict| verdict.parts().finding), reason, &view.address))
                     }
                     @if let Some(verdict) = verdict { (verdict::sentences(verdict)) }
                 }
@@ -130,7 +130,7 @@ fn not_in_effect(view: &TopicView, manifest: &Topic) -> Markup {
             .filter(|declared| Some(*declared) != effective)
         {
             link = link.with(key, &keys::shown(key, declared));
-            differences.push(format!("{key} {}", figures::setting(key, declared)));
+            differences.push(format!("{key} {}", widgets::setting(key, declared)));
         }
     }
     html! {
@@ -169,9 +169,9 @@ fn settings(view: &TopicView) -> Markup {
                 thead { tr { th { "Setting" } th { "Value" } th { "From" } } }
                 tbody { @for (key, value) in &config {
                     tr {
-                        th scope="row" { code { (figures::name(key)) } }
+                        th scope="row" { code { (widgets::name(key)) } }
                         td {
-                            (figures::setting(key, &value.value))
+                            (widgets::setting(key, &value.value))
                             @if key.starts_with("retention.") && !view.deletes() { span.quiet { " (unused)" } }
                         }
                         td.quiet { (source(key, value.source)) }
@@ -202,10 +202,10 @@ fn access(topic: &ObservedTopic) -> Markup {
                     tbody { @for rule in &topic.access {
                         @let operations: Vec<_> = rule.allow.iter().map(|one| one.as_str()).collect();
                         tr {
-                            th.name scope="row" { (figures::name(&rule.principal)) }
+                            th.name scope="row" { (widgets::name(&rule.principal)) }
                             td.name { (operations.join(", ")) }
-                            td.name { (figures::sentence(&rule.groups.join(", "))) }
-                            @if has_ids { td.name { (figures::sentence(&rule.transactional_ids.join(", "))) } }
+                            td.name { (widgets::sentence(&rule.groups.join(", "))) }
+                            @if has_ids { td.name { (widgets::sentence(&rule.transactional_ids.join(", "))) } }
                         }
                     } }
                 } }

@@ -7,7 +7,7 @@ use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::survey::TopicFinding;
 use tidemark_core::units;
 
-use super::figures::{self, plural};
+use super::widgets::{self, plural};
 use super::{Page, findings, manifests, max_age, pager, trim};
 use crate::address::PageAddress;
 use crate::manifests::FolderReading;
@@ -40,18 +40,18 @@ pub(crate) fn page(
         .iter()
         .find(|(sort, _)| *sort == order(address))
         .map_or("", |(_, word)| word);
-    let sort = |label, word| figures::sorting(label, word, chosen, address);
+    let sort = |label, word| widgets::sorting(label, word, chosen, address);
     let content = html! {
         h1 { "Topics" }
         (totals(list, address, now_ms))
         (manifests::invalid(folder))
         (findings::section(found, address))
         div.card {
-            (figures::incomplete(&list.incomplete))
+            (widgets::incomplete(&list.incomplete))
             @if list.total == 0 {
                 p { "There is no topic yet: declare one with a Topic manifest." }
             } @else if list.matching == 0 {
-                p { "No topic has “" (figures::name(address.get("q"))) "” in its name." }
+                p { "No topic has “" (widgets::name(address.get("q"))) "” in its name." }
             } @else {
                 div.scroll tabindex="0" { table {
                     thead { tr {
@@ -64,8 +64,8 @@ pub(crate) fn page(
                         @for topic in &list.topics { (row(topic, address)) }
                         @for (name, why) in &list.unavailable {
                             tr {
-                                th.name scope="row" { (figures::name(name)) }
-                                td.message colspan="6" { (figures::sentence(why)) }
+                                th.name scope="row" { (widgets::name(name)) }
+                                td.message colspan="6" { (widgets::sentence(why)) }
                             }
                         }
                     }
@@ -91,7 +91,7 @@ fn totals(list: &TopicOverviews, address: &PageAddress, now_ms: i64) -> Markup {
         }
         @if let Some(full) = first.filter(|topic| topic.health.reason == Reason::DiskFull) {
             p.banner.bad {
-                (figures::with_code(&full.health.message)) ". "
+                (widgets::with_code(&full.health.message)) ". "
                 a href=(address.page("/disks")) { "The steps for each topic" }
             }
         }
@@ -100,7 +100,7 @@ fn totals(list: &TopicOverviews, address: &PageAddress, now_ms: i64) -> Markup {
 
 fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
     let topic = &overview.topic;
-    let (tone, reason, _) = figures::ready(topic);
+    let (tone, reason, _) = widgets::ready(topic);
     let partition = topic
         .partitions
         .first()
@@ -118,13 +118,13 @@ fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
     html! {
         tr {
             th.name scope="row" {
-                a href=(link) { (figures::name(&topic.name)) }
+                a href=(link) { (widgets::name(&topic.name)) }
                 small { (plural(overview.partition_count, "partition")) }
             }
             td {
-                @match figures::blocked_deletion(topic) {
+                @match widgets::blocked_deletion(topic) {
                     None if topic.deletion_due_ms.is_none() => (tone.mark(reason.as_str())),
-                    blocked => (figures::pending_deletion(blocked)),
+                    blocked => (widgets::pending_deletion(blocked)),
                 }
             }
             td.wide {
@@ -138,8 +138,8 @@ fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
             td.name.wide[order(address) != TopicOrder::Lag] {
                 @match &topic.readers.slowest {
                     Some(slowest) => {
-                        (figures::reader_link(&slowest.name, address))
-                        small { "lag " (figures::lag(Some(slowest.lag), policy(topic).compact)) }
+                        (widgets::reader_link(&slowest.name, address))
+                        small { "lag " (widgets::lag(Some(slowest.lag), policy(topic).compact)) }
                     },
                     None if overview.position.is_none() && topic.readers.checked > 0 => "position unknown",
                     None if overview.position.is_none() => span.quiet { "none known" },
@@ -149,7 +149,7 @@ fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
             td.number {
                 @if overview.position.is_none() && topic.readers.checked > 0 { "unknown" }
                 @else { (Precision::Exact.headroom(headroom_ms, overview.headroom_bytes)) }
-                (figures::gauge(headroom_ms, retention_ms))
+                (widgets::gauge(headroom_ms, retention_ms))
             }
         }
     }
@@ -200,9 +200,9 @@ pub fn limits(topic: &ObservedTopic) -> String {
     let limit = |key: &str| {
         let effective = &topic.in_force.config.get(key)?.value;
         let pending = topic.pending.as_ref().and_then(|pending| pending.config.get(key));
-        let shown = figures::setting(key, effective);
+        let shown = widgets::setting(key, effective);
         match pending.filter(|pending| *pending != effective) {
-            Some(pending) => Some(format!("{shown} → {}", figures::setting(key, pending))),
+            Some(pending) => Some(format!("{shown} → {}", widgets::setting(key, pending))),
             None => (effective != "-1").then_some(shown),
         }
     };

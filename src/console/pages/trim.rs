@@ -3,7 +3,7 @@ use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, ObservedTrim};
 use tidemark_core::reason::Reason;
 
-use super::figures::{self, MOMENT, SHORT_NAME, Tone, column, plural};
+use super::widgets::{self, MOMENT, SHORT_NAME, Tone, column, plural};
 use crate::address::PageAddress;
 use crate::precision::Precision;
 use crate::topic_view::TopicView;
@@ -18,14 +18,14 @@ pub(crate) fn section(view: &TopicView) -> Markup {
     };
     let limit = |key: &str| {
         let value = view.setting(key)?;
-        (value != "-1").then(|| figures::setting(key, value))
+        (value != "-1").then(|| widgets::setting(key, value))
     };
     let (age, size) = (limit("retention.ms"), limit("retention.bytes"));
-    let floor = figures::floor(trim);
+    let floor = widgets::floor(trim);
     html! {
         section #trim .card {
             div.row { h2 { "Trim" } (mark(trim)) }
-            p.sentence { (figures::explained(&view.topic.name, &trim.message, trim.reason, &view.address)) }
+            p.sentence { (widgets::explained(&view.topic.name, &trim.message, trim.reason, &view.address)) }
             dl.zones {
                 div.expired {
                     dt { "Ceiling" }
@@ -56,7 +56,7 @@ pub(crate) fn section(view: &TopicView) -> Markup {
             (readers(trim, &view.address))
             @if let Some(until_ms) = trim.waiting_until_ms.filter(|until_ms| *until_ms > view.now_ms) {
                 p.note {
-                    "Nothing is trimmed before " (figures::time(until_ms, MOMENT))
+                    "Nothing is trimmed before " (widgets::time(until_ms, MOMENT))
                     " UTC: after a start or an edit, trim waits for one headroom."
                 }
             }
@@ -95,8 +95,8 @@ fn readers(trim: &ObservedTrim, address: &PageAddress) -> Markup {
                 thead { tr { th { "Kept for" } td {} (column("On all partitions", "tidemark_reader_kept_bytes")) } }
                 tbody { @for reader in keeping.iter().take(MAX_READERS) {
                     tr {
-                        th.name scope="row" { (figures::reader_link(&reader.name, address)) }
-                        td.share { (figures::share(reader.bytes, all)) }
+                        th.name scope="row" { (widgets::reader_link(&reader.name, address)) }
+                        td.share { (widgets::share(reader.bytes, all)) }
                         td.number { (kept_amount(trim, reader.bytes)) }
                     }
                 } }
@@ -116,7 +116,7 @@ pub(crate) fn floor_note(trim: Option<&ObservedTrim>) -> Markup {
     html! {
         @if let Some(trim) = trim {
             small {
-                "floor " (figures::floor(trim))
+                "floor " (widgets::floor(trim))
                 @if !trim.is_active() { " · " span.warning { (trim.reason) } }
             }
         }
@@ -132,7 +132,7 @@ pub(crate) fn kept_note(trim: Option<&ObservedTrim>, slowest: Option<&str>) -> M
             small.name {
                 @if !trim.exact { "per replica, " } "for "
                 @if slowest == Some(&kept.name) && kept.name.chars().count() > SHORT_NAME { "the slowest reader" }
-                @else { (figures::name(&kept.name)) }
+                @else { (widgets::name(&kept.name)) }
             }
         }
     }
@@ -140,5 +140,5 @@ pub(crate) fn kept_note(trim: Option<&ObservedTrim>, slowest: Option<&str>) -> M
 
 /// The floor, in the heading of a topic.
 pub(crate) fn heading_note(topic: &ObservedTopic) -> Markup {
-    html! { @if let Some(trim) = &topic.trim { " · trimmed after " (figures::floor(trim)) " once read" } }
+    html! { @if let Some(trim) = &topic.trim { " · trimmed after " (widgets::floor(trim)) " once read" } }
 }

@@ -7,9 +7,9 @@ use tidemark_core::telemetry::text::shell_word;
 use tidemark_core::units::{HOUR_MS, MINUTE_MS};
 use tidemark_core::{keys, units};
 
-use super::figures::{self, MOMENT, Tone, plural};
-use crate::question::LimitField;
+use super::widgets::{self, MOMENT, Tone, plural};
 use crate::topic_view::TopicView;
+use crate::what_if::LimitField;
 
 /// The verdict, or why there is none.
 pub fn answer(view: &TopicView) -> Markup {
@@ -20,13 +20,13 @@ pub fn answer(view: &TopicView) -> Markup {
                 ". The guard checks the value against "
                 "every reader; nothing is changed."
             },
-            Some(Err(error)) => p.banner.bad { (figures::sentence(error)) },
+            Some(Err(error)) => p.banner.bad { (widgets::sentence(error)) },
             Some(Ok(verdict)) => {
                 (summary(view, verdict))
                 @if let Some(max_age) = verdict.max_age.as_ref().filter(|max_age| !max_age.is_ok()) {
                     p.banner.partly {
                         strong { "maxAge: " }
-                        (figures::explained(&view.topic.name, &max_age.message, max_age.reason, &view.address))
+                        (widgets::explained(&view.topic.name, &max_age.message, max_age.reason, &view.address))
                     }
                 }
                 @if verdict.explanation.sums_up_readers {
@@ -58,7 +58,7 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
         .fold(0, i64::saturating_add);
     html! {
         div class={ "banner " (tone.class()) } {
-            p { (tone.mark(&format!("The change {words}"))) " " (figures::sentence_about(&view.topic.name, &verdict.parts().finding)) }
+            p { (tone.mark(&format!("The change {words}"))) " " (widgets::sentence_about(&view.topic.name, &verdict.parts().finding)) }
             (sentences(verdict))
             p.note {
                 (at_risk) " of " (plural(verdict.readers_checked, "reader")) " at risk"
@@ -104,16 +104,16 @@ fn advised_retention_ms(view: &TopicView, verdict: &Verdict) -> Option<i64> {
 pub(crate) fn sentences(verdict: &Verdict) -> Markup {
     let words = verdict.parts();
     html! {
-        @for note in &words.notes { p { (figures::sentence(note)) "." } }
+        @for note in &words.notes { p { (widgets::sentence(note)) "." } }
         @if verdict.is_in_parts() {
-            @if let Some(reader) = &verdict.closest_reader { p { (figures::sentence(&reader.sentence())) "." } }
-            @for warning in &verdict.warnings { p { "Warning: " (figures::sentence(warning)) "." } }
+            @if let Some(reader) = &verdict.closest_reader { p { (widgets::sentence(&reader.sentence())) "." } }
+            @for warning in &verdict.warnings { p { "Warning: " (widgets::sentence(warning)) "." } }
         }
-        @for step in &words.next_steps { p { (figures::sentence(step)) "." } }
+        @for step in &words.next_steps { p { (widgets::sentence(step)) "." } }
         @if !words.details.is_empty() || !words.caveats.is_empty() {
             details {
                 summary { @if words.caveats.is_empty() { "Details" } @else { "Details, and what was not checked" } }
-                @for sentence in words.details.iter().chain(&words.caveats) { p.note { (figures::sentence(sentence)) "." } }
+                @for sentence in words.details.iter().chain(&words.caveats) { p.note { (widgets::sentence(sentence)) "." } }
             }
         }
     }
@@ -128,7 +128,7 @@ fn totals(view: &TopicView, verdict: &Verdict) -> Markup {
             } }
             tbody { @for reader in &verdict.readers {
                 tr {
-                    th.name scope="row" { (figures::reader_link(&reader.name, &view.address)) }
+                    th.name scope="row" { (widgets::reader_link(&reader.name, &view.address)) }
                     td.wide { (reader.state()) }
                     td.number { @if let Some(ms) = reader.behind_ms { (units::about_duration_ms(ms)) } }
                     td.number.wide { (reader.partitions) }
@@ -151,12 +151,12 @@ fn by_then(view: &TopicView) -> Markup {
     let others = losing.count();
     html! {
         p {
-            "Seen at " (figures::time(view.now_ms.saturating_add(later_ms), MOMENT))
+            "Seen at " (widgets::time(view.now_ms.saturating_add(later_ms), MOMENT))
             " UTC, as if no record came and no reader moved. "
             @if let Some((reader, _)) = first {
                 strong {
                     "By then the settings in effect " (view.precision().hedge("may ")) "delete"
-                    " unread records of " (figures::name(&reader.name))
+                    " unread records of " (widgets::name(&reader.name))
                     @if others > 0 { " and " (plural(others, "other reader")) } "."
                 }
             }
@@ -219,18 +219,18 @@ fn readers_at_risk(view: &TopicView, verdict: &Verdict) -> Markup {
         div.scroll tabindex="0" { table {
             thead { tr {
                 th { "Reader at risk" } th.number { "Partition" } th.number { "Position" }
-                (figures::column("Would lose", "tidemark_reader_at_risk_records")) th.number { "Behind by" }
+                (widgets::column("Would lose", "tidemark_reader_at_risk_records")) th.number { "Behind by" }
             } }
             tbody { @for reader in &verdict.readers_at_risk {
                 @let link = address.topic(&view.topic.name, Some(&reader.partition));
                 tr {
                     th.name scope="row" {
                         a href=(link.keeping(address, &["retention.ms", "retention.bytes", "at"])) {
-                            (figures::name(&reader.name))
+                            (widgets::name(&reader.name))
                         }
                     }
                     td.number { (reader.partition) }
-                    td.number { (figures::count(reader.position)) }
+                    td.number { (widgets::count(reader.position)) }
                     td.number { (plural(reader.shown_records(), "record")) }
                     td.number {
                         @if let Some(behind) = reader.behind_ms { (units::about_duration_ms(behind)) }
@@ -289,7 +289,7 @@ fn next_steps(view: &TopicView) -> Markup {
     }
     html! {
         div #copies .columns { @for (what, text) in texts {
-            div.copy { pre { (figures::breakable(&text)) } button.scripted type="button" data-copy { "Copy " (what) } }
+            div.copy { pre { (widgets::breakable(&text)) } button.scripted type="button" data-copy { "Copy " (what) } }
         } }
     }
 }

@@ -4,9 +4,9 @@ use tidemark_core::contract::DesiredTopic;
 use tidemark_core::{keys, units};
 
 use super::verdict;
-use crate::question::{LimitField, WhatIf};
 use crate::stops;
 use crate::topic_view::{Backend, TopicView};
+use crate::what_if::{LimitField, WhatIf};
 
 /// The stops of "seen at", hours from now.
 const LATER_HOURS: [i64; 11] = [0, 1, 6, 12, 24, 48, 72, 96, 120, 144, 168];

@@ -22,21 +22,21 @@ type Name = Result<Path<String>, PathRejection>;
 pub(super) type Asked<T> = Result<Query<T>, QueryRejection>;
 type Desired = Result<Json<DesiredTopic>, JsonRejection>;
 
-async fn ask<T: Send + 'static>(
+async fn run_blocking<T: Send + 'static>(
     control: &Control,
-    question: impl FnOnce(&ControlBackend) -> Result<T, Refusal> + Send + 'static,
+    work: impl FnOnce(&ControlBackend) -> Result<T, Refusal> + Send + 'static,
 ) -> JsonResult<T> {
     let Some(backend) = control.backend() else {
         return Err(Failure::not_ready(&control.waiting()));
     };
-    let answer = tokio::task::spawn_blocking(move || question(&backend))
+    let answer = tokio::task::spawn_blocking(move || work(&backend))
         .await
         .map_err(|error| Failure::internal(error.to_string()))?;
     Ok(Json(answer?))
 }
 
 pub(super) async fn list(State(control): State<Control>) -> JsonResult<TopicList> {
-    ask(&control, |backend| Ok(backend.observer.observe_all())).await
+    run_blocking(&control, |backend| Ok(backend.observer.observe_all())).await
 }
 
 pub(super) async fn overview(
@@ -44,7 +44,7 @@ pub(super) async fn overview(
     query: Asked<TopicQuery>,
 ) -> JsonResult<TopicOverviews> {
     let Query(query) = query?;
-    ask(&control, move |backend| Ok(backend.observer.overview(&query))).await
+    run_blocking(&control, move |backend| Ok(backend.observer.overview(&query))).await
 }
 
 pub(super) async fn survey(
@@ -52,7 +52,7 @@ pub(super) async fn survey(
     query: Result<Json<SurveyQuery>, JsonRejection>,
 ) -> JsonResult<SurveyPage> {
     let Json(mut query) = query?;
-    ask(&control, move |backend| {
+    run_blocking(&control, move |backend| {
         query.rules.0.extend_from_slice(&backend.rules.lock().rules.0);
         backend.observer.survey(&query)
     })
@@ -61,7 +61,7 @@ pub(super) async fn survey(
 
 pub(super) async fn show(State(control): State<Control>, topic: Name) -> JsonResult<TopicOnVolume> {
     let Path(topic) = topic?;
-    ask(&control, move |backend| backend.observer.observe(&topic)).await
+    run_blocking(&control, move |backend| backend.observer.observe(&topic)).await
 }
 
 pub(super) async fn apply(
@@ -70,7 +70,7 @@ pub(super) async fn apply(
     desired: Desired,
 ) -> JsonResult<Verdict> {
     let (Path(topic), Json(desired)) = (topic?, desired?);
-    ask(&control, move |backend| backend.guard.apply(&topic, &desired)).await
+    run_blocking(&control, move |backend| backend.guard.apply(&topic, &desired)).await
 }
 
 pub(super) async fn plan(
@@ -80,7 +80,7 @@ pub(super) async fn plan(
     desired: Desired,
 ) -> JsonResult<Verdict> {
     let (Path(topic), Query(query), Json(mut desired)) = (topic?, query?, desired?);
-    ask(&control, move |backend| {
+    run_blocking(&control, move |backend| {
         let is_declared = backend
             .topics
             .catalog
@@ -103,7 +103,7 @@ pub(super) async fn trim(
     request: Result<Json<TrimOnce>, JsonRejection>,
 ) -> JsonResult<TrimmedOnce> {
     let (Path(topic), Json(mut request)) = (topic?, request?);
-    ask(&control, move |backend| {
+    run_blocking(&control, move |backend| {
         let rules = backend.rules.lock().clone();
         if let Some(doubt) = rules.doubt {
             return Err(Refusal::Guarded(
@@ -127,7 +127,7 @@ pub(super) async fn delete(
     if !body.is_empty() {
         request.readers = Some(Json::from_bytes(&body)?.0);
     }
-    ask(&control, move |backend| backend.guard.delete(&topic, &request)).await
+    run_blocking(&control, move |backend| backend.guard.delete(&topic, &request)).await
 }
 
 pub(super) async fn readers(
@@ -136,7 +136,7 @@ pub(super) async fn readers(
     query: Asked<PositionQuery>,
 ) -> JsonResult<ReaderList> {
     let (Path(topic), Query(query)) = (topic?, query?);
-    ask(&control, move |backend| {
+    run_blocking(&control, move |backend| {
         backend.observer.observe_readers(&topic, query)
     })
     .await
@@ -148,7 +148,7 @@ pub(super) async fn all_readers(
     query: Asked<ReaderQuery>,
 ) -> JsonResult<ReaderOverviews> {
     let Query(query) = query?;
-    ask(&control, move |backend| {
+    run_blocking(&control, move |backend| {
         Ok(backend.observer.observe_all_readers(query))
     })
     .await
@@ -160,30 +160,30 @@ pub(super) async fn segments(
     query: Asked<SegmentQuery>,
 ) -> JsonResult<SegmentList> {
     let (Path((topic, partition)), Query(query)) = (path?, query?);
-    ask(&control, move |backend| {
+    run_blocking(&control, move |backend| {
         backend.observer.observe_segments(&topic, partition, &query)
     })
     .await
 }
 
 pub(super) async fn pass(State(control): State<Control>) -> JsonResult<PassReport> {
-    ask(&control, |backend| Ok(backend.passes.run())).await
+    run_blocking(&control, |backend| Ok(backend.passes.run())).await
 }
 
 /// The operator's word that the wall clock is right; then the pass that had waited for it.
 pub(super) async fn confirm_clock(State(control): State<Control>) -> JsonResult<PassReport> {
-    ask(&control, |backend| Ok(backend.confirm_clock())).await
+    run_blocking(&control, |backend| Ok(backend.confirm_clock())).await
 }
 
 /// The operator's word that the state store is to be used as it is; then the pass that had waited for it.
 pub(super) async fn confirm_state(State(control): State<Control>) -> JsonResult<PassReport> {
-    ask(&control, |backend| backend.confirm_state()).await
+    run_blocking(&control, |backend| backend.confirm_state()).await
 }
 
 pub(super) async fn owned_topics(State(control): State<Control>) -> JsonResult<Vec<OwnedTopic>> {
-    ask(&control, |backend| Ok(backend.observer.owned_topics())).await
+    run_blocking(&control, |backend| Ok(backend.observer.owned_topics())).await
 }
 
 pub(super) async fn due_deletions(State(control): State<Control>) -> JsonResult<Vec<OwnedTopic>> {
-    ask(&control, |backend| Ok(backend.guard.due_deletions())).await
+    run_blocking(&control, |backend| Ok(backend.guard.due_deletions())).await
 }

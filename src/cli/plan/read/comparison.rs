@@ -16,7 +16,7 @@ use super::selector::{ENGINE_LABEL, TopicSelector};
 use super::{containers, hooks};
 use crate::output::shown_path;
 use crate::plan::declared::{Declared, EarlierVersion, ManifestError, Origin};
-use crate::plan::question::{PlanNote, Question, Subject, TopicReplacement};
+use crate::plan::input::{PlanInput, PlanItem, PlanNote, TopicReplacement};
 
 /// The two sides of a change.
 #[derive(Debug)]
@@ -35,26 +35,26 @@ type Predecessors<'a> = BTreeMap<&'a ResourceId, &'a ValidManifest>;
 
 impl<'a> ManifestComparison<'a> {
     /// Without a base every Topic, else those that changed or are gone.
-    pub fn subject(&self) -> Subject {
-        let mut subject = Subject {
+    pub fn input(&self) -> PlanInput {
+        let mut input = PlanInput {
             errors: self.now.unrendered.clone(),
-            ..Subject::default()
+            ..PlanInput::default()
         };
-        let is_hidden = self.compare_invalid(&mut subject);
+        let is_hidden = self.compare_invalid(&mut input);
         let mut predecessors = Predecessors::new();
-        let removals = self.removals(is_hidden, &mut predecessors, &mut subject.errors);
+        let removals = self.removals(is_hidden, &mut predecessors, &mut input.errors);
         for (id, valid) in &self.now.valid {
-            self.compare_valid(id, valid, predecessors.get(id).copied(), &mut subject);
+            self.compare_valid(id, valid, predecessors.get(id).copied(), &mut input);
         }
-        subject.questions.extend(removals);
-        self.compare_skipped(&mut subject);
-        subject.notes.extend(containers::notes(self.base, self.now));
-        subject
+        input.items.extend(removals);
+        self.compare_skipped(&mut input);
+        input.notes.extend(containers::notes(self.base, self.now));
+        input
     }
 
     /// Errors for what the change makes or leaves unknown, and notes on what was invalid without it. Returns
     /// whether a new error hides which Topics are declared.
-    fn compare_invalid(&self, subject: &mut Subject) -> bool {
+    fn compare_invalid(&self, input: &mut PlanInput) -> bool {
         let Self { now, base, .. } = self;
         let mut unmatched = Unmatched::new(base.invalid.iter().filter_map(|invalid| invalid.fingerprint));
         // An invalid Topic under a new name may be one that has moved.
@@ -68,7 +68,7 @@ impl<'a> ManifestComparison<'a> {
                 .fingerprint
                 .is_some_and(|fingerprint| unmatched.take(&fingerprint))
             {
-                subject.notes.extend(located(invalid).take(1).map(|error| {
+                input.notes.extend(located(invalid).take(1).map(|error| {
                     let untouched = match invalid.is_overlay {
                         true => "the change touches no file that it names",
                         false => "the change does not touch it",
@@ -79,7 +79,7 @@ impl<'a> ManifestComparison<'a> {
             } else {
                 is_hidden |= invalid.hides;
                 failed.insert(&invalid.file);
-                subject.errors.extend(located(invalid));
+                input.errors.extend(located(invalid));
             }
         }
         let mut repaired = BTreeSet::new();
@@ -96,14 +96,14 @@ impl<'a> ManifestComparison<'a> {
                 .filter(|file| Path::new(file).exists())
             {
                 Some(file) => _ = repaired.insert(file),
-                None => subject.errors.extend(located(invalid)),
+                None => input.errors.extend(located(invalid)),
             }
         }
         for file in repaired.iter().filter(|file| !failed.contains(file)) {
             let sentence = format!(
                 "{file}: a topic that is removed from it is not checked: the base has errors that hide what it declared"
             );
-            subject.notes.push(PlanNote::new(file, sentence));
+            input.notes.push(PlanNote::new(file, sentence));
         }
         for id in base.named.iter().filter(|id| !base.valid.contains_key(*id)) {
             let has_moved = || {
@@ -118,19 +118,19 @@ impl<'a> ManifestComparison<'a> {
                 let message = format!(
                     "{namespace}/{name} is removed, and its deletion cannot be planned because it was invalid; correct it first"
                 );
-                subject.errors.push(ManifestError::new("--base", 0, message));
+                input.errors.push(ManifestError::new("--base", 0, message));
             }
         }
         is_hidden
     }
 
-    /// The questions about resources that are gone: a hand-over where another takes the topic, else a deletion.
+    /// The items about resources that are gone: a hand-over where another takes the topic, else a deletion.
     fn removals(
         &self,
         is_hidden: bool,
         predecessors: &mut Predecessors<'a>,
         errors: &mut Vec<ManifestError>,
-    ) -> Vec<Question> {
+    ) -> Vec<PlanItem> {
         let now: &'a Read = self.now;
         let base: &'a Read = self.base;
         let mut by_topic: HashMap<&str, Vec<&'a ResourceId>> = HashMap::new();
@@ -142,7 +142,7 @@ impl<'a> ManifestComparison<'a> {
         }
         let garbled = self.new_foreign_files();
         let mut reported = BTreeSet::new();
-        let mut questions = Vec::new();
+        let mut items = Vec::new();
         for (id, gone) in base.valid.iter().filter(|(id, _)| !now.named.contains(*id)) {
             let topic = gone.declared.topic.topic_name();
             let candidates = by_topic.get(topic).into_iter().flatten().copied();
@@ -169,7 +169,7 @@ impl<'a> ManifestComparison<'a> {
                     if successor.origin == Origin::Topic && successor.topic.spec.adopt != Some(true) {
                         message.push_str(". On Kubernetes that takes spec.adopt: true on the new Topic");
                     }
-                    questions.push(Question::settled(self.removed(gone), Outcome::Applied, message));
+                    items.push(PlanItem::settled(self.removed(gone), Outcome::Applied, message));
                 }
                 continue;
             }
@@ -187,15 +187,15 @@ impl<'a> ManifestComparison<'a> {
                 }
                 None if !is_hidden => {
                     let removed = self.removed(gone);
-                    questions.push(hooks::kept(&removed).unwrap_or_else(|| match new_name {
-                        Some(new) => Question::Replaced(removed, renamed(&id.key.1, &new.key.1)),
-                        None => Question::Deleted(removed),
+                    items.push(hooks::kept(&removed).unwrap_or_else(|| match new_name {
+                        Some(new) => PlanItem::Replaced(removed, renamed(&id.key.1, &new.key.1)),
+                        None => PlanItem::Deleted(removed),
                     }));
                 }
                 _ => {}
             }
         }
-        questions
+        items
     }
 
     /// The files that are no manifests, and were not so in the base: `404: Not Found` is well-formed.
@@ -249,13 +249,13 @@ impl<'a> ManifestComparison<'a> {
             || (gone.kind == TopicKind::Topic && heir.deployment == DeploymentId::Files)
     }
 
-    /// The question about a resource of the change, unless it is as in the base.
+    /// The item about a resource of the change, unless it is as in the base.
     fn compare_valid(
         &self,
         id: &ResourceId,
         valid: &ValidManifest,
         predecessor: Option<&ValidManifest>,
-        subject: &mut Subject,
+        input: &mut PlanInput,
     ) {
         let Declared {
             topic, file, line, ..
@@ -271,7 +271,7 @@ impl<'a> ManifestComparison<'a> {
         if former_owner.is_none() && was.is_some_and(|was| is_same(was, valid)) {
             let why =
                 hooks::why_recurring(topic).map(|why| format!("the change does not touch it, but {why}"));
-            return subject.notes.extend(why.map(note));
+            return input.notes.extend(why.map(note));
         }
         let earlier = match was {
             Some(was) => EarlierVersion::Was(Box::new(was.declared.clone())),
@@ -284,20 +284,20 @@ impl<'a> ManifestComparison<'a> {
             ..valid.declared.clone()
         };
         match (hooks::replacement(&declared), &valid.not_applied) {
-            (Some(replaced), _) => subject.questions.push(replaced),
-            (None, Some(why)) => subject
+            (Some(replaced), _) => input.items.push(replaced),
+            (None, Some(why)) => input
                 .notes
                 .push(note(format!("Strimzi does not apply it while {why}"))),
-            (None, None) => subject.questions.push(Question::Declared(declared)),
+            (None, None) => input.items.push(PlanItem::Declared(declared)),
         }
     }
 
     /// Notes on what is not checked, as far as the change adds, alters or removes it.
-    fn compare_skipped(&self, subject: &mut Subject) {
+    fn compare_skipped(&self, input: &mut PlanInput) {
         let has_plan = !self.now.terraform.is_empty();
         let counts =
             |skipped: &&SkippedManifest| !has_plan || skipped.relevance != Relevance::WithoutTerraformPlan;
-        let has_questions = !subject.questions.is_empty();
+        let has_items = !input.items.is_empty();
         let mut unmatched = Unmatched::new(self.base.skipped.iter().map(|skipped| skipped.fingerprint));
         let mut changed = Vec::new();
         // A document has one note for a key, however often it has it.
@@ -307,9 +307,9 @@ impl<'a> ManifestComparison<'a> {
             if is_changed {
                 changed.push(skipped.name());
             }
-            let is_noted = is_changed || (has_questions && skipped.relevance == Relevance::IfTopicsChange);
+            let is_noted = is_changed || (has_items && skipped.relevance == Relevance::IfTopicsChange);
             if is_noted && said.insert((&skipped.file, &skipped.subject, &skipped.reason)) {
-                subject.notes.push(skipped.note());
+                input.notes.push(skipped.note());
             }
         }
         let mut noted = Unmatched::new(changed.into_iter());
@@ -324,7 +324,7 @@ impl<'a> ManifestComparison<'a> {
                     "--base: {name} is changed or removed, which is not checked; in the base {}",
                     skipped.reason
                 );
-                subject.notes.push(PlanNote {
+                input.notes.push(PlanNote {
                     is_about_defaults: skipped.is_about_defaults,
                     ..PlanNote::new(name, sentence)
                 });

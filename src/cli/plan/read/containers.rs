@@ -8,7 +8,7 @@ use tidemark_operator::resource::document::Node;
 use super::hooks;
 use super::manifests::{DeploymentId, Read};
 use super::mentions::keys::names_kafka;
-use crate::plan::question::PlanNote;
+use crate::plan::input::PlanNote;
 
 const NAMESPACE: &str = "Namespace";
 const DEFINITIONS: [&str; 4] = [

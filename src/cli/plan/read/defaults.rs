@@ -9,7 +9,7 @@ use tidemark_operator::resource::skipped::is_deleting_default;
 use super::manifests::{DeploymentId, Read};
 use super::selector::TopicSelector;
 use crate::plan::defaults::{DefaultsChange, EditedIn};
-use crate::plan::question::{PlanNote, Subject};
+use crate::plan::input::{PlanInput, PlanNote};
 
 /// By name, the settings of brokers that bear on what topics keep.
 pub type BrokerConfig = BTreeMap<String, String>;
@@ -119,13 +119,13 @@ pub(crate) fn of_manifests(now: &Read, base: Option<&Read>) -> Vec<ClusterDefaul
     now.kafkas.iter().filter_map(changed).collect()
 }
 
-/// Takes the change of the cluster that is asked into `subject`, in place of its notes. Where it is not clear which one that
+/// Takes the change of the cluster that is asked into `input`, in place of its notes. Where it is not clear which one that
 /// is, all keep their notes. `kafkas` are the names of all Kafkas of Strimzi, changed or not.
 pub fn select(
     found: Vec<ClusterDefaults>,
     kafkas: &BTreeSet<&str>,
     selector: Option<&TopicSelector>,
-    subject: &mut Subject,
+    input: &mut PlanInput,
 ) {
     let (selected, others): (Vec<_>, Vec<_>) = found
         .into_iter()
@@ -133,7 +133,7 @@ pub fn select(
     let is_its_note = |note: &PlanNote, name: &str| note.name == name && note.is_about_defaults;
     for other in others {
         let named = |label: &String| selector.is_some_and(|selector| selector.to_string().contains(label));
-        let notes = subject
+        let notes = input
             .notes
             .iter_mut()
             .filter(|note| is_its_note(note, &other.name));
@@ -148,9 +148,9 @@ pub fn select(
         .iter()
         .filter(|one| selected.iter().all(|other| other.name != one.name))
     {
-        subject.notes.retain(|note| !is_its_note(note, &one.name));
+        input.notes.retain(|note| !is_its_note(note, &one.name));
     }
-    subject
+    input
         .notes
         .extend(without_edits.iter().filter_map(ClusterDefaults::note));
     let Some(first) = selected.first() else { return };
@@ -163,11 +163,11 @@ pub fn select(
         let sentence = format!(
             "the defaults of several clusters are here; plan each with a --selector of {labels}, or with a path of its own"
         );
-        return subject.notes.push(PlanNote::new("the defaults", sentence));
+        return input.notes.push(PlanNote::new("the defaults", sentence));
     }
-    subject.notes.retain(|note| !is_its_note(note, &first.name));
-    subject
+    input.notes.retain(|note| !is_its_note(note, &first.name));
+    input
         .notes
         .extend(selected.iter().filter_map(ClusterDefaults::note));
-    subject.defaults = Some(first.change.clone());
+    input.defaults = Some(first.change.clone());
 }

@@ -8,7 +8,7 @@ use tidemark_core::units::MINUTE_MS;
 use tidemark_operator::resource::topic::Topic;
 
 use crate::plan::declared::{Declared, EarlierVersion};
-use crate::plan::question::{Question, TopicReplacement};
+use crate::plan::input::{PlanItem, TopicReplacement};
 
 const HELM_HOOK: &str = "helm.sh/hook";
 const ARGO_HOOK: &str = "argocd.argoproj.io/hook";
@@ -39,8 +39,8 @@ pub(crate) fn is_replaced_on_change(topic: &Topic) -> bool {
     topic.deletion_policy() == DeletionPolicy::Delete && options.is_some_and(|options| is_forced(options))
 }
 
-/// The question about a resource that leaves the files, if the tool that applies it keeps it.
-pub fn kept(gone: &Declared) -> Option<Question> {
+/// The item about a resource that leaves the files, if the tool that applies it keeps it.
+pub fn kept(gone: &Declared) -> Option<PlanItem> {
     let topic = &gone.topic;
     let annotation = |name| topic.annotations().get(name).map_or("", String::as_str);
     let is_disabled = |value: &str| value.eq_ignore_ascii_case("disabled");
@@ -77,7 +77,7 @@ pub fn kept(gone: &Declared) -> Option<Question> {
         "it is kept by {}; a tool that does not honour this deletes the topic",
         tools.join(" and by ")
     ));
-    Some(Question::Settled(gone.clone(), Box::new(verdict)))
+    Some(PlanItem::Settled(gone.clone(), Box::new(verdict)))
 }
 
 /// The annotations that make it a hook.
@@ -104,7 +104,7 @@ pub(crate) fn why_recurring(topic: &Topic) -> Option<String> {
 }
 
 /// The deletion that comes with a declaration, if it is or becomes a hook, or is replaced by force.
-pub(crate) fn replacement(declared: &Declared) -> Option<Question> {
+pub(crate) fn replacement(declared: &Declared) -> Option<PlanItem> {
     if let EarlierVersion::Was(was) = &declared.earlier
         && leaves_release(&was.topic, &declared.topic)
     {
@@ -121,7 +121,7 @@ pub(crate) fn replacement(declared: &Declared) -> Option<Question> {
                 line: declared.line,
                 ..(**was).clone()
             };
-            return Some(Question::Replaced(deleted, replacement));
+            return Some(PlanItem::Replaced(deleted, replacement));
         }
     }
     // The delay that counts is that of the resource in Kubernetes.
@@ -147,7 +147,7 @@ pub(crate) fn replacement(declared: &Declared) -> Option<Question> {
     if let EarlierVersion::Was(was) = &declared.earlier {
         deleted.topic.spec.topic_name = Some(was.topic.topic_name().to_owned());
     }
-    Some(Question::Replaced(deleted, replacement))
+    Some(PlanItem::Replaced(deleted, replacement))
 }
 
 fn leaves_release(was: &Topic, is: &Topic) -> bool {

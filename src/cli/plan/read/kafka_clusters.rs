@@ -17,7 +17,7 @@ use tidemark_operator::strimzi::check::add_defaults;
 
 use super::manifests::{DeploymentId, InvalidManifest, Read};
 use crate::plan::declared::{ClusterBinding, Declared, EarlierVersion, Origin};
-use crate::plan::question::{PlanNote, Question, Subject};
+use crate::plan::input::{PlanInput, PlanItem, PlanNote};
 
 /// The namespace that a manifest without one is read in, unless `--namespace` says where it is deployed.
 const UNKNOWN_NAMESPACE: &str = "default";
@@ -60,7 +60,7 @@ impl PlannedCluster {
     }
 
     /// Warns if it protects less after the change, and notes if the verdicts lack its readers and rules.
-    pub(super) fn report(&self, subject: &mut Subject) {
+    pub(super) fn report(&self, input: &mut PlanInput) {
         let Self { file, address, .. } = self;
         let none = KafkaClusterSpec::default();
         let spec =
@@ -68,18 +68,18 @@ impl PlannedCluster {
         let after = spec(self.after()).or_else(|| self.after.is_none().then_some(none));
         if let Some((before, after)) = spec(self.before()).zip(after) {
             let clauses = weakened(&before, &after).into_iter();
-            subject
+            input
                 .warnings
                 .extend(clauses.map(|clause| format!("{file}: {address}: {clause}")));
         }
         let is_missed = self.after.is_some() && self.after().is_none();
-        let is_noted = subject.notes.iter().any(|note| note.name == *address);
-        if is_missed && !is_noted && subject.questions.iter().any(Question::needs_check) {
+        let is_noted = input.notes.iter().any(|note| note.name == *address);
+        if is_missed && !is_noted && input.items.iter().any(PlanItem::needs_check) {
             let sentence = format!(
                 "{file}: {address} is not checked: its KafkaCluster is invalid or has sensitive values, so its readers \
                  and rules do not count"
             );
-            subject.notes.push(PlanNote::new(address, sentence));
+            input.notes.push(PlanNote::new(address, sentence));
         }
     }
 }
@@ -148,12 +148,12 @@ impl KafkaClusters {
     }
 
     /// The same for the manifests that a plan of Terraform applies.
-    pub(super) fn bind_planned(&self, question: &mut Question) {
+    pub(super) fn bind_planned(&self, item: &mut PlanItem) {
         let bind = |declared: &mut Declared| self.bind(&DeploymentId::Files, declared);
-        let (Question::Declared(declared)
-        | Question::Deleted(declared)
-        | Question::Replaced(declared, _)
-        | Question::Settled(declared, _)) = question;
+        let (PlanItem::Declared(declared)
+        | PlanItem::Deleted(declared)
+        | PlanItem::Replaced(declared, _)
+        | PlanItem::Settled(declared, _)) = item;
         if declared.address.is_none() {
             return;
         }
@@ -161,7 +161,7 @@ impl KafkaClusters {
         if let EarlierVersion::Was(earlier) = &mut declared.earlier {
             bind(earlier);
         }
-        if let Question::Replaced(_, replacement) = question {
+        if let PlanItem::Replaced(_, replacement) = item {
             replacement.created.iter_mut().for_each(|created| bind(created));
         }
     }
@@ -360,7 +360,7 @@ fn with_defaults(
 
 /// Warns of each KafkaCluster of the base that protects less after the change, and notes what is not checked of it.
 /// `is_bound` is whether its readers and rules count for the verdicts.
-pub(super) fn compare(base: Option<&Read>, now: &Read, is_bound: bool, subject: &mut Subject) {
+pub(super) fn compare(base: Option<&Read>, now: &Read, is_bound: bool, input: &mut PlanInput) {
     let namesake = |read: &'_ Read, (deployment, one): &(DeploymentId, WrittenCluster)| {
         let all = read
             .clusters
@@ -385,10 +385,10 @@ pub(super) fn compare(base: Option<&Read>, now: &Read, is_bound: bool, subject: 
         }
         if is.is_none() {
             let sentence = format!("--base: {} is removed, which is not checked", was.name());
-            subject.notes.push(PlanNote::new(&was.name(), sentence));
+            input.notes.push(PlanNote::new(&was.name(), sentence));
         }
     }
-    subject.warnings.extend(warnings);
+    input.warnings.extend(warnings);
     for after in &now.clusters {
         let (is, was) = (&after.1, base.and_then(|base| namesake(base, after)));
         let was = was.as_ref().map(|was| &was.manifest);
@@ -400,16 +400,16 @@ pub(super) fn compare(base: Option<&Read>, now: &Read, is_bound: bool, subject: 
             continue;
         };
         let sentence = format!("{}: {} is not checked: {why}", is.file, is.name());
-        subject.notes.push(PlanNote::new(&is.name(), sentence));
+        input.notes.push(PlanNote::new(&is.name(), sentence));
     }
 }
 
 /// What the operator does differently with the Topics that are planned, by KafkaCluster.
-pub(super) fn remarks(questions: &[Question], has_rules: bool) -> Vec<String> {
-    let manifests = questions
+pub(super) fn remarks(items: &[PlanItem], has_rules: bool) -> Vec<String> {
+    let manifests = items
         .iter()
-        .filter(|question| question.needs_check())
-        .map(Question::manifest);
+        .filter(|item| item.needs_check())
+        .map(PlanItem::manifest);
     let unrelated = manifests.clone().flat_map(|declared| &declared.unrelated_clusters).map(|name| {
         format!(
             "The readers and rules of KafkaCluster {name} are not checked for the Topics of other KafkaClusters; the \

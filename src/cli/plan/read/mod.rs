@@ -1,4 +1,4 @@
-//! Reads manifests, kustomizations and plans of Terraform. What a change touches becomes a question, is known to
+//! Reads manifests, kustomizations and plans of Terraform. What a change touches becomes an item, is known to
 //! be unrelated, or is named as not checked.
 use std::path::{Path, PathBuf};
 
@@ -15,7 +15,7 @@ use crate::output;
 use crate::output::job_log;
 use crate::output::shown_path;
 use crate::plan::declared::{ManifestError, Origin};
-use crate::plan::question::{PlanNote, Question, Subject};
+use crate::plan::input::{PlanInput, PlanItem, PlanNote};
 
 mod comparison;
 mod containers;
@@ -74,7 +74,7 @@ impl ManifestFlags {
         selector: Option<&TopicSelector>,
         namespace: &str,
         rules: Option<&ReaderRules>,
-    ) -> anyhow::Result<Subject> {
+    ) -> anyhow::Result<PlanInput> {
         let paths = self.files.iter().chain(&self.base);
         if paths.filter(|path| path.as_os_str() == STANDARD_INPUT).count() > 1 {
             bail!("standard input can be read once: name - for only one of --file and --base");
@@ -107,10 +107,10 @@ impl ManifestFlags {
             paths,
             selector,
         };
-        let mut subject = comparison.subject();
-        kafka_clusters::compare(comparison.has_base.then_some(&base), &now, on_kafka, &mut subject);
+        let mut input = comparison.input();
+        kafka_clusters::compare(comparison.has_base.then_some(&base), &now, on_kafka, &mut input);
         if self.strict_limits {
-            subject.errors.extend(limits::lowered(&base, &now));
+            input.errors.extend(limits::lowered(&base, &now));
         }
         // A path that the change removes has been read in the base.
         let is_removed = paths.is_some() && base.absent.is_empty();
@@ -128,46 +128,46 @@ impl ManifestFlags {
                     format!("{path} is not checked: there is no such file or directory"),
                 )
             };
-            subject.notes.push(note);
+            input.notes.push(note);
         }
         terraform::add(
             &now.terraform,
             options,
             selector,
-            &mut subject,
-            |mut found, subject| {
+            &mut input,
+            |mut found, input| {
                 if on_kafka {
                     found.extend(defaults::of_manifests(&now, comparison.has_base.then_some(&base)));
                     let kafkas = now.kafkas.iter().map(|(_, kafka)| kafka.name.as_str());
-                    defaults::select(found, &kafkas.collect(), selector, subject);
+                    defaults::select(found, &kafkas.collect(), selector, input);
                 }
             },
         );
         if on_kafka {
-            for question in &mut subject.questions {
-                clusters.bind_planned(question);
+            for item in &mut input.items {
+                clusters.bind_planned(item);
             }
         }
-        planned.iter().for_each(|cluster| cluster.report(&mut subject));
-        if subject.defaults.is_some() {
+        planned.iter().for_each(|cluster| cluster.report(&mut input));
+        if input.defaults.is_some() {
             let declared = now.valid.values().map(|valid| &valid.declared);
             let selected =
                 declared.filter(|declared| selector.is_none_or(|selector| selector.selects(declared)));
-            selected.for_each(|declared| subject.note_readers(declared));
+            selected.for_each(|declared| input.note_readers(declared));
         }
-        let in_plans = subject.questions.iter().map(Question::manifest);
+        let in_plans = input.items.iter().map(PlanItem::manifest);
         let in_plans = in_plans.filter(|manifest| manifest.address.is_some());
         let in_files = now.valid.values().map(|valid| &valid.declared);
         let in_base = base.valid.values().map(|valid| &valid.declared);
         let all = in_files.clone().chain(in_plans.clone()).chain(in_base);
         let is_known = selector.is_none_or(|selector| selector.is_known_to(all));
         let kafkas = selector::strimzi_clusters(in_files.chain(in_plans));
-        selector::select(selector, is_known, &kafkas, &mut subject);
+        selector::select(selector, is_known, &kafkas, &mut input);
         match on_kafka {
-            true => subject.remarks = kafka_clusters::remarks(&subject.questions, rules.is_some()),
-            false => keep_to_topics(&mut subject),
+            true => input.remarks = kafka_clusters::remarks(&input.items, rules.is_some()),
+            false => keep_to_topics(&mut input),
         }
-        Ok(subject)
+        Ok(input)
     }
 
     /// The path of the base and that of the manifests, where there is one of each.
@@ -209,24 +209,24 @@ impl ManifestFlags {
     }
 }
 
-/// Makes an error of each question that only a Kafka cluster can answer; of a plan of Terraform, one error.
-fn keep_to_topics(subject: &mut Subject) {
+/// Makes an error of each item that only a Kafka cluster can answer; of a plan of Terraform, one error.
+fn keep_to_topics(input: &mut PlanInput) {
     const CURE: &str = "no Kafka cluster is given; name it with `tidemark plan --kafka HOST:PORT`";
     let mut plan = None;
-    for question in std::mem::take(&mut subject.questions) {
-        match question.manifest().origin {
-            Origin::KafkaTopic if question.needs_check() => {
+    for item in std::mem::take(&mut input.items) {
+        match item.manifest().origin {
+            Origin::KafkaTopic if item.needs_check() => {
                 let why = format!("it is a KafkaTopic of Strimzi, and {CURE}");
-                subject.errors.push(question.error(&why));
+                input.errors.push(item.error(&why));
             }
-            Origin::Terraform(_) if !matches!(question, Question::Settled(..)) => {
-                plan = Some(question.manifest().file.clone());
+            Origin::Terraform(_) if !matches!(item, PlanItem::Settled(..)) => {
+                plan = Some(item.manifest().file.clone());
             }
-            _ => subject.questions.push(question),
+            _ => input.items.push(item),
         }
     }
     if let Some(file) = plan {
         let message = format!("is a plan of Terraform that changes topics, and {CURE}");
-        subject.errors.push(ManifestError::new(&file, 0, message));
+        input.errors.push(ManifestError::new(&file, 0, message));
     }
 }

@@ -14,7 +14,7 @@ use tidemark_operator::resource::kafka_topic::CLUSTER_LABEL;
 use crate::output;
 use crate::output::job_log;
 use crate::plan::declared::{Declared, Origin};
-use crate::plan::question::{PlanNote, Subject};
+use crate::plan::input::{PlanInput, PlanNote};
 
 /// The label by which `deploy/` assigns Topics to engines.
 pub(crate) const ENGINE_LABEL: &str = "tidemark.dev/engine";
@@ -145,33 +145,33 @@ pub(crate) fn strimzi_clusters<'a>(manifests: impl Iterator<Item = &'a Declared>
         .collect()
 }
 
-/// Keeps the questions about selected Topics; the others are noted. Without a selector, a Topic that names an engine
+/// Keeps the items about selected Topics; the others are noted. Without a selector, a Topic that names an engine
 /// is an error, and so is a KafkaTopic if there are also `clusters` other than its own. See [`TopicSelector::is_known_to`] for `is_known`.
 pub fn select(
     selector: Option<&TopicSelector>,
     is_known: bool,
     clusters: &BTreeSet<String>,
-    subject: &mut Subject,
+    input: &mut PlanInput,
 ) {
-    let Subject {
-        questions: selected,
+    let PlanInput {
+        items: selected,
         errors,
         notes,
         ..
-    } = subject;
+    } = input;
     let mut left_out = 0;
-    for question in std::mem::take(selected) {
-        let (topic, file) = (&question.manifest().topic, &question.manifest().file);
+    for item in std::mem::take(selected) {
+        let (topic, file) = (&item.manifest().topic, &item.manifest().file);
         let name = topic.name_any();
-        let own = match question.manifest().origin {
+        let own = match item.manifest().origin {
             Origin::KafkaTopic => topic.labels().get(CLUSTER_LABEL),
             _ => None,
         };
         let other = own.and_then(|own| clusters.iter().find(|other| *other != own));
         match selector {
             // The topics of a Terraform provider have no labels, and were selected by their cluster.
-            _ if matches!(question.manifest().origin, Origin::Terraform(_)) => selected.push(question),
-            Some(selector) if !selector.selects(question.manifest()) => {
+            _ if matches!(item.manifest().origin, Origin::Terraform(_)) => selected.push(item),
+            Some(selector) if !selector.selects(item.manifest()) => {
                 let note = format!("{name} ({file}) is not planned: its labels do not match {selector}");
                 output::note(&job_log::inert(&note));
                 left_out += 1;
@@ -181,15 +181,15 @@ pub fn select(
                 let why = format!(
                     "it is for the Kafka {own} and others are for {other}; plan each with --selector {CLUSTER_LABEL}=NAME"
                 );
-                errors.push(question.error(&why));
+                errors.push(item.error(&why));
             }
             None if topic.labels().contains_key(ENGINE_LABEL) && topic.cluster().is_none() => {
                 let why = format!(
                     "it has the label {ENGINE_LABEL}; pass the --selector of the engine that is asked"
                 );
-                errors.push(question.error(&why));
+                errors.push(item.error(&why));
             }
-            _ => selected.push(question),
+            _ => selected.push(item),
         }
     }
     if let Some(selector) = selector.filter(|_| left_out > 0) {

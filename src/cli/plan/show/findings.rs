@@ -2,8 +2,8 @@
 use tidemark_core::telemetry::text;
 
 use crate::plan::declared::ManifestError;
+use crate::plan::input::{PlanInput, PlanNote};
 use crate::plan::planned::{self, Planned};
-use crate::plan::question::{PlanNote, Subject};
 
 /// The most names of unchecked things that a heading lists.
 const MAX_NAMED: usize = 3;
@@ -29,12 +29,12 @@ pub(crate) const PINNING: &str = "Give the blocked topics today's value as an ov
 
 impl PlanOutput {
     /// What there is to say before anything is asked.
-    pub(crate) fn for_subject(subject: &Subject) -> Self {
+    pub(crate) fn for_input(input: &PlanInput) -> Self {
         Self {
-            errors: subject.errors.clone(),
-            notes: subject.notes.clone(),
-            warnings: subject.warnings.clone(),
-            remarks: subject.remarks.clone(),
+            errors: input.errors.clone(),
+            notes: input.notes.clone(),
+            warnings: input.warnings.clone(),
+            remarks: input.remarks.clone(),
             ..Self::default()
         }
     }

@@ -5,7 +5,7 @@ use tidemark_core::contract::Attention;
 use tidemark_core::decision::{NOT_ATOMIC, WITHOUT_COMMITS};
 
 use super::trim;
-use crate::plan::ask::kafka::EXPIRED_GROUPS;
+use crate::plan::evaluate::kafka::EXPIRED_GROUPS;
 use crate::plan::planned::Planned;
 
 /// Topics that are named before a sentence.

@@ -1,16 +1,16 @@
 //! Why the oldest bytes of a topic are still on disk, when they will go, and the one step that makes it sooner.
 //!
-//! `cause` answers for one log, `step` finds what frees most, and `words` has the sentences. On the engine the segments
+//! `cause` answers for one log, `step` finds what frees most, and `render` has the sentences. On the engine the segments
 //! are known and the answer is exact. On a Kafka cluster bytes and times are bounds.
 mod cause;
+mod render;
 mod step;
-mod words;
 
 use std::collections::BTreeMap;
 
+pub(super) use render::{COMPACTION_CURE, FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
 use serde::{Deserialize, Serialize};
 pub use step::{FreeingStep, MIN_DIAGNOSED_BYTES};
-pub(super) use words::{COMPACTION_CURE, FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
 
 use self::step::{Examined, floors_ms};
 use super::TopicSurvey;
@@ -190,7 +190,7 @@ impl Diagnosis {
             kept_by: cause.kept_by,
             partition: partition.partition,
             until_ms: cause.until_ms,
-            summary: words::summary(topic, partition, cause.kept_by),
+            summary: render::summary(topic, partition, cause.kept_by),
             due_bytes: due.fold(0, i64::saturating_add),
             step,
             no_step,

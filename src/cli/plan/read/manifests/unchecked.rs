@@ -6,7 +6,7 @@ use tidemark_core::telemetry::text::{escaped, shell_word};
 use tidemark_operator::resource::document::{self, Node, Value};
 use tidemark_operator::source::directory::scan;
 
-use crate::plan::question::PlanNote;
+use crate::plan::input::PlanNote;
 use crate::plan::read::terraform::document as terraform;
 
 pub(crate) const THE_DOCUMENT: &str = "the document";

@@ -8,7 +8,7 @@ use tidemark_core::telemetry::text;
 
 use super::change::{TerraformAction, TerraformChange};
 use crate::plan::declared::ManifestError;
-use crate::plan::question::{PlanNote, Subject};
+use crate::plan::input::{PlanInput, PlanNote};
 use crate::plan::read::selector::{self, ADDRESS, TopicSelector};
 
 const PROVIDER: &str = "provider";
@@ -77,7 +77,7 @@ impl TerraformChange<'_> {
 pub fn select<'a>(
     mut changes: Vec<TerraformChange<'a>>,
     selector: Option<&TopicSelector>,
-    subject: &mut Subject,
+    input: &mut PlanInput,
 ) -> Vec<TerraformChange<'a>> {
     let Some(file) = changes.first().map(|change| change.file) else {
         return changes;
@@ -101,7 +101,7 @@ pub fn select<'a>(
                     false => choices(&changes),
                 }
             );
-            subject.errors.push(ManifestError::new(file, 0, message));
+            input.errors.push(ManifestError::new(file, 0, message));
             return Vec::new();
         }
         changes.retain(|change| !is_left_out(change));
@@ -109,7 +109,7 @@ pub fn select<'a>(
             let sentence = format!(
                 "the changes of {left_out} more topics are not checked, because of the selector {selector}"
             );
-            subject.notes.push(PlanNote {
+            input.notes.push(PlanNote {
                 passes_strict: true,
                 ..PlanNote::new("other clusters", sentence)
             });
@@ -120,7 +120,7 @@ pub fn select<'a>(
         let Some(error) = declared_twice(&changes) else {
             return changes;
         };
-        subject.errors.push(error);
+        input.errors.push(error);
         return Vec::new();
     }
     if changes.iter().any(|change| change.action.changes()) {
@@ -128,7 +128,7 @@ pub fn select<'a>(
             "has topics of {count} clusters, and one is asked; {}",
             choices(&changes)
         );
-        subject.errors.push(ManifestError::new(file, 0, message));
+        input.errors.push(ManifestError::new(file, 0, message));
     }
     Vec::new()
 }

@@ -15,7 +15,7 @@ use super::document::{MAX_RESOURCE_BYTES, ResourceChange, has_true};
 use super::error::ChangeError;
 use super::others;
 use crate::plan::declared::{Declared, EarlierVersion, ManifestError};
-use crate::plan::question::{PlanNote, Question, Subject, TopicReplacement};
+use crate::plan::input::{PlanInput, PlanItem, PlanNote, TopicReplacement};
 use crate::plan::read::kafka_clusters::PlannedCluster;
 use crate::plan::read::manifests::{self, ValidManifest};
 
@@ -168,14 +168,14 @@ impl<'a> ManifestChange<'a> {
         }
     }
 
-    pub fn add_to(&self, options: ReadOptions<'_>, subject: &mut Subject) {
-        if let Err(why) = self.questions(options, subject) {
+    pub fn add_to(&self, options: ReadOptions<'_>, input: &mut PlanInput) {
+        if let Err(why) = self.items(options, input) {
             let message = format!("{} is not planned: {why}", text::name(&self.address));
-            subject.errors.push(ManifestError::new(self.file, 0, message));
+            input.errors.push(ManifestError::new(self.file, 0, message));
         }
     }
 
-    fn questions(&self, options: ReadOptions<'_>, subject: &mut Subject) -> Result<(), ChangeError> {
+    fn items(&self, options: ReadOptions<'_>, input: &mut PlanInput) -> Result<(), ChangeError> {
         if self.action == TerraformAction::Unknown {
             return Err(ChangeError::UnknownAction);
         }
@@ -202,10 +202,10 @@ impl<'a> ManifestChange<'a> {
                     created: Some(Box::new(after.declared)),
                     way_out: None,
                 };
-                subject.questions.push(Question::Replaced(deleted, replacement));
+                input.items.push(PlanItem::Replaced(deleted, replacement));
             }
             (deleted, after) => {
-                subject.questions.extend(deleted.map(Question::Deleted));
+                input.items.extend(deleted.map(PlanItem::Deleted));
                 let Some(after) = after else { return Ok(()) };
                 if let Some(why) = after.not_applied {
                     let address = text::name(&self.address);
@@ -213,11 +213,11 @@ impl<'a> ManifestChange<'a> {
                         "{}: {address} is not checked: Strimzi does not apply it while {why}",
                         self.file
                     );
-                    subject.notes.push(PlanNote::new(&address, sentence));
+                    input.notes.push(PlanNote::new(&address, sentence));
                     return Ok(());
                 }
                 let was = before.filter(|was| !self.action.deletes() || is_topic(was, &after.declared));
-                subject.questions.push(Question::Declared(Declared {
+                input.items.push(PlanItem::Declared(Declared {
                     former_owner: was.as_ref().and_then(|was| was.desired.owner.clone()),
                     earlier: was.map_or(EarlierVersion::Absent, |was| EarlierVersion::Was(Box::new(was))),
                     ..after.declared

@@ -1,4 +1,4 @@
-//! The questions that plans of Terraform and OpenTofu raise. Their actions decide, not their diffs: any deletion
+//! The items that plans of Terraform and OpenTofu raise. Their actions decide, not their diffs: any deletion
 //! deletes the topic that the resource had, whatever else creates one of that name.
 use std::collections::{HashMap, HashSet};
 
@@ -18,7 +18,7 @@ use super::kafka_clusters::PlannedCluster;
 use super::manifests::TerraformFile;
 use super::selector::TopicSelector;
 use crate::plan::declared::{ManifestError, TopicPresence};
-use crate::plan::question::{PlanNote, Question, Subject, TopicReplacement};
+use crate::plan::input::{PlanInput, PlanItem, PlanNote, TopicReplacement};
 
 mod change;
 mod clusters;
@@ -34,23 +34,21 @@ pub fn add(
     plans: &[TerraformFile],
     options: ReadOptions<'_>,
     selector: Option<&TopicSelector>,
-    subject: &mut Subject,
-    select_defaults: impl FnOnce(Vec<ClusterDefaults>, &mut Subject),
+    input: &mut PlanInput,
+    select_defaults: impl FnOnce(Vec<ClusterDefaults>, &mut PlanInput),
 ) {
     let mut found = FoundChanges::default();
     for TerraformFile { file, source, .. } in plans {
         let read = source.text().map_err(DocumentError::Unreadable).and_then(|text| {
-            PlanDocument::read_each(&text, |document| found.add(file, &document, options, subject))
+            PlanDocument::read_each(&text, |document| found.add(file, &document, options, input))
         });
         if let Err(error) = read {
-            subject
-                .errors
-                .push(ManifestError::new(file, 0, error.to_string()));
+            input.errors.push(ManifestError::new(file, 0, error.to_string()));
         }
     }
-    select_defaults(found.defaults, subject);
-    let mut changes = clusters::select(found.topics, selector, subject);
-    let is_unchecked = |address: &String| subject.notes.iter().any(|note| note.name == *address);
+    select_defaults(found.defaults, input);
+    let mut changes = clusters::select(found.topics, selector, input);
+    let is_unchecked = |address: &String| input.notes.iter().any(|note| note.name == *address);
     if let Some(address) = found.reaching_all_topics.into_iter().find(is_unchecked) {
         // "Changes nothing" would not be true of these.
         let count = changes.len();
@@ -59,14 +57,14 @@ pub fn add(
             let what = if count == 1 { "topic" } else { "topics" };
             let name = format!("{count} other {what}");
             let sentence = format!("what {address} does to {name} of the plan is not checked");
-            subject.notes.push(PlanNote::new(&name, sentence));
+            input.notes.push(PlanNote::new(&name, sentence));
         }
     }
     let plan = TerraformChanges::new(&changes, selector.is_some_and(|selector| !selector.selects_all()));
     for change in &changes {
-        match plan.question(change) {
-            Ok(question) => subject.questions.extend(question),
-            Err(why) => subject.errors.push(change.error(&why)),
+        match plan.item(change) {
+            Ok(item) => input.items.extend(item),
+            Err(why) => input.errors.push(change.error(&why)),
         }
     }
 }
@@ -103,7 +101,7 @@ impl<'a> FoundChanges<'a> {
         file: &'a str,
         document: &PlanDocument<'_>,
         options: ReadOptions<'_>,
-        subject: &mut Subject,
+        input: &mut PlanInput,
     ) {
         let configuration = document.configuration();
         for entry in document.changes() {
@@ -115,20 +113,20 @@ impl<'a> FoundChanges<'a> {
                     Err(_) if !TerraformAction::parse(&entry.change.actions).changes() => {}
                     Err(why) => {
                         let message = format!("{address} is not planned: {why}");
-                        subject.errors.push(ManifestError::new(file, 0, message));
+                        input.errors.push(ManifestError::new(file, 0, message));
                     }
                 }
             } else if let Some(manifest) = ManifestChange::from_entry(file, entry) {
-                manifest.add_to(options, subject);
+                manifest.add_to(options, input);
             } else if ManifestChange::changes_cluster(file, entry) {
                 let sentence = format!(
                     "{file}: {address} is not checked: it changes a KafkaCluster, which may affect topics that the plan \
                      does not change"
                 );
-                subject.notes.push(PlanNote::new(&address, sentence));
+                input.notes.push(PlanNote::new(&address, sentence));
             } else if let Some(unchecked) = UncheckedResource::from_entry(entry, &facts) {
                 let sentence = format!("{file}: {address} is not checked: {}", unchecked.why);
-                subject.notes.push(PlanNote {
+                input.notes.push(PlanNote {
                     is_about_defaults: unchecked.is_about_defaults,
                     ..PlanNote::new(&address, sentence)
                 });
@@ -140,7 +138,7 @@ impl<'a> FoundChanges<'a> {
         if !document.deferred_changes.is_empty() {
             let sentence =
                 format!("{file}: its deferred changes are not checked: only a later plan has their values");
-            subject.notes.push(PlanNote::new("deferred changes", sentence));
+            input.notes.push(PlanNote::new("deferred changes", sentence));
         }
     }
 }
@@ -172,14 +170,14 @@ impl<'a> TerraformChanges<'a> {
     }
 
     /// `None` for a creation that the deletion of its topic speaks for.
-    fn question(&self, change: &TerraformChange<'_>) -> Result<Option<Question>, ChangeError> {
+    fn item(&self, change: &TerraformChange<'_>) -> Result<Option<PlanItem>, ChangeError> {
         let presence = match change.cluster() {
             None if self.has_selection => TopicPresence::Possible,
             _ => TopicPresence::Expected,
         };
         let unchanged = |message: &str| {
             let existing = change.existing(presence)?;
-            Ok::<_, ChangeError>(Question::settled(
+            Ok::<_, ChangeError>(PlanItem::settled(
                 existing,
                 Outcome::Unchanged,
                 message.to_owned(),
@@ -188,7 +186,7 @@ impl<'a> TerraformChanges<'a> {
         Ok(Some(match change.action {
             TerraformAction::Keep => unchanged("the plan does not change it")?,
             TerraformAction::Forget => unchanged("the resource is forgotten; the topic stays as it is")?,
-            TerraformAction::Update => Question::Declared(change.updated()?),
+            TerraformAction::Update => PlanItem::Declared(change.updated()?),
             TerraformAction::Create
                 if change
                     .name_after()
@@ -197,16 +195,16 @@ impl<'a> TerraformChanges<'a> {
                 change.created()?;
                 return Ok(None);
             }
-            TerraformAction::Create if is_whole(change) => Question::Declared(change.created()?),
+            TerraformAction::Create if is_whole(change) => PlanItem::Declared(change.created()?),
             TerraformAction::Create => {
                 let message = "topic would be created; some of its values are known only after the apply";
-                Question::settled(change.created()?, Outcome::Applied, message.to_owned())
+                PlanItem::settled(change.created()?, Outcome::Applied, message.to_owned())
             }
             TerraformAction::Delete | TerraformAction::Replace => {
                 let deleted = change.existing(presence)?;
                 match self.replacement(change, deleted.topic.topic_name())? {
-                    Some(replacement) => Question::Replaced(deleted, replacement),
-                    None => Question::Deleted(deleted),
+                    Some(replacement) => PlanItem::Replaced(deleted, replacement),
+                    None => PlanItem::Deleted(deleted),
                 }
             }
             TerraformAction::Unknown => return Err(ChangeError::UnknownAction),

@@ -18,7 +18,7 @@ use super::operator_rules;
 use super::planner::Planner;
 use super::settings::SettingsPlanner;
 use crate::plan::declared::Declared;
-use crate::plan::question::Question;
+use crate::plan::input::PlanItem;
 
 const NEEDS_ENGINE: &str = "a deletion is planned by a running engine only; name one with --control";
 
@@ -48,8 +48,8 @@ impl<S: Storage> Planner for RunningEngine<'_, S> {
         Ok(preview::deletion(self.0, &deleted.topic, Some(&deleted.desired.readers)).await?)
     }
 
-    fn cannot_plan(&self, question: &Question) -> Option<String> {
-        on_a_cluster(question)
+    fn cannot_plan(&self, item: &PlanItem) -> Option<String> {
+        on_a_cluster(item)
     }
 }
 
@@ -64,8 +64,8 @@ impl<S: Storage> SettingsPlanner for RunningEngine<'_, S> {
 }
 
 /// An engine knows nothing of the readers on a Kafka cluster.
-fn on_a_cluster(question: &Question) -> Option<String> {
-    let (_, cluster) = question.manifest().topic.cluster()?;
+fn on_a_cluster(item: &PlanItem) -> Option<String> {
+    let (_, cluster) = item.manifest().topic.cluster()?;
     Some(format!(
         "it is on the KafkaCluster {cluster}; plan it with --kafka HOST:PORT, and leave it out here by --file or --selector"
     ))
@@ -97,9 +97,9 @@ impl Planner for AtRest {
         bail!("{}: {NEEDS_ENGINE}", deleted.topic.topic_name())
     }
 
-    fn cannot_plan(&self, question: &Question) -> Option<String> {
-        let is_deletion = matches!(question, Question::Deleted(_) | Question::Replaced(..));
-        on_a_cluster(question).or_else(|| is_deletion.then(|| NEEDS_ENGINE.to_owned()))
+    fn cannot_plan(&self, item: &PlanItem) -> Option<String> {
+        let is_deletion = matches!(item, PlanItem::Deleted(_) | PlanItem::Replaced(..));
+        on_a_cluster(item).or_else(|| is_deletion.then(|| NEEDS_ENGINE.to_owned()))
     }
 }
 

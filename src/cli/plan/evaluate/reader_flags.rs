@@ -13,8 +13,8 @@ use super::planner::Planner;
 use crate::flags::readers::ReaderFlags;
 use crate::flags::rules::{self, RulesFile};
 use crate::plan::declared::{Declared, Origin};
+use crate::plan::input::{PlanInput, PlanItem};
 use crate::plan::planned::Planned;
-use crate::plan::question::{Question, Subject};
 
 /// What the command line says about readers.
 #[derive(Debug)]
@@ -33,17 +33,13 @@ impl<'a> GivenReaders<'a> {
         })
     }
 
-    /// Names the patterns of the file that match neither these topics nor those of the subject.
+    /// Names the patterns of the file that match neither these topics nor those of the input.
     pub(crate) async fn note_unmatched(
         &self,
-        subject: &Subject,
+        input: &PlanInput,
         topics: impl Future<Output = Option<Vec<String>>>,
     ) {
-        let planned = subject
-            .questions
-            .iter()
-            .flat_map(Question::topics)
-            .map(str::to_owned);
+        let planned = input.items.iter().flat_map(PlanItem::topics).map(str::to_owned);
         self.note_unmatched_by(async { Some(topics.await?.into_iter().chain(planned).collect()) })
             .await;
     }
@@ -232,8 +228,8 @@ impl<P: Planner> Planner for WithReaderFlags<'_, P> {
         Ok(compared(flagged, plain, deleted))
     }
 
-    fn cannot_plan(&self, question: &Question) -> Option<String> {
-        self.planner.cannot_plan(question)
+    fn cannot_plan(&self, item: &PlanItem) -> Option<String> {
+        self.planner.cannot_plan(item)
     }
 }
 

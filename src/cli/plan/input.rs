@@ -1,4 +1,4 @@
-//! What a plan is asked, and what is said of the rest.
+//! The input of a plan: the items to evaluate, and the notes on the rest.
 use std::collections::BTreeMap;
 
 use tidemark_core::contract::{Outcome, ReadersPolicy, SettingChange, Verdict, WhenNone};
@@ -13,7 +13,7 @@ use super::planned::{Planned, WrittenIn};
 
 /// A topic to plan.
 #[derive(Debug)]
-pub enum Question {
+pub enum PlanItem {
     /// It is declared like this.
     Declared(Declared),
     /// Its resource is deleted, which was declared like this.
@@ -46,7 +46,7 @@ impl TopicReplacement {
     }
 }
 
-impl Question {
+impl PlanItem {
     pub fn settled(declared: Declared, outcome: Outcome, message: String) -> Self {
         Self::Settled(declared, Box::new(Verdict::of(outcome, Reason::Applied, message)))
     }
@@ -199,8 +199,8 @@ impl PlanNote {
 
 /// What is asked about, and what is to be said of the rest.
 #[derive(Debug, Default)]
-pub struct Subject {
-    pub questions: Vec<Question>,
+pub struct PlanInput {
+    pub items: Vec<PlanItem>,
     pub errors: Vec<ManifestError>,
     pub notes: Vec<PlanNote>,
     /// About the KafkaClusters that protect less after the change.
@@ -212,7 +212,7 @@ pub struct Subject {
     pub declared_readers: BTreeMap<String, ReadersPolicy>,
 }
 
-impl Subject {
+impl PlanInput {
     /// Adds to [`Self::declared_readers`], of a Kafka cluster. Of two manifests of a topic, the stricter counts.
     pub(crate) fn note_readers(&mut self, Declared { topic, desired, .. }: &Declared) {
         let readers = ManifestVersion { topic, desired }.readers();
@@ -224,8 +224,8 @@ impl Subject {
 
     /// Gives `readers.whenNone` the default that it has on a Kafka cluster.
     pub(crate) fn refuse_without_readers(&mut self) {
-        for question in &mut self.questions {
-            if let Question::Declared(declared) = question {
+        for item in &mut self.items {
+            if let PlanItem::Declared(declared) = item {
                 let own = declared
                     .topic
                     .spec
@@ -239,6 +239,6 @@ impl Subject {
 
     /// Whether there is nothing to ask, because no manifest is valid.
     pub(crate) fn has_only_errors(&self) -> bool {
-        self.questions.is_empty() && self.defaults.is_none() && !self.errors.is_empty()
+        self.items.is_empty() && self.defaults.is_none() && !self.errors.is_empty()
     }
 }

@@ -26,8 +26,8 @@ use crate::plan::declared::{Declared, EarlierVersion, Origin, Resets};
 use crate::plan::defaults::{
     DefaultEdit, DefaultsChange, EditedIn, deciding, inherited, inherited_after_fallback,
 };
+use crate::plan::input::{PlanInput, PlanItem, PlanNote};
 use crate::plan::planned::Planned;
-use crate::plan::question::{PlanNote, Question, Subject};
 use crate::plan::show::shared;
 
 /// New defaults of the brokers.
@@ -232,18 +232,18 @@ fn comes_to_inherit(declared: &Declared, overrides: &Overrides, key: &str) -> bo
     !declared.desired.config.contains_key(key) && (is_removed || !overrides.contains_key(key))
 }
 
-/// Plans the defaults of `subject` on these topics. A topic that the subject also changes has no verdict here: its question
+/// Plans the defaults of `input` on these topics. A topic that the input also changes has no verdict here: its item
 /// gets the new default as a setting, so that the two are judged together.
 ///
 /// # Errors
 /// Storage cannot be asked.
 pub async fn plan<P: SettingsPlanner>(
     planner: &P,
-    subject: &mut Subject,
+    input: &mut PlanInput,
     topics: &[String],
     readers: &GivenReaders<'_>,
 ) -> anyhow::Result<PlannedDefaults> {
-    let Some(change) = subject.defaults.clone() else {
+    let Some(change) = input.defaults.clone() else {
         return Ok(PlannedDefaults::default());
     };
     let mut keys = change.keys();
@@ -252,15 +252,15 @@ pub async fn plan<P: SettingsPlanner>(
         keys.extend(keys::topic_key(RETENTION_MS));
     }
     let brokers = planner.broker_defaults(&keys, topics).await?;
-    let mut questions: HashMap<String, usize> = HashMap::new();
-    for (index, question) in subject.questions.iter().enumerate() {
-        let stays = matches!(question, Question::Settled(..))
-            || (matches!(question, Question::Deleted(deleted) if preview::kept(&deleted.topic).is_some()));
-        questions.extend((!stays).then(|| (question.manifest().topic.topic_name().to_owned(), index)));
+    let mut items: HashMap<String, usize> = HashMap::new();
+    for (index, item) in input.items.iter().enumerate() {
+        let stays = matches!(item, PlanItem::Settled(..))
+            || (matches!(item, PlanItem::Deleted(deleted) if preview::kept(&deleted.topic).is_some()));
+        items.extend((!stays).then(|| (item.manifest().topic.topic_name().to_owned(), index)));
     }
     let done = Arc::new(AtomicUsize::new(0));
     let _progress = progress(Arc::clone(&done), topics.len());
-    let asked: &Subject = subject;
+    let asked: &PlanInput = input;
     let plan_topic = async |topic: &String| {
         let replicas = planner.brokers_of(topic);
         let mut new: Vec<_> = keys
@@ -276,11 +276,11 @@ pub async fn plan<P: SettingsPlanner>(
         let Some(mut desired) = in_force else {
             return anyhow::Ok(TopicPlan::Unchanged);
         };
-        if let Some(index) = questions.get(topic) {
+        if let Some(index) = items.get(topic) {
             // Until the brokers have a higher default, the present one holds.
             new.retain(|new| !keeps_as_long(new.key, new.former.as_deref(), Some(&new.value)));
-            let declared = match &asked.questions[*index] {
-                Question::Declared(declared) => declared,
+            let declared = match &asked.items[*index] {
+                PlanItem::Declared(declared) => declared,
                 _ => return Ok(TopicPlan::Unchanged),
             };
             let gets_override = |new: &NewDefault| {
@@ -323,12 +323,12 @@ pub async fn plan<P: SettingsPlanner>(
     };
     let plans = stream::iter(topics).map(plan_topic).buffered(P::TOPICS_AT_A_TIME);
     let plans: Vec<TopicPlan> = plans.try_collect().await?;
-    Ok(gather(plans, subject, brokers.remarks(&change), topics.len()))
+    Ok(gather(plans, input, brokers.remarks(&change), topics.len()))
 }
 
 enum TopicPlan {
     Unchanged,
-    /// The question of this number is to be asked with these settings too. With the topic, if an override that is new
+    /// The item of this number is to be asked with these settings too. With the topic, if an override that is new
     /// keeps a lower default from it.
     Joined(usize, Overrides, Option<String>),
     /// With the overrides that keep the topic as it is.
@@ -343,7 +343,7 @@ fn values(new: &[NewDefault]) -> Overrides {
 
 fn gather(
     plans: Vec<TopicPlan>,
-    subject: &mut Subject,
+    input: &mut PlanInput,
     remarks: Vec<String>,
     count: usize,
 ) -> PlannedDefaults {
@@ -353,7 +353,7 @@ fn gather(
     };
     let (mut joined, mut racing) = (0, Vec::new());
     let mut declared: BTreeMap<Overrides, Vec<String>> = BTreeMap::new();
-    let is_strimzi = subject
+    let is_strimzi = input
         .defaults
         .as_ref()
         .is_some_and(|change| change.edited_in == EditedIn::Strimzi);
@@ -363,13 +363,12 @@ fn gather(
             TopicPlan::Joined(index, settings, races) => {
                 racing.extend(races);
                 joined += usize::from(!settings.is_empty());
-                if let Question::Declared(question) = &mut subject.questions[index] {
-                    question.desired.config.extend(settings);
+                if let PlanItem::Declared(item) = &mut input.items[index] {
+                    item.desired.config.extend(settings);
                 }
             }
             TopicPlan::Own(planned, pins) => {
-                if planned.is_refused()
-                    && (is_strimzi || subject.declared_readers.contains_key(&planned.topic))
+                if planned.is_refused() && (is_strimzi || input.declared_readers.contains_key(&planned.topic))
                 {
                     declared.entry(pins).or_default().push(text::name(&planned.topic));
                 } else if planned.is_refused() {
@@ -381,8 +380,8 @@ fn gather(
     }
     // "The plan does not change it" is not true of these.
     let inheriting: BTreeSet<&str> = all.planned.iter().map(|one| one.topic.as_str()).collect();
-    subject.questions.retain(|question| {
-        !matches!(question, Question::Settled(settled, verdict) if verdict.verdict == Outcome::Unchanged && inheriting.contains(settled.topic.topic_name()))
+    input.items.retain(|item| {
+        !matches!(item, PlanItem::Settled(settled, verdict) if verdict.verdict == Outcome::Unchanged && inheriting.contains(settled.topic.topic_name()))
     });
     match inheriting.len() + joined {
         0 if !all.remarks.is_empty() => {}
@@ -396,7 +395,7 @@ fn gather(
              checked; merge the override first",
             shared::topics(&racing)
         );
-        subject
+        input
             .notes
             .push(PlanNote::new("the order of default and override", sentence));
     }

@@ -15,8 +15,8 @@ use tidemark_operator::resource::strimzi::is_managed;
 use super::operator_rules::ClaimedNames;
 use crate::output::progress_line::ProgressLine;
 use crate::plan::declared::{ClusterBinding, Declared, ManifestError, Origin};
+use crate::plan::input::{PlanItem, TopicReplacement};
 use crate::plan::planned::Planned;
-use crate::plan::question::{Question, TopicReplacement};
 
 /// Topics that are planned at a time.
 pub(super) const MAX_CONCURRENT_PLANS: usize = 8;
@@ -32,8 +32,8 @@ pub trait Planner: Sized {
     /// The verdict on a Topic that is deleted with `deletionPolicy: Delete`.
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict>;
 
-    /// Why this storage has no verdict on a question, if so.
-    fn cannot_plan(&self, _question: &Question) -> Option<String> {
+    /// Why this storage has no verdict on an item, if so.
+    fn cannot_plan(&self, _item: &PlanItem) -> Option<String> {
         None
     }
 
@@ -42,25 +42,25 @@ pub trait Planner: Sized {
         true
     }
 
-    /// The verdict on each question, with what the others mean for it. One that cannot be planned is added
+    /// The verdict on each item, with what the others mean for it. One that cannot be planned is added
     /// to `errors`, so that it neither hides the others nor passes as safe.
-    async fn ask(
+    async fn evaluate(
         &self,
-        questions: &[Question],
+        items: &[PlanItem],
         errors: &mut Vec<ManifestError>,
     ) -> anyhow::Result<Vec<Planned>> {
-        let mut asked = Vec::with_capacity(questions.len());
-        for question in questions {
-            let unknown = match &question.manifest().cluster {
+        let mut asked = Vec::with_capacity(items.len());
+        for item in items {
+            let unknown = match &item.manifest().cluster {
                 ClusterBinding::Unknown(why) => Some(why.clone()),
                 _ => None,
             };
             match unknown
-                .or_else(|| self.cannot_plan(question))
-                .filter(|_| question.needs_check())
+                .or_else(|| self.cannot_plan(item))
+                .filter(|_| item.needs_check())
             {
-                Some(why) => errors.push(question.error(&why)),
-                None => asked.push(question),
+                Some(why) => errors.push(item.error(&why)),
+                None => asked.push(item),
             }
         }
         let done = Arc::new(AtomicUsize::new(0));
@@ -68,14 +68,14 @@ pub trait Planner: Sized {
         let mut planned = Vec::with_capacity(asked.len());
         let mut claimed = ClaimedNames::default();
         let mut verdicts = stream::iter(asked)
-            .map(|question| answer(self, question))
+            .map(|item| answer(self, item))
             .buffered(MAX_CONCURRENT_PLANS);
         while let Some(answered) = verdicts.next().await {
-            let (question, mut verdict) = answered?;
-            if let Question::Declared(declared) = question {
+            let (item, mut verdict) = answered?;
+            if let PlanItem::Declared(declared) = item {
                 verdict = claimed.check(declared, verdict);
             }
-            planned.push(question.planned(verdict));
+            planned.push(item.planned(verdict));
             done.fetch_add(1, Ordering::Relaxed);
         }
         Ok(planned)
@@ -90,28 +90,25 @@ pub(super) fn progress(done: Arc<AtomicUsize>, total: usize) -> ProgressLine {
     })
 }
 
-async fn answer<'a>(
-    planner: &impl Planner,
-    question: &'a Question,
-) -> anyhow::Result<(&'a Question, Verdict)> {
-    if let ClusterBinding::Rejected(rejection) = &question.manifest().cluster
-        && question.needs_check()
+async fn answer<'a>(planner: &impl Planner, item: &'a PlanItem) -> anyhow::Result<(&'a PlanItem, Verdict)> {
+    if let ClusterBinding::Rejected(rejection) = &item.manifest().cluster
+        && item.needs_check()
     {
         let verdict = Verdict::blocked(rejection.reason, rejection.message.clone());
-        return Ok((question, verdict));
+        return Ok((item, verdict));
     }
-    let verdict = match question {
-        Question::Declared(declared) => declaration(planner, declared).await,
-        Question::Deleted(deleted) => deletion(planner, deleted).await,
-        Question::Replaced(deleted, replaced) => replacement(planner, deleted, replaced).await,
-        Question::Settled(_, verdict) => Ok((**verdict).clone()),
+    let verdict = match item {
+        PlanItem::Declared(declared) => declaration(planner, declared).await,
+        PlanItem::Deleted(deleted) => deletion(planner, deleted).await,
+        PlanItem::Replaced(deleted, replaced) => replacement(planner, deleted, replaced).await,
+        PlanItem::Settled(_, verdict) => Ok((**verdict).clone()),
     };
     // A broker quotes the value that it rejects.
-    let verdict = verdict.map_err(|error| match question.manifest().is_sensitive {
+    let verdict = verdict.map_err(|error| match item.manifest().is_sensitive {
         true => anyhow!("{error}: the cause is not shown, because it may have a sensitive value"),
         false => error,
     })?;
-    Ok((question, verdict))
+    Ok((item, verdict))
 }
 
 /// The verdict on a Topic, whose topic may still belong to the one that hands it over.

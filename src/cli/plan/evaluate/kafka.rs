@@ -24,7 +24,7 @@ use super::planner::Planner;
 use super::settings::SettingsPlanner;
 use super::terraform;
 use crate::plan::declared::{Declared, EarlierVersion, Origin, TopicPresence};
-use crate::plan::question::{Question, Subject};
+use crate::plan::input::{PlanInput, PlanItem};
 
 /// The check itself does not say this, because it counts such groups where a process remembers them.
 pub(crate) const EXPIRED_GROUPS: &str = "With --kafka, groups whose offsets have expired are not checked";
@@ -36,12 +36,12 @@ pub struct ClusterPlanner<'a, C> {
 }
 
 impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
-    /// Polls the cluster for the topics of `subject`, and for the `named` ones.
+    /// Polls the cluster for the topics of `input`, and for the `named` ones.
     ///
     /// # Errors
     /// The cluster does not answer.
-    pub async fn poll(client: &'a C, subject: &Subject, named: &[String]) -> anyhow::Result<Self> {
-        let names = subject.questions.iter().flat_map(Question::topics);
+    pub async fn poll(client: &'a C, input: &PlanInput, named: &[String]) -> anyhow::Result<Self> {
+        let names = input.items.iter().flat_map(PlanItem::topics);
         Self::poll_topics(client, names.chain(named.iter().map(String::as_str))).await
     }
 
@@ -136,8 +136,8 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
         }))
     }
 
-    fn cannot_plan(&self, question: &Question) -> Option<String> {
-        let Declared { topic, origin, .. } = question.manifest();
+    fn cannot_plan(&self, item: &PlanItem) -> Option<String> {
+        let Declared { topic, origin, .. } = item.manifest();
         let name = topic.topic_name();
         let is_expected =
             matches!(origin, Origin::Terraform(facts) if facts.presence == TopicPresence::Expected);

@@ -1,4 +1,4 @@
-//! Asks an engine or a Kafka cluster for the verdict on each question.
+//! Asks an engine or a Kafka cluster for the verdict on each item.
 pub(crate) mod defaults;
 pub(crate) mod engine;
 pub(crate) mod kafka;
