@@ -173,10 +173,6 @@ pub(crate) fn min_age_weakened(warning: &str) -> TopicEvent {
     TopicEvent::warning("MinAgeWeakened", "Apply", warning)
 }
 
-pub(crate) fn deletion_blocked(verdict: &Verdict) -> TopicEvent {
-    deletion_held(&verdict.message)
-}
-
 pub(crate) fn deletion_held(message: &str) -> TopicEvent {
     TopicEvent::warning("DeletionHeld", "Delete", message)
 }

@@ -88,24 +88,29 @@ pub struct ReconcilePlan {
     pub desired: Option<DesiredTopic>,
 }
 
-/// Plans a reconciliation of `topic`, which `us` identifies as an owner. `request` returns a new request id.
-pub fn decide(
-    topic: &Topic,
-    us: &Owner,
-    observation: &Observation,
-    ownership: &Ownership,
-    request: impl Fn() -> String,
-) -> ReconcilePlan {
+/// What a plan is made from.
+pub(crate) struct PlanInput<'a> {
+    pub topic: &'a Topic,
+    /// The Topic as an owner.
+    pub us: &'a Owner,
+    pub observation: &'a Observation,
+    pub ownership: &'a Ownership,
+    /// A new id for the one request that a plan can have.
+    pub request_id: String,
+}
+
+pub(crate) fn decide(input: &PlanInput<'_>) -> ReconcilePlan {
+    let (topic, observation) = (input.topic, input.observation);
     if topic.metadata.deletion_timestamp.is_some() {
-        return decide_deletion(topic, us, observation, ownership, request);
+        return decide_deletion(input);
     }
-    let desired = match desired::checked(topic, us.clone()) {
+    let desired = match desired::checked(topic, input.us.clone()) {
         Ok(desired) => desired,
         Err(violations) => {
             let mut plan = ReconcilePlan::blocked(Reason::Invalid, sentence(&violations));
             // A pause stops trim, whatever else the same edit has.
             if topic.is_paused() && observation.topic().is_some_and(|found| found.trim.is_some()) {
-                plan.freeze(us, observation, ownership, request);
+                plan.freeze(input);
             }
             return plan;
         }
@@ -114,28 +119,29 @@ pub fn decide(
         desired: Some(desired.clone()),
         ..ReconcilePlan::default()
     };
-    if let Some(blocked) = blocked_by_observation(topic, us, observation, ownership) {
+    if let Some(blocked) = blocked_by_observation(input) {
         if blocked.reason == Reason::Paused {
-            plan.freeze(us, observation, ownership, request);
+            plan.freeze(input);
         }
         plan.blocked = Some(blocked);
         return plan;
     }
-    let new_generation = topic.is_edited();
     match (desired.deletion_policy, has_finalizer(topic)) {
         // Added once for each generation: a user who removes it again has the last word.
-        (DeletionPolicy::Delete, false) if new_generation => plan.actions.push(PlannedAction::AddFinalizer),
+        (DeletionPolicy::Delete, false) if topic.is_edited() => {
+            plan.actions.push(PlannedAction::AddFinalizer)
+        }
         (DeletionPolicy::Retain, true) => plan.actions.push(PlannedAction::RemoveFinalizer),
         _ => {}
     }
     let Some(found) = observation.topic() else {
         plan.blocked = newly_missing(topic);
         if plan.blocked.is_none() {
-            plan.apply(desired, request);
+            plan.apply(desired, input.request_id.clone());
         }
         return plan;
     };
-    plan.update(desired, found, ownership, new_generation, request);
+    plan.update(desired, found, input);
     plan
 }
 
@@ -150,16 +156,10 @@ fn continues_repair(desired: &DesiredTopic, found: &ObservedTopic) -> bool {
 }
 
 /// Plans for a Topic that is only the last valid state of its declaration: nothing is applied.
-pub(crate) fn in_doubt(
-    topic: &Topic,
-    us: &Owner,
-    observation: &Observation,
-    ownership: &Ownership,
-    doubt: NotApplied,
-) -> ReconcilePlan {
-    let observed = blocked_by_observation(topic, us, observation, ownership);
+pub(crate) fn in_doubt(input: &PlanInput<'_>, doubt: NotApplied) -> ReconcilePlan {
+    let observed = blocked_by_observation(input);
     // While a topic is handed over, one of its two Topics is not the owner, and that is no conflict.
-    let is_waiting = doubt.reason == Reason::Paused && matches!(ownership, Ownership::Other(_));
+    let is_waiting = doubt.reason == Reason::Paused && matches!(input.ownership, Ownership::Other(_));
     let observed = observed.filter(|blocked| blocked.reason != Reason::Paused && !is_waiting);
     ReconcilePlan {
         blocked: Some(observed.unwrap_or(doubt)),
@@ -216,14 +216,8 @@ impl ReconcilePlan {
     }
 
     /// Plans what brings a topic that exists to its desired state. Without a new generation, a difference is drift.
-    fn update(
-        &mut self,
-        mut desired: DesiredTopic,
-        found: &ObservedTopic,
-        ownership: &Ownership,
-        new_generation: bool,
-        request: impl Fn() -> String,
-    ) {
+    fn update(&mut self, mut desired: DesiredTopic, found: &ObservedTopic, input: &PlanInput<'_>) {
+        let ownership = input.ownership;
         if let Some(decrease) = spec_rules::partition_decrease(desired.partitions, found.partition_count()) {
             self.partition_decrease = Some(decrease.message);
             desired.partitions = None;
@@ -239,7 +233,7 @@ impl ReconcilePlan {
         }
         self.former_min_age_ms = found.readers_policy.min_age_ms;
         let settings = differences(&desired, found);
-        if *ownership == Ownership::Ours && !new_generation && !is_pending(&desired, found) {
+        if *ownership == Ownership::Ours && !input.topic.is_edited() && !is_pending(&desired, found) {
             self.drift = settings.clone();
         }
         if needs_apply(&desired, found, ownership, &settings) {
@@ -249,27 +243,24 @@ impl ReconcilePlan {
             } else {
                 Origin::Edit
             };
-            self.apply(desired, || origin.request_id(&request()));
+            self.apply(desired, origin.request_id(&input.request_id));
         }
     }
 
     /// Pauses trim and a pending change in the engine, which would otherwise go on with them by itself.
-    fn freeze(
-        &mut self,
-        us: &Owner,
-        observation: &Observation,
-        ownership: &Ownership,
-        request: impl Fn() -> String,
-    ) {
-        let ours = observation.topic().filter(|_| *ownership == Ownership::Ours);
+    fn freeze(&mut self, input: &PlanInput<'_>) {
+        let ours = input
+            .observation
+            .topic()
+            .filter(|_| *input.ownership == Ownership::Ours);
         let acts = |found: &ObservedTopic| found.pending.is_some() || found.trim.is_some();
         if let Some(found) = ours.filter(|found| acts(found) && !found.paused) {
-            self.apply(frozen(us, found), request);
+            self.apply(frozen(input.us, found), input.request_id.clone());
         }
     }
 
-    fn apply(&mut self, mut desired: DesiredTopic, request: impl Fn() -> String) {
-        desired.request_id = request();
+    fn apply(&mut self, mut desired: DesiredTopic, request_id: String) {
+        desired.request_id = request_id;
         self.actions.push(PlannedAction::Apply(Box::new(desired)));
     }
 }
@@ -289,12 +280,8 @@ pub(crate) fn frozen(us: &Owner, found: &ObservedTopic) -> DesiredTopic {
 }
 
 /// Why nothing of the Topic can be applied.
-fn blocked_by_observation(
-    topic: &Topic,
-    us: &Owner,
-    observation: &Observation,
-    ownership: &Ownership,
-) -> Option<NotApplied> {
+fn blocked_by_observation(input: &PlanInput<'_>) -> Option<NotApplied> {
+    let topic = input.topic;
     let name = topic.topic_name();
     let status = topic.status.as_ref();
     if let Some(before) = status.and_then(|status| status.topic_name.as_deref())
@@ -303,13 +290,13 @@ fn blocked_by_observation(
         let (from, to) = (before.to_owned(), name.to_owned());
         return Some(SpecRejection::Renamed { from, to }.into());
     }
-    match observation {
+    match input.observation {
         Observation::Unreachable(blocked) => return Some(blocked.clone()),
         Observation::Refused(problem) => return Some(blocked_by_storage(problem)),
         Observation::Missing | Observation::Found(_) => {}
     }
     let name = name.to_owned();
-    match ownership.clone() {
+    match input.ownership.clone() {
         Ownership::Other(owner) => Some(SpecRejection::Owned { name, owner }.into()),
         Ownership::Unverified(owner, why) => {
             let message = format!(
@@ -318,7 +305,7 @@ fn blocked_by_observation(
             );
             Some(NotApplied::new(Reason::Conflict, message))
         }
-        Ownership::Orphaned(owner) if !may_succeed(topic, us, &owner) => {
+        Ownership::Orphaned(owner) if !may_succeed(topic, input.us, &owner) => {
             Some(SpecRejection::Retained { name, owner }.into())
         }
         Ownership::Unowned | Ownership::Ours | Ownership::Orphaned(_) | Ownership::Moved(_) => topic
@@ -333,13 +320,8 @@ pub(crate) fn may_succeed(topic: &Topic, us: &Owner, former: &Owner) -> bool {
     former.has_name_of(us) || topic.spec.adopt == Some(true)
 }
 
-fn decide_deletion(
-    topic: &Topic,
-    us: &Owner,
-    observation: &Observation,
-    ownership: &Ownership,
-    request: impl Fn() -> String,
-) -> ReconcilePlan {
+fn decide_deletion(input: &PlanInput<'_>) -> ReconcilePlan {
+    let (topic, us, observation, ownership) = (input.topic, input.us, input.observation, input.ownership);
     let mut plan = ReconcilePlan::default();
     if !has_finalizer(topic) {
         return plan;
@@ -367,7 +349,7 @@ fn decide_deletion(
             // An engine that knows no delay then keeps the topic.
             policy: Some(delay_ms.map_or(policy, |_| DeletionPolicy::Retain)),
             delay_ms,
-            request_id: request(),
+            request_id: input.request_id.clone(),
             ..DeleteTopic::default()
         })
     };
@@ -391,7 +373,7 @@ fn decide_deletion(
             }
         }
         (DeletionPolicy::Delete, _) if topic.is_paused() => {
-            plan.freeze(us, observation, ownership, request);
+            plan.freeze(input);
             let message = "annotation tidemark.dev/paused is \"true\": remove it to go on with the deletion";
             plan.blocked = Some(NotApplied::new(Reason::Paused, message));
         }

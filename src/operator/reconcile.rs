@@ -59,7 +59,7 @@ impl<S: Backend> Reconciler<S> {
 
         let observed = self.observe(&declaration, owners).await;
 
-        let plan = declaration.plan(&observed.state, &observed.ownership);
+        let plan = declaration.plan(&observed);
         fail_point("reconcile::decided");
         if plan.adds_finalizer() {
             return Reconciliation::finalizer_first();

@@ -2,8 +2,9 @@
 use tidemark_core::contract::{NotApplied, Owner};
 use tidemark_core::storage::Backend;
 
+use super::observe::Observed;
 use super::owners::Owners;
-use crate::plan::{self, Observation, Ownership, ReconcilePlan};
+use crate::plan::{self, PlanInput, ReconcilePlan};
 use crate::resource::desired;
 use crate::resource::topic::Topic;
 
@@ -20,23 +21,15 @@ pub(super) struct Declaration<'a> {
 
 impl<'a> Declaration<'a> {
     pub fn read(topic: &'a Topic, us: &'a Owner, owners: &impl Owners) -> Self {
-        let doubt = owners.doubt(us);
+        // A Topic with a deletion mark is never in doubt; `Owners::removal` confirms its deletion instead.
+        let is_declared = topic.metadata.deletion_timestamp.is_none();
+        let doubt = is_declared.then(|| owners.doubt(us)).flatten();
         let doubts_only_rules = doubt.is_some() && owners.doubts_only_rules(us);
         Self {
             topic,
             us,
             doubt,
             doubts_only_rules,
-        }
-    }
-
-    /// A Topic with a deletion mark is never in doubt; [`Owners::removal`] confirms its deletion instead.
-    pub(crate) fn of_deleted(topic: &'a Topic, us: &'a Owner) -> Self {
-        Self {
-            topic,
-            us,
-            doubt: None,
-            doubts_only_rules: false,
         }
     }
 
@@ -50,11 +43,17 @@ impl<'a> Declaration<'a> {
         storage.confirm_trim(topic.topic_name(), us, desired.as_ref());
     }
 
-    pub fn plan(&self, state: &Observation, ownership: &Ownership) -> ReconcilePlan {
-        let request_id = || uuid::Uuid::new_v4().to_string();
+    pub fn plan(&self, observed: &Observed) -> ReconcilePlan {
+        let input = PlanInput {
+            topic: self.topic,
+            us: self.us,
+            observation: &observed.state,
+            ownership: &observed.ownership,
+            request_id: uuid::Uuid::new_v4().to_string(),
+        };
         match self.doubt.clone() {
-            Some(doubt) => plan::in_doubt(self.topic, self.us, state, ownership, doubt),
-            None => plan::decide(self.topic, self.us, state, ownership, request_id),
+            Some(doubt) => plan::in_doubt(&input, doubt),
+            None => plan::decide(&input),
         }
     }
 }

@@ -29,7 +29,7 @@ impl<S: Backend> Reconciler<S> {
         }
         let removal = removal(topic, us, owners).await;
         let topic = &*with_effective_policy(topic, &removal);
-        let declaration = Declaration::of_deleted(topic, us);
+        let declaration = Declaration::read(topic, us, owners);
 
         let observed = self.observe(&declaration, owners).await;
 
@@ -120,7 +120,7 @@ fn plan_deletion(
     removal: &Removal,
     owners: &impl Owners,
 ) -> ReconcilePlan {
-    let mut plan = declaration.plan(&observed.state, &observed.ownership);
+    let mut plan = declaration.plan(observed);
     if let Removal::Unconfirmed(why) = removal {
         plan.delete_nothing(why);
     }

@@ -1,5 +1,4 @@
 //! Reads the state of a topic from storage, and finds out which resource owns it.
-use tidemark_core::contract::Owner;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::storage::{Backend, StorageError};
 use tidemark_core::telemetry::failpoints::fail_point;
@@ -29,10 +28,10 @@ impl Observed {
 impl<S: Backend> Reconciler<S> {
     /// Observes the topic. As soon as the Topic is known to own it, storage learns whether the Topic is paused.
     pub(super) async fn observe(&self, declaration: &Declaration<'_>, owners: &impl Owners) -> Observed {
-        let Declaration { topic, us, .. } = *declaration;
+        let topic = declaration.topic;
         let state = self.state_of(topic.topic_name()).await;
         fail_point("reconcile::observed");
-        let ownership = ownership(&state, self.storage.kind(), topic, us, owners).await;
+        let ownership = ownership(&state, self.storage.kind(), declaration, owners).await;
         if ownership == Ownership::Ours {
             self.storage.set_paused(topic.topic_name(), topic.is_paused());
         }
@@ -65,8 +64,7 @@ impl<S: Backend> Reconciler<S> {
 async fn ownership(
     observation: &Observation,
     storage: StorageKind,
-    resource: &Topic,
-    us: &Owner,
+    declaration: &Declaration<'_>,
     owners: &impl Owners,
 ) -> Ownership {
     let Some(topic) = observation.topic() else {
@@ -76,10 +74,10 @@ async fn ownership(
         let former = topic.retained_for.clone();
         return former.map_or(Ownership::Unowned, Ownership::Orphaned);
     };
-    if owner.uid == us.uid {
+    if owner.uid == declaration.us.uid {
         return Ownership::Ours;
     }
-    if owner.has_name_of(us) {
+    if owner.has_name_of(declaration.us) {
         // Only one resource can have a name at a time, and that is this one.
         return Ownership::Orphaned(owner);
     }
@@ -90,7 +88,7 @@ async fn ownership(
         Existence::Unknown(error) => {
             // An engine has one operator. The brokers of a Kafka cluster also serve tenants that are hidden on purpose.
             if storage == StorageKind::Engine && owners.is_hidden(&owner).await {
-                return match resource.spec.adopt {
+                return match declaration.topic.spec.adopt {
                     Some(true) => Ownership::Orphaned(owner),
                     _ => Ownership::Unverified(owner, HIDDEN_OWNER.to_owned()),
                 };

@@ -33,6 +33,7 @@ use kube::Client;
 use kube::api::Api;
 use kube::runtime::events::Reporter;
 use kube::runtime::reflector::{self, ObjectRef, Store};
+use kube::runtime::utils::{Predicate, PredicateConfig};
 use kube::runtime::{WatchStreamExt as _, predicates, watcher};
 use parking_lot::Mutex;
 use tidemark_core::contract::{NotApplied, Owner};
@@ -64,9 +65,9 @@ use crate::events::TopicEvent;
 use crate::metrics::{OperatorMetrics, RunningReconciliation};
 use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
 use crate::resource::bounded::Bounded;
-use crate::resource::owner;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::{DeletionPolicy, FINALIZER, Topic};
+use crate::resource::{MANAGER, owner};
 use crate::status::throttle::{STATS_INTERVAL, StatsWrites};
 
 /// What every reconciliation shares.
@@ -105,7 +106,7 @@ impl<S: Backend> Context<S> {
     ) -> Self {
         let (client, clock) = (shared.client.clone(), Arc::clone(&shared.clock));
         let reporter = Reporter {
-            controller: crate::resource::MANAGER.to_owned(),
+            controller: MANAGER.to_owned(),
             instance: Some(settings.identity.clone()),
         };
         Self {
@@ -260,11 +261,11 @@ fn watch<S: Backend>(
         .try_flatten()
         // The status that a reconciliation writes changes none of these.
         .predicate_filter(
-            kube::runtime::utils::Predicate::combine(
-                kube::runtime::utils::Predicate::combine(predicates::generation, predicates::annotations),
-                kube::runtime::utils::Predicate::combine(predicates::finalizers, vanished_groups),
+            Predicate::combine(
+                Predicate::combine(predicates::generation, predicates::annotations),
+                Predicate::combine(predicates::finalizers, vanished_groups),
             ),
-            kube::runtime::utils::PredicateConfig::default(),
+            PredicateConfig::default(),
         )
         // The watch logs its errors.
         .filter_map(|change| future::ready(change.ok().map(|topic| ObjectRef::from_obj(&topic))));

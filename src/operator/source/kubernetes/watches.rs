@@ -32,15 +32,10 @@ impl Watches<'_> {
         namespace: Option<String>,
         writer: Writer<Topic>,
     ) -> impl Stream<Item = Result<watcher::Event<Topic>, watcher::Error>> + Send + use<> {
-        let Self {
-            client,
-            settings,
-            check,
-            unlisted,
-        } = *self;
+        let (client, settings) = (self.client, self.settings);
         let is_namespaced = namespace.is_some();
         let changes = match namespace {
-            Some(namespace) => namespace_watch::changes(client, settings, namespace, unlisted).boxed(),
+            Some(namespace) => namespace_watch::changes(client, settings, namespace, self.unlisted).boxed(),
             None => watcher(Api::<Bounded<Topic>>::all(client.clone()), settings.watched()).boxed(),
         };
         let changes = changes
@@ -57,17 +52,12 @@ impl Watches<'_> {
                     .annotations_mut()
                     .remove("kubectl.kubernetes.io/last-applied-configuration");
             });
-        unpruned(changes, check, writer.as_reader()).reflect(writer)
+        unpruned(changes, self.check, writer.as_reader()).reflect(writer)
     }
 
     /// Serves the KafkaClusters of the same namespaces and labels as the `topics`, which have been listed.
     pub async fn keep_clusters(&self, workers: &KafkaClusters, topics: &[Store<Topic>]) {
-        let Self {
-            client,
-            settings,
-            check,
-            ..
-        } = *self;
+        let (client, settings) = (self.client, self.settings);
         let mut clusters: Vec<Store<KafkaCluster>> = Vec::new();
         let mut changes = Vec::new();
         for api in settings.apis::<Bounded<KafkaCluster>>(client) {
@@ -76,7 +66,7 @@ impl Watches<'_> {
             let watched = watcher(api, settings.watched())
                 .map_ok(unwrapped)
                 .backoff(WatchBackoff::default());
-            changes.push(unpruned(watched, check, store).reflect(writer).boxed());
+            changes.push(unpruned(watched, self.check, store).reflect(writer).boxed());
         }
         let mut changes = once_all_are_listed(changes);
         while changes.next().await.is_some() {
