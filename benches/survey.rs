@@ -28,7 +28,7 @@ use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::Exporter;
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tidemark_testkit::kafka::Kafka;
 use tidemark_testkit::many_topics::create_topics;
@@ -128,7 +128,7 @@ async fn on_the_engine(topics: usize) {
 
 /// Appends a record to every `step`th partition, and commits offset 0 on all for a group for each two topics.
 async fn fill(bootstrap: &str, names: &[String], partitions: i32, step: usize) {
-    let client = KafkaClient::new(ConnectOptions::new([bootstrap]));
+    let client = KafkaClient::new(Connector::new([bootstrap]));
     let mut wires = BTreeMap::new();
     for broker in client.describe_cluster().await.unwrap().brokers {
         wires.insert(
@@ -210,7 +210,7 @@ async fn measure(bootstrap: &str, topics: usize) -> [Cost; 2] {
         costs.into_iter().reduce(lesser).unwrap()
     };
     let commands = (0..ROUNDS).map(|_| command(bootstrap, topics)).collect();
-    let client = KafkaClient::new(ConnectOptions::new([bootstrap]));
+    let client = KafkaClient::new(Connector::new([bootstrap]));
     let traffic = client.traffic();
     let metrics = ClusterMetrics::new("bench", Arc::clone(&traffic));
     let mut exporter = Exporter::new(client, Arc::clone(&metrics), Arc::new(SystemClock::new()));

@@ -38,7 +38,7 @@ use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::manage::Exporter;
 use tidemark_kafka::{ClusterState, TopicRecord, TopicRecords, edits, overrides, plan};
-use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, TopicPartition, Traffic};
+use tidemark_kafka_client::{ClusterClient, Connector, KafkaClient, TopicPartition, Traffic};
 use tidemark_operator::source::SourceReport;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource, Reporter};
 use tidemark_protocol::admin::ConfigResource;
@@ -71,7 +71,7 @@ fn main() {
     let (who, bootstrap) = polling.split_once(' ').unwrap();
     let bootstrap: Vec<String> = bootstrap.split(',').map(str::to_owned).collect();
     runtime.block_on(async {
-        let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
+        let client = KafkaClient::new(Connector::new(&bootstrap));
         match who {
             "exporter" => as_the_exporter(client).await,
             _ => as_the_operator(client, &names).await,
@@ -107,16 +107,16 @@ async fn many_topics(names: &[String], part: Option<&str>) {
     ];
     let brokers = Kafka::start_cluster(&of_all, [&[], &[], &[]]);
     let bootstrap = brokers.each_ref().map(|broker| broker.bootstrap().to_owned());
-    let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
+    let client = KafkaClient::new(Connector::new(&bootstrap));
     create(&client, names).await;
     if part == Some("trim") {
-        return trim(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), names).await;
+        return trim(&client, KafkaClient::new(Connector::new(&bootstrap)), names).await;
     }
     read(&client, names).await;
     if part == Some("moving") {
         return moving::many_groups(&client, &bootstrap, names).await;
     }
-    adopt_and_lower(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), names).await;
+    adopt_and_lower(&client, KafkaClient::new(Connector::new(&bootstrap)), names).await;
 
     println!(
         "{topics} topics with {PARTITIONS} partitions, {} groups, 3 brokers",
@@ -130,7 +130,7 @@ async fn many_topics(names: &[String], part: Option<&str>) {
         assert!(polled.unwrap().success());
     }
 
-    let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
+    let client = KafkaClient::new(Connector::new(&bootstrap));
     let mut times = Vec::new();
     for name in names.iter().cycle().take(VERDICTS) {
         times.push(verdict(&client, name).await);
@@ -141,7 +141,7 @@ async fn many_topics(names: &[String], part: Option<&str>) {
         times[VERDICTS / 2].as_millis(),
         times[VERDICTS - 1].as_millis()
     );
-    trim(&client, KafkaClient::new(ConnectOptions::new(&bootstrap)), names).await;
+    trim(&client, KafkaClient::new(Connector::new(&bootstrap)), names).await;
     moving::many_groups(&client, &bootstrap, names).await;
 }
 

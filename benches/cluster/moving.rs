@@ -5,7 +5,7 @@ use futures::{StreamExt as _, stream};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::Exporter;
-use tidemark_kafka_client::{ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{Connector, KafkaClient};
 use tidemark_protocol::client::ClientRecord;
 
 use crate::support::kafka::Kafka;
@@ -32,7 +32,7 @@ pub async fn append(client: &KafkaClient, names: &[String], partitions: i32, (by
 /// The most bytes that a poll of the exporter and one of the operator receive, after the first of each. `step` comes
 /// before each poll.
 async fn most_bytes(bootstrap: &[String], names: &[String], mut step: impl AsyncFnMut(i64)) -> [u64; 2] {
-    let [watching, managed] = [(); 2].map(|()| KafkaClient::new(ConnectOptions::new(bootstrap)));
+    let [watching, managed] = [(); 2].map(|()| KafkaClient::new(Connector::new(bootstrap)));
     let traffics = [watching.traffic(), managed.traffic()];
     let metrics = ClusterMetrics::new("bench", Arc::default());
     let mut exporter = Exporter::new(watching, metrics, Arc::new(SystemClock::new()));
@@ -59,7 +59,7 @@ fn megabytes([exporter, operator]: [u64; 2]) -> String {
 pub async fn large_batches() {
     let kafka = Kafka::start(&[("log.initial.task.delay.ms", "86400000")]);
     let bootstrap = [kafka.bootstrap().to_owned()];
-    let client = KafkaClient::new(ConnectOptions::new(&bootstrap));
+    let client = KafkaClient::new(Connector::new(&bootstrap));
     for (partitions, bytes) in [(200, 100_000), (40, 900_000)] {
         let names = [format!("batches-{bytes}")];
         create_topics(kafka.bootstrap(), &names, partitions).await;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt as _, stream};
 use tidemark_core::units::DAY_MS;
 use tidemark_kafka::{describe_topic, edits, overrides};
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, OffsetAt, TopicPartition};
 
 use crate::moving::{BATCH, append};
 use crate::support::kafka::{Kafka, NODE_ID, Release};
@@ -34,7 +34,7 @@ async fn seconds_until(what: &str, mut holds: impl AsyncFnMut() -> bool) -> f64 
 pub async fn under_a_quota() {
     const PARTITIONS: i32 = 60;
     let kafka = Kafka::start(&NO_PASS);
-    let client = KafkaClient::new(ConnectOptions::new([kafka.bootstrap()]));
+    let client = KafkaClient::new(Connector::new([kafka.bootstrap()]));
     let (trimmed, repaired) = (["trimmed".to_owned()], ["repaired".to_owned()]);
     for (names, partitions) in [(&trimmed, PARTITIONS), (&repaired, 1)] {
         create_topics(kafka.bootstrap(), names, partitions).await;
@@ -114,7 +114,7 @@ pub async fn under_a_quota() {
 /// Kafka 2.8 takes one group a request.
 pub async fn far_away() {
     let kafka = Kafka::start_release(Release::V2_8, &NO_PASS);
-    let client = KafkaClient::new(ConnectOptions::new([kafka.bootstrap()]));
+    let client = KafkaClient::new(Connector::new([kafka.bootstrap()]));
     let names = ["orders".to_owned()];
     create_topics(kafka.bootstrap(), &names, 3).await;
     for age_ms in [2 * DAY_MS, 0] {

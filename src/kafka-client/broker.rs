@@ -122,7 +122,7 @@ impl BrokerClient {
     ) -> Result<Vec<R::Response>, ClusterError> {
         let mut all = Vec::new();
         for requests in requests.chunks(MAX_IN_FLIGHT) {
-            let deadline = Instant::now() + connector.options.deadline;
+            let deadline = Instant::now() + connector.deadline;
             for response in self.exchange_all(connector, deadline, api, requests).await? {
                 all.push(decode::<R>(response).map_err(|problem| self.invalid(api.name, problem))?);
             }
@@ -197,13 +197,13 @@ impl BrokerClient {
         requests: &[R],
     ) -> Result<Vec<RawResponse>, ClusterError> {
         for request in requests {
-            connector.options.traffic.asked();
+            connector.traffic.asked();
             connection.begin(&api, request).await?;
         }
         let mut responses = Vec::new();
         for later in (0..requests.len()).rev() {
             let response = connection.receive::<R>(&api, later).await?;
-            connector.options.traffic.received(response.body.len());
+            connector.traffic.received(response.body.len());
             let muted = throttle_time(&response.body);
             if !muted.is_zero() {
                 tracing::debug!(
@@ -225,7 +225,7 @@ impl BrokerClient {
         ClusterError::from(ClusterErrorKind::TimedOut {
             broker: self.address.clone(),
             api: api.name,
-            after_ms: u64::try_from(connector.options.deadline.as_millis()).unwrap_or(u64::MAX),
+            after_ms: u64::try_from(connector.deadline.as_millis()).unwrap_or(u64::MAX),
         })
     }
 

@@ -68,8 +68,11 @@ impl fmt::Debug for BrokerConnection {
 impl BrokerConnection {
     /// Connects to `broker` (`host:port`) and authenticates.
     pub async fn open(broker: &str, connector: &Connector) -> Result<Self, ClusterError> {
-        let login = connector.effective_login();
-        if let Some(problem) = login.as_ref().and_then(|login| login.withheld_from(broker)) {
+        if let Some(problem) = connector
+            .login
+            .as_ref()
+            .and_then(|login| login.withheld_from(broker))
+        {
             return Err(not_logged_in(broker, problem.to_owned()));
         }
         let stream = connect(broker).await;
@@ -80,12 +83,12 @@ impl BrokerConnection {
     }
 
     async fn log_in(broker: &str, stream: TcpStream, connector: &Connector) -> Result<Self, ClusterError> {
-        let (options, login) = (&connector.options, connector.effective_login());
+        let login = &connector.login;
         let unreachable = |problem: String| ClusterError::unreachable(broker, problem);
         let io_failed = |error: io::Error| ClusterError::unreachable(broker, error);
         stream.set_nodelay(true).map_err(io_failed)?;
         let peer = stream.peer_addr().map_err(io_failed)?.ip();
-        if options.tls.is_none()
+        if connector.tls.is_none()
             && login
                 .as_ref()
                 .is_some_and(|login| login.is_readable_on_the_way_to(peer))
@@ -94,7 +97,7 @@ impl BrokerConnection {
                            SCRAM-SHA-512";
             return Err(unreachable(problem.to_owned()));
         }
-        let stream: Box<dyn Stream> = match &options.tls {
+        let stream: Box<dyn Stream> = match &connector.tls {
             Some(tls) => Box::new(handshake(broker, stream, tls).await.map_err(unreachable)?),
             None => Box::new(stream),
         };
@@ -105,7 +108,7 @@ impl BrokerConnection {
             authenticate_at: None,
             muted_until: None,
             used_at: Instant::now(),
-            suspicion: options
+            suspicion: connector
                 .tls
                 .is_none()
                 .then_some("if this listener uses TLS, set security.protocol to SSL or SASL_SSL"),
@@ -130,9 +133,9 @@ impl BrokerConnection {
     }
 
     async fn authenticate(&mut self, connector: &Connector) -> Result<(), ClusterError> {
-        if let Some(login) = connector.effective_login() {
+        if let Some(login) = &connector.login {
             let began = Instant::now();
-            let lifetime = self.run_sasl(&login).await?;
+            let lifetime = self.run_sasl(login).await?;
             // As Kafka's own clients do, well before the end, when the broker would hang up.
             self.authenticate_at = lifetime.map(|lifetime| began + lifetime.mul_f64(0.85));
         }

@@ -158,7 +158,7 @@ impl BatchFetcher {
                 continue;
             }
             let response = response?;
-            connector.options.traffic.fetched(response.body.len());
+            connector.traffic.fetched(response.body.len());
             let is_throttled = !throttle_time(&response.body).is_zero();
             if is_throttled {
                 let former = self

@@ -50,7 +50,7 @@ fn versions(last: u8) -> Vec<u8> {
 }
 
 async fn failure(reply: Reply) -> ClusterError {
-    let mut options = ConnectOptions::new([listener(reply).await]);
+    let mut options = Connector::new([listener(reply).await]);
     options.deadline = Duration::from_millis(1500);
     let started = Instant::now();
     let error = KafkaClient::new(options).describe_cluster().await.unwrap_err();
@@ -130,7 +130,7 @@ async fn a_broker_that_never_answers_costs_no_more_than_the_deadline() {
 #[tokio::test]
 async fn an_advertised_address_that_cannot_be_reached_is_named() {
     let error = {
-        let mut options = ConnectOptions::new([listener(|key, correlation| {
+        let mut options = Connector::new([listener(|key, correlation| {
             Some(match key {
                 18 => frame(key, correlation, &versions(12)),
                 // One broker with id 7 at localhost:1.
@@ -169,7 +169,7 @@ async fn only_a_description_follows_the_bootstrap_address_to_another_cluster() {
             _ => None,
         }
     });
-    let client = KafkaClient::new(ConnectOptions::new([address.await]));
+    let client = KafkaClient::new(Connector::new([address.await]));
     assert_eq!(client.describe_cluster().await.unwrap().id, "x");
     CLUSTER.store(b'y', std::sync::atomic::Ordering::SeqCst);
     #[allow(clippy::disallowed_methods, reason = "the client itself is tested")]

@@ -20,9 +20,9 @@ use super::settings::{BROKER, TOPIC};
 use super::sizes::{LogDirectory, SizeReader};
 use super::{
     Answers, Cache, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, ClusterErrorKind,
-    ConnectOptions, Connector, FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset,
-    NeededAcl, OffsetAt, Positions, ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition,
-    Traffic, changes, commits, loaded, map_answers, record_deletion, share_groups, streams_groups,
+    Connector, FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt,
+    Positions, ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition, Traffic, changes,
+    commits, loaded, map_answers, record_deletion, share_groups, streams_groups,
 };
 
 /// Groups, and topics or brokers in one request.
@@ -43,12 +43,7 @@ pub struct KafkaClient {
 
 impl KafkaClient {
     /// Connects with the first call.
-    pub fn new(options: ConnectOptions) -> Self {
-        Self::with_connector(options.into())
-    }
-
-    /// The same with any login.
-    pub fn with_connector(connector: Connector) -> Self {
+    pub fn new(connector: Connector) -> Self {
         Self {
             routing: Routing::new(connector),
             loaded: Loaded::default(),
@@ -61,7 +56,7 @@ impl KafkaClient {
 
     /// What this client has asked so far.
     pub fn traffic(&self) -> Arc<Traffic> {
-        Arc::clone(&self.routing.connector().options.traffic)
+        Arc::clone(&self.routing.connector().traffic)
     }
 
     /// Connects like this from now on, for example with other credentials. Requests that are under way are

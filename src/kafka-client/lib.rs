@@ -49,14 +49,14 @@ pub use batching_client::BatchingClient;
 pub use cache::Cache;
 pub use changes::ChangeRequest;
 pub use commits::Commits;
+pub use connector::Connector;
 pub use connector::command_config::ClientProperties;
-pub use connector::{ConnectOptions, Connector};
 pub use deadline::{check_deadline, has_passed, send_by};
 pub use error::{ClusterError, ClusterErrorKind};
 pub use groups::{GroupDescription, GroupListing, GroupMember, GroupType, Positions};
 pub use kafka_client::KafkaClient;
 pub use loaded::{Coordinators, Loaded, OFFSETS_TOPIC};
-pub use login::sasl::{Credentials, PasswordMechanism};
+pub use login::sasl::PasswordMechanism;
 pub use login::{
     AwsCredentials, AwsIdentity, ClientCredentials, Extensions, Login, MskSigner, TokenEndpoint, TokenSource,
     msk_region,

@@ -82,14 +82,14 @@ impl Routing {
 
     /// Forgets every connection and connects like this from now on.
     pub fn reconnect(&self, mut connector: Connector) {
-        connector.options.traffic = Arc::clone(&self.connector().options.traffic);
+        connector.traffic = Arc::clone(&self.connector().traffic);
         *self.connector.lock() = Arc::new(connector);
         *self.known.lock() = RouteCache::default();
     }
 
     /// How long a call may take.
     pub fn timeout(&self) -> Duration {
-        self.connector().options.deadline
+        self.connector().deadline
     }
 
     /// When a call that begins now ends.
@@ -159,7 +159,7 @@ impl Routing {
     ) -> Result<(Arc<BrokerClient>, Option<DescribeClusterResponse>), ClusterError> {
         let describe = goal != Goal::Connection;
         let connector = self.connector();
-        let addresses = bootstrap_addresses(&connector.options.bootstrap.join(","));
+        let addresses = bootstrap_addresses(&connector.bootstrap.join(","));
         let addresses = addresses.map_err(|problem| ClusterError::unreachable("(none)", problem))?;
         let mut known: Vec<_> = self.known.lock().brokers.values().cloned().collect();
         // Polls connect to every broker, so a connection alone does not show that a broker can take a change.

@@ -104,7 +104,7 @@ fn respond(mut request: Bytes, port: i32) -> BytesMut {
 #[tokio::test]
 async fn a_hundred_thousand_partitions_and_half_a_million_positions_are_read() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut options = ConnectOptions::new([listener.local_addr().unwrap().to_string()]);
+    let mut options = Connector::new([listener.local_addr().unwrap().to_string()]);
     options.deadline *= 20;
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {

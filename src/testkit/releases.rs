@@ -11,7 +11,7 @@ use kafka_protocol::messages::{DeleteGroupsRequest, GroupId};
 use regex::Regex;
 use serde_json::Value;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka_client::{ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{Connector, KafkaClient};
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use super::many_topics::{commit_all, create_topics, produce};
@@ -245,7 +245,7 @@ pub fn has_gone_readers(home: &Path) -> bool {
 
 /// Lets the group `monthly` commit the offset 1 of a topic on Kafka with one partition.
 pub async fn commit_as_monthly(bootstrap: &str, topic: &str) {
-    let client = KafkaClient::new(ConnectOptions::new([bootstrap]));
+    let client = KafkaClient::new(Connector::new([bootstrap]));
     commit_all(&client, "monthly", &[topic.to_owned()], 1, 1).await;
 }
 
@@ -260,10 +260,7 @@ pub async fn delete_monthly(bootstrap: &str) {
 /// Creates a topic on Kafka with [`WIDE_PARTITIONS`], each with ten records that are two days old. The first
 /// `groups` of `worker-0`, `worker-1` and so on have read three to five of them.
 pub async fn create_wide(bootstrap: &str, name: &str, groups: usize) {
-    let (client, names) = (
-        KafkaClient::new(ConnectOptions::new([bootstrap])),
-        [name.to_owned()],
-    );
+    let (client, names) = (KafkaClient::new(Connector::new([bootstrap])), [name.to_owned()]);
     create_topics(bootstrap, &names, WIDE_PARTITIONS).await;
     let records = vec![ClientRecord::new(SystemClock::new().wall_ms() - 48 * 3_600_000, "unread"); 10];
     let partitions = (0..WIDE_PARTITIONS).map(|partition| (name, partition));

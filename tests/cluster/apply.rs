@@ -8,7 +8,7 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_engine::upkeep::health::file_system;
 use tidemark_kafka::{describe_topic, overrides};
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -142,7 +142,7 @@ fn one_guarded_change_and_the_way_from_a_full_disk() {
     );
     let scene = Scene {
         runtime: Runtime::new().unwrap(),
-        client: KafkaClient::new(ConnectOptions::new([kafka.bootstrap()])),
+        client: KafkaClient::new(Connector::new([kafka.bootstrap()])),
         shell: Shell::new("apply").replacing("localhost:9092", kafka.bootstrap()),
         kafka,
     };

@@ -11,7 +11,7 @@ use tidemark_core::contract::{DeclaredReader, DesiredTopic, Outcome, WhenNone};
 use tidemark_core::retention::PositionState;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_kafka::{ClusterState, plan};
-use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
+use tidemark_kafka_client::{ClusterClient, Connector, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, NewTopic};
 use tidemark_protocol::client::{Client, ClientError, ClientRecord, encode_batch};
 
@@ -36,7 +36,7 @@ type Config = Vec<(&'static str, i64)>;
 impl Cluster {
     async fn connect(kafka: &Kafka, release: Release) -> Self {
         Self {
-            client: KafkaClient::new(ConnectOptions::new([kafka.bootstrap()])),
+            client: KafkaClient::new(Connector::new([kafka.bootstrap()])),
             wire: Client::connect(kafka.bootstrap(), "test").await.unwrap(),
             release,
             now: SystemClock::new().wall_ms(),

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tidemark_core::contract::ReaderKind;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka_client::{
-    ClusterClient, ClusterError, ConnectOptions, GroupType, KafkaClient, OffsetAt, TopicPartition,
+    ClusterClient, ClusterError, Connector, GroupType, KafkaClient, OffsetAt, TopicPartition,
 };
 use tidemark_log::record::batch;
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource, ConfigSource, NewTopic};
@@ -56,7 +56,7 @@ fn consumer(kafka: &Kafka, logs: &TempDir, protocol: &str) -> ProcessGuard {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_call_answers_as_the_broker_does() {
     let mut kafka = Kafka::start(&[("log.retention.ms", "86400000")]);
-    let client = KafkaClient::new(ConnectOptions::new([kafka.bootstrap()]));
+    let client = KafkaClient::new(Connector::new([kafka.bootstrap()]));
     let id = topics(&client).await;
     records(&kafka, &client).await;
     let logs = TempDir::new("consumers");
@@ -86,7 +86,7 @@ async fn reads_name_the_leader_epoch(kafka: &mut Kafka) {
         let found = client.metadata(Some(&topics)).await.ok()?.remove("orders")?;
         Some(found.ok()?.term(0)?.epoch)
     };
-    let clients = [(); 4].map(|()| KafkaClient::new(ConnectOptions::new([kafka.bootstrap()])));
+    let clients = [(); 4].map(|()| KafkaClient::new(Connector::new([kafka.bootstrap()])));
     let mut former = None;
     for client in &clients {
         former = epoch(client).await;

@@ -1,6 +1,6 @@
 //! `sasl.jaas.config` means what Kafka's own parser makes of it.
 use fastrand::Rng;
-use tidemark_kafka_client::{ClientProperties, Credentials};
+use tidemark_kafka_client::{ClientProperties, Login};
 
 use crate::support::kafka::jvm;
 use crate::support::peers;
@@ -91,9 +91,12 @@ fn hex(text: &str) -> String {
 
 /// As `JaasOptions.java` prints it. What is read with a warning counts as invalid.
 fn summary(read: ClientProperties) -> Option<String> {
-    match read.connector.options.credentials? {
-        Credentials::Password {
-            username, password, ..
+    match read.connector.login? {
+        Login::Password {
+            username,
+            password,
+            is_delegation_token: false,
+            ..
         } if read.warnings.is_empty() => Some(format!(
             "{} {} {}",
             hex(&username),

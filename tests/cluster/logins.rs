@@ -322,7 +322,7 @@ fn certificates_of_brokers(broker: &LoginBroker) {
             ),
         )
         .unwrap();
-        let client = KafkaClient::with_connector(ClientProperties::read(address, &file).unwrap().connector);
+        let client = KafkaClient::new(ClientProperties::read(address, &file).unwrap().connector);
         runtime
             .block_on(client.describe_cluster())
             .map(drop)

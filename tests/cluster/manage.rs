@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_kafka::overrides;
-use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient, Connector, KafkaClient};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource};
 use tidemark_protocol::client::{Client, ClientRecord};
 
@@ -129,7 +129,7 @@ impl Managed {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
     let kafka = Kafka::start(&[]);
-    let client = KafkaClient::new(ConnectOptions::new([kafka.bootstrap()]));
+    let client = KafkaClient::new(Connector::new([kafka.bootstrap()]));
     let managed = Managed {
         kafka,
         client,

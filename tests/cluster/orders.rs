@@ -10,7 +10,7 @@ use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_core::write_intent::WriteIntent;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::{TopicRecords, edits, overrides};
-use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
+use tidemark_kafka_client::{ClusterClient, Connector, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tidemark_protocol::error_code::ErrorCode;
@@ -202,8 +202,8 @@ pub fn declared(config: &[(&str, i64)]) -> DesiredTopic {
     desired
 }
 
-fn options(bootstrap: &[String]) -> ConnectOptions {
-    let mut options = ConnectOptions::new(bootstrap);
+fn options(bootstrap: &[String]) -> Connector {
+    let mut options = Connector::new(bootstrap);
     options.deadline = Duration::from_secs(10);
     options
 }

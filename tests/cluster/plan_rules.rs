@@ -11,7 +11,7 @@ use tidemark_core::storage::inspect::InspectStorage as _;
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_kafka::TopicRecords;
 use tidemark_kafka::manage::ClusterStorage;
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
 use tidemark_operator::preview;
 use tidemark_operator::resource::desired::desired;
 use tidemark_operator::resource::topic::Topic;
@@ -32,7 +32,7 @@ fn every_planner_of_a_cluster_and_its_apply_agree() {
     let (home, runtime) = (TempDir::new("plan-table"), Runtime::new().unwrap());
     let kafka = Kafka::start(&[("log.retention.check.interval.ms", "300000")]);
     let bootstrap = kafka.bootstrap();
-    let client = || KafkaClient::new(ConnectOptions::new([bootstrap]));
+    let client = || KafkaClient::new(Connector::new([bootstrap]));
     plan_table::write(home.path());
     let control = format!("127.0.0.1:{}", free_port());
     let run = tidemark(["run", "--kafka", bootstrap, "--control", &control]).directory(home.path());

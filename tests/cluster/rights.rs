@@ -89,7 +89,7 @@ pub async fn each_is_named_and_enough(admin: &str, scram: Login<'_>, mutual_tls:
     beside_a_group_on_another_topic(admin, &orders, &command(PLAN, scram, &file)).await;
     beside_a_mirror(admin, &orders, |line| command(line, scram, &file)).await;
 
-    let client = KafkaClient::with_connector(ClientProperties::read(scram.0, &file).unwrap().connector);
+    let client = KafkaClient::new(ClientProperties::read(scram.0, &file).unwrap().connector);
     to_manage(admin, &orders, client).await;
 }
 

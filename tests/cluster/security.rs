@@ -77,7 +77,7 @@ fn client(address: &str, directory: &Path, properties: &str) -> KafkaClient {
     std::fs::write(&file, properties).unwrap();
     let config = ClientProperties::read(address, &file).unwrap();
     assert_eq!(config.ignored, Vec::<String>::new());
-    KafkaClient::with_connector(config.connector)
+    KafkaClient::new(config.connector)
 }
 
 #[tokio::test(flavor = "multi_thread")]

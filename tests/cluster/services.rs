@@ -8,7 +8,7 @@ use tidemark_core::contract::Outcome;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::ClusterState;
 use tidemark_kafka_client::{
-    ClusterClient, ClusterError, ClusterErrorKind, ConnectOptions, GroupType, KafkaClient, OffsetAt,
+    ClusterClient, ClusterError, ClusterErrorKind, Connector, GroupType, KafkaClient, OffsetAt,
     TopicPartition,
 };
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, NewTopic};
@@ -46,7 +46,7 @@ fn new_topic(name: &str, config: &[(&str, &str)]) -> NewTopic {
 }
 
 fn client_of(address: &str) -> KafkaClient {
-    KafkaClient::new(ConnectOptions::new([address]))
+    KafkaClient::new(Connector::new([address]))
 }
 
 /// Exit code and output of `tidemark LINE --kafka ADDRESS`.
@@ -341,7 +341,7 @@ async fn sizes_that_never_come(kafka: &Kafka) {
         ..Quirks::default()
     };
     let service = StandIn::start(kafka.bootstrap(), quirks);
-    let mut options = ConnectOptions::new([service.bootstrap()]);
+    let mut options = Connector::new([service.bootstrap()]);
     options.deadline = Duration::from_secs(15);
     let client = KafkaClient::new(options);
     client.list_groups(NODE_ID).await.unwrap();
@@ -358,7 +358,7 @@ async fn moves(kafka: &Kafka) {
     let [silent, balancer, old, new] = [(); 4].map(|()| StandIn::start(kafka.bootstrap(), Quirks::default()));
     silent.fall_silent();
     balancer.advertise(&old);
-    let mut options = ConnectOptions::new([silent.bootstrap(); 3]);
+    let mut options = Connector::new([silent.bootstrap(); 3]);
     options.bootstrap.push(balancer.bootstrap().to_owned());
     let client = KafkaClient::new(options);
     client.list_groups(NODE_ID).await.unwrap();

@@ -9,7 +9,7 @@ use kafka_protocol::messages::alter_partition_reassignments_request::{
 use kafka_protocol::messages::{AlterPartitionReassignmentsRequest, BrokerId, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use rustix::process::Signal;
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, PartitionMetadata};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, PartitionMetadata};
 use tidemark_protocol::client::Client;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -35,7 +35,7 @@ impl TroubledCluster {
         ];
         let (relay, brokers) = Kafka::start_behind_relay(&[&of_all, properties].concat());
         let mut peers = Peers::for_brokers(&brokers.each_ref());
-        peers.client = KafkaClient::new(ConnectOptions::new([brokers[0].bootstrap()]));
+        peers.client = KafkaClient::new(Connector::new([brokers[0].bootstrap()]));
         peers.days("busy", &[], 10).await;
         let addresses = peers.addresses.clone();
         // A new coordinator can miss that its followers have caught up. It then passes no barrier until its next commit.
@@ -64,7 +64,7 @@ impl TroubledCluster {
 
     /// A client that has its metadata from this broker.
     pub fn client_of(&self, id: i32) -> KafkaClient {
-        KafkaClient::new(ConnectOptions::new([self.address(id)]))
+        KafkaClient::new(Connector::new([self.address(id)]))
     }
 
     pub fn broker(&mut self, id: i32) -> &mut Kafka {

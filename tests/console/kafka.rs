@@ -1,5 +1,5 @@
 //! The same pages for a topic of an Apache Kafka cluster, with bounds instead of segments.
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
 use tidemark_protocol::client::{Client, ClientRecord};
 
 use crate::scene::{DAY_MS, Scene, assert_shows, lowest_safe, serving};
@@ -30,7 +30,7 @@ fn fill(kafka: &Kafka) {
             runtime.block_on(wire.produce("orders", 0, &record)).is_ok()
         });
     }
-    let client = KafkaClient::new(ConnectOptions::new([kafka.bootstrap()]));
+    let client = KafkaClient::new(Connector::new([kafka.bootstrap()]));
     for (group, offset) in [("billing", 2), ("audit", 8)] {
         until("a coordinator", TIMEOUT, || {
             // The first question for a coordinator creates it.

@@ -2,7 +2,7 @@
 //!
 //! `TIDEMARK_PICTURES=DIR` keeps a picture of each page.
 use serde_json::json;
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -45,7 +45,7 @@ pub struct Cluster {
 impl Cluster {
     fn start() -> Self {
         let kafka = Kafka::start(&[]);
-        let client = KafkaClient::new(ConnectOptions::new([kafka.bootstrap()]));
+        let client = KafkaClient::new(Connector::new([kafka.bootstrap()]));
         let cluster = Self {
             kafka,
             client,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::StreamExt as _;
 use serde_json::Value;
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
 use tidemark_protocol::admin::NewTopic;
 
 use crate::support::kafka::Kafka;
@@ -146,7 +146,7 @@ fn imported_topics_are_accepted_and_change_nothing() {
     );
     let topics = topics(&mut Random::seeded(seed(28)));
     tokio::runtime::Runtime::new().unwrap().block_on(async {
-        let client = KafkaClient::new(ConnectOptions::new([kafka.bootstrap()]));
+        let client = KafkaClient::new(Connector::new([kafka.bootstrap()]));
         // Creates the internal topic of all commits.
         client
             .committed_offsets(&BTreeSet::from(["billing".into()]))

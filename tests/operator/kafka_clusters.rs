@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::overrides;
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, ConfigResource};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -61,7 +61,7 @@ impl Cluster {
         let entity = ["--alter", "--entity-type", "users", "--entity-name", "tidemark"];
         kafka.configs(entity.into_iter().chain(["--add-config", &user]));
         Self {
-            client: KafkaClient::new(ConnectOptions::new([kafka.bootstrap()])),
+            client: KafkaClient::new(Connector::new([kafka.bootstrap()])),
             runtime: Runtime::new().unwrap(),
             secured,
             kafka,

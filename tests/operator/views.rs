@@ -4,7 +4,7 @@
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
 use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -124,7 +124,7 @@ impl Broker {
     fn with_scenes() -> Self {
         let kafka = Kafka::start(&[]);
         let broker = Self {
-            client: KafkaClient::new(ConnectOptions::new([kafka.bootstrap()])),
+            client: KafkaClient::new(Connector::new([kafka.bootstrap()])),
             runtime: Runtime::new().unwrap(),
             began_ms: SystemClock::new().wall_ms(),
             kafka,

@@ -4,7 +4,7 @@ use axum::http::Method;
 use serde_json::{Value, json};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::overrides;
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
 use tidemark_protocol::admin::ConfigResource;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -40,7 +40,7 @@ impl Broker {
             ("log.initial.task.delay.ms", "3600000"),
         ]);
         Self {
-            client: KafkaClient::new(ConnectOptions::new([kafka.bootstrap()])),
+            client: KafkaClient::new(Connector::new([kafka.bootstrap()])),
             runtime: Runtime::new().unwrap(),
             kafka,
         }

@@ -2,7 +2,7 @@
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, TopicPartition};
 use tidemark_operator::source::directory::status_files::StatusFiles;
 use tokio::runtime::Runtime;
 
@@ -86,7 +86,7 @@ impl Scene {
             partition: 0,
         };
         Runtime::new().unwrap().block_on(async {
-            let client = KafkaClient::new(ConnectOptions::new([self.run.bootstrap()]));
+            let client = KafkaClient::new(Connector::new([self.run.bootstrap()]));
             client
                 .delete_records(&[(partition, 1)].into())
                 .await

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::Args;
-use tidemark_kafka_client::{ClientProperties, ConnectOptions, KafkaClient, bootstrap_addresses};
+use tidemark_kafka_client::{ClientProperties, Connector, KafkaClient, bootstrap_addresses};
 
 use crate::output;
 
@@ -45,7 +45,7 @@ impl KafkaConnection {
     pub fn client(&self, bootstrap: &str) -> anyhow::Result<KafkaClient> {
         let Some(file) = &self.command_config else {
             let addresses = bootstrap_addresses(bootstrap).map_err(anyhow::Error::msg)?;
-            return Ok(KafkaClient::new(ConnectOptions::new(addresses)));
+            return Ok(KafkaClient::new(Connector::new(addresses)));
         };
         let properties = ClientProperties::read(bootstrap, file)?;
         for ignored in &properties.ignored {
@@ -54,9 +54,7 @@ impl KafkaConnection {
         for warning in &properties.warnings {
             output::note(warning);
         }
-        Ok(KafkaClient::with_connector(
-            properties.connector.renewed_from(file),
-        ))
+        Ok(KafkaClient::new(properties.connector.renewed_from(file)))
     }
 
     /// `bootstrap.servers` of the file that `--command-config` names. It is empty if the file is invalid, which

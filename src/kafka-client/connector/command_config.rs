@@ -15,10 +15,9 @@ use tidemark_core::telemetry::text::escaped;
 
 pub(super) use self::files::ConfigFiles;
 use self::placeholders::Providers;
+use super::Connector;
 use super::properties::{Property, properties};
-use super::{ConnectOptions, Connector};
 use crate::address::bootstrap_addresses;
-use crate::login::Login;
 
 /// The longest `default.api.timeout.ms`, as in Java.
 const MAX_TIMEOUT_MS: u64 = i32::MAX as u64;
@@ -89,15 +88,13 @@ impl ClientProperties {
             unused.discard(&BOOTSTRAP_KEYS);
             bootstrap_addresses(bootstrap).map_err(|problem| CommandConfigError::in_file(file, problem))?
         };
-        let mut connector = Connector::from(ConnectOptions::new(addresses));
+        let mut connector = Connector::new(addresses);
         let (has_tls, has_sasl) = unused.protocol()?;
         if has_tls {
-            connector.options.tls = Some(unused.tls()?);
+            connector.tls = Some(unused.tls()?);
         }
         if has_sasl {
-            let login = unused.login(&connector.options.bootstrap)?;
-            connector.options.credentials = Login::as_credentials(&login);
-            connector.login = connector.options.credentials.is_none().then_some(login);
+            connector.login = Some(unused.login(&connector.bootstrap)?);
         }
         if let Some(timeout) = unused.take(&["default.api.timeout.ms"])? {
             let ms = timeout
@@ -106,8 +103,7 @@ impl ClientProperties {
                 .ok()
                 .filter(|ms| (1..=MAX_TIMEOUT_MS).contains(ms));
             let problem = format!("is not a positive number of milliseconds up to {MAX_TIMEOUT_MS}");
-            connector.options.deadline =
-                Duration::from_millis(ms.ok_or_else(|| unused.error(&timeout, problem))?);
+            connector.deadline = Duration::from_millis(ms.ok_or_else(|| unused.error(&timeout, problem))?);
         }
         connector.config_files = Arc::new(unused.files);
         let ignored = unused

@@ -51,14 +51,11 @@ impl CredentialFile {
     }
 
     fn read(&self, original: &Connector) -> Result<Connector, String> {
-        let (bootstrap, files) = (
-            original.options.bootstrap.join(","),
-            original.config_files.for_renewal(),
-        );
+        let (bootstrap, files) = (original.bootstrap.join(","), original.config_files.for_renewal());
         let read = ClientProperties::read_with(&bootstrap, &self.path, files);
         let connector = read.map_err(|error| error.to_string())?.connector;
         // A file that is half written must not turn encryption off.
-        let protocol = |one: &Connector| (one.options.tls.is_some(), one.effective_login().is_some());
+        let protocol = |one: &Connector| (one.tls.is_some(), one.login.is_some());
         if protocol(&connector) != protocol(original) {
             let file = self.path.display();
             return Err(format!("{file}: another security.protocol needs a restart"));

@@ -21,7 +21,7 @@ use tidemark_net::secret::{Secret, read_token};
 pub use self::aws_identity::{AwsCredentials, AwsIdentity};
 pub use self::msk::{MskSigner, msk_region};
 pub use self::oauth::{ClientCredentials, TokenEndpoint};
-use self::sasl::{Credentials, PasswordMechanism};
+use self::sasl::PasswordMechanism;
 
 /// Who a client is, by SASL.
 #[derive(Debug, Clone)]
@@ -46,49 +46,7 @@ pub enum Login {
     },
 }
 
-impl From<Credentials> for Login {
-    fn from(credentials: Credentials) -> Self {
-        match credentials {
-            Credentials::Password {
-                mechanism,
-                username,
-                password,
-            } => Self::Password {
-                mechanism,
-                username,
-                password,
-                is_delegation_token: false,
-            },
-            Credentials::TokenFile(file) => Self::Bearer {
-                source: TokenSource::File(file),
-                extensions: Extensions::default(),
-            },
-        }
-    }
-}
-
 impl Login {
-    /// The same as [`Credentials`], if those can express it.
-    pub fn as_credentials(&self) -> Option<Credentials> {
-        match self.clone() {
-            Self::Password {
-                mechanism,
-                username,
-                password,
-                is_delegation_token: false,
-            } => Some(Credentials::Password {
-                mechanism,
-                username,
-                password,
-            }),
-            Self::Bearer {
-                source: TokenSource::File(file),
-                extensions,
-            } if extensions.0.is_empty() => Some(Credentials::TokenFile(file)),
-            Self::Password { .. } | Self::Bearer { .. } => None,
-        }
-    }
-
     /// Why the broker at this address must not get the credentials, if so.
     pub(super) fn withheld_from(&self, broker: &str) -> Option<&'static str> {
         match self {

@@ -1,6 +1,5 @@
 //! The messages by which a client authenticates (SASL, KIP-43, KIP-84, KIP-255).
 use std::net::IpAddr;
-use std::path::PathBuf;
 
 use bytes::Bytes;
 use tidemark_net::secret::Secret;
@@ -28,22 +27,6 @@ impl PasswordMechanism {
             PasswordMechanism::ScramSha512 => "SCRAM-SHA-512",
         }
     }
-}
-
-/// Who this client is.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Credentials {
-    /// A user with a password.
-    Password {
-        /// How the password is shown.
-        mechanism: PasswordMechanism,
-        /// The user's name.
-        username: String,
-        /// The user's password.
-        password: Secret,
-    },
-    /// OAUTHBEARER with a token from this file, which is read again each time.
-    TokenFile(PathBuf),
 }
 
 /// What is left to send.
@@ -145,12 +128,13 @@ mod tests {
     #[test]
     fn a_password_goes_as_it_is_to_this_machine_only() {
         let is_readable = |mechanism, peer: &str| {
-            let credentials = Credentials::Password {
+            let login = Login::Password {
                 mechanism,
                 username: "tidemark".to_owned(),
                 password: Secret::new("secret"),
+                is_delegation_token: false,
             };
-            Login::from(credentials).is_readable_on_the_way_to(peer.parse().unwrap())
+            login.is_readable_on_the_way_to(peer.parse().unwrap())
         };
         for (peer, expected) in [
             ("127.0.0.1", false),

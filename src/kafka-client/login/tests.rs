@@ -5,8 +5,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 use super::*;
+use crate::Connector;
 use crate::connection::BrokerConnection;
-use crate::{ConnectOptions, Connector};
 
 /// A server that responds to each request with `status` and `body`; returns its URL and the requests.
 async fn server(status: u16, body: &'static str) -> (String, Arc<Mutex<Vec<String>>>) {
@@ -141,7 +141,7 @@ async fn an_identity_for_msk_goes_to_no_other_host() {
     );
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let advertised = listener.local_addr().unwrap().to_string();
-    let mut connector = Connector::from(ConnectOptions::new([&advertised]));
+    let mut connector = Connector::new([&advertised]);
     connector.login = Some(Login::Bearer {
         source: TokenSource::Msk(Arc::new(signer)),
         extensions: Extensions::default(),

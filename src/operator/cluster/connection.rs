@@ -9,8 +9,8 @@ use tidemark_core::contract::NotApplied;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_kafka_client::{
-    AwsCredentials, AwsIdentity, ClientCertificate, ClientCredentials, ConnectOptions, Connector, Extensions,
-    Login, MskSigner, PasswordMechanism, Secret, TokenEndpoint, TokenSource, msk_region, tls_connector,
+    AwsCredentials, AwsIdentity, ClientCertificate, ClientCredentials, Connector, Extensions, Login,
+    MskSigner, PasswordMechanism, Secret, TokenEndpoint, TokenSource, msk_region, tls_connector,
 };
 use tidemark_net::tls::store::{self, KeyAndChain, Passwords};
 
@@ -226,8 +226,8 @@ impl Secrets<'_> {
 /// Why a certificate, a key or a combination of fields is invalid. No secret is in it.
 pub(crate) fn connector(spec: &KafkaClusterSpec, secrets: &SecretData) -> Result<Connector, NotApplied> {
     let invalid = |message: String| NotApplied::new(Reason::Invalid, message);
-    let mut connector = Connector::from(ConnectOptions::new(spec.bootstrap_servers.iter().cloned()));
-    connector.options.deadline = DEADLINE;
+    let mut connector = Connector::new(spec.bootstrap_servers.iter().cloned());
+    connector.deadline = DEADLINE;
     if spec.tls.is_some() {
         let roots = secrets.roots().map_err(invalid)?;
         let identity = secrets.identity().map_err(invalid)?;
@@ -236,7 +236,7 @@ pub(crate) fn connector(spec: &KafkaClusterSpec, secrets: &SecretData) -> Result
             key: &own.key,
         });
         let tls = tls_connector(roots.as_deref(), client, true);
-        connector.options.tls = Some(tls.map_err(|problem| invalid(format!("spec.tls: {problem}")))?);
+        connector.tls = Some(tls.map_err(|problem| invalid(format!("spec.tls: {problem}")))?);
     }
     if let Some(sasl) = &spec.sasl {
         if sasl.mechanism == SaslMechanism::Plain && spec.tls.is_none() && !is_loopback(spec) {
@@ -249,9 +249,7 @@ pub(crate) fn connector(spec: &KafkaClusterSpec, secrets: &SecretData) -> Result
                 "spec.sasl.{field} of a KafkaCluster has no effect with its mechanism"
             );
         }
-        let login = login(spec, sasl, secrets).map_err(invalid)?;
-        connector.options.credentials = login.as_credentials();
-        connector.login = connector.options.credentials.is_none().then_some(login);
+        connector.login = Some(login(spec, sasl, secrets).map_err(invalid)?);
     }
     Ok(connector)
 }
@@ -435,8 +433,6 @@ fn msk_signer(
 
 #[cfg(test)]
 mod tests {
-    use tidemark_kafka_client::Credentials;
-
     use super::*;
 
     fn spec(text: &str) -> KafkaClusterSpec {
@@ -496,13 +492,20 @@ mod tests {
             &spec(&format!("{{bootstrapServers: ['k:9092'], {sasl}}}")),
             &secrets(),
         );
-        let expected = Credentials::Password {
-            mechanism: PasswordMechanism::ScramSha512,
-            username: "t".to_owned(),
-            password: Secret::new("scram secret"),
-        };
         let made = made.expect("options");
-        assert_eq!(made.options.credentials, Some(expected));
+        let Some(Login::Password {
+            mechanism,
+            username,
+            password,
+            is_delegation_token: false,
+        }) = &made.login
+        else {
+            panic!("{made:?}")
+        };
+        assert_eq!(
+            (*mechanism, username.as_str(), password.expose()),
+            (PasswordMechanism::ScramSha512, "t", "scram secret")
+        );
         assert!(!format!("{made:?} {:?}", secrets()).contains("scram secret"));
     }
 

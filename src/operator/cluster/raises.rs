@@ -48,7 +48,7 @@ pub(crate) async fn connect(
 ) -> Result<KafkaStorage, NotApplied> {
     let kafka = discovery::read_kafka(shared, guards, cluster).await;
     let found = discovery::resolve(shared, cluster, kafka.as_ref()).await?;
-    let client = KafkaClient::with_connector(connector(&found.cluster.spec, &found.secrets)?);
+    let client = KafkaClient::new(connector(&found.cluster.spec, &found.secrets)?);
     let records = TopicRecords::in_memory(found.cluster.status.and_then(|status| status.cluster_id));
     for topic in topics {
         records.restore(topic.topic_name(), stored::for_raises(topic, owner(*topic)));

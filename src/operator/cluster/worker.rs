@@ -438,7 +438,7 @@ impl Worker {
                     .as_ref()
                     .and_then(|status| status.cluster_id.clone());
                 self.connected = Some(
-                    self.start_storage(cluster, id, KafkaClient::with_connector(connector), stop)
+                    self.start_storage(cluster, id, KafkaClient::new(connector), stop)
                         .await,
                 );
             }

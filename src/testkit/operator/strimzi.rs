@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::{edits, overrides};
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -59,7 +59,7 @@ impl Strimzi {
         let strimzi = Self {
             // There is no network of Services here, so the API server connects to the endpoint itself.
             kube: KubeApi::start_with(&["--enable-aggregator-routing=true"]),
-            client: KafkaClient::new(ConnectOptions::new([kafka.bootstrap()])),
+            client: KafkaClient::new(Connector::new([kafka.bootstrap()])),
             runtime: Runtime::new().expect("a runtime"),
             kafka,
             certificates,

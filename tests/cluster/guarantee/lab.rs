@@ -10,7 +10,7 @@ use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_core::units::{parse_bytes, parse_duration_ms};
 use tidemark_kafka::edits;
 use tidemark_kafka::{CheckedChange, ClusterState, check};
-use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, OffsetAt, Setting, TopicPartition};
+use tidemark_kafka_client::{ClusterClient, Connector, KafkaClient, OffsetAt, Setting, TopicPartition};
 use tidemark_log::record::batch::batches;
 use tidemark_log::record::records::OpenBatch;
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
@@ -108,7 +108,7 @@ impl Lab {
         ];
         let kafka = Kafka::start_release(release, &eager_cleaner);
         let mut lab = Self {
-            client: KafkaClient::new(ConnectOptions::new([kafka.bootstrap()])),
+            client: KafkaClient::new(Connector::new([kafka.bootstrap()])),
             wire: Client::connect(kafka.bootstrap(), "test").await.unwrap(),
             kafka,
             now: now_ms(),
@@ -121,7 +121,7 @@ impl Lab {
 
     /// A client that remembers nothing, as that of a `tidemark plan`.
     pub fn new_client(&self) -> KafkaClient {
-        KafkaClient::new(ConnectOptions::new([self.kafka.bootstrap()]))
+        KafkaClient::new(Connector::new([self.kafka.bootstrap()]))
     }
 
     /// The key that allows segments below 1 MiB.

@@ -4,7 +4,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_kafka::edits;
 use tidemark_kafka::{Assumption, CheckedChange, ClusterState, assumptions, check};
-use tidemark_kafka_client::{ConnectOptions, KafkaClient, OffsetAt};
+use tidemark_kafka_client::{Connector, KafkaClient, OffsetAt};
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::lab::{DAY, HOUR, Lab, assert_says, config, observe, policy, until, verdict_of};
@@ -21,7 +21,7 @@ fn renaming(lab: &Lab, key: &'static str, name: &'static str) -> StandIn {
 }
 
 fn connect(service: &StandIn) -> KafkaClient {
-    KafkaClient::new(ConnectOptions::new([service.bootstrap()]))
+    KafkaClient::new(Connector::new([service.bootstrap()]))
 }
 
 async fn verdict(service: &StandIn, topic: &str, settings: &str) -> Verdict {

@@ -16,7 +16,7 @@ use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::ClusterStorage;
 use tidemark_kafka::{TopicRecords, edits, overrides};
-use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient, Setting};
+use tidemark_kafka_client::{ClusterClient, Connector, KafkaClient, Setting};
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 
@@ -57,7 +57,7 @@ impl Broker {
     pub fn at(address: &str) -> Self {
         Self {
             address: address.to_owned(),
-            client: KafkaClient::new(ConnectOptions::new([address])),
+            client: KafkaClient::new(Connector::new([address])),
         }
     }
 
@@ -127,7 +127,7 @@ impl Broker {
 
     /// A process with a new data directory.
     fn manager(&self) -> Manager<KafkaClient> {
-        Manager::with_client(KafkaClient::new(ConnectOptions::new([&self.address])))
+        Manager::with_client(KafkaClient::new(Connector::new([&self.address])))
     }
 }
 

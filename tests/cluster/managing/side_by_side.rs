@@ -3,7 +3,7 @@ use futures::future::join_all;
 use tidemark_core::contract::{EventKind, Outcome};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::{Backend as _, Storage as _};
-use tidemark_kafka_client::{ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{Connector, KafkaClient};
 use tokio_util::sync::CancellationToken;
 
 use super::{AGE, Broker, DAY, Manager, until};
@@ -24,7 +24,7 @@ pub async fn repairs_and_raises_do_not_wait_for_lowerings(broker: &Broker) {
     // Every lowering stops at its first step.
     let go_on = CancellationToken::new();
     let held = go_on.clone();
-    let client = KafkaClient::new(ConnectOptions::new([&broker.address]));
+    let client = KafkaClient::new(Connector::new([&broker.address]));
     let manager = Manager::with_client(Interfering::new(client, move |moment| {
         let held = held.clone();
         Box::pin(async move {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use tidemark_core::survey::FreeingStep;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -56,7 +56,7 @@ impl Site {
             flags,
             is_engine: false,
             bootstrap: bootstrap.to_owned(),
-            client: KafkaClient::new(ConnectOptions::new([bootstrap])),
+            client: KafkaClient::new(Connector::new([bootstrap])),
             logs,
         }
     }

@@ -10,7 +10,7 @@ use kafka_protocol::messages::{CreateAclsRequest, DeleteRecordsRequest, TopicNam
 use kafka_protocol::protocol::StrBytes;
 use serde_json::Value;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -105,7 +105,7 @@ impl Site {
         Self {
             bootstrap: bootstrap.to_owned(),
             runtime: Runtime::new().unwrap(),
-            client: KafkaClient::new(ConnectOptions::new([bootstrap])),
+            client: KafkaClient::new(Connector::new([bootstrap])),
         }
     }
 

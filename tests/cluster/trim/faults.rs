@@ -10,7 +10,7 @@ use tidemark_core::storage::Storage as _;
 use tidemark_core::telemetry::exposition::Exposition;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::edits;
-use tidemark_kafka_client::{ClusterClient, ConnectOptions, KafkaClient};
+use tidemark_kafka_client::{ClusterClient, Connector, KafkaClient};
 use tokio::sync::Notify;
 
 use super::cures;
@@ -156,7 +156,7 @@ async fn a_deposed_coordinator_is_not_believed(cluster: &TroubledCluster) {
 async fn a_raise_leaves_a_broker_that_has_lost_the_controller(cluster: &TroubledCluster) {
     const TOPIC: &str = "raised";
     cluster.peers.days(TOPIC, &[], 10).await;
-    let mut options = ConnectOptions::new([cluster.address(2)]);
+    let mut options = Connector::new([cluster.address(2)]);
     options.deadline = Duration::from_secs(10);
     let client = KafkaClient::new(options);
     let raise = edits(&[].into(), &[("retention.ms".to_owned(), "-1".to_owned())].into());

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 
 use tidemark_core::reason::Reason;
 use tidemark_kafka::ClusterState;
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, TopicPartition};
 use tidemark_log::record::batch::batches;
 use tidemark_log::record::records::OpenBatch;
 use tidemark_protocol::admin::NewTopic;
@@ -95,7 +95,7 @@ impl Mirror<'_> {
     }
 
     async fn until_copied(&self, end: i64) {
-        let client = KafkaClient::new(ConnectOptions::new([self.target]));
+        let client = KafkaClient::new(Connector::new([self.target]));
         let partition = TopicPartition {
             topic: "prod.orders".into(),
             partition: 0,

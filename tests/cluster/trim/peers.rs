@@ -13,9 +13,7 @@ use kafka_protocol::messages::offset_commit_request::{
 use kafka_protocol::protocol::StrBytes;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka::edits;
-use tidemark_kafka_client::{
-    ClusterClient, ConnectOptions, KafkaClient, OffsetAt, TopicMetadata, TopicPartition,
-};
+use tidemark_kafka_client::{ClusterClient, Connector, KafkaClient, OffsetAt, TopicMetadata, TopicPartition};
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 
@@ -54,13 +52,13 @@ impl Peers {
             .map(|broker| broker.bootstrap().to_owned())
             .collect();
         Self {
-            client: KafkaClient::new(ConnectOptions::new(&addresses)),
+            client: KafkaClient::new(Connector::new(&addresses)),
             addresses,
         }
     }
 
     pub fn connect(&self) -> KafkaClient {
-        KafkaClient::new(ConnectOptions::new(&self.addresses))
+        KafkaClient::new(Connector::new(&self.addresses))
     }
 
     pub async fn metadata(&self, topic: &str) -> Option<TopicMetadata> {

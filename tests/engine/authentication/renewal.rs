@@ -16,7 +16,7 @@ use crate::support::secured::{PASSWORD, Secured, mount};
 
 fn client(address: &str, file: &Path) -> KafkaClient {
     let connector = ClientProperties::read(address, file).unwrap().connector;
-    KafkaClient::with_connector(connector.renewed_from(file))
+    KafkaClient::new(connector.renewed_from(file))
 }
 
 fn restart(secured: &mut Secured) {

@@ -1,7 +1,7 @@
 //! The engine or a broker, as a Kafka client sees it.
 use tidemark_core::settings::Overrides;
 use tidemark_kafka::overrides;
-use tidemark_kafka_client::{ClusterClient as _, ConnectOptions, KafkaClient, OffsetAt, TopicPartition};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, OffsetAt, TopicPartition};
 use tidemark_protocol::admin::{ConfigResource, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -24,7 +24,7 @@ impl Storage {
         Self {
             bootstrap: bootstrap.to_owned(),
             flags: [flag.to_owned(), address.to_owned()],
-            client: KafkaClient::new(ConnectOptions::new([bootstrap])),
+            client: KafkaClient::new(Connector::new([bootstrap])),
             runtime: Runtime::new().unwrap(),
         }
     }

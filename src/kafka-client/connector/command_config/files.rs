@@ -1,6 +1,5 @@
 //! The files that client properties are read from, and those that they name.
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::{Path, PathBuf};
 
 use tidemark_net::secret::read_small;
@@ -12,12 +11,6 @@ pub(crate) struct ConfigFiles {
     /// The content of each file that is not a regular one.
     pipes: BTreeMap<PathBuf, Vec<u8>>,
     is_renewal: bool,
-}
-
-impl fmt::Debug for ConfigFiles {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_list().entries(self.pipes.keys()).finish()
-    }
 }
 
 impl ConfigFiles {

@@ -1,5 +1,5 @@
 use super::*;
-use crate::{Credentials, PasswordMechanism, Secret};
+use crate::{Login, PasswordMechanism};
 
 fn read(properties: impl AsRef<[u8]>) -> Result<ClientProperties, String> {
     let directory = tempfile::tempdir().unwrap();
@@ -19,16 +19,23 @@ fn credentials_are_read_and_never_shown() {
          username=\"ti de\" password=\"s3=\\\\\"cret\";\n",
     )
     .unwrap();
-    assert_eq!(config.connector.options.bootstrap, ["a:1", "b:2"]);
-    assert_eq!(config.connector.options.deadline, Duration::from_secs(5));
+    assert_eq!(config.connector.bootstrap, ["a:1", "b:2"]);
+    assert_eq!(config.connector.deadline, Duration::from_secs(5));
     assert_eq!(config.ignored.len(), 1);
     assert!(config.ignored[0].ends_with("client.properties:3: client.id"));
-    let expected = Credentials::Password {
-        mechanism: PasswordMechanism::ScramSha512,
-        username: "ti de".to_owned(),
-        password: Secret::new("s3=\"cret"),
+    let Some(Login::Password {
+        mechanism,
+        username,
+        password,
+        is_delegation_token: false,
+    }) = &config.connector.login
+    else {
+        panic!("{config:?}")
     };
-    assert_eq!(config.connector.options.credentials, Some(expected));
+    assert_eq!(
+        (*mechanism, username.as_str(), password.expose()),
+        (PasswordMechanism::ScramSha512, "ti de", "s3=\"cret")
+    );
     assert!(!format!("{config:?}").contains("cret"), "{config:?}");
 }
 
@@ -106,8 +113,8 @@ fn a_wrong_value_names_file_line_and_key() {
 fn password_in(properties: impl AsRef<[u8]>) -> String {
     let config = read(properties).unwrap();
     assert_eq!(config.ignored, Vec::<String>::new());
-    match config.connector.options.credentials {
-        Some(Credentials::Password { password, .. }) => password.expose().to_owned(),
+    match config.connector.login {
+        Some(Login::Password { password, .. }) => password.expose().to_owned(),
         other => panic!("{other:?}"),
     }
 }
@@ -218,7 +225,7 @@ fn quotes_and_no_break_spaces_are_named_or_do_no_harm() {
         "security.protocol\u{a0}=SASL_PLAINTEXT{login} password=\"b\";"
     ))
     .unwrap();
-    assert!(config.connector.options.credentials.is_some());
+    assert!(config.connector.login.is_some());
 }
 
 #[test]
