@@ -246,7 +246,6 @@ impl ClusterClient for BatchingClient {
         fn stable_commits(groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits>;
         fn check_request(request: ChangeRequest) -> Result<(), ClusterError>;
         fn epoch_ends(epochs: &BTreeMap<TopicPartition, i32>) -> Answers<TopicPartition, Option<i64>>;
-        fn share_group_offsets(groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions>;
         fn share_group_progress(groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, ShareProgress>;
         fn fetch(partition: &TopicPartition, offset: i64, max_bytes: i32)
             -> Result<FetchedBatches, ClusterError>;

@@ -50,7 +50,6 @@ dyn_client! {
     async fn commits(groups: &'a Names) -> Answers<Arc<str>, Commits>;
     async fn stable_commits(groups: &'a Names) -> Answers<Arc<str>, Commits>;
     async fn epoch_ends(epochs: &'a ByPartition<i32>) -> Answers<TopicPartition, Option<i64>>;
-    async fn share_group_offsets(groups: &'a Names) -> Answers<Arc<str>, Positions>;
     async fn share_group_progress(groups: &'a Names) -> Answers<Arc<str>, ShareProgress>;
     async fn fetch(partition: &'a TopicPartition, offset: i64, max_bytes: i32) -> Response<FetchedBatches>;
     async fn fetch_each(offsets: &'a ByPartition<i64>, max_bytes: i32) -> Answers<TopicPartition, FetchedBatches>;

@@ -396,10 +396,6 @@ impl ClusterClient for KafkaClient {
         commits::epoch_ends(&self.routing, epochs).await
     }
 
-    async fn share_group_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
-        map_answers(self.share_group_progress(groups).await, |found| found.positions)
-    }
-
     async fn share_group_progress(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, ShareProgress> {
         let ask = |broker, ids| share_groups::share_progress_at(&self.routing, broker, ids);
         self.by_coordinator(groups.iter().cloned().collect(), ask).await

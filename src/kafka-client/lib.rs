@@ -219,25 +219,11 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
         std::future::ready(unsupported(epochs.keys()))
     }
 
-    /// Start offsets of share groups on all topics.
-    fn share_group_offsets(
-        &self,
-        groups: &BTreeSet<Arc<str>>,
-    ) -> impl Future<Output = Answers<Arc<str>, Positions>> + Send;
-
-    /// The same with their lags, where the brokers have them.
+    /// Start offsets of share groups on all topics, with their lags where the brokers have them.
     fn share_group_progress(
         &self,
         groups: &BTreeSet<Arc<str>>,
-    ) -> impl Future<Output = Answers<Arc<str>, ShareProgress>> + Send {
-        async move {
-            let without_lags = |positions| ShareProgress {
-                positions,
-                ..ShareProgress::default()
-            };
-            map_answers(self.share_group_offsets(groups).await, without_lags)
-        }
-    }
+    ) -> impl Future<Output = Answers<Arc<str>, ShareProgress>> + Send;
 
     /// Whole batches from the one that holds `offset` on, up to `max_bytes`, but at least one. Kafka answers
     /// from one segment only.

@@ -298,8 +298,15 @@ impl ClusterClient for FakeClient {
         self.positions(false, groups)
     }
 
-    async fn share_group_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
-        self.positions(true, groups)
+    async fn share_group_progress(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, ShareProgress> {
+        let progress = |positions| ShareProgress {
+            positions,
+            ..ShareProgress::default()
+        };
+        let found = self.positions(true, groups).into_iter();
+        found
+            .map(|(group, positions)| (group, positions.map(progress)))
+            .collect()
     }
 
     async fn fetch(&self, _: &TopicPartition, offset: i64, _: i32) -> Result<FetchedBatches, ClusterError> {

@@ -330,8 +330,8 @@ async fn groups(kafka: &Kafka, client: &KafkaClient) {
     let position = loop {
         let record = ClientRecord::new(first(), vec![b'v']);
         committer.produce("orders", 0, &[record]).await.unwrap();
-        let shared = client.share_group_offsets(&asked).await;
-        let shared = shared[&name("share")].as_ref().unwrap();
+        let shared = client.share_group_progress(&asked).await;
+        let shared = &shared[&name("share")].as_ref().unwrap().positions;
         if let Some(Ok(Some(position))) = shared.get(&partition("orders", 0)) {
             break *position;
         }

@@ -176,8 +176,8 @@ impl ClusterClient for Interfering {
         self.client.epoch_ends(epochs).await
     }
 
-    async fn share_group_offsets(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
-        self.client.share_group_offsets(groups).await
+    async fn share_group_progress(&self, groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, ShareProgress> {
+        self.client.share_group_progress(groups).await
     }
 
     async fn fetch(

@@ -340,10 +340,6 @@ impl ClusterClient for SimulatedClient {
             .collect()
     }
 
-    async fn share_group_offsets(&self, _: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions> {
-        Answers::new()
-    }
-
     async fn share_group_progress(&self, _: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, ShareProgress> {
         let progress = self.read(self.connected(false), World::share_progress).await;
         Answers::from([(SHARE_GROUP.into(), progress.map(Option::unwrap_or_default))])
