@@ -7,15 +7,16 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use tidemark_core::contract::ReaderKind;
-use tidemark_core::positions::{KnownPosition, LogBounds, NextExpiries, Sighting, step, widen};
+use tidemark_core::contract::{ReaderKind, ReadersPolicy};
+use tidemark_core::positions::{
+    KnownPosition, LogBounds, NextExpiries, Sighting, is_followed, outlasts_its_offsets, step, widen,
+};
 use tidemark_core::retention::{
-    GroupProgress, LastPosition, PositionState, Reader, Reading, Runs, VanishCause,
+    GroupProgress, GroupSighting, LastPosition, Membership, PositionState, Reader, Reading, Runs, VanishCause,
 };
 use tidemark_core::sorted_map::SortedMap;
 
-use super::skipped::UnreadAtReturn;
-use super::{PolledPositions, PositionNews};
+use super::{PolledPositions, PositionNews, UnreadAtReturn};
 use crate::memory::{idle_after_ms, stopped_after_ms};
 
 /// Where the positions of a group are known from.
@@ -97,6 +98,28 @@ impl GroupPoll<'_> {
             PositionState::Assigned if has_commit => Some(Sighting::NotBegun),
             state => Sighting::from_commit(state).map(|(seen, _)| seen),
         }
+    }
+
+    pub fn membership(&self) -> Membership {
+        match self.shown {
+            Some(_) => self
+                .topic
+                .groups
+                .membership(ReaderKind::Group, self.name, self.topic.topic),
+            None => Membership::Left,
+        }
+    }
+
+    /// A group that is gone, or a log that is unknown, may have unread records.
+    fn may_have_unread(&self) -> bool {
+        let Some(group) = self.shown else { return true };
+        (0..).zip(&group.positions).any(|(partition, position)| {
+            let log = self
+                .logs
+                .get(&partition)
+                .map_or(0..i64::MAX, |log| log.start..log.end);
+            position.state.may_have_unread(self.reading, log)
+        })
     }
 }
 
@@ -408,6 +431,45 @@ impl GroupMemory {
                 is_certain: false,
             };
             self.positions.insert(*partition, widened);
+        }
+    }
+
+    pub fn has_come_back(&self) -> bool {
+        self.runs == Runs::Again
+    }
+
+    /// Whether it goes on counting when its offsets expire.
+    pub fn is_lasting(&self, name: &str, policy: &ReadersPolicy) -> bool {
+        outlasts_its_offsets(ReaderKind::Group, name, self.has_come_back(), policy)
+    }
+
+    /// Whether the end of its offsets is reported, and what it loses afterwards.
+    pub fn is_followed(&self, name: &str, policy: &ReadersPolicy) -> bool {
+        is_followed(name, self.has_come_back(), policy)
+    }
+
+    /// Its progress with a poll that its positions have not taken in yet.
+    pub(crate) fn progress_after(&self, poll: &GroupPoll<'_>) -> GroupProgress {
+        self.progress.after(self.sighting(poll), poll.topic.now_ms)
+    }
+
+    pub fn sighting(&self, poll: &GroupPoll<'_>) -> GroupSighting {
+        let has_advanced = poll.logs.keys().any(|partition| {
+            let shown = poll.shown.map(|group| group.position(*partition).state);
+            shown.and_then(Sighting::from_commit).is_some_and(|(_, offset)| {
+                match self.positions.get(partition) {
+                    None => true,
+                    Some(cut @ KnownPosition::Truncated { .. }) => !cut.may_be_commit(offset),
+                    Some(known) => poll.reading.next_offset(offset) > *known.next(poll.reading).end(),
+                }
+            })
+        });
+        GroupSighting {
+            membership: poll.membership(),
+            has_unread: poll.may_have_unread(),
+            has_advanced,
+            // The commit may be as old as the poll before, which may have been long ago.
+            advanced_ms: poll.former_poll_ms.filter(|_| has_advanced),
         }
     }
 }
