@@ -83,7 +83,7 @@ fn count_readers_of(
         }
     }
     for name in topics.all().into_keys() {
-        if folder.errors.is_empty() && !folder.topics.contains_key(&name) {
+        if folder.errors.is_empty() && !folder.topics.contains_key(&*name) {
             topics.forget_unowned(&name);
         }
     }

@@ -79,7 +79,7 @@ pub(super) enum Undeclared {
 }
 
 /// What is known of topics, by name.
-pub(super) type PolledTopics = BTreeMap<String, Arc<TopicRecord>>;
+pub(super) type PolledTopics = BTreeMap<Arc<str>, Arc<TopicRecord>>;
 
 /// The topics of one cluster, by who declares them.
 #[derive(Debug)]
@@ -160,7 +160,7 @@ impl DeclaredTopics {
     pub fn all(&self) -> PolledTopics {
         let mut topics = self.records.all();
         for (topic, watched) in &*self.watched.lock() {
-            let record = topics.entry(topic.clone()).or_default();
+            let record = topics.entry(topic.as_str().into()).or_default();
             if record.owner().is_none() {
                 watched.complete(Arc::make_mut(record));
             }
@@ -173,7 +173,7 @@ impl DeclaredTopics {
         let mut topics = self.all();
         if self.is_wide() {
             for topic in state.topics.keys() {
-                topics.insert(topic.to_string(), Arc::new(self.get(topic)));
+                topics.insert(Arc::clone(topic), Arc::new(self.get(topic)));
             }
         }
         topics
@@ -197,7 +197,7 @@ impl DeclaredTopics {
     pub(super) fn topics(&self) -> DeclaredByTopic {
         let topics = self.all().into_iter();
         topics
-            .map(|(topic, record)| (topic.into(), record.policy.readers.declared.clone()))
+            .map(|(topic, record)| (topic, record.policy.readers.declared.clone()))
             .collect()
     }
 

@@ -195,7 +195,7 @@ pub(super) async fn end_needless_deletions(cluster: &Cluster, topics: &PolledTop
         .iter()
         .filter(|(_, polled)| polled.deletion_due_ms().is_some())
     {
-        let is_gone = match state.topics.get(topic.as_str()) {
+        let is_gone = match state.topics.get(topic) {
             Some(Ok(metadata)) => is_created_anew(polled, metadata),
             Some(Err(_)) => state.lacks(topic),
             None => false,
@@ -205,7 +205,7 @@ pub(super) async fn end_needless_deletions(cluster: &Cluster, topics: &PolledTop
             && cluster.topics().record(topic).deletion_due_ms() == polled.deletion_due_ms()
             && let Err(error) = cluster.topics().remove(topic).await
         {
-            tracing::warn!(topic, %error, "cannot drop the pending deletion of a topic that is gone");
+            tracing::warn!(topic = &**topic, %error, "cannot drop the pending deletion of a topic that is gone");
         }
     }
 }
@@ -245,10 +245,13 @@ pub(super) fn due(cluster: &Cluster) -> Vec<OwnedTopic> {
         .clock_doubted_until_ms()
         .is_none()
         .then(|| cluster.now_ms());
-    let due = |(topic, record): (String, Arc<TopicRecord>)| {
+    let due = |(topic, record): (Arc<str>, Arc<TopicRecord>)| {
         let is_due = record.deletion_due_ms()? <= now_ms?;
         let owner = record.former_owner().filter(|_| is_due)?.clone();
-        Some(OwnedTopic { topic, owner })
+        Some(OwnedTopic {
+            topic: topic.to_string(),
+            owner,
+        })
     };
     cluster.topics().all().into_iter().filter_map(due).collect()
 }

@@ -62,7 +62,7 @@ pub(crate) fn take_unsurveyed(cluster: &Cluster) -> UnsurveyedLosses {
     let mut losses = std::mem::take(&mut *cluster.unsurveyed.lock());
     for (topic, state) in &*cluster.states().lock() {
         let gone = state.readers.iter().flat_map(|known| known.gone());
-        let gone = gone.map(|group| (topic.clone(), group.to_string()));
+        let gone = gone.map(|group| (topic.to_string(), group.to_string()));
         losses.vanished.extend(gone);
     }
     losses
@@ -91,7 +91,7 @@ pub async fn remember(cluster: &Cluster, topics: &PolledTopics, now: &Snapshot, 
         }
         let settings = LifetimeSettings::polled(&now.settings, topic).ok();
         let poll = PolledTopic {
-            topic: &Arc::from(topic.as_str()),
+            topic,
             state: &now.state,
             policy: &record.policy.readers,
             stored,
@@ -113,13 +113,13 @@ pub async fn remember(cluster: &Cluster, topics: &PolledTopics, now: &Snapshot, 
             news
         });
         report_news(cluster, topic, record, news);
-        kept.insert(topic.as_str());
+        kept.insert(&**topic);
     }
     for topic in &unlisted {
-        if deleted.contains(topic.as_str()) {
+        if deleted.contains(topic) {
             end_topic(cluster, topic, &declared.get(topic), DeletedBy::Others, None);
         } else {
-            kept.insert(topic);
+            kept.insert(&**topic);
         }
     }
     states.update_all(|topic, state| {

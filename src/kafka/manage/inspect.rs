@@ -55,7 +55,7 @@ impl SurveyedPoll {
     fn topics(&self) -> impl Iterator<Item = InspectedTopic<'_>> {
         self.cluster.survey.topics.iter().map(|survey| InspectedTopic {
             survey,
-            record: self.records.get(&survey.name).map(AsRef::as_ref),
+            record: self.records.get(survey.name.as_str()).map(AsRef::as_ref),
         })
     }
 }
@@ -102,7 +102,7 @@ pub fn declared_topics(manager: &Manager) -> BTreeMap<String, TopicDeclaration> 
     for (topic, record) in manager.cluster.topics().all() {
         if let Some(owner) = record.owner() {
             let (pending, deletion) = (record.change.pending(), record.deletion.pending.as_ref());
-            let declaration = declared.entry(topic).or_default();
+            let declaration = declared.entry(topic.to_string()).or_default();
             declaration.owner = Some(owner.clone());
             declaration.pending = pending.map(|pending| (pending.verdict.reason, pending.config.clone()));
             declaration.deletion = deletion.map(|deletion| deletion.verdict.reason);
@@ -149,7 +149,7 @@ async fn survey_topics(
     // Trim is known only now.
     survey.diagnose(query.trim_older_than_ms);
     for topic in &mut survey.topics {
-        let record = records.get(&topic.name).cloned().unwrap_or_default();
+        let record = records.get(topic.name.as_str()).cloned().unwrap_or_default();
         if let Some(disk) = &mut topic.disk {
             disk.is_declared = record.owner().is_some();
         }

@@ -48,7 +48,7 @@ impl Poller<'_> {
         let now = Box::pin(self.snapshot()).await?;
         let topics = self.cluster.declared().polled(&now.state);
         for (topic, record) in &topics {
-            drift::has_drift(self.cluster, &now, &Arc::from(topic.as_str()), record);
+            drift::has_drift(self.cluster, &now, topic, record);
         }
         Box::pin(history::remember(self.cluster, &topics, &now, start.wall_ms)).await;
         Box::pin(self.state.readers.lock().await.measure(&self.trim, &topics, &now)).await;
@@ -151,7 +151,7 @@ impl Poller<'_> {
     }
 
     /// Whether others have changed a topic, our own change has yet to be read back, or a change or clamp was left half way.
-    fn needs_repair(&self, topic: &str, record: &TopicRecord, now: &Snapshot) -> bool {
+    fn needs_repair(&self, topic: &Arc<str>, record: &TopicRecord, now: &Snapshot) -> bool {
         if now.state.topics.contains_key(topic) && now.state.lacks(topic) {
             if let Some(_lock) = self.cluster.try_lock(topic) {
                 self.cluster.topics().forget_unowned(topic);
@@ -160,7 +160,7 @@ impl Poller<'_> {
         }
         if !self.cluster.declared().is_guarded(topic, record) {
             self.cluster.states().update(topic, |state| state.settings = None);
-        } else if drift::has_drift(self.cluster, now, &Arc::from(topic), record)
+        } else if drift::has_drift(self.cluster, now, topic, record)
             || self
                 .cluster
                 .settings(topic, |history| history.reported.is_altered())
@@ -179,13 +179,13 @@ impl Poller<'_> {
         (record.has_stale_clamp() || is_abandoned) && !self.changes.queue.has(topic)
     }
 
-    async fn repair(&self, topic: &str, now: &Snapshot) {
+    async fn repair(&self, topic: &Arc<str>, now: &Snapshot) {
         // A change that is under way reads the settings itself, and the next poll does again.
         let Some(_lock) = self.cluster.try_lock(topic) else {
             return;
         };
-        if let Err(error) = Box::pin(self.try_repair(&Arc::from(topic), now)).await {
-            tracing::warn!(topic, %error, "cannot check or restore the settings of a topic");
+        if let Err(error) = Box::pin(self.try_repair(topic, now)).await {
+            tracing::warn!(topic = &**topic, %error, "cannot check or restore the settings of a topic");
         }
     }
 
@@ -225,7 +225,7 @@ impl Poller<'_> {
                 state.last_poll.replace(polled.into()) == state.last_poll
             });
             // One that became pending during this poll is not in its state.
-            let is_polled = now.state.topics.contains_key(topic.as_str());
+            let is_polled = now.state.topics.contains_key(topic);
             let is_due = record.is_unfinished() && is_polled && !(is_same && depends_on_readers_only(record));
             if is_due && self.changes.queue.is_served() {
                 let has_clamp = record.change.clamp.is_some();
@@ -248,8 +248,8 @@ impl Poller<'_> {
         has_resumed
     }
 
-    fn polled_topic(&self, topic: &str, record: &TopicRecord, now: &Snapshot) -> PollSummary {
-        let (topic, state) = (&Arc::from(topic), &*now.state);
+    fn polled_topic(&self, topic: &Arc<str>, record: &TopicRecord, now: &Snapshot) -> PollSummary {
+        let state = &*now.state;
         let readers = if record.is_unfinished() {
             let period = self.cluster.now_ms() / RECHECK_INTERVAL_MS;
             PolledReaders::Checked(state.readers(topic), state.logs_of(topic), period)

@@ -86,7 +86,7 @@ impl ReaderEvents {
             .iter()
             .filter(|(topic, record)| cluster.declared().is_guarded(topic, record));
         let request = SurveyRequest {
-            topics: Some(guarded.map(|(topic, _)| Arc::from(topic.as_str())).collect()),
+            topics: Some(guarded.map(|(topic, _)| Arc::clone(topic)).collect()),
             max_fetches: MAX_FETCHES,
             pace: SurveyPace::Poll,
             ..SurveyRequest::new(SurveyDepth::Topics, cluster.now_ms())

@@ -157,7 +157,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
         let mut states = self.cluster().states().lock();
         states.values_mut().for_each(|state| state.kafka_topic = None);
         for (topic, resource) in by_topic {
-            states.entry(topic).or_default().kafka_topic = Some(resource);
+            states.entry(topic.into()).or_default().kafka_topic = Some(resource);
         }
     }
 

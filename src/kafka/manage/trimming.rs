@@ -148,8 +148,8 @@ impl TrimController<'_> {
     }
 
     pub(crate) fn trimmed_topics(&self, topics: &PolledTopics) -> TrimmedTopics {
-        let declared = |(topic, record): (&String, &Arc<TopicRecord>)| {
-            Some((Arc::from(topic.as_str()), self.declared_trim(topic, record)?))
+        let declared = |(topic, record): (&Arc<str>, &Arc<TopicRecord>)| {
+            Some((Arc::clone(topic), self.declared_trim(topic, record)?))
         };
         topics.iter().filter_map(declared).collect()
     }
@@ -168,7 +168,7 @@ impl TrimController<'_> {
             let has_max_age = self.cluster.declared().max_age_ms(topic, record).is_some();
             if has_max_age || (self.cluster.is_measured && self.cluster.declared().is_guarded(topic, record))
             {
-                aged.insert(Arc::from(topic.as_str()), has_max_age);
+                aged.insert(Arc::clone(topic), has_max_age);
             }
         }
         let (client, clock) = (self.cluster.client(), self.cluster.clock());
@@ -219,30 +219,29 @@ impl TrimController<'_> {
     pub fn report(&self, topics: &PolledTopics, state: &ClusterState) {
         let (mut figures, mut reports) = (Vec::new(), BTreeMap::new());
         let (declared, states) = (self.cluster.declared(), self.cluster.states());
-        for (name, record) in topics
+        for (topic, record) in topics
             .iter()
             .filter(|(topic, record)| declared.is_guarded(topic, record))
         {
-            let topic = Arc::from(name.as_str());
-            let report = self.report_of(&topic, record, state);
+            let report = self.report_of(topic, record, state);
             if let Some(trim) = report.trim.as_ref().filter(|_| !self.cluster.is_read_only()) {
-                history::remember_trim_blockers(self.cluster, &topic, record, trim, state);
+                history::remember_trim_blockers(self.cluster, topic, record, trim, state);
             }
             let report = report.brief();
             figures.push(LifetimeFigures {
                 max_age_ms: report.max_age.as_ref().map(|age| age.max_age_ms),
                 is_overdue: report.max_age.as_ref().map(|age| age.reason == Reason::Overdue),
                 older_than_ms: report.trim.as_ref().map(|trim| trim.older_than_ms),
-                trim: self.memory.trimmer.counters(name),
+                trim: self.memory.trimmer.counters(topic),
                 deletion_due_ms: record.deletion_due_ms(),
-                first_records: self.memory.ages.first_records(name),
-                worst_case: self.memory.ages.worst_case(name),
-                topic,
+                first_records: self.memory.ages.first_records(topic),
+                worst_case: self.memory.ages.worst_case(topic),
+                topic: Arc::clone(topic),
             });
             if report != LifetimeReport::default() {
                 let now = Box::new((report.clone(), false));
-                let before = states.update(name, |state| state.lifetimes.replace(now));
-                reports.insert(name.as_str(), (record, report, *before.unwrap_or_default()));
+                let before = states.update(topic, |state| state.lifetimes.replace(now));
+                reports.insert(&**topic, (record, report, *before.unwrap_or_default()));
             }
         }
         self.cluster.metrics.set_lifetimes(figures);
@@ -285,7 +284,7 @@ impl TrimController<'_> {
                 continue;
             };
             let record = self.cluster.topics().record(&topic);
-            let polled_applied_ms = start.records.get(&*topic).and_then(|then| then.last_applied_ms);
+            let polled_applied_ms = start.records.get(&topic).and_then(|then| then.last_applied_ms);
             let writer = self.cluster.writer.as_ref();
             let is_altered = writer.is_some_and(|writer| writer.sent.lock().has_altered(&topic, start.at));
             let evidence = TrimEvidence {

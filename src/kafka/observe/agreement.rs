@@ -135,12 +135,12 @@ impl Reported<'_> {
 pub(crate) async fn confirm_missing(
     client: &impl ClusterClient,
     state: &ClusterState,
-    topics: &[String],
+    topics: &[Arc<str>],
 ) -> BTreeSet<Arc<str>> {
     if topics.is_empty() || state.groups.is_unconfirmed() {
         return BTreeSet::new();
     }
-    let mut missing: BTreeSet<Arc<str>> = topics.iter().map(|topic| Arc::from(topic.as_str())).collect();
+    let mut missing: BTreeSet<Arc<str>> = topics.iter().cloned().collect();
     for broker in &state.cluster.brokers {
         let Ok(view) = client.metadata_at(broker.id, &missing).await else {
             return BTreeSet::new();

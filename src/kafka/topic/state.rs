@@ -125,10 +125,10 @@ impl TopicState {
 
 /// The topics of one cluster by name. Code that runs under its lock takes no other lock and emits no event.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct TopicStates(Arc<Mutex<BTreeMap<String, TopicState>>>);
+pub(crate) struct TopicStates(Arc<Mutex<BTreeMap<Arc<str>, TopicState>>>);
 
 impl TopicStates {
-    pub fn lock(&self) -> MutexGuard<'_, BTreeMap<String, TopicState>> {
+    pub fn lock(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, TopicState>> {
         self.0.lock()
     }
 
@@ -140,7 +140,7 @@ impl TopicStates {
         let mut topics = self.lock();
         match topics.get_mut(topic) {
             Some(state) => update(state),
-            None => update(topics.entry(topic.to_owned()).or_default()),
+            None => update(topics.entry(topic.into()).or_default()),
         }
     }
 
@@ -169,17 +169,17 @@ impl TopicStates {
     pub(crate) fn complete(&self, poll: &mut ClusterState, now_ms: i64) {
         let states = self.lock();
         for topic in Vec::from_iter(poll.topics.keys().cloned()) {
-            if let Some(noted) = states.get(&*topic).and_then(|state| state.noted.as_ref()) {
+            if let Some(noted) = states.get(&topic).and_then(|state| state.noted.as_ref()) {
                 noted.add_to(poll, &topic, now_ms);
             }
         }
     }
 
     /// Returns the topics whose readers are remembered.
-    pub fn remembered(&self) -> Vec<String> {
+    pub fn remembered(&self) -> Vec<Arc<str>> {
         let topics = self.lock();
         let known = topics.iter().filter(|(_, state)| state.readers.is_some());
-        known.map(|(topic, _)| topic.clone()).collect()
+        known.map(|(topic, _)| Arc::clone(topic)).collect()
     }
 
     /// Also drops the topics of which nothing is left.

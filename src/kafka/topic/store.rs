@@ -221,12 +221,12 @@ impl TopicRecords {
     }
 
     /// Every record, by topic.
-    pub fn all(&self) -> BTreeMap<String, Arc<TopicRecord>> {
+    pub fn all(&self) -> BTreeMap<Arc<str>, Arc<TopicRecord>> {
         let states = self.states.lock();
         BTreeMap::from_iter(
             states
                 .iter()
-                .filter_map(|(topic, state)| Some((topic.clone(), state.record.clone()?))),
+                .filter_map(|(topic, state)| Some((Arc::clone(topic), state.record.clone()?))),
         )
     }
 }

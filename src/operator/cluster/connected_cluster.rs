@@ -141,7 +141,11 @@ impl ConnectedCluster {
             }
         }
         let records = self.reconciler.storage().topics();
-        for name in records.all().keys().filter(|name| !mirrored.contains_key(*name)) {
+        for name in records
+            .all()
+            .keys()
+            .filter(|name| !mirrored.contains_key(&***name))
+        {
             records.forget(name);
         }
         for (name, topic) in mirrored {
@@ -211,7 +215,7 @@ impl ConnectedCluster {
         let mut entries = Vec::from_iter(topics.filter_map(|(topic, record)| {
             Some((
                 record.owner().is_some() || storage.is_watched(&topic),
-                (topic, value(&record)?),
+                (topic.to_string(), value(&record)?),
             ))
         }));
         entries.sort_by_key(|(is_owned, _)| *is_owned);
