@@ -33,6 +33,17 @@ use crate::topic::record::TopicRecord;
 use crate::trim::compacted::TableEdit;
 use crate::{CheckedChange, ClusterState, PlanError, can_clamp};
 
+/// What would apply a planned spec.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Applier {
+    /// The operator, or `tidemark run`.
+    Manager,
+    /// `tidemark apply`, which trims once, now, and so cannot wait until a declared reader has had its time.
+    Command,
+    /// Strimzi or Terraform, which may have other requests for that than Tidemark.
+    Other,
+}
+
 /// What is known of a topic beside what its cluster stores.
 #[derive(Debug, Clone, Copy)]
 pub struct KnownSpec<'a> {
@@ -44,10 +55,7 @@ pub struct KnownSpec<'a> {
     pub removes_others: bool,
     /// The topic that the resource named before, if that was another one.
     pub renamed_from: Option<&'a str>,
-    /// Whether a trim is made once, now. It then cannot wait until a declared reader has had its time.
-    pub trims_once: bool,
-    /// Whether another program applies it, which may have other requests for that than Tidemark.
-    pub is_applied_by_others: bool,
+    pub applier: Applier,
 }
 
 impl<'a> KnownSpec<'a> {
@@ -58,14 +66,13 @@ impl<'a> KnownSpec<'a> {
             has_policies: true,
             removes_others: false,
             renamed_from: None,
-            trims_once: false,
-            is_applied_by_others: false,
+            applier: Applier::Manager,
         }
     }
 
     /// Whether this answer to a validation shows that the change itself would fail.
     fn is_ruled_out_by(self, error: &ClusterError) -> bool {
-        is_rejection(error) || (!self.is_applied_by_others && is_unsupported(error))
+        is_rejection(error) || (self.applier != Applier::Other && is_unsupported(error))
     }
 
     fn facts(self, state: &ClusterState, topic: &'a str) -> SpecFacts<'a> {
@@ -275,7 +282,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         });
         let mut verdict = self.validated((topic, &edits), (&policy, known), checked).await?;
         let count = self.state.partition_count(topic);
-        if !known.is_applied_by_others
+        if known.applier != Applier::Other
             && usize::try_from(review.partitions).is_ok_and(|wanted| wanted > count)
             && let Some(error) = self.lacking(ChangeRequest::CreatePartitions).await
         {

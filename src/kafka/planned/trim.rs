@@ -9,7 +9,7 @@ use tidemark_core::trim::{TrimObstacle, trim_state};
 use tidemark_kafka_client::{ChangeRequest, ClusterClient, ClusterError, TopicPartition};
 use tidemark_protocol::admin::ConfigEdit;
 
-use super::{KnownSpec, TopicPlanner};
+use super::{Applier, KnownSpec, TopicPlanner};
 use crate::ages::{DeclaredMaxAge, LifetimeSettings};
 use crate::memory::{PolledTopic, TopicMemory};
 use crate::observe::declared::declared_readers;
@@ -75,7 +75,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             ..PolledTopic::at(topic, self.state, &desired.readers, self.now_ms)
         });
         let mut trimmed = TrimmedTopic::new(policy, desired.readers.clone());
-        if spec.trims_once {
+        if spec.applier == Applier::Command {
             let margin_ms = desired
                 .readers
                 .headroom_ms

@@ -10,7 +10,7 @@ use tidemark_core::keys::TopicKey;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
-use tidemark_kafka::planned::{KnownSpec, TopicPlanner, is_missing, replicas};
+use tidemark_kafka::planned::{Applier, KnownSpec, TopicPlanner, is_missing, replicas};
 use tidemark_kafka::{
     ClusterState, FallbackRisk, PlanError, TopicRecord, describe_broker, describe_topic, overrides,
 };
@@ -229,7 +229,7 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
         let unmanaged = TopicRecord::default();
         let known = KnownSpec {
             removes_others: former.keys().any(|key| !desired.config.contains_key(key)),
-            trims_once: true,
+            applier: Applier::Command,
             ..KnownSpec::of(&unmanaged)
         };
         // Otherwise a setting that is left out stays, and is not judged.

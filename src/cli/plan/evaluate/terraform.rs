@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::{TopicPolicy, Verdict};
 use tidemark_kafka::TopicRecord;
-use tidemark_kafka::planned::{KnownSpec, TopicPlanner};
+use tidemark_kafka::planned::{Applier, KnownSpec, TopicPlanner};
 use tidemark_kafka_client::ClusterClient;
 
 use crate::plan::declared::{Declared, Resets, TerraformFacts, TopicPresence};
@@ -22,7 +22,7 @@ pub async fn declared<C: ClusterClient>(
     let record = TopicRecord::new(declared.desired.owner.clone(), TopicPolicy::default(), owned_keys);
     let known = KnownSpec {
         has_policies: false,
-        is_applied_by_others: true,
+        applier: Applier::Other,
         removes_others: facts.resets == Resets::Others,
         ..KnownSpec::of(&record)
     };

@@ -10,7 +10,7 @@ use tidemark_core::spec_rules;
 use tidemark_core::storage::StorageError;
 use tidemark_kafka::PlanError;
 use tidemark_kafka::TopicRecord;
-use tidemark_kafka::planned::{KnownSpec, TopicPlanner, internal_deletion};
+use tidemark_kafka::planned::{Applier, KnownSpec, TopicPlanner, internal_deletion};
 use tidemark_kafka_client::ClusterClient;
 
 use crate::preview;
@@ -115,8 +115,11 @@ pub async fn declared<C: ClusterClient>(
         has_policies: !matches!(earlier, EarlierManifest::Unknown),
         removes_others: manifest.removes_others,
         renamed_from: (earlier_name != name).then_some(earlier_name),
-        trims_once: false,
-        is_applied_by_others: manifest.removes_others,
+        applier: if manifest.removes_others {
+            Applier::Other
+        } else {
+            Applier::Manager
+        },
     };
     let verdict = planner.plan(&Arc::from(name), known, &desired).await;
     let mut verdict = preview::if_paused(now.topic, verdict.or_else(condition)?);
