@@ -227,7 +227,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         if !exists {
             let mut verdict = self.creation(topic, desired, known).await;
             let edits = edits(&Overrides::new(), &desired.config);
-            Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), (desired, known))).await?;
+            Box::pin(self.add_trim_and_max_age(&mut verdict, (topic, &edits), (desired, known))).await?;
             return Ok(review.planned(verdict));
         }
         let settings = describe_topic(self.client, &self.state.broker_ids(), topic, &[]).await;
@@ -299,7 +299,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 "whether more partitions stop a Kafka Streams application: {error}"
             )),
         }
-        Box::pin(self.add_lifetimes(&mut verdict, (topic, &edits), (desired, known))).await?;
+        Box::pin(self.add_trim_and_max_age(&mut verdict, (topic, &edits), (desired, known))).await?;
         Ok(review.planned(verdict))
     }
 

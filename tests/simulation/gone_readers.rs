@@ -213,7 +213,7 @@ fn a_restored_topic_adds_its_positions_to_those_that_were_followed() {
             .retain(|one| one.group == "late" && one.partition == 0);
         (backup.positions[0].group, backup.positions[0].offset) = ("slow".to_owned(), 2);
         let mut state = ClusterState::observe(&simulation.client(), None).await.unwrap();
-        storage.recall(&mut state, "orders", &ReadersPolicy::default(), &backup);
+        storage.add_stored_readers(&mut state, "orders", &ReadersPolicy::default(), &backup);
         let readers = state.readers(&"orders".into());
         for (group, next) in [("slow", 2), ("late", 4)] {
             let reader = readers.iter().find(|one| *one.name == *group).expect(group);

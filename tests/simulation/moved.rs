@@ -48,7 +48,7 @@ fn a_new_kafka_topic_takes_over_a_group_that_expired_before_or_during_the_move()
             // The webhook is asked before any poll has the new KafkaTopic.
             let mut state = ClusterState::observe(&simulation.client(), None).await.unwrap();
             let storage = &simulation.manager().unwrap().storage;
-            storage.recall(
+            storage.add_stored_readers(
                 &mut state,
                 "orders",
                 &ReadersPolicy::default(),

@@ -5,7 +5,7 @@ mod settings;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(crate) use settings::LifetimeSettings;
+pub(crate) use settings::TopicAgeSettings;
 use tidemark_core::contract::{ObservedMaxAge, Verdict};
 use tidemark_core::max_age::{BlockedSettings, MaxAgeCheck, PartitionTimestamps};
 use tidemark_core::reason::Reason;
@@ -41,7 +41,7 @@ pub(crate) struct TopicAges {
     pub read_ms: i64,
     /// By the monotonic clock.
     pub due_ms: i64,
-    pub settings: Result<LifetimeSettings, ClusterError>,
+    pub settings: Result<TopicAgeSettings, ClusterError>,
     pub timestamps: Vec<PartitionTimestamps>,
     /// Why a timestamp is missing.
     pub failure: Option<ClusterError>,
@@ -54,7 +54,7 @@ impl TopicAges {
 
     pub(crate) fn interval_ms(&self) -> i64 {
         let settings = self.settings.as_ref().ok();
-        let interval_ms = settings.map_or(CHECK_INTERVAL_MS, LifetimeSettings::check_interval_ms);
+        let interval_ms = settings.map_or(CHECK_INTERVAL_MS, TopicAgeSettings::check_interval_ms);
         let is_whole = self.failure.is_none() && settings.is_some_and(|settings| settings.silent.is_none());
         if self.has_max_age && !is_whole {
             return interval_ms.min(RETRY_INTERVAL_MS);
@@ -67,7 +67,7 @@ impl DeclaredMaxAge<'_> {
     /// What is known to break the promise is reported; that it is kept, only where nothing is missing.
     pub(crate) fn condition(
         self,
-        settings: Result<&LifetimeSettings, &ClusterError>,
+        settings: Result<&TopicAgeSettings, &ClusterError>,
         timestamps: &[PartitionTimestamps],
         failure: Option<&ClusterError>,
         now_ms: i64,

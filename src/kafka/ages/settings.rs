@@ -18,7 +18,7 @@ use crate::observe::state::ClusterState;
 
 /// The settings of one topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct LifetimeSettings {
+pub struct TopicAgeSettings {
     /// An entry for each broker that differs; never empty.
     pub brokers: Vec<AgeSettings>,
     /// `retention.bytes` and `segment.bytes` of the first broker.
@@ -35,7 +35,7 @@ pub struct LifetimeSettings {
     pub headroom_ms: i64,
 }
 
-impl LifetimeSettings {
+impl TopicAgeSettings {
     /// Reads the settings of one topic now, and applies `edits` to the result. A topic that does not exist
     /// has the defaults of all brokers.
     ///

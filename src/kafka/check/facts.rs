@@ -224,7 +224,7 @@ impl ObservedChange<'_> {
             }
         }
         found.remarks.warnings.extend(match is_blocked {
-            true if self.state.is_recalled(self.topic) => None,
+            true if self.state.has_remembered_readers(self.topic) => None,
             true => self.expiry_warning(&found.impact),
             false => self.unproven_mirror(),
         });

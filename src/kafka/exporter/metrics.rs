@@ -20,8 +20,8 @@ use tidemark_core::telemetry::series::{Labels, Series};
 use tidemark_kafka_client::Traffic;
 use tokio::time::Instant;
 
+use super::ages::{AgeFigures, AgeSeries};
 use super::gauges::SurveyGauges;
-use super::lifetimes::{LifetimeFigures, LifetimeSeries};
 use crate::observe::verdict_counts::VerdictCounts;
 
 /// Positions that one poll fetches from at most, 16 KiB or a whole batch each.
@@ -58,7 +58,7 @@ pub(crate) struct PolledFigures {
     lowered: BTreeMap<Arc<str>, (u64, u64)>,
     rolled_back: BTreeMap<Option<bool>, u64>,
     deleted_outside: u64,
-    lifetimes: Vec<LifetimeFigures>,
+    ages: Vec<AgeFigures>,
     holds: Vec<HeldTopic>,
 }
 
@@ -176,8 +176,8 @@ impl ClusterMetrics {
 
     /// Replaces the figures of trim and of the age of records. They stay when a poll fails, so that an alert on
     /// them does not end with an outage.
-    pub(crate) fn set_lifetimes(&self, lifetimes: Vec<LifetimeFigures>) {
-        self.polled.lock().lifetimes = lifetimes;
+    pub(crate) fn set_ages(&self, ages: Vec<AgeFigures>) {
+        self.polled.lock().ages = ages;
     }
 
     /// Replaces the KafkaTopics that are held.
@@ -325,13 +325,13 @@ impl Collector for ClustersCollector {
             "Series omitted by the cardinality limit, by metric",
         );
         let mut gauges = SurveyGauges::default();
-        let mut lifetimes = LifetimeSeries::default();
+        let mut ages = AgeSeries::default();
         for cluster in &clusters {
             let polled = cluster.polled.lock();
             gauges.add(&cluster.cluster, &polled.survey);
-            lifetimes.add(&cluster.cluster, &polled.lifetimes);
+            ages.add(&cluster.cluster, &polled.ages);
         }
-        for series in gauges.all().chain(lifetimes.gauges).chain([lifetimes.oldest]) {
+        for series in gauges.all().chain(ages.gauges).chain([ages.oldest]) {
             left_out.push(vec![("name", series.name.to_owned())], series.left_out);
             series.write(&mut encoder)?;
         }
@@ -366,7 +366,7 @@ impl Collector for ClustersCollector {
             up.push(cluster.labels(&[]), i64::from(polled.is_up));
             complete.push(cluster.labels(&[]), i64::from(polled.has_all_readers()));
         }
-        for series in counters.into_iter().chain([lifetimes.trimmed]) {
+        for series in counters.into_iter().chain([ages.trimmed]) {
             left_out.push(vec![("name", series.name.to_owned())], series.left_out);
             series.write_counters(&mut encoder)?;
         }

@@ -9,7 +9,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::{Clock, millis};
 use tidemark_kafka_client::{Answers, ClusterClient};
 
-use crate::ages::{DeclaredMaxAge, LifetimeSettings, TopicAges, read_timestamps};
+use crate::ages::{DeclaredMaxAge, TopicAgeSettings, TopicAges, read_timestamps};
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
 use crate::topic::state::TopicStates;
@@ -33,7 +33,7 @@ impl AgeWatch {
         due.retain(|topic, has_max_age| self.is_due(&now.state, topic, *has_max_age, clock));
         let settings = due
             .keys()
-            .map(|topic| (Arc::clone(topic), LifetimeSettings::polled(&now.settings, topic)));
+            .map(|topic| (Arc::clone(topic), TopicAgeSettings::polled(&now.settings, topic)));
         self.read(client, &now.state, &due, settings.collect(), clock)
             .await;
     }
@@ -47,7 +47,7 @@ impl AgeWatch {
         clock: &dyn Clock,
     ) {
         if self.is_due(state, topic, true, clock) {
-            let settings = LifetimeSettings::read(client, state, topic, &[]).await;
+            let settings = TopicAgeSettings::read(client, state, topic, &[]).await;
             let settings = Answers::from([(Arc::clone(topic), settings)]);
             let due = BTreeMap::from([(Arc::clone(topic), true)]);
             self.read(client, state, &due, settings, clock).await;
@@ -70,7 +70,7 @@ impl AgeWatch {
         client: &impl ClusterClient,
         state: &ClusterState,
         due: &BTreeMap<Arc<str>, bool>,
-        settings: Answers<Arc<str>, LifetimeSettings>,
+        settings: Answers<Arc<str>, TopicAgeSettings>,
         clock: &dyn Clock,
     ) {
         if due.is_empty() {

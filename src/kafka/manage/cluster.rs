@@ -24,7 +24,7 @@ use crate::event_facts::{EventFacts, EventListener, TopicEvent};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::survey::Surveyor;
 use crate::topic::record::TopicRecord;
-use crate::topic::reported::LifetimeReport;
+use crate::topic::reported::TrimAndMaxAge;
 use crate::topic::settings::{CompetingWriter, SettingsHistory};
 use crate::topic::state::TopicStates;
 use crate::topic::store::TopicRecords;
@@ -178,9 +178,10 @@ impl Cluster {
     }
 
     /// What the last poll found of the trim and `maxAge` of a topic.
-    pub fn lifetime_report(&self, topic: &str) -> LifetimeReport {
-        self.states()
-            .read(topic, |state| state.lifetimes.clone().unwrap_or_default().0)
+    pub fn trim_and_max_age(&self, topic: &str) -> TrimAndMaxAge {
+        self.states().read(topic, |state| {
+            state.trim_and_max_age.clone().unwrap_or_default().0
+        })
     }
 
     /// The overrides of a topic, also while one broker lags: that must not stop a raise or a repair. A lowering is

@@ -61,8 +61,8 @@ pub(super) async fn delete(
     let mut state = cluster.observer.fresh_state_with(topic).await?;
     if let Some(copy) = copy {
         // What the copy remembers of readers counts for this check, and for no later poll.
-        let noted = cluster.states().read(topic, |known| known.noted_with(copy));
-        noted.add_to(Arc::make_mut(&mut state), topic, cluster.now_ms());
+        let cached = cluster.states().read(topic, |known| known.cached_with(copy));
+        cached.add_to(Arc::make_mut(&mut state), topic, cluster.now_ms());
     }
     cluster.mode.identify(cluster.client(), &state).await?;
     if let Some(why) = why_kept(cluster, topic) {

@@ -14,7 +14,7 @@ use super::cluster::{Cluster, UnsurveyedLosses};
 use super::declarations::PolledTopics;
 use super::side_by_side;
 use crate::ClusterState;
-use crate::ages::LifetimeSettings;
+use crate::ages::TopicAgeSettings;
 use crate::event_facts::TopicEvent;
 use crate::memory::purges::log_passed;
 use crate::memory::{DeletedBy, PolledTopic, TopicNews};
@@ -69,7 +69,7 @@ pub(crate) fn take_unsurveyed(cluster: &Cluster) -> UnsurveyedLosses {
 }
 
 /// Takes a poll into the memories, and emits the events of what has gone since the one before.
-pub async fn remember(cluster: &Cluster, topics: &PolledTopics, now: &Snapshot, began_ms: i64) {
+pub async fn take_poll(cluster: &Cluster, topics: &PolledTopics, now: &Snapshot, began_ms: i64) {
     let declared = cluster.declared();
     // Where every topic is polled, one that the list lacks may be gone. Otherwise it is no longer declared.
     let mut unlisted = cluster.states().remembered();
@@ -81,15 +81,15 @@ pub async fn remember(cluster: &Cluster, topics: &PolledTopics, now: &Snapshot, 
         let has_resource = record.guarded_for().is_some() || declared.is_watched(topic);
         let stored = has_resource.then_some(&record.remembered);
         let doubt = stored.and_then(|stored| stored.clock_doubted_until_ms);
-        let is_recalled = || {
+        let is_restored = || {
             states.read(topic, |state| {
-                state.readers.as_ref().is_some_and(|known| known.is_recalled())
+                state.readers.as_ref().is_some_and(|known| known.is_restored())
             })
         };
-        if let Some(until_ms) = doubt.filter(|_| !is_recalled()) {
-            cluster.clock_watch.lock().recall(until_ms);
+        if let Some(until_ms) = doubt.filter(|_| !is_restored()) {
+            cluster.clock_watch.lock().restore(until_ms);
         }
-        let settings = LifetimeSettings::polled(&now.settings, topic).ok();
+        let settings = TopicAgeSettings::polled(&now.settings, topic).ok();
         let poll = PolledTopic {
             topic,
             state: &now.state,
@@ -109,7 +109,7 @@ pub async fn remember(cluster: &Cluster, topics: &PolledTopics, now: &Snapshot, 
             if clock_doubt.is_none() && !now.state.groups.may_hide_groups() {
                 known.expire(poll.ended_ms);
             }
-            state.noted = Some(known.noted(&record.policy).into());
+            state.cached = Some(known.cached(&record.policy).into());
             news
         });
         report_news(cluster, topic, record, news);
@@ -126,7 +126,7 @@ pub async fn remember(cluster: &Cluster, topics: &PolledTopics, now: &Snapshot, 
         if !kept.contains(topic) {
             state.readers = None;
             // A topic that was declared during this poll may be in the middle of a check.
-            state.noted.take_if(|_| state.record.is_none());
+            state.cached.take_if(|_| state.record.is_none());
         }
     });
 }
@@ -141,7 +141,7 @@ pub fn to_remember(cluster: &Cluster, topic: &str, record: &TopicRecord) -> Opti
         && cluster.confirmed.is_declared(record);
     let (has_topic, now_ms) = (record.guarded_for().is_some(), cluster.now_ms());
     let (due, polled_id, accepted) = cluster.states().update(topic, |state| {
-        let known = state.readers.as_mut().filter(|known| known.is_recalled())?;
+        let known = state.readers.as_mut().filter(|known| known.is_restored())?;
         let id = known.topic_id().filter(|_| is_declared).map(str::to_owned);
         let accepted = state.settings.as_ref().and_then(|known| known.defaults.clone());
         Some((

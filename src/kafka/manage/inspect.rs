@@ -109,7 +109,7 @@ pub fn declared_topics(manager: &Manager) -> BTreeMap<String, TopicDeclaration> 
         }
     }
     for (topic, declaration) in &mut declared {
-        let report = manager.cluster.lifetime_report(topic);
+        let report = manager.cluster.trim_and_max_age(topic);
         (declaration.trim, declaration.max_age) = (report.trim, report.max_age);
     }
     declared

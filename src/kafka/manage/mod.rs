@@ -65,7 +65,7 @@ use self::reconcile::Manager;
 pub use self::storage::ClusterStorage;
 pub use self::topic_copy::TopicCopy;
 use crate::ClusterState;
-pub use crate::topic::reported::LifetimeReport;
+pub use crate::topic::reported::TrimAndMaxAge;
 
 /// The topic, if the cluster has it. One that cannot be looked up is an error, and never counts as missing.
 fn known_topic<'a>(state: &'a ClusterState, topic: &str) -> Result<Option<&'a TopicMetadata>, StorageError> {

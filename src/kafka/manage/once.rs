@@ -26,7 +26,7 @@ use super::changes::{Changes, LoweringRun};
 use super::decide::DeclaredSettings;
 use super::queue::MAX_CONCURRENT_CHANGES;
 use super::{ClusterStorage, TrimTerms, WatchedTopic, describe, known_topic};
-use crate::ages::LifetimeSettings;
+use crate::ages::TopicAgeSettings;
 pub use crate::write::retry::RetriedRollbacks;
 use tidemark_kafka_client::ClusterClient;
 
@@ -202,7 +202,7 @@ impl<C: ClusterClient> OnceManager<C> {
             let mut margins_end_ms = Vec::new();
             attempts.retain(|topic, (left, deleted)| {
                 deleted.extend(rounds.remove(*topic).unwrap_or_default());
-                let report = self.storage.lifetime_report(topic).trim;
+                let report = self.storage.trim_and_max_age(topic).trim;
                 let obstacle = match (&failure, report) {
                     (Some(error), _) if failed_polls >= ATTEMPTS => {
                         Some((error.not_applied().reason, error.to_string()))
@@ -291,7 +291,7 @@ impl<C: ClusterClient> OnceManager<C> {
     /// Takes a topic off the watch, so that it has no further round.
     fn end(&self, topic: &str, deleted: Vec<String>, obstacle: Option<(Reason, String)>) -> TrimEnd {
         self.storage.cluster().declared().watched.lock().remove(topic);
-        let settings = LifetimeSettings::polled(&self.storage.cluster().observer.settings(), topic).ok();
+        let settings = TopicAgeSettings::polled(&self.storage.cluster().observer.settings(), topic).ok();
         let freed_within_ms = settings
             .filter(|found| !found.assumes_interval)
             .and_then(|found| {

@@ -50,7 +50,7 @@ impl Poller<'_> {
         for (topic, record) in &topics {
             drift::has_drift(self.cluster, &now, topic, record);
         }
-        Box::pin(history::remember(self.cluster, &topics, &now, start.wall_ms)).await;
+        Box::pin(history::take_poll(self.cluster, &topics, &now, start.wall_ms)).await;
         Box::pin(self.state.readers.lock().await.measure(&self.trim, &topics, &now)).await;
         Ok(now.state)
     }
@@ -87,7 +87,7 @@ impl Poller<'_> {
         ))
         .await;
         let has_repaired = Box::pin(self.repair_all(&topics, &now)).await;
-        Box::pin(history::remember(self.cluster, &topics, &now, start.wall_ms)).await;
+        Box::pin(history::take_poll(self.cluster, &topics, &now, start.wall_ms)).await;
         Box::pin(history::store(self.cluster, &topics)).await;
         let has_resumed = Box::pin(self.resume_all(&topics, &now)).await;
         if has_repaired || has_resumed {

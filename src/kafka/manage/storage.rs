@@ -28,7 +28,7 @@ use super::events::ClusterEvents;
 use super::{Manager, history, inspect};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::snapshot::{POLL_INTERVAL, until_next_poll};
-use crate::topic::reported::LifetimeReport;
+use crate::topic::reported::TrimAndMaxAge;
 use crate::topic::store::{NotDurable, TopicRecords, Unstored};
 use crate::{ClusterState, EventListener, Leadership};
 
@@ -201,16 +201,22 @@ impl<C: ClusterClient> ClusterStorage<C> {
     }
 
     /// Adds to a poll what the resource of a topic has `stored`, which no poll of this process may have read yet.
-    pub fn recall(&self, state: &mut ClusterState, topic: &str, policy: &ReadersPolicy, stored: &Remembered) {
+    pub fn add_stored_readers(
+        &self,
+        state: &mut ClusterState,
+        topic: &str,
+        policy: &ReadersPolicy,
+        stored: &Remembered,
+    ) {
         let stored = stored
             .clone()
             .and_positions_of(self.topics().record(topic).remembered);
-        let noted = self.topics().states.read(topic, |known| {
+        let cached = self.topics().states.read(topic, |known| {
             known.with_readers(&stored, policy, |readers| {
-                readers.noted(&Arc::new(policy.clone().into()))
+                readers.cached(&Arc::new(policy.clone().into()))
             })
         });
-        noted.add_to(state, &Arc::from(topic), self.cluster().now_ms());
+        cached.add_to(state, &Arc::from(topic), self.cluster().now_ms());
     }
 
     /// The topics, as they are stored.
@@ -232,8 +238,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
     }
 
     /// What the last poll found of the trim and `maxAge` of a topic, in brief.
-    pub fn lifetime_report(&self, topic: &str) -> LifetimeReport {
-        self.cluster().lifetime_report(topic)
+    pub fn trim_and_max_age(&self, topic: &str) -> TrimAndMaxAge {
+        self.cluster().trim_and_max_age(topic)
     }
 
     /// Whether the resource of another operator declares a topic.

@@ -12,7 +12,7 @@ use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::{TrimObstacle, TrimRecord, trim_state};
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, TopicPartition};
 
-use crate::ages::LifetimeSettings;
+use crate::ages::TopicAgeSettings;
 use crate::observe::agreement::confirm_overrides;
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
@@ -147,7 +147,7 @@ impl Trimmer {
             if self.is_due(&readers, now) {
                 settings.insert(
                     Arc::clone(topic),
-                    LifetimeSettings::polled(&snapshot.settings, topic),
+                    TopicAgeSettings::polled(&snapshot.settings, topic),
                 );
             }
             polled.push(readers);

@@ -21,12 +21,12 @@ use super::trimmer::{TrimRound, Trimmer};
 use crate::ClusterState;
 use crate::ages::DeclaredMaxAge;
 use crate::event_facts::{EventFacts, TopicEvent};
-use crate::exporter::lifetimes::LifetimeFigures;
+use crate::exporter::ages::AgeFigures;
 use crate::memory::TopicMemory;
 use crate::observe::settings::ClusterSettings;
 use crate::observe::snapshot::Snapshot;
 use crate::topic::record::TopicRecord;
-use crate::topic::reported::LifetimeReport;
+use crate::topic::reported::TrimAndMaxAge;
 use crate::topic::state::TopicState;
 use crate::trim::{TrimmedTopic, TrimmedTopics};
 use crate::write::permit::{Permit, TrimEvidence, WriteConditions};
@@ -176,7 +176,7 @@ impl TrimController<'_> {
         Box::pin(self.memory.trimmer.prepare(client, now, trimmed, clock)).await
     }
 
-    fn report_of(&self, topic: &Arc<str>, record: &TopicRecord, state: &ClusterState) -> LifetimeReport {
+    fn report_of(&self, topic: &Arc<str>, record: &TopicRecord, state: &ClusterState) -> TrimAndMaxAge {
         let trim = self.declared_trim(topic, record);
         let max_age = self
             .cluster
@@ -191,7 +191,7 @@ impl TrimController<'_> {
                     blocked: pending.map(|pending| (&pending.config, &pending.verdict)),
                 })
             });
-        LifetimeReport {
+        TrimAndMaxAge {
             trim: trim.map(|trim| self.memory.trimmer.report(state, topic, &trim)),
             max_age,
         }
@@ -207,7 +207,7 @@ impl TrimController<'_> {
         let report = self.report_of(&topic, record, state);
         let states = self.cluster.states();
         if let Some((polled, is_stale)) = states
-            .part(&topic, |state| state.lifetimes.as_deref_mut())
+            .part(&topic, |state| state.trim_and_max_age.as_deref_mut())
             .as_deref_mut()
         {
             *is_stale |= report.differs_from(polled);
@@ -228,7 +228,7 @@ impl TrimController<'_> {
                 history::remember_trim_blockers(self.cluster, topic, record, trim, state);
             }
             let report = report.brief();
-            figures.push(LifetimeFigures {
+            figures.push(AgeFigures {
                 max_age_ms: report.max_age.as_ref().map(|age| age.max_age_ms),
                 is_overdue: report.max_age.as_ref().map(|age| age.reason == Reason::Overdue),
                 older_than_ms: report.trim.as_ref().map(|trim| trim.older_than_ms),
@@ -238,14 +238,15 @@ impl TrimController<'_> {
                 worst_case: self.memory.ages.worst_case(topic),
                 topic: Arc::clone(topic),
             });
-            if report != LifetimeReport::default() {
+            if report != TrimAndMaxAge::default() {
                 let now = Box::new((report.clone(), false));
-                let before = states.update(topic, |state| state.lifetimes.replace(now));
+                let before = states.update(topic, |state| state.trim_and_max_age.replace(now));
                 reports.insert(&**topic, (record, report, *before.unwrap_or_default()));
             }
         }
-        self.cluster.metrics.set_lifetimes(figures);
-        states.update_all(|topic, state| _ = state.lifetimes.take_if(|_| !reports.contains_key(topic)));
+        self.cluster.metrics.set_ages(figures);
+        states
+            .update_all(|topic, state| _ = state.trim_and_max_age.take_if(|_| !reports.contains_key(topic)));
         if self.cluster.is_read_only() {
             return;
         }
@@ -280,7 +281,10 @@ impl TrimController<'_> {
         let mut permits = Vec::new();
         for ((topic, below), lock) in deletions.into_iter().zip(&locks) {
             // The poll lacks the remembered readers of a topic that was declared after it began.
-            let Some(declared) = declared.get(&topic).filter(|_| now.state.is_recalled(&topic)) else {
+            let Some(declared) = declared
+                .get(&topic)
+                .filter(|_| now.state.has_remembered_readers(&topic))
+            else {
                 continue;
             };
             let record = self.cluster.topics().record(&topic);

@@ -1,10 +1,10 @@
 //! What a cluster forgets between two polls, and Tidemark must not: the offsets of groups, topics that others have
 //! deleted, and when records arrived. Pure: a [`TopicMemory`] takes a poll in, and returns what is to be reported.
+pub(crate) mod cached;
 pub(crate) mod deleted_unread;
 mod losses;
 pub(crate) mod markers;
 pub(crate) mod mirrors;
-pub(crate) mod noted;
 pub(crate) mod positions;
 pub(crate) mod purges;
 
@@ -24,10 +24,10 @@ use tidemark_core::units::{DAY_MS, MINUTE_MS};
 use tidemark_kafka_client::TopicMetadata;
 use tidemark_log::fs::checkpoints::format_id;
 
+use self::cached::CachedReaders;
 use self::losses::{describe_unread, loss, lost_with_topic};
 use self::markers::TrailingMarkers;
 use self::mirrors::GoneMirrors;
-use self::noted::NotedTopic;
 use self::positions::{LastPositions, PolledPositions};
 use self::purges::TopicPurges;
 use crate::event_facts::{EventFacts, TopicEvent};
@@ -88,7 +88,7 @@ pub struct TopicMemory {
     arrivals: Arrivals,
     markers: TrailingMarkers,
     pub(crate) purges: Option<Box<TopicPurges>>,
-    recalled: Recalled,
+    restored: Restored,
     /// The hash of what was last seen to be stored, and since when, ms.
     stored: Option<(u64, i64)>,
     offsets_retention_ms: Option<i64>,
@@ -96,7 +96,7 @@ pub struct TopicMemory {
 
 /// Which stored positions a memory has taken in.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Recalled {
+enum Restored {
     #[default]
     Nothing,
     /// The topic has no resource, and the next one may bring further positions.
@@ -182,22 +182,22 @@ pub enum DeletedBy {
 
 impl TopicMemory {
     /// What counts until a poll takes `stored` in, with the readers that were `known` while the topic had no resource.
-    pub fn recalled(known: Option<&Self>, stored: &Remembered, policy: &ReadersPolicy) -> Self {
+    pub fn restored(known: Option<&Self>, stored: &Remembered, policy: &ReadersPolicy) -> Self {
         let (mut memory, id) = (Self::default(), stored.topic_id.as_deref());
         if let Some(known) = known.filter(|known| known.is_retained() && known.topic_id() == id) {
             memory.positions = Arc::clone(&known.positions);
             memory.uncommitted = known.uncommitted.clone();
             memory.skipped = known.skipped.clone();
         }
-        memory.recall(stored, policy);
+        memory.restore(stored, policy);
         memory
     }
 
-    fn recall(&mut self, stored: &Remembered, policy: &ReadersPolicy) {
+    fn restore(&mut self, stored: &Remembered, policy: &ReadersPolicy) {
         let id = stored.topic_id.as_ref();
         if let Some(id) = id.filter(|id| self.topic_id.is_empty() || self.topic_id == **id) {
             self.topic_id.clone_from(id);
-            Arc::make_mut(&mut self.positions).recall(stored, policy);
+            Arc::make_mut(&mut self.positions).restore(stored, policy);
             for reader in &stored.uncommitted {
                 if !self.uncommitted.contains(reader.kind, &reader.name) {
                     self.uncommitted.0.push(reader.clone());
@@ -214,19 +214,19 @@ impl TopicMemory {
         }
     }
 
-    pub(crate) fn is_recalled(&self) -> bool {
-        self.recalled == Recalled::Resource
+    pub(crate) fn is_restored(&self) -> bool {
+        self.restored == Restored::Resource
     }
 
     pub(crate) fn is_retained(&self) -> bool {
-        self.recalled == Recalled::Retained
+        self.restored == Restored::Retained
     }
 
-    /// Whether nothing of `stored` is still to be recalled.
+    /// Whether nothing of `stored` is still to be restored.
     pub(crate) fn includes(&self, stored: &Remembered) -> bool {
         let is_known = |one: &UncommittedReader| self.uncommitted.contains(one.kind, &one.name);
         let has_all = || self.positions.includes(stored) && stored.uncommitted.iter().all(is_known);
-        self.is_recalled() || stored.topic_id.is_none() || (self.is_retained() && has_all())
+        self.is_restored() || stored.topic_id.is_none() || (self.is_retained() && has_all())
     }
 
     /// The id that the topic had at the last poll.
@@ -240,7 +240,7 @@ impl TopicMemory {
         // A broker that lags may have an earlier topic of this name, or none yet.
         let is_confirmed = !state.groups.is_unconfirmed();
         let id = state.metadata(topic).map(|metadata| format_id(metadata.id));
-        if let Some(stored) = poll.stored.filter(|_| !self.is_recalled()) {
+        if let Some(stored) = poll.stored.filter(|_| !self.is_restored()) {
             let ids = stored.declared_topic_id.as_ref().zip(id.as_ref());
             // With stored positions the loss is reported in figures.
             if is_confirmed && ids.is_some_and(|(was, is)| was != is) && !stored.has_positions() {
@@ -251,9 +251,9 @@ impl TopicMemory {
                 news.events.push(lost_with_topic(message, &[]));
             }
             if !self.includes(stored) {
-                self.recall(stored, poll.policy);
+                self.restore(stored, poll.policy);
             }
-            self.recalled = Recalled::Resource;
+            self.restored = Restored::Resource;
         }
         let is_deleted = state.topics.contains_key(topic) && state.lacks(topic);
         if is_confirmed && (is_deleted || id.as_ref().is_some_and(|id| *id != self.topic_id)) {
@@ -274,10 +274,10 @@ impl TopicMemory {
 
     /// Takes in a poll of a topic that waits for its next resource. Nothing guards it, so no deletion is reported.
     pub(crate) fn observe_retained(&mut self, poll: PolledTopic<'_>, stored: &Remembered) -> TopicNews {
-        if self.recalled == Recalled::Nothing {
-            self.recall(stored, poll.policy);
+        if self.restored == Restored::Nothing {
+            self.restore(stored, poll.policy);
         }
-        (self.recalled, self.purges) = (Recalled::Retained, None);
+        (self.restored, self.purges) = (Restored::Retained, None);
         let mut events = self.observe(poll).events;
         events.retain(|event| event.kind == EventKind::ReaderVanished);
         TopicNews {
@@ -489,7 +489,7 @@ impl TopicMemory {
     /// Starts over, and reports what the groups had not read of the topic. They may have read on since the last poll.
     pub fn end(&mut self, topic: &str, policy: &ReadersPolicy, by: DeletedBy, news: &mut TopicNews) {
         let mut former = std::mem::take(self);
-        (self.recalled, self.stored) = (former.recalled, former.stored);
+        (self.restored, self.stored) = (former.restored, former.stored);
         self.offsets_retention_ms = former.offsets_retention_ms;
         if by == DeletedBy::Tidemark {
             Arc::make_mut(&mut former.positions).keep_gone();
@@ -550,8 +550,8 @@ impl TopicMemory {
     }
 
     /// What every poll and check of the topic is completed with.
-    pub(crate) fn noted(&self, policy: &Arc<TopicPolicy>) -> NotedTopic {
-        NotedTopic {
+    pub(crate) fn cached(&self, policy: &Arc<TopicPolicy>) -> CachedReaders {
+        CachedReaders {
             topic_id: self.topic_id.clone(),
             arrivals: self.arrivals.clone(),
             positions: Arc::clone(&self.positions),

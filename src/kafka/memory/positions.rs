@@ -461,7 +461,7 @@ impl LastPositions {
     }
 
     /// The progress of a group with this poll, also of one that has no position.
-    pub(super) fn progress_after(&self, poll: &GroupPoll<'_>) -> GroupProgress {
+    fn progress_after(&self, poll: &GroupPoll<'_>) -> GroupProgress {
         match self.groups.get(poll.name) {
             Some(group) => group.progress_after(poll),
             None => {
@@ -511,11 +511,7 @@ impl LastPositions {
     }
 
     /// The part of that which a poll leaves open, because it has not `shown` a commit there.
-    pub(super) fn still_returning(
-        &self,
-        group: &GroupMemory,
-        shown: Option<&Reader>,
-    ) -> BTreeMap<i32, UnreadAtReturn> {
+    fn still_returning(&self, group: &GroupMemory, shown: Option<&Reader>) -> BTreeMap<i32, UnreadAtReturn> {
         let Some(shown) = shown else {
             return BTreeMap::new();
         };

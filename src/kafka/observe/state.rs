@@ -257,7 +257,7 @@ impl ClusterState {
     }
 
     /// Whether it has the readers of a topic that are gone. The poll of a command has not.
-    pub(crate) fn is_recalled(&self, topic: &str) -> bool {
+    pub(crate) fn has_remembered_readers(&self, topic: &str) -> bool {
         self.groups.gone.contains_key(topic)
     }
 

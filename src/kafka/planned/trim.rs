@@ -10,7 +10,7 @@ use tidemark_kafka_client::{ChangeRequest, ClusterClient, ClusterError, TopicPar
 use tidemark_protocol::admin::ConfigEdit;
 
 use super::{Applier, KnownSpec, TopicPlanner};
-use crate::ages::{DeclaredMaxAge, LifetimeSettings};
+use crate::ages::{DeclaredMaxAge, TopicAgeSettings};
 use crate::memory::{PolledTopic, TopicMemory};
 use crate::observe::declared::declared_readers;
 use crate::survey::freed::freed_by_trim;
@@ -25,7 +25,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
     ///
     /// # Errors
     /// When no broker returns the settings of a topic that exists.
-    pub(crate) async fn add_lifetimes(
+    pub(crate) async fn add_trim_and_max_age(
         &self,
         verdict: &mut Verdict,
         (topic, edits): (&Arc<str>, &[ConfigEdit]),
@@ -38,7 +38,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let exists = self.state.metadata(topic).is_some();
         let is_blocked = matches!(verdict.verdict, Outcome::Refused | Outcome::Clamped);
         let edits = if exists && is_blocked { &[] } else { edits };
-        let settings = match LifetimeSettings::read(self.client, self.state, topic, edits).await {
+        let settings = match TopicAgeSettings::read(self.client, self.state, topic, edits).await {
             Err(error) if exists => return Err(error),
             settings => settings,
         };
@@ -53,7 +53,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         });
         let Some(policy) = desired.trim else { return Ok(()) };
         let known = settings.as_ref().ok();
-        let retention_ms = known.and_then(LifetimeSettings::retention_ms);
+        let retention_ms = known.and_then(TopicAgeSettings::retention_ms);
         for (key, value) in known
             .filter(|_| !exists)
             .into_iter()
@@ -129,7 +129,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         &self,
         topic: &Arc<str>,
         trimmed: &TrimmedTopic,
-        settings: Option<LifetimeSettings>,
+        settings: Option<TopicAgeSettings>,
     ) -> ObservedTrim {
         let (Some(_), Some(settings)) = (self.state.metadata(topic), settings) else {
             return trim_state(trimmed.policy, None, &[]);

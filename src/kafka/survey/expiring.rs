@@ -12,7 +12,7 @@ use tidemark_core::units::HOUR_MS;
 use tidemark_kafka_client::{ClusterClient, TopicPartition};
 use tokio::time::Instant;
 
-use crate::ages::LifetimeSettings;
+use crate::ages::TopicAgeSettings;
 use crate::observe::memory::MIN_WINDOW;
 use crate::observe::positions::{commit_of, reader_names};
 use crate::observe::snapshot::Snapshot;
@@ -63,7 +63,7 @@ impl StoppedGroups {
                     continue;
                 };
                 let kept_ms = *kept_ms.get_or_insert_with(|| {
-                    LifetimeSettings::polled(&now.settings, &topic.name)
+                    TopicAgeSettings::polled(&now.settings, &topic.name)
                         .ok()?
                         .offsets_retention_ms
                 });

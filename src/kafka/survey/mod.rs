@@ -34,7 +34,7 @@ pub(crate) use self::ages::{SurveyPace, add_next_records};
 use self::deleted::add_deleted_bytes;
 use self::expiring::StoppedGroups;
 use self::limits::TopicLimits;
-use crate::ages::LifetimeSettings;
+use crate::ages::TopicAgeSettings;
 use crate::memory::COMMIT_EXPECTED_MS;
 use crate::memory::markers::{MarkersByTopic, TrailingMarkers};
 use crate::observe::assumptions::{Assumption, assumptions};
@@ -250,7 +250,7 @@ impl Surveyor {
             topic.is_table_source = state.groups.is_table_source(name);
             if depth == SurveyDepth::Full {
                 topic.disk = limits.get(name).ok().map(|settings| settings.disk.clone());
-                let settings = LifetimeSettings::polled(&now.settings, name);
+                let settings = TopicAgeSettings::polled(&now.settings, name);
                 topic.offsets_retention_ms = settings.ok().and_then(|settings| settings.offsets_retention_ms);
             }
             survey.topics.push(topic);

@@ -37,12 +37,12 @@ impl PollSummary {
 
 /// The conditions `TrimActive` and `MaxAgeOk` of a topic; each is absent unless it is declared.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct LifetimeReport {
+pub struct TrimAndMaxAge {
     pub trim: Option<ObservedTrim>,
     pub max_age: Option<ObservedMaxAge>,
 }
 
-impl LifetimeReport {
+impl TrimAndMaxAge {
     /// Without the figures of each partition, and with the slowest reader only.
     pub(crate) fn brief(mut self) -> Self {
         if let Some(trim) = &mut self.trim {

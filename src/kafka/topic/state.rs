@@ -10,11 +10,11 @@ use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata};
 use uuid::Uuid;
 
 use super::record::TopicRecord;
-use super::reported::{LifetimeReport, PollSummary};
+use super::reported::{PollSummary, TrimAndMaxAge};
 use super::settings::{CompetingWriter, SettingsHistory};
 use crate::ages::TopicAges;
 use crate::memory::TopicMemory;
-use crate::memory::noted::NotedTopic;
+use crate::memory::cached::CachedReaders;
 use crate::observe::groups::ClusterGroups;
 use crate::observe::state::{ClusterState, Polled};
 use crate::observe::truncation::GoneCommits;
@@ -34,12 +34,12 @@ pub(crate) struct TopicState {
     /// Forgetting a reader can cost records, so this starts over only when every broker confirms a new id.
     pub readers: Option<Box<TopicMemory>>,
     /// The readers and arrival times from earlier polls, which are added to every new poll.
-    pub noted: Option<Box<NotedTopic>>,
+    pub cached: Option<Box<CachedReaders>>,
     pub trim_counters: Option<TrimCounters>,
     /// A poll that finds anything else has the Topic reconciled.
     pub last_poll: Option<Box<PollSummary>>,
     /// What the last poll found, and whether a status may have something else.
-    pub lifetimes: Option<Box<(LifetimeReport, bool)>>,
+    pub trim_and_max_age: Option<Box<(TrimAndMaxAge, bool)>>,
     /// The verdict of the queue, until a reconciliation reports it.
     pub verdict: Option<Box<Verdict>>,
 }
@@ -89,7 +89,7 @@ impl TopicState {
     ) -> T {
         match self.readers.as_deref() {
             Some(known) if known.includes(stored) => read(known),
-            known => read(&TopicMemory::recalled(known, stored, policy)),
+            known => read(&TopicMemory::restored(known, stored, policy)),
         }
     }
 
@@ -100,13 +100,13 @@ impl TopicState {
 
     /// Has the next polls and checks completed with what is remembered of its readers.
     pub(crate) fn publish_readers(&mut self, record: &TopicRecord) {
-        self.noted = Some(Box::new(self.noted_with(record)));
+        self.cached = Some(Box::new(self.cached_with(record)));
     }
 
     /// What completes a poll if the topic has this record.
-    pub(crate) fn noted_with(&self, record: &TopicRecord) -> NotedTopic {
+    pub(crate) fn cached_with(&self, record: &TopicRecord) -> CachedReaders {
         self.with_readers(&record.remembered, &record.policy.readers, |known| {
-            known.noted(&record.policy)
+            known.cached(&record.policy)
         })
     }
 
@@ -117,8 +117,8 @@ impl TopicState {
 
     fn is_vacant(&self) -> bool {
         matches!(self, Self {
-            record: None, kafka_topic: None, settings: None, readers: None, noted: None, trim_counters: None, last_poll: None,
-            observed: ObservedSinceCreation { ages: None, trim: None, id: _ }, lifetimes: None, verdict: None, turn,
+            record: None, kafka_topic: None, settings: None, readers: None, cached: None, trim_counters: None, last_poll: None,
+            observed: ObservedSinceCreation { ages: None, trim: None, id: _ }, trim_and_max_age: None, verdict: None, turn,
         } if turn.strong_count() == 0)
     }
 }
@@ -169,8 +169,8 @@ impl TopicStates {
     pub(crate) fn complete(&self, poll: &mut ClusterState, now_ms: i64) {
         let states = self.lock();
         for topic in Vec::from_iter(poll.topics.keys().cloned()) {
-            if let Some(noted) = states.get(&topic).and_then(|state| state.noted.as_ref()) {
-                noted.add_to(poll, &topic, now_ms);
+            if let Some(cached) = states.get(&topic).and_then(|state| state.cached.as_ref()) {
+                cached.add_to(poll, &topic, now_ms);
             }
         }
     }
@@ -208,9 +208,9 @@ impl GoneCommits for TopicStates {
         groups: &ClusterGroups,
     ) -> BTreeMap<i32, i32> {
         let states = self.lock();
-        let noted = states.get(&**topic).and_then(|state| state.noted.as_ref());
-        noted.map_or_else(BTreeMap::new, |noted| {
-            noted.positions.past_epochs(topic, metadata, groups)
+        let cached = states.get(&**topic).and_then(|state| state.cached.as_ref());
+        cached.map_or_else(BTreeMap::new, |cached| {
+            cached.positions.past_epochs(topic, metadata, groups)
         })
     }
 }

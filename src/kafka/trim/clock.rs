@@ -68,7 +68,7 @@ impl ClockWatch {
     }
 
     /// Goes on with the doubt of an earlier process.
-    pub fn recall(&mut self, until_ms: i64) {
+    pub fn restore(&mut self, until_ms: i64) {
         self.doubted_until_ms = self.doubted_until_ms.or(Some(until_ms));
     }
 

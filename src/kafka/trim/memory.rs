@@ -11,7 +11,7 @@ use tidemark_kafka_client::ClusterError;
 
 use super::examine::ExaminedPartition;
 use super::topic::{TrimReaders, TrimmedTopic};
-use crate::ages::LifetimeSettings;
+use crate::ages::TopicAgeSettings;
 use crate::observe::arrivals::Arrivals;
 use crate::observe::settings::CHECK_INTERVAL_MS;
 
@@ -36,7 +36,7 @@ pub struct TrimMemory {
     /// What the rest was observed under.
     basis: (TrimPolicy, ReadersPolicy),
     /// As of the last round; `None` before the first.
-    pub settings: Option<Result<LifetimeSettings, ClusterError>>,
+    pub settings: Option<Result<TopicAgeSettings, ClusterError>>,
     pub partitions: SortedMap<i32, PartitionMemory>,
     /// By the monotonic clock, for records without a timestamp.
     arrivals: Arrivals,
@@ -88,7 +88,7 @@ impl TrimMemory {
         self.basis.0 == trimmed.policy && self.basis.1 == trimmed.readers
     }
 
-    pub(crate) fn known_settings(&self) -> Option<&LifetimeSettings> {
+    pub(crate) fn known_settings(&self) -> Option<&TopicAgeSettings> {
         self.settings.as_ref()?.as_ref().ok()
     }
 
@@ -183,7 +183,7 @@ impl TrimMemory {
     /// Begins a round, and sets the time of the next.
     pub fn begin_round(&mut self, trimmed: &TrimmedTopic, is_obstructed: bool, now: TrimTime) {
         let settings = self.known_settings();
-        let interval_ms = settings.map_or(CHECK_INTERVAL_MS, LifetimeSettings::check_interval_ms);
+        let interval_ms = settings.map_or(CHECK_INTERVAL_MS, TopicAgeSettings::check_interval_ms);
         let headroom_ms = settings.map_or(0, |settings| trimmed.headroom_ms(settings));
         let windows = self.partitions.values().map(|partition| &partition.window);
         let wait_ms = windows

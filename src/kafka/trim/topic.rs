@@ -14,7 +14,7 @@ use tidemark_log::fs::checkpoints::format_id;
 
 use super::decide::{TrimLimits, TrimStep};
 use super::examine::ExaminedPartition;
-use crate::ages::LifetimeSettings;
+use crate::ages::TopicAgeSettings;
 use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
 
 /// The spec of a topic with `trim`, and what its manager knows of it.
@@ -131,7 +131,7 @@ impl TrimmedTopic {
         readers
     }
 
-    pub(crate) fn headroom_ms(&self, settings: &LifetimeSettings) -> i64 {
+    pub(crate) fn headroom_ms(&self, settings: &TopicAgeSettings) -> i64 {
         let headroom_ms = self.readers.headroom_ms.unwrap_or(settings.headroom_ms);
         if Defence::Margin.is_removed() {
             0
@@ -140,7 +140,7 @@ impl TrimmedTopic {
         }
     }
 
-    pub(crate) fn limits(&self, settings: &LifetimeSettings, now_ms: i64) -> TrimLimits {
+    pub(crate) fn limits(&self, settings: &TopicAgeSettings, now_ms: i64) -> TrimLimits {
         let coming = self.coming_retention_ms.filter(|ms| *ms >= 0);
         let retention_ms = settings.retention_ms().into_iter().chain(coming).min();
         let later_ms = now_ms.saturating_add(self.headroom_ms(settings));
@@ -155,7 +155,7 @@ impl TrimmedTopic {
     /// Why these settings, or the lack of them, allow no trim.
     pub(crate) fn refused_by(
         &self,
-        settings: Result<&LifetimeSettings, &ClusterError>,
+        settings: Result<&TopicAgeSettings, &ClusterError>,
     ) -> Option<TrimObstacle> {
         let unknown = |whose: &str, error: &ClusterError| {
             let cause = format!("the settings of {whose} cannot be read: {error}");

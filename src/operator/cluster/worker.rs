@@ -154,7 +154,7 @@ impl Worker {
                     if let Some(guarded) = guarded {
                         let effect = cluster.strimzi_effect();
                         self.strimzi.holds.release(guarded, effect, &access).await;
-                        self.strimzi.lifetimes.report(guarded, &access).await;
+                        self.strimzi.reporter.report(guarded, &access).await;
                         self.metrics
                             .as_ref()
                             .unwrap_or(&unconnected)

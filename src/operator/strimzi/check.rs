@@ -4,7 +4,7 @@ use kube::api::DynamicObject;
 use tidemark_core::contract::{DeclaredReader, NotApplied, OnLoss, ReadersPolicy, Verdict};
 use tidemark_core::reason::Reason;
 
-use super::{api, denials, lifetimes};
+use super::{api, denials, reports};
 use crate::resource::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
 use crate::resource::bounded::{Readable as _, UNREADABLE};
 use crate::resource::desired::{self, Violation};
@@ -55,12 +55,12 @@ pub(crate) fn read(
     let namespace = object.namespace().unwrap_or_default();
     let mut read = kafka_topic::read(&api::json(object), &namespace).map_err(InvalidKafkaTopic::Fields)?;
     add_defaults(&mut read.topic, &mut read.desired.readers, cluster)?;
-    if let Some(remembered) = lifetimes::remembered(object) {
+    if let Some(remembered) = reports::remembered(object) {
         read.remembered = remembered;
-    } else if lifetimes::has_unreadable_memory(object) {
+    } else if reports::has_unreadable_memory(object) {
         // A reader from the start blocks every lowering and deletion, and no raise.
         read.desired.readers.declared.push(DeclaredReader {
-            name: format!("({})", lifetimes::unreadable_memory()),
+            name: format!("({})", reports::unreadable_memory()),
             behind_at_most_ms: DeclaredReader::FROM_START,
         });
     }

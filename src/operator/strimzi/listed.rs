@@ -7,7 +7,7 @@ use kube::api::DynamicObject;
 use tidemark_core::contract::Verdict;
 use tidemark_core::telemetry::text;
 
-use super::{check, duplicates, lifetimes};
+use super::{check, duplicates, reports};
 use crate::backend::kafka::{HeldTopic, WatchedTopics};
 use crate::resource::hold::{HELD, Pause};
 use crate::resource::kafka_cluster::KafkaCluster;
@@ -75,8 +75,8 @@ impl ListedKafkaTopics {
             let conflict = duplicates::verdict(object, same_topic.iter().copied());
             listed.reported.push((Arc::clone(object), Some(topic.clone())));
             let watched = listed.watched.entry(topic.clone()).or_default();
-            lifetimes::declare(watched, object, &read, same_topic.len() > 1);
-            if let Some(stored) = lifetimes::remembered(object) {
+            reports::declare(watched, object, &read, same_topic.len() > 1);
+            if let Some(stored) = reports::remembered(object) {
                 watched.remembered = stored;
             }
             if conflict.is_none() {

@@ -53,7 +53,7 @@ impl<'a> LiveTopics<'a> {
             return Err(NotApplied::new(Reason::IdentityMismatch, message));
         }
         for read in topics {
-            storage.recall(
+            storage.add_stored_readers(
                 &mut state,
                 read.topic.topic_name(),
                 &read.desired.readers,

@@ -139,7 +139,7 @@ fn a_gone_group_without_a_lag_loses_nothing_with_its_topic() {
             ..Remembered::default()
         };
         let (policy, mut news) = (ReadersPolicy::default(), TopicNews::default());
-        let mut memory = TopicMemory::recalled(None, &stored, &policy);
+        let mut memory = TopicMemory::restored(None, &stored, &policy);
         memory.note_survey(&surveyed(&(0..10, 9, lag)), &Survey::default());
         memory.end("orders", &policy, DeletedBy::Tidemark, &mut news);
         assert_eq!((news.events.len(), news.with_topic.len()), (events, events));

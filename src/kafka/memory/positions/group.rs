@@ -130,8 +130,8 @@ impl GroupMemory {
         let has_commit = poll.has_commit();
         let is_lasting = self.is_lasting(poll.name, poll.topic.policy);
         let source = std::mem::take(&mut self.source);
-        let is_recalled = matches!(source, Source::Store | Source::PartialStore);
-        let is_bounded = is_recalled && self.has_bounds();
+        let is_restored = matches!(source, Source::Store | Source::PartialStore);
+        let is_bounded = is_restored && self.has_bounds();
         if !has_commit && !is_lasting {
             return self.positions.clear();
         }
@@ -144,7 +144,7 @@ impl GroupMemory {
             }
         }
         // While no process ran, the brokers may have kept offsets for a shorter time.
-        let is_deleted = !has_commit && !is_recalled && self.cannot_have_expired(poll.topic);
+        let is_deleted = !has_commit && !is_restored && self.cannot_have_expired(poll.topic);
         let missing = match is_deleted || !is_lasting {
             true => Sighting::Ended,
             false => Sighting::Missing {

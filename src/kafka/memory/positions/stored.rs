@@ -30,8 +30,8 @@ const MOST_GROUP_BYTES: usize = 20 << 10;
 const GROUP_BYTES: usize = 28;
 /// The partitions that have bounds and a leader epoch. On the others, a group that vanishes unseen may have been anywhere.
 const MOST_BOUNDED: usize = 1_500;
-/// The most commits that are recalled. Anybody may have edited what is stored.
-const MOST_RECALLED: usize = 2_000_000;
+/// The most commits that are restored. Anybody may have edited what is stored.
+const MAX_RESTORED: usize = 2_000_000;
 /// The most bytes of JSON for the times of groups, and the bytes of one beside its name.
 const MAX_TIMES_BYTES: usize = 12 << 10;
 const TIMES_BYTES: usize = 72;
@@ -86,14 +86,14 @@ impl StoredPositions {
 
 impl LastPositions {
     /// Adds the stored positions of which nothing newer is known.
-    pub fn recall(&mut self, stored: &Remembered, policy: &ReadersPolicy) {
+    pub fn restore(&mut self, stored: &Remembered, policy: &ReadersPolicy) {
         let times = BTreeMap::from_iter(
             stored
                 .group_times
                 .iter()
                 .map(|times| (times.name.as_str(), times)),
         );
-        let recalled = |name: &str| GroupMemory {
+        let restored = |name: &str| GroupMemory {
             expiries: Default::default(),
             returning: BTreeMap::new(),
             positions: SortedMap::new(),
@@ -119,8 +119,8 @@ impl LastPositions {
             progress.or_insert(GroupProgress::RECALLED);
         }
         let (mut groups, mut last_partition) = (BTreeMap::new(), None);
-        for row in stored_rows(stored).take(MOST_RECALLED) {
-            let group = groups.entry(row.group).or_insert_with(|| recalled(row.group));
+        for row in stored_rows(stored).take(MAX_RESTORED) {
+            let group = groups.entry(row.group).or_insert_with(|| restored(row.group));
             let position = row.position(reading(row.group, policy), group.last_seen_ms);
             // Release 0.4.0 cut its list off there, and trimmed nothing.
             if stored.positions.len() >= MOST_STORED_POSITIONS && row.state == CommitState::Committed {
@@ -137,7 +137,7 @@ impl LastPositions {
         for group in listed.filter(|group| runs(&group.partitions).any(|run| run.is_none())) {
             groups
                 .entry(&group.name)
-                .or_insert_with(|| recalled(&group.name))
+                .or_insert_with(|| restored(&group.name))
                 .source = Source::PartialStore;
         }
         // Releases up to 0.5.0 store no number of partitions. A whole list with the groups that are still there shows it.
@@ -169,7 +169,7 @@ impl LastPositions {
 
     pub(crate) fn includes(&self, stored: &Remembered) -> bool {
         let known = |row: Row<'_>| self.groups.get(row.group)?.positions.get(&row.partition);
-        let mut rows = stored_rows(stored).take(MOST_RECALLED);
+        let mut rows = stored_rows(stored).take(MAX_RESTORED);
         rows.all(|row| row.state == CommitState::Released || known(row).is_some())
     }
 

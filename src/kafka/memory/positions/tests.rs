@@ -66,7 +66,7 @@ fn a_vanished_group_holds_trim_until_its_next_record_goes_and_each_loss_counts_o
     let mut before = LastPositions::default();
     poll(&mut before, 0, Some(2), 0..10);
     let mut known = LastPositions::default();
-    known.recall(&stored(&before), &ReadersPolicy::default());
+    known.restore(&stored(&before), &ReadersPolicy::default());
     let news = poll(&mut known, 8, None, 0..10);
     let causes: Vec<_> = news.vanished.keys().map(|(_, cause)| *cause).collect();
     assert_eq!(causes, [VanishCause::Unknown]);
@@ -142,9 +142,9 @@ fn stored(known: &LastPositions) -> Remembered {
 }
 
 fn restarted(known: &LastPositions) -> LastPositions {
-    let mut recalled = LastPositions::default();
-    recalled.recall(&stored(known), &ReadersPolicy::default());
-    recalled
+    let mut restored = LastPositions::default();
+    restored.restore(&stored(known), &ReadersPolicy::default());
+    restored
 }
 
 /// A poll of so many `partitions`, which all have this `log`.
@@ -239,7 +239,7 @@ fn a_group_whose_stored_partitions_are_unreadable_holds_trim() {
     let mut damaged = stored(&known);
     damaged.position_bounds[0].groups[0].partitions = "all".to_owned();
     let mut known = LastPositions::default();
-    known.recall(&damaged, &ReadersPolicy::default());
+    known.restore(&damaged, &ReadersPolicy::default());
     poll_wide(&mut known, &[], 1_200, 0..10);
     assert!(held_at(&known).is_some_and(|offset| offset <= 4));
 }
@@ -284,7 +284,7 @@ fn a_list_that_release_0_4_0_has_cut_off_still_counts() {
     let groups = Vec::from_iter((0..6).map(|number| group_at(&format!("group-{number}"), 6, 200)));
     for (present, held) in [(6, None), (5, Some(0))] {
         let mut known = LastPositions::default();
-        known.recall(&stored, &ReadersPolicy::default());
+        known.restore(&stored, &ReadersPolicy::default());
         poll_wide(&mut known, &groups[..present], 200, 0..10);
         assert_eq!(held_at(&known), held);
     }
@@ -413,7 +413,7 @@ fn a_required_group_is_among_the_bounds_because_it_may_cease_to_be_required() {
         ..Remembered::default()
     };
     let mut known = LastPositions::default();
-    known.recall(&stored, &ReadersPolicy::default());
+    known.restore(&stored, &ReadersPolicy::default());
     poll_wide(&mut known, &groups[1..], 1_200, 0..10);
     assert_eq!(held_at(&known), Some(4));
 }
@@ -453,16 +453,16 @@ fn a_vanished_group_that_commits_what_it_has_read_keeps_the_first_record_of_all(
             &mut known,
             &[Reader::group("billing", [state, PositionState::At(9)])],
         );
-        let mut recalled = LastPositions::default();
+        let mut restored = LastPositions::default();
         let positions = known.to_store(&policy, |_| true).exact;
-        recalled.recall(
+        restored.restore(
             &Remembered {
                 positions,
                 ..Remembered::default()
             },
             &policy,
         );
-        for mut known in [recalled, known] {
+        for mut known in [restored, known] {
             assert_eq!(poll(&mut known, &[]).lost, []);
             assert_eq!(correction(&known), Some(PositionState::Gone(0)));
         }
@@ -532,7 +532,7 @@ fn a_commit_time_of_release_0_6_0_shows_no_deletion_because_it_may_be_that_of_a_
     poll(&mut before, 1, Some(3), 0..10);
     let mut stored = stored(&before);
     stored.group_times[0].committed_after_ms = stored.group_times[0].renewed_after_ms.take();
-    known.recall(&stored, &ReadersPolicy::default());
+    known.restore(&stored, &ReadersPolicy::default());
     poll(&mut known, 1, Some(3), 0..10);
     poll(&mut known, 2, None, 0..10);
     assert_eq!(held_at(&known), Some(3));

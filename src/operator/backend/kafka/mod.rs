@@ -3,7 +3,7 @@ pub mod manifests;
 
 // The rest of the operator names the Kafka crate only through here.
 pub(crate) use tidemark_kafka::exporter::metrics::HeldTopic;
-pub(crate) use tidemark_kafka::manage::{LifetimeReport, TrimTerms, WatchedTopic, WatchedTopics};
+pub(crate) use tidemark_kafka::manage::{TrimAndMaxAge, TrimTerms, WatchedTopic, WatchedTopics};
 pub(crate) use tidemark_kafka::{Leadership, POLL_INTERVAL};
 
 use tidemark_kafka::manage::ClusterStorage;

@@ -6,11 +6,11 @@
 //! | `index` | lists the KafkaTopics, and finds the one that an event of the cluster is about |
 //! | `unapplied` | holds unsafe KafkaTopics that bypassed the webhook |
 //! | `release` | reports each hold, and ends it when its check passes |
-//! | `lifetimes` | writes the state of trim, `minAge` and `maxAge` |
+//! | `reporter` | writes the state of trim, `minAge` and `maxAge` |
 //! | `unguarded` | tidies up KafkaTopics that have lost their guard |
 mod index;
-mod lifetimes;
 mod release;
+mod reporter;
 mod unapplied;
 mod unguarded;
 mod writer;
@@ -20,8 +20,8 @@ use std::sync::Arc;
 use tidemark_core::telemetry::clock::Clock;
 
 pub(crate) use self::index::KafkaTopicIndex;
-use self::lifetimes::LifetimeReporter;
 use self::release::HoldReleaser;
+use self::reporter::StateReporter;
 use self::unapplied::UnappliedSpecs;
 pub(crate) use self::unguarded::leave_unguarded;
 pub(crate) use self::writer::KafkaTopicWriter;
@@ -31,7 +31,7 @@ pub(crate) struct StrimziGuard {
     pub index: Arc<KafkaTopicIndex>,
     pub unapplied: UnappliedSpecs,
     pub holds: HoldReleaser,
-    pub lifetimes: LifetimeReporter,
+    pub reporter: StateReporter,
 }
 
 impl StrimziGuard {
@@ -40,7 +40,7 @@ impl StrimziGuard {
             index: Arc::new(KafkaTopicIndex::new(Arc::clone(writer))),
             unapplied: UnappliedSpecs::new(Arc::clone(writer), Arc::clone(clock)),
             holds: HoldReleaser::new(Arc::clone(writer), Arc::clone(clock)),
-            lifetimes: LifetimeReporter::new(Arc::clone(writer)),
+            reporter: StateReporter::new(Arc::clone(writer)),
         }
     }
 }

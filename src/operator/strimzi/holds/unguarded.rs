@@ -5,13 +5,13 @@ use tokio::sync::watch;
 
 use super::writer::KafkaTopicWriter;
 use crate::api_error;
-use crate::backend::kafka::{LifetimeReport, POLL_INTERVAL};
+use crate::backend::kafka::{POLL_INTERVAL, TrimAndMaxAge};
 use crate::events::TopicEvent;
 use crate::resource::hold;
 use crate::resource::strimzi_spec::KafkaTopicScope;
 use crate::strimzi::guards::Guards;
 use crate::strimzi::listed::is_held;
-use crate::strimzi::{api, lifetimes};
+use crate::strimzi::{api, reports};
 
 /// Reports on the KafkaTopics that have lost their guard, and removes the conditions that nothing renews any more.
 /// Holds stay, and so does what is remembered of readers: the next guard goes on with both.
@@ -45,7 +45,7 @@ pub(crate) async fn leave_unguarded(
                     .publish(object, &TopicEvent::warning("Held", "Apply", hold::UNGUARDED))
                     .await;
             }
-            let edits = lifetimes::status_edits(object, &LifetimeReport::default());
+            let edits = reports::status_edits(object, &TrimAndMaxAge::default());
             if !edits.is_empty() {
                 writer.write_state(object, edits).await;
                 is_done = false;

@@ -13,7 +13,7 @@ use crate::metrics::OperatorMetrics;
 use crate::resource::hold::{Annotations, HOLD_ANNOTATIONS};
 use crate::resource::{MANAGER, patch_params};
 use crate::strimzi::api;
-use crate::strimzi::lifetimes::StatusEdit;
+use crate::strimzi::reports::StatusEdit;
 
 const MAX_CONCURRENT_KAFKA_TOPICS: usize = 8;
 

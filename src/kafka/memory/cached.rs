@@ -15,7 +15,7 @@ use crate::observe::state::ClusterState;
 
 /// What is known of one topic, also from the polls of an earlier process.
 #[derive(Debug)]
-pub(crate) struct NotedTopic {
+pub(crate) struct CachedReaders {
     pub topic_id: String,
     pub arrivals: Arrivals,
     pub positions: Arc<LastPositions>,
@@ -27,7 +27,7 @@ pub(crate) struct NotedTopic {
     pub offsets_retention_ms: Option<i64>,
 }
 
-impl NotedTopic {
+impl CachedReaders {
     /// Completes a poll, if the topic still has the same id. Call it before declared readers are located.
     pub(crate) fn add_to(&self, state: &mut ClusterState, topic: &Arc<str>, now_ms: i64) {
         state.groups.gone.entry(Arc::clone(topic)).or_default();

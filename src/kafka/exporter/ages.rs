@@ -10,7 +10,7 @@ use crate::trim::TrimCounters;
 
 /// How long the records of one topic stay.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct LifetimeFigures {
+pub struct AgeFigures {
     pub topic: Arc<str>,
     /// Each partition that has a record with a timestamp, with that of its first one, ms.
     pub first_records: Vec<(i32, i64)>,
@@ -28,9 +28,9 @@ pub struct LifetimeFigures {
 }
 
 /// A figure of a topic; `None` where it is unknown, or there is none.
-type LifetimeFigure = fn(&LifetimeFigures) -> Option<f64>;
+type AgeFigure = fn(&AgeFigures) -> Option<f64>;
 
-const GAUGES: [(&str, &str, LifetimeFigure); 6] = [
+const GAUGES: [(&str, &str, AgeFigure); 6] = [
     (
         "tidemark_trim_older_than_seconds",
         "The declared trim.olderThan",
@@ -61,13 +61,13 @@ const GAUGES: [(&str, &str, LifetimeFigure); 6] = [
 
 /// The series of several clusters.
 #[derive(Debug)]
-pub(super) struct LifetimeSeries {
+pub(super) struct AgeSeries {
     pub gauges: [Series<f64>; 6],
     pub oldest: Series<f64>,
     pub trimmed: Series<u64>,
 }
 
-impl Default for LifetimeSeries {
+impl Default for AgeSeries {
     fn default() -> Self {
         Self {
             gauges: GAUGES.map(|(name, help, _)| Series::new(name, help)),
@@ -83,10 +83,10 @@ impl Default for LifetimeSeries {
     }
 }
 
-impl LifetimeSeries {
+impl AgeSeries {
     /// Adds those of one cluster, topics with `maxAge` first: there may be more than fit.
-    pub fn add(&mut self, cluster: &str, topics: &[LifetimeFigures]) {
-        let mut topics: Vec<&LifetimeFigures> = topics.iter().collect();
+    pub fn add(&mut self, cluster: &str, topics: &[AgeFigures]) {
+        let mut topics: Vec<&AgeFigures> = topics.iter().collect();
         topics.sort_by_key(|topic| topic.max_age_ms.is_none());
         for topic in topics {
             let labels = || topic_labels(cluster, &topic.topic);

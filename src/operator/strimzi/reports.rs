@@ -8,7 +8,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::trim::TrimObstacle;
 
-use crate::backend::kafka::{LifetimeReport, TrimTerms, WatchedTopic};
+use crate::backend::kafka::{TrimAndMaxAge, TrimTerms, WatchedTopic};
 use crate::events::TopicEvent;
 use crate::resource::hold::Pause;
 use crate::resource::kafka_topic::StrimziTopic;
@@ -18,7 +18,7 @@ use crate::resource::lifetime_annotations::{
 use crate::resource::topic::PAUSED_ANNOTATION;
 use crate::status::trim::memory_note;
 
-/// The annotation of each condition of a [`LifetimeReport`], and the action of its events.
+/// The annotation of each condition of a [`TrimAndMaxAge`], and the action of its events.
 const STATUSES: [(&str, &str); 2] = [
     (TRIM_STATUS_ANNOTATION, "Trim"),
     (MAX_AGE_STATUS_ANNOTATION, "Watch"),
@@ -109,7 +109,7 @@ pub(crate) fn remembering(remembered: Remembered) -> StatusEdit {
 }
 
 /// Adds to the report on an active trim which groups nothing but the annotation remembers.
-pub(crate) fn note_memory(report: &mut LifetimeReport, watched: &WatchedTopic) {
+pub(crate) fn note_memory(report: &mut TrimAndMaxAge, watched: &WatchedTopic) {
     if let Some(trim) = report.trim.as_mut().filter(|trim| trim.is_active()) {
         trim.message
             .extend(memory_note(&watched.remembered, &watched.policy.readers.required));
@@ -126,7 +126,7 @@ pub(crate) struct StatusEdit {
     pub event: Option<TopicEvent>,
 }
 
-pub(crate) fn status_edits(object: &DynamicObject, report: &LifetimeReport) -> Vec<StatusEdit> {
+pub(crate) fn status_edits(object: &DynamicObject, report: &TrimAndMaxAge) -> Vec<StatusEdit> {
     let mut edits = Vec::new();
     for ((name, action), condition) in STATUSES.into_iter().zip(report.conditions()) {
         let written = object.annotations().get(name);

@@ -10,17 +10,17 @@ use tidemark_core::remembered::Remembered;
 use super::writer::{KafkaTopicWriter, concurrently};
 use crate::events;
 use crate::resource::strimzi::is_managed;
-use crate::strimzi::lifetimes;
 use crate::strimzi::listed::ListedKafkaTopics;
 use crate::strimzi::live_topics::{ClusterAccess, GuardedCluster};
+use crate::strimzi::reports;
 
-pub(crate) struct LifetimeReporter {
+pub(crate) struct StateReporter {
     writer: Arc<KafkaTopicWriter>,
     /// By topic, the `minAge` that it had when a KafkaTopic last declared it, ms.
     min_ages: HashMap<String, Option<i64>>,
 }
 
-impl LifetimeReporter {
+impl StateReporter {
     pub(super) fn new(writer: Arc<KafkaTopicWriter>) -> Self {
         Self {
             writer,
@@ -43,19 +43,19 @@ impl LifetimeReporter {
             let declares = watched
                 .filter(|(_, watched)| watched.policy.trim.is_some() || watched.policy.max_age_ms.is_some());
             let report = declares.map(|(topic, watched)| {
-                let mut report = storage.lifetime_report(topic);
-                lifetimes::note_memory(&mut report, watched);
+                let mut report = storage.trim_and_max_age(topic);
+                reports::note_memory(&mut report, watched);
                 report
             });
-            let mut edits = lifetimes::status_edits(object, &report.unwrap_or_default());
+            let mut edits = reports::status_edits(object, &report.unwrap_or_default());
             let remembered = match topic {
                 Some(topic) => storage
                     .to_remember(topic)
-                    .filter(|_| !lifetimes::has_unreadable_memory(object)),
+                    .filter(|_| !reports::has_unreadable_memory(object)),
                 None if is_managed(&object.metadata) => None,
                 None => Some(Remembered::default()),
             };
-            let edit = remembered.map(lifetimes::remembering);
+            let edit = remembered.map(reports::remembering);
             edits.extend(edit.filter(|edit| edit.value.as_ref() != object.annotations().get(edit.name)));
             if !edits.is_empty() {
                 writes.push(self.writer.write_state(object, edits));
