@@ -7,12 +7,12 @@ use tidemark_core::contract::{DeclaredReader, FollowedRules, ReadersPolicy, Topi
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
-use tidemark_core::trim::TrimObstacle;
 
 use crate::observe::declared::DeclaredByTopic;
 use crate::observe::state::ClusterState;
 use crate::topic::record::TopicRecord;
 use crate::topic::store::TopicRecords;
+use crate::trim::topic::TrimTerms;
 use crate::write::error::confirm_cluster;
 
 /// What holds for a cluster beside the Topics that are applied to it. It is replaced as a whole.
@@ -42,19 +42,6 @@ pub struct WatchedTopic {
     pub admitted: Option<Overrides>,
     pub remembered: Remembered,
     pub trim: TrimTerms,
-}
-
-/// What limits the trim of a watched topic beside its policy.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct TrimTerms {
-    /// Why the resource allows no trim now.
-    pub obstacle: Option<TrimObstacle>,
-    /// The id that the resource has recorded for its topic.
-    pub topic_id: Option<String>,
-    /// The `retention.ms` that the other operator applies.
-    pub retention_ms: Option<i64>,
-    /// By partition, the offset below which a person has agreed to a single trim.
-    pub confirmed: Option<BTreeMap<i32, i64>>,
 }
 
 impl WatchedTopic {

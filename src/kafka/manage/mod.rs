@@ -59,13 +59,14 @@ use tidemark_core::storage::StorageError;
 use tidemark_kafka_client::TopicMetadata;
 use tidemark_protocol::error_code::ErrorCode;
 
-pub use self::declarations::{Declarations, TrimTerms, WatchedTopic, WatchedTopics};
+pub use self::declarations::{Declarations, WatchedTopic, WatchedTopics};
 pub use self::exporter::Exporter;
 use self::reconcile::Manager;
 pub use self::storage::ClusterStorage;
 pub use self::topic_copy::TopicCopy;
 use crate::ClusterState;
 pub use crate::topic::reported::TrimAndMaxAge;
+pub use crate::trim::topic::TrimTerms;
 
 /// The topic, if the cluster has it. One that cannot be looked up is an error, and never counts as missing.
 fn known_topic<'a>(state: &'a ClusterState, topic: &str) -> Result<Option<&'a TopicMetadata>, StorageError> {

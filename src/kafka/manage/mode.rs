@@ -24,9 +24,8 @@ struct Permission {
 }
 
 impl ManagingMode {
-    /// Returns whether that is new.
-    pub fn set_manages(&self, manages: bool) -> bool {
-        std::mem::replace(&mut self.0.lock().observes_only, !manages) == manages
+    pub fn set_manages(&self, manages: bool) {
+        self.0.lock().observes_only = !manages;
     }
 
     pub(crate) fn set_assumes_apache_kafka(&self, assumes: bool) {

@@ -250,7 +250,7 @@ impl<C: ClusterClient> OnceManager<C> {
         let mut attempts = BTreeMap::new();
         for change in changes.iter().filter(|change| change.desired.trim.is_some()) {
             let trim = TrimTerms {
-                topic_id: Some(change.topic_id.to_owned()),
+                recorded_id: Some(change.topic_id.to_owned()),
                 confirmed: change
                     .confirmed
                     .map(|all| all.iter().map(|one| (one.partition, one.start_after)).collect()),

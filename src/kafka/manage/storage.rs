@@ -162,9 +162,8 @@ impl<C: ClusterClient> ClusterStorage<C> {
     }
 
     /// Whether changes are made from now on, or only checked: a change back to `Observe` waits for nothing else.
-    /// Answers whether that is new.
-    pub fn set_manages(&self, manages: bool) -> bool {
-        self.cluster().mode.set_manages(manages)
+    pub fn set_manages(&self, manages: bool) {
+        self.cluster().mode.set_manages(manages);
     }
 
     /// Replaces the guard's settings of a topic of this owner; the next poll checks its pending change again.

@@ -180,7 +180,7 @@ impl Trimmer {
         for readers in &polled {
             if let (Some(round), Some(memory)) = (round.0.get_mut(readers.topic), self.memory(readers.topic))
             {
-                round.limit_to(readers.trimmed.confirmed.as_ref());
+                round.limit_to(readers.trimmed.terms.confirmed.as_ref());
                 round.is_active = memory.state(readers, None).is_active();
                 round.older_than_ms = readers.trimmed.policy.older_than_ms;
                 let counted = readers.counted.iter().map(|counted| &counted.reader);
@@ -247,7 +247,7 @@ impl Trimmer {
                 .doubted_until_ms()
                 .map(|_| TrimObstacle::new(Reason::ClockInDoubt, cause))
         };
-        let of_manager = readers.trimmed.obstacle.clone();
+        let of_manager = readers.trimmed.terms.obstacle.clone();
         of_manager
             .or_else(|| readers.identity_obstacle())
             .or_else(clock)

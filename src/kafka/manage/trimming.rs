@@ -22,7 +22,6 @@ use crate::ClusterState;
 use crate::ages::DeclaredMaxAge;
 use crate::event_facts::{EventFacts, TopicEvent};
 use crate::exporter::ages::AgeFigures;
-use crate::memory::TopicMemory;
 use crate::observe::settings::ClusterSettings;
 use crate::observe::snapshot::Snapshot;
 use crate::topic::record::TopicRecord;
@@ -96,37 +95,28 @@ impl TrimController<'_> {
     }
 
     pub(crate) fn declared_trim(&self, topic: &str, record: &TopicRecord) -> Option<TrimmedTopic> {
-        let declared = match record.owner() {
+        let mut declared = match record.owner() {
             Some(owner) => {
-                let declared = TrimmedTopic::new(record.policy.trim?, record.policy.readers.clone());
-                let obstacle = self.obstacle_of_owner(topic, owner, record);
-                TrimmedTopic { obstacle, ..declared }
+                let mut declared = TrimmedTopic::new(record.policy.trim?, record.policy.readers.clone());
+                declared.terms.obstacle = self.obstacle_of_owner(topic, owner, record);
+                declared
             }
             None => {
                 let watched = self.cluster.declared().watched.lock();
                 let WatchedTopic { policy, trim, .. } = watched.get(topic)?;
-                let declared = TrimmedTopic::new(policy.trim?, policy.readers.clone());
-                let terms = trim.clone();
-                TrimmedTopic {
-                    obstacle: terms.obstacle,
-                    recorded_id: terms.topic_id,
-                    coming_retention_ms: terms.retention_ms,
-                    confirmed: terms.confirmed,
-                    ..declared
-                }
+                let mut declared = TrimmedTopic::new(policy.trim?, policy.readers.clone());
+                declared.terms.clone_from(trim);
+                declared
             }
         };
-        let observes = self.cluster.mode.why_unchanged();
-        let observes = observes.map(|why| TrimObstacle::new(Reason::ObserveOnly, why));
+        if let Some(why) = self.cluster.mode.why_unchanged() {
+            declared.terms.obstacle = Some(TrimObstacle::new(Reason::ObserveOnly, why));
+        }
         let (policy, now_ms) = (&declared.readers, self.cluster.now_ms());
-        let arrived = |known: &TopicMemory| known.arrived(policy, now_ms);
-        Some(TrimmedTopic {
-            arrived: self.cluster.states().read(topic, |state| {
-                state.with_readers(&record.remembered, policy, arrived)
-            }),
-            obstacle: observes.or(declared.obstacle),
-            ..declared
-        })
+        declared.arrived = self.cluster.states().read(topic, |state| {
+            state.with_readers(&record.remembered, policy, |known| known.arrived(policy, now_ms))
+        });
+        Some(declared)
     }
 
     fn obstacle_of_owner(&self, topic: &str, owner: &Owner, record: &TopicRecord) -> Option<TrimObstacle> {
@@ -361,7 +351,7 @@ impl Authority for TrimController<'_> {
     /// Whether a pause or a competing writer stops trim is among its obstacles: a KafkaTopic can declare it too.
     fn write_conditions(&self, topic: &str) -> WriteConditions {
         let declared = self.declared_trim(topic, &self.cluster.declared().get(topic));
-        let unobstructed = declared.filter(|declared| declared.obstacle.is_none());
+        let unobstructed = declared.filter(|declared| declared.terms.obstacle.is_none());
         WriteConditions {
             observes: self.cluster.mode.why_unchanged(),
             trim: unobstructed.map(|trim| trim.spec()),

@@ -86,7 +86,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             );
         }
         if let Some(error) = self.lacking(ChangeRequest::DeleteRecords).await {
-            trimmed.obstacle = Some(TrimObstacle::new(Reason::Unsupported, error.to_string()));
+            trimmed.terms.obstacle = Some(TrimObstacle::new(Reason::Unsupported, error.to_string()));
         }
         let trim = match trimmed.refused_by(settings.as_ref()) {
             Some(refusal) if refusal.reason == Reason::Invalid && !is_blocked => {
@@ -166,7 +166,11 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         memory.failure = failure;
         // One failure is reported here: no second round follows.
         memory.failed_rounds = u32::MAX;
-        let obstacle = trimmed.obstacle.clone().or_else(|| readers.identity_obstacle());
+        let obstacle = trimmed
+            .terms
+            .obstacle
+            .clone()
+            .or_else(|| readers.identity_obstacle());
         let obstacle = obstacle.or_else(|| readers.incomplete());
         let is_ruled_out = obstacle
             .as_ref()

@@ -22,6 +22,15 @@ use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
 pub struct TrimmedTopic {
     pub policy: TrimPolicy,
     pub readers: ReadersPolicy,
+    pub terms: TrimTerms,
+    /// By declared reader and partition, the offset below which records arrived before its `behindAtMost`. A plan
+    /// has none, and shows what goes once that time has passed.
+    pub arrived: BTreeMap<String, Vec<i64>>,
+}
+
+/// What limits a trim beside its policy.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TrimTerms {
     /// Why nothing may be deleted, such as a pause.
     pub obstacle: Option<TrimObstacle>,
     /// The id that the resource has recorded for its topic.
@@ -30,9 +39,6 @@ pub struct TrimmedTopic {
     pub coming_retention_ms: Option<i64>,
     /// By partition, the offset below which a person has agreed to a single trim. Nothing else goes.
     pub confirmed: Option<BTreeMap<i32, i64>>,
-    /// By declared reader and partition, the offset below which records arrived before its `behindAtMost`. A plan
-    /// has none, and shows what goes once that time has passed.
-    pub arrived: BTreeMap<String, Vec<i64>>,
 }
 
 /// What a resource says about the trim of its topic. A round is not sent once any of it has changed.
@@ -52,10 +58,7 @@ impl TrimmedTopic {
         Self {
             policy,
             readers,
-            obstacle: None,
-            recorded_id: None,
-            coming_retention_ms: None,
-            confirmed: None,
+            terms: TrimTerms::default(),
             arrived: BTreeMap::new(),
         }
     }
@@ -65,8 +68,8 @@ impl TrimmedTopic {
         TrimSpec {
             policy: self.policy,
             readers: self.readers.clone(),
-            recorded_id: self.recorded_id.clone(),
-            coming_retention_ms: self.coming_retention_ms,
+            recorded_id: self.terms.recorded_id.clone(),
+            coming_retention_ms: self.terms.coming_retention_ms,
         }
     }
 
@@ -95,7 +98,7 @@ impl TrimmedTopic {
             readers: &self.all_readers(state, topic, state.declared.get(topic)),
         });
         facts.readers.restores_table |= state.groups.is_table_source(topic);
-        let obstacle = self.obstacle.iter();
+        let obstacle = self.terms.obstacle.iter();
         facts
             .doubts
             .extend(obstacle.map(|obstacle| Doubt::Because(obstacle.reason, obstacle.cause.clone())));
@@ -141,7 +144,7 @@ impl TrimmedTopic {
     }
 
     pub(crate) fn limits(&self, settings: &TopicAgeSettings, now_ms: i64) -> TrimLimits {
-        let coming = self.coming_retention_ms.filter(|ms| *ms >= 0);
+        let coming = self.terms.coming_retention_ms.filter(|ms| *ms >= 0);
         let retention_ms = settings.retention_ms().into_iter().chain(coming).min();
         let later_ms = now_ms.saturating_add(self.headroom_ms(settings));
         TrimLimits {
@@ -259,7 +262,12 @@ impl<'a> TrimReaders<'a> {
             }
             Some(Ok(metadata)) => {
                 let id = format_id(metadata.id);
-                let other_id = self.trimmed.recorded_id.as_ref().filter(|known| **known != id)?;
+                let other_id = self
+                    .trimmed
+                    .terms
+                    .recorded_id
+                    .as_ref()
+                    .filter(|known| **known != id)?;
                 let recorded = text::name(other_id);
                 let cause = format!("the topic has the id {id}, and its resource has recorded {recorded}");
                 (Reason::IdentityMismatch, cause)

@@ -70,8 +70,8 @@ pub(crate) fn declare(
         (watched.policy.trim, watched.policy.max_age_ms) = (desired.trim, desired.max_age_ms);
         watched.trim = TrimTerms {
             obstacle,
-            topic_id: topic_id.map(str::to_owned),
-            retention_ms: retention_ms.filter(|_| !is_held),
+            recorded_id: topic_id.map(str::to_owned),
+            coming_retention_ms: retention_ms.filter(|_| !is_held),
             confirmed: None,
         };
     }
