@@ -185,7 +185,9 @@ impl Verdict {
 
     /// Adds a note.
     pub fn add_sentence(&mut self, sentence: &str) {
-        self.add(sentence, |verdict| &mut verdict.explanation.notes);
+        self.reword(sentence, |verdict| {
+            verdict.explanation.notes.push(sentence.into())
+        });
     }
 
     pub fn add_next_step(&mut self, remedy: impl Into<Remedy>) {
@@ -262,7 +264,9 @@ impl Verdict {
     }
 
     pub fn add_caveat(&mut self, sentence: &str) {
-        self.add(sentence, |verdict| &mut verdict.explanation.caveats);
+        self.reword(sentence, |verdict| {
+            verdict.explanation.caveats.push(sentence.into())
+        });
     }
 
     /// Reports something that the check left out, once: `Not checked: WHAT`.
@@ -278,14 +282,6 @@ impl Verdict {
         let warning = warning.into();
         self.reword(&format!("Warning: {warning}"), |verdict| {
             verdict.push_warning(&warning)
-        });
-    }
-
-    /// Names the reader with least time left.
-    #[cfg(test)]
-    pub(crate) fn set_closest_reader(&mut self, reader: ClosestReader) {
-        self.reword(&reader.sentence(), |verdict| {
-            verdict.closest_reader = Some(reader);
         });
     }
 
@@ -429,10 +425,6 @@ impl Verdict {
                 words.next_step_kinds.retain(|kind| keeps(*kind));
             },
         );
-    }
-
-    fn add(&mut self, sentence: &str, part: fn(&mut Self) -> &mut Vec<String>) {
-        self.reword(sentence, |verdict| part(verdict).push(sentence.to_owned()));
     }
 
     /// Makes a change to the parts, by which the message gains `sentence`.

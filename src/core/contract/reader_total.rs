@@ -109,9 +109,8 @@ impl OpenTransaction {
     /// `group billing stands before an open transaction of producer 7 on partition 0`.
     pub fn finding(self, kind: ReaderKind, name: &str, partition: i32) -> String {
         format!(
-            "{} {} stands before an open transaction of producer {} on partition {partition}",
-            kind.noun(),
-            text::name(name),
+            "{} stands before an open transaction of producer {} on partition {partition}",
+            kind.named(name),
             self.producer_id
         )
     }

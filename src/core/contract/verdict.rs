@@ -275,9 +275,8 @@ impl fmt::Display for ClosestReader {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             formatter,
-            "{} {}, partition {}, with {} left ({})",
-            self.kind.noun(),
-            text::name(&self.name),
+            "{}, partition {}, with {} left ({})",
+            self.kind.named(&self.name),
             self.partition,
             about_duration_ms(self.headroom_ms),
             self.limit

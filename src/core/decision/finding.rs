@@ -74,16 +74,11 @@ impl Finding {
         self.remarks.remedies.push(remedy);
         self
     }
-
-    #[cfg(test)]
-    pub(crate) fn warns(&self) -> bool {
-        !self.remarks.warnings.is_empty() || self.closest.as_ref().is_some_and(|reader| reader.is_endangered)
-    }
 }
 
 /// The finding that decides, followed by those of the later rules.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Findings(Vec<(Rule, Finding)>);
+pub(super) struct Findings(pub Vec<(Rule, Finding)>);
 
 impl Findings {
     /// The first rule that blocks an action decides, so no later one can allow it. What was found before is then
@@ -127,12 +122,6 @@ impl Findings {
     /// Whether it is blocked wherever its readers are.
     pub(crate) fn is_overruled(&self) -> bool {
         self.is_blocked() && self.decided_by() != Some(Rule::Readers)
-    }
-
-    #[cfg(test)]
-    pub(crate) fn for_rule(&self, rule: Rule) -> Option<&Finding> {
-        let (_, finding) = self.0.iter().find(|(by, _)| *by == rule)?;
-        Some(finding)
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Finding> {

@@ -227,9 +227,10 @@ impl Decision {
 
     /// Whether this rule has a warning about the action.
     fn is_warned_by(&self, rule: Rule) -> bool {
-        self.findings
-            .for_rule(rule)
-            .is_some_and(super::finding::Finding::warns)
+        let mut own = self.findings.0.iter().filter(|(by, _)| *by == rule);
+        own.any(|(_, found)| {
+            !found.remarks.warnings.is_empty() || found.closest.iter().any(|reader| reader.is_endangered)
+        })
     }
 }
 

@@ -197,7 +197,7 @@ fn notes_come_once_and_before_the_warnings() {
         &ReadersPolicy::default(),
     )
     .verdict();
-    verdict.set_closest_reader(ClosestReader {
+    verdict.closest_reader = Some(ClosestReader {
         kind: ReaderKind::Group,
         name: "g".to_owned(),
         partition: 0,
@@ -207,6 +207,7 @@ fn notes_come_once_and_before_the_warnings() {
         live: None,
         is_stopped: false,
     });
+    verdict.render();
     verdict.add_not_checked("readers without commits");
     verdict.add_not_checked("readers without commits");
     let notes = "deleted. Closest to a loss: group g, partition 0, with 3d left (retention.ms). Warning: ";

@@ -5,7 +5,6 @@ use super::activity::STOPPED_MARGIN_MS;
 use super::losses::{AtRisk, LastSeen};
 use super::readers::{CountedPosition, Reading, Unknown};
 use crate::contract::ReaderKind;
-use crate::telemetry::text;
 use crate::units::show_duration_ms;
 
 const FROM_START: &str = "reads from the log start at each restart (behindAtMost: -1)";
@@ -87,9 +86,9 @@ impl AtRisk {
 
     /// Who and where: `group billing, partition 3: committed offset 250`.
     pub fn reader(&self) -> String {
-        let kind = self.kind.noun();
+        let reader = self.kind.named(&self.name);
         if self.lost.is_empty() {
-            return format!("{kind} {} {FROM_START}", text::name(&self.name));
+            return format!("{reader} {FROM_START}");
         }
         let offset = match self.kind {
             _ if self.has_skipped => "may have skipped from offset",
@@ -100,11 +99,7 @@ impl AtRisk {
             ReaderKind::Declared => "offset derived from behindAtMost",
             ReaderKind::Mirror => "next offset",
         };
-        let mut text = format!(
-            "{kind} {}, partition {}: ",
-            text::name(&self.name),
-            self.partition
-        );
+        let mut text = format!("{reader}, partition {}: ", self.partition);
         _ = match (self.counted_position, self.detail()) {
             (CountedPosition::At(position), None) => write!(text, "{offset} {position}"),
             (CountedPosition::At(position), Some(detail)) => write!(text, "{offset} {position} ({detail})"),

@@ -96,9 +96,8 @@ pub fn released_by_absence(
 /// The message of the event `Released` for a reader that was gone, and is forgotten because it is ignored.
 pub(crate) fn released_by_ignoring(topic: &str, kind: ReaderKind, name: &str) -> String {
     format!(
-        "{topic}: {} {} is gone and ignored, so its last positions are forgotten; remove its entry from the ignored \
+        "{topic}: {} is gone and ignored, so its last positions are forgotten; remove its entry from the ignored \
          readers, or it is not guarded if it returns",
-        kind.noun(),
-        text::name(name)
+        kind.named(name)
     )
 }

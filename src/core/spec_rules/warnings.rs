@@ -113,13 +113,7 @@ pub fn trim_summary(trim: &ObservedTrim) -> Vec<String> {
     let floor = show_duration_ms(trim.older_than_ms);
     let shown = trim.readers.iter().take(MAX_NAMED).chain(trim.slowest());
     let short = ShortNames::new(shown.map(|reader| reader.name.as_str()), MAX_NAME);
-    let named = |reader: &KeptBytes| {
-        format!(
-            "{} {}",
-            reader.kind.noun(),
-            text::name(&short.shorten(&reader.name))
-        )
-    };
+    let named = |reader: &KeptBytes| reader.kind.named(&short.shorten(&reader.name));
     let size = match bytes == 0 || trim.sizes_unknown {
         true => String::new(),
         false => format!(" ({})", trim.amount(bytes)),

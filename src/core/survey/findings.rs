@@ -235,7 +235,7 @@ impl Inspection<'_> {
         if reader.live != Some(false) || (!is_behind && lost == 0) {
             return None;
         }
-        let mut message = format!("{} {} is stopped", reader.kind.noun(), text::name(&reader.name));
+        let mut message = format!("{} is stopped", reader.kind.named(&reader.name));
         if behind_ms > 0 {
             let is_bound = reader.is_age_bound()
                 || reader
@@ -309,9 +309,8 @@ impl Inspection<'_> {
             return None;
         }
         let message = format!(
-            "{} {} has unread records; {}",
-            reader.kind.noun(),
-            text::name(&reader.name),
+            "{} has unread records; {}",
+            reader.kind.named(&reader.name),
             loss(reader)?
         );
         let step = step_for_reader(reader.is_gone());

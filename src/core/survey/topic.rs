@@ -10,7 +10,6 @@ use crate::min_age::MinAgeCut;
 use crate::reason::Reason;
 use crate::retention::is_for_ever;
 use crate::state_topics::{looks_like_state, restores_table};
-use crate::telemetry::text;
 use crate::units::DAY_MS;
 
 /// A topic that keeps its records for this long is taken to do so on purpose, ms.
@@ -202,9 +201,8 @@ impl TopicSurvey {
                 let (partition, cause) =
                     positions.find_map(|one| Some((one.partition, one.unknown.first()?)))?;
                 Some(format!(
-                    "{} {}, partition {partition}: {cause}",
-                    reader.kind.noun(),
-                    text::name(&reader.name)
+                    "{}, partition {partition}: {cause}",
+                    reader.kind.named(&reader.name)
                 ))
             })
         })

@@ -103,7 +103,6 @@ fn kept_by_reader(partitions: &[PartitionFinding]) -> Vec<KeptBytes> {
 
 fn condition(policy: TrimPolicy, readers: &[KeptBytes], partitions: &[PartitionFinding]) -> (Reason, String) {
     let floor = show_duration_ms(policy.older_than_ms);
-    let named = |kind: ReaderKind, name: &str| format!("{} {}", kind.noun(), text::name(name));
     let Some(slowest) = readers.first() else {
         let message = "nothing is trimmed: no reader is known; list readers under readers.required or \
                        readers.declared";
@@ -132,7 +131,7 @@ fn condition(policy: TrimPolicy, readers: &[KeptBytes], partitions: &[PartitionF
             .filter(|other| other.kind != ReaderKind::Required && other.kind.can_be_listed());
         let nearest = meant(&reader.name, groups.map(|group| &*group.name))
             .filter(|_| reader.kind == ReaderKind::Required);
-        let reader = named(reader.kind, &reader.name);
+        let reader = reader.kind.named(&reader.name);
         let mut message =
             format!("partition {partition} is not trimmed: the position of {reader} is unknown: {cause}");
         message.extend(nearest.map(|name| format!("; the nearest name is {}", text::name(name))));
@@ -148,7 +147,7 @@ fn condition(policy: TrimPolicy, readers: &[KeptBytes], partitions: &[PartitionF
         return (Reason::NoReadersKnown, message);
     }
     if slowest.bytes > 0 {
-        let reader = named(slowest.kind, &slowest.name);
+        let reader = slowest.kind.named(&slowest.name);
         let message = format!("records older than {floor} are kept for {reader}");
         return (
             Reason::KeptForReader,

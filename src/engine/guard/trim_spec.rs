@@ -7,7 +7,6 @@ use tidemark_core::contract::{
 use tidemark_core::decision::{TrimFacts, decide};
 use tidemark_core::max_age::{BlockedSettings, MIN_MAX_AGE_MS, MaxAgeCheck};
 use tidemark_core::retention::{PositionState, Reader, counted_readers};
-use tidemark_core::telemetry::text;
 use tidemark_core::trim::{self, TrimObstacle};
 use tidemark_core::units::show_duration_ms;
 use tidemark_log::fs::checkpoints::format_id;
@@ -223,7 +222,7 @@ pub(crate) fn planned_max_age(
     let Some((reader, in_force)) = blocker.zip(in_force) else {
         return Some(Box::new(found));
     };
-    let reader = format!("{} {}", reader.kind.noun(), text::name(&reader.name));
+    let reader = reader.kind.named(&reader.name);
     let blocked = MaxAgeCheck {
         settings: &age_settings(in_force, partitions, check_interval),
         blocked: Some(BlockedSettings {

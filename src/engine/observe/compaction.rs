@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use tidemark_core::contract::{Health, ObservedCompaction, ObservedPartition};
 use tidemark_core::retention::Reader;
 use tidemark_core::telemetry::series::{GaugeValue, Labels, Series};
-use tidemark_core::telemetry::text;
 
 use crate::topics::catalog::TopicState;
 use crate::upkeep::cleaner::{Cleaner, compacted};
@@ -46,10 +45,9 @@ fn observe(cleaner: &Cleaner, topic: &TopicState, now_ms: i64) -> BTreeMap<i32, 
 
 fn describe_kept(reader: &Reader, bytes: u64) -> String {
     format!(
-        "about {bytes} bytes of tombstones past delete.retention.ms are kept until {} {} has read them; let it \
+        "about {bytes} bytes of tombstones past delete.retention.ms are kept until {} has read them; let it \
          read on, or stop counting it in spec.readers",
-        reader.kind.noun(),
-        text::name(&reader.name)
+        reader.kind.named(&reader.name)
     )
 }
 

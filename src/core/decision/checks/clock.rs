@@ -5,6 +5,9 @@ use crate::decision::{Action, Doubt, Facts};
 use crate::keys::RETENTION_MS;
 use crate::reason::Reason;
 
+const CAUSE: &str = "the wall clock jumped ahead, so it is unknown which records minAge or a declared reader keeps; \
+                     the check goes on when the clock is back or confirmed, or after an hour";
+
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     let needs_clock = match &facts.action {
         Action::Trim(..) => true,
@@ -13,11 +16,5 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
         _ => facts.policy.goes_by_age(),
     };
     (facts.doubts.contains(&Doubt::Clock) && needs_clock)
-        .then(|| Finding::blocks(Reason::ClockInDoubt, &subject(facts), Doubt::OF_CLOCK))
-}
-
-impl Doubt {
-    /// Why [`Doubt::Clock`] blocks an action, as a clause.
-    const OF_CLOCK: &str = "the wall clock jumped ahead, so it is unknown which records minAge or a declared reader \
-                                keeps; the check goes on when the clock is back or confirmed, or after an hour";
+        .then(|| Finding::blocks(Reason::ClockInDoubt, &subject(facts), CAUSE))
 }

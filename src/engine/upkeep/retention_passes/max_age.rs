@@ -6,7 +6,6 @@ use parking_lot::Mutex;
 use tidemark_core::contract::{EventKind, ObservedMaxAge};
 use tidemark_core::max_age::{BlockedSettings, MaxAgeCheck, PartitionTimestamps};
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::text;
 use uuid::Uuid;
 
 use crate::config::EngineConfig;
@@ -126,7 +125,7 @@ impl MaxAgeWatch {
         let pending = pending.filter(|pending| pending.record.target != PendingTarget::Deletion);
         let blocked = pending.and_then(|pending| {
             let reader = pending.verdict.readers_at_risk.first()?;
-            let reader = format!("{} {}", reader.kind.noun(), text::name(&reader.name));
+            let reader = reader.kind.named(&reader.name);
             let declared = record.effective(pending.record.target.layers(&self.config.defaults));
             Some((age_settings(&declared, record.partitions, interval), reader))
         });

@@ -217,9 +217,8 @@ fn explain_stopped_readers(readers: &ReaderFacts, outcome: Outcome, remarks: &mu
             MINUTE_MS
         };
         format!(
-            ", and {} {} would have at most {} left (partition {}, {})",
-            one.kind.noun(),
-            text::name(&one.name),
+            ", and {} would have at most {} left (partition {}, {})",
+            one.kind.named(&one.name),
             show_duration_ms(rounded_up(one.headroom_ms, step_ms)),
             one.partition,
             one.limit
