@@ -281,8 +281,8 @@ fn in_force_after(baseline: &Layers, proposed: &Layers, evaluation: &Evaluation)
     }
 }
 
-/// The owner and the policies of a declaration are always stored. Its settings are stored as far as [`settle`] lets
-/// them, and become the pending change otherwise.
+/// The owner and the policies of a declaration are always stored. Its settings are stored as far as [`apply_allowed`]
+/// lets them, and become the pending change otherwise.
 fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     let mut record = facts.record.clone();
     if declaration.owner.is_some() {

@@ -170,7 +170,7 @@ impl Diagnosis {
             Some((partition, cause))
         });
         let examined = Examined {
-            topic: topic,
+            topic,
             settings,
             terms,
             logs: logs.collect(),
