@@ -217,7 +217,7 @@ fn commands_keep_their_output_and_a_job_its_added_partition() {
 
 /// Whether `billing` is stored without a commit on the added partition.
 fn is_job_stored(scene: &Scene) -> bool {
-    let positions = scene.store().get(GROWN).remembered.positions;
+    let positions = scene.store().get(GROWN).remembered().positions.clone();
     let mut offsets = positions
         .iter()
         .map(|at| (at.group.as_str(), at.partition, at.offset));
@@ -237,7 +237,7 @@ fn record_added_partition(scene: &Scene, build: &Build, folder: &Path) {
         });
     };
     run_until("the number of partitions to be stored", &|| {
-        scene.store().get(GROWN).remembered.partitions == Some(1)
+        scene.store().get(GROWN).remembered().partitions == Some(1)
     });
     scene.add_partition();
     run_until("the job to be stored", &|| is_job_stored(scene));
@@ -330,7 +330,7 @@ fn run_goes_on_with_the_directory_of_a_release() {
             scene
                 .store()
                 .get("delayed")
-                .deletion_due_ms
+                .deletion_due_ms()
                 .expect("a pending deletion")
         });
         let wide_since = has_bounds(scene.home.path()).then(|| {
@@ -382,7 +382,7 @@ fn run_goes_on_with_the_directory_of_a_release() {
             min_age_still_blocks(&scene);
             assert!(run.stop().success());
             // Once the delay is over, `billing` keeps the topic, so this holds on any date.
-            assert_eq!(scene.store().get("delayed").deletion_due_ms, due_ms);
+            assert_eq!(scene.store().get("delayed").deletion_due_ms(), due_ms);
             assert_eq!(scene.retention_ms("delayed"), Some(7 * DAY_MS));
         }
     }
@@ -519,7 +519,7 @@ fn record(build: &Build, folder: &Path) {
         scene
             .store()
             .get("expired")
-            .remembered
+            .remembered()
             .vanished_groups()
             .contains("monthly")
     );
