@@ -1,14 +1,15 @@
 //! `tidemark apply`: the plan of `--topic` and `--set`, a question, and then the change or one trim.
 //!
-//! `kafka` and `engine` plan and write, `progress` takes the writes to their end, and `words` says what came of them.
+//! `kafka` and `engine` plan and write, `progress` takes the writes to their end, and `render` says what came of them.
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
-use tidemark_core::contract::{PartitionTrim, Verdict};
+use tidemark_core::contract::Verdict;
 use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::text::plural;
 use tidemark_kafka::manage::once::{ChangeEnd, OneChange, RetriedRollbacks, TrimEnd};
 use tidemark_operator::resource::target::Target;
 use tokio_util::sync::CancellationToken;
@@ -16,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use self::engine::EngineApplier;
 use self::kafka::ClusterApplier;
 use self::progress::Progress;
-use self::render::{Narrator, named as named_topics, topics};
+use self::render::{Narrator, named as named_topics};
 use crate::ExitStatus;
 use crate::flags::backend::{Backend, BackendFlags};
 use crate::flags::readers::ReaderFlags;
@@ -24,7 +25,7 @@ use crate::flags::repeated::RepeatedFlags;
 use crate::flags::rules::RulesFile;
 use crate::flags::shared::runtime;
 use crate::output::{Tip, note};
-use crate::plan::{GivenReaders, Output, PlanOutput, PlannedSettings, SettingsFlags};
+use crate::plan::{GivenReaders, Output, PlanOutput, PlannedSettings, SettingsFlags, print};
 
 mod engine;
 mod kafka;
@@ -131,14 +132,13 @@ impl Candidate {
             topic_id: &self.topic_id,
             former: &self.plan.former.config,
             desired: &self.plan.desired,
-            confirmed: Some(self.planned_trim()),
+            confirmed: Some(self.verdict().trimmed()),
         }
     }
 
-    /// What its plan says that trim deletes of each partition.
-    fn planned_trim(&self) -> &[PartitionTrim] {
-        let trim = self.plan.planned.verdict.trim.as_deref();
-        trim.map_or(&[], |trim| &trim.partitions)
+    /// The verdict of its plan.
+    fn verdict(&self) -> &Verdict {
+        &self.plan.planned.verdict
     }
 
     /// Whether a trim that the engine has stored is taken off.
@@ -152,13 +152,12 @@ impl Candidate {
 
     /// Whether its plan has a trim that deletes something.
     fn trims(&self) -> bool {
-        let mut partitions = self.planned_trim().iter();
-        self.plan.is_trim_asked && partitions.any(|one| one.start_after > one.log_start)
+        self.plan.is_trim_asked && self.verdict().trims_records()
     }
 
     /// Whether a trim is asked for, and something keeps it from deleting any of the old records.
     fn is_trim_hindered(&self) -> bool {
-        let trim = self.plan.planned.verdict.trim.as_deref();
+        let trim = self.verdict().trim.as_deref();
         let hindered = trim.filter(|trim| self.plan.is_trim_asked && !self.trims() && !trim.is_active());
         hindered.is_some_and(|trim| {
             let mut partitions = trim.partitions.iter();
@@ -208,11 +207,10 @@ impl ApplyCommand {
         let mut due = applier.plan(asking, &named).await?;
         let plan = PlanOutput {
             asked: Some(asking.asked.clone()),
-            planned: due.iter().map(|one| one.plan.planned.clone()).collect(),
-            ..PlanOutput::default()
+            ..PlanOutput::of(due.iter().map(|one| one.plan.planned.clone()).collect())
         };
         asking.readers.note_unmatched_groups(&plan.planned);
-        let mut status = plan.print(&self.output, self.strict, self.verbose)?;
+        let mut status = print(&plan, &self.output, self.strict, self.verbose)?;
         let hindered = due
             .iter()
             .filter(|one| !one.is_blocked() && one.is_trim_hindered());
@@ -226,11 +224,8 @@ impl ApplyCommand {
         if !hindered.is_empty() {
             narrator.paragraph(&format!("Cannot be trimmed now: {hindered}."));
         }
-        if self.gives_up(
-            if due.is_empty() { partly(status) } else { status },
-            &due,
-            &narrator,
-        ) {
+        let so_far = if due.is_empty() { partly(status) } else { status };
+        if self.gives_up(so_far, &due, &narrator) {
             return Ok(partly(status));
         }
         if !self.yes && !can_ask() {
@@ -249,7 +244,9 @@ impl ApplyCommand {
             (due, blocked) = checked_again(applier, asking, due).await?;
             if !blocked.is_empty() {
                 status = ExitStatus::WouldBeRefused;
-                narrator.blocked(blocked.into_iter().map(|one| one.plan.planned).collect());
+                blocked
+                    .into_iter()
+                    .for_each(|one| narrator.blocked(one.plan.planned));
             }
             if self.gives_up(status, &due, &narrator) {
                 return Ok(status);
@@ -275,7 +272,7 @@ impl ApplyCommand {
             (_, 0) => "Nothing was applied.".to_owned(),
             (ExitStatus::WouldBeRefused, others) if !self.skip_blocked => format!(
                 "Nothing was applied. --skip-blocked applies the rest: {}.",
-                topics(others)
+                plural(others, "topic")
             ),
             _ => return false,
         };
@@ -314,14 +311,12 @@ async fn checked_again(
 
 fn question(due: &[Candidate]) -> String {
     let changed = due.iter().filter(|one| one.changes_settings()).count();
-    match (changed, due.iter().filter(|one| one.trims()).count()) {
-        (_, 0) => format!("Change {}?", topics(changed)),
-        (0, trimmed) => format!("Trim {}? Deleted records do not come back.", topics(trimmed)),
-        (_, trimmed) => format!(
-            "Change {} and trim {}? Deleted records do not come back.",
-            topics(changed),
-            topics(trimmed)
-        ),
+    let trimmed = due.iter().filter(|one| one.trims()).count();
+    let [to_change, to_trim] = [changed, trimmed].map(|count| plural(count, "topic"));
+    match (changed, trimmed) {
+        (_, 0) => format!("Change {to_change}?"),
+        (0, _) => format!("Trim {to_trim}? Deleted records do not come back."),
+        _ => format!("Change {to_change} and trim {to_trim}? Deleted records do not come back."),
     }
 }
 

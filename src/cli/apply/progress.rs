@@ -10,12 +10,13 @@ use futures::future::join_all;
 use tidemark_core::contract::Outcome;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::millis;
+use tidemark_core::telemetry::text::plural;
 use tidemark_core::units::about_duration_ms;
 use tidemark_kafka::manage::once::{ChangeEnd, TrimEnd};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
-use super::render::{Narrator, named, topics};
+use super::render::{Narrator, named};
 use super::{Applier, Candidate};
 use crate::ExitStatus;
 use crate::flags::shared::StopSignals;
@@ -61,15 +62,10 @@ impl<'a> Progress<'a> {
         // A session that is lost must not leave a change half made either.
         let mut hangup = signal(SignalKind::hangup()).context("watch for SIGHUP")?;
         for one in due {
-            let is_changed = one.changes_settings();
-            self.set(
-                one,
-                if is_changed {
-                    TopicProgress::NotChanged
-                } else {
-                    TopicProgress::NotTrimmed
-                },
-            );
+            match one.changes_settings() {
+                true => self.set(one, TopicProgress::NotChanged),
+                false => self.set(one, TopicProgress::NotTrimmed),
+            }
         }
         let abandoned = async {
             tokio::select! {
@@ -129,11 +125,11 @@ impl<'a> Progress<'a> {
             for (one, end) in wave.iter().zip(ends) {
                 match end {
                     ChangeEnd::Decided(mut verdict) if verdict.verdict == Outcome::Refused => {
-                        verdict.changes.clone_from(&one.plan.planned.verdict.changes);
-                        self.narrator.blocked(vec![Planned {
+                        verdict.changes.clone_from(&one.verdict().changes);
+                        self.narrator.blocked(Planned {
                             verdict: *verdict,
                             ..one.plan.planned.clone()
-                        }]);
+                        });
                     }
                     end => self.narrator.changed(A::TARGET, one, &end),
                 }
@@ -186,12 +182,8 @@ impl<'a> Progress<'a> {
     fn status(&self) -> anyhow::Result<ExitStatus> {
         let list = |progress, words: &str| {
             let topics = self.with(progress);
-            (!topics.is_empty()).then(|| {
-                format!(
-                    "{words}: {}",
-                    named(&topics, progress == TopicProgress::Unverified)
-                )
-            })
+            let names = named(&topics, progress == TopicProgress::Unverified);
+            (!topics.is_empty()).then(|| format!("{words}: {names}"))
         };
         let errors = [
             list(
@@ -213,11 +205,8 @@ impl<'a> Progress<'a> {
         let is_interrupted = self.stop.is_cancelled() && !(errors.is_empty() && left_out.is_empty());
         if is_interrupted || !errors.is_empty() {
             errors.extend(left_out);
-            bail!(
-                "{}{}",
-                if is_interrupted { "interrupted; " } else { "" },
-                errors.join("; ")
-            );
+            let lead = if is_interrupted { "interrupted; " } else { "" };
+            bail!("{lead}{}", errors.join("; "));
         }
         if !left_out.is_empty() {
             let words = format!(
@@ -244,7 +233,7 @@ fn after_change(one: &Candidate, end: &ChangeEnd) -> TopicProgress {
 }
 
 fn after_trim(one: &Candidate, end: &TrimEnd) -> TopicProgress {
-    let planned = one.plan.planned.verdict.trim.as_ref().map(|trim| trim.reason);
+    let planned = one.verdict().trim.as_ref().map(|trim| trim.reason);
     match end.obstacle.as_ref().map(|(reason, _)| *reason) {
         Some(Reason::NotAuthorized | Reason::ClusterUnreachable | Reason::EngineUnreachable) => {
             TopicProgress::Failed
@@ -260,10 +249,8 @@ fn after_trim(one: &Candidate, end: &TrimEnd) -> TopicProgress {
 /// risk until it succeeds.
 fn describe_changes(ended: usize, total: usize, retried: &[Arc<str>]) -> String {
     if retried.is_empty() {
-        return format!(
-            "checking, changing and verifying: {ended} of {} done",
-            topics(total)
-        );
+        let total = plural(total, "topic");
+        return format!("checking, changing and verifying: {ended} of {total} done");
     }
     let retried = Vec::from_iter(retried.iter().map(AsRef::as_ref));
     format!(

@@ -14,7 +14,7 @@ use super::Candidate;
 use crate::flags::repeated::{DEFAULT, RepeatedFlags, assignments};
 use crate::output::job_log;
 use crate::output::{self, columns, columns_of};
-use crate::plan::{Layout, Output, PlanOutput, Planned, TRIM_KEY};
+use crate::plan::{Layout, Output, PlanOutput, Planned, TRIM_KEY, screen};
 
 /// Topics that a list names.
 const MAX_NAMED: usize = 10;
@@ -88,15 +88,9 @@ impl Narrator {
         Ok(())
     }
 
-    /// Verdicts that have come to block a change since its plan.
-    pub fn blocked(&self, planned: Vec<Planned>) {
-        for planned in planned {
-            let plan = PlanOutput {
-                planned: vec![planned],
-                ..PlanOutput::default()
-            };
-            self.say(&plan.table(self.layout));
-        }
+    /// A verdict that has come to block a change since its plan.
+    pub fn blocked(&self, planned: Planned) {
+        self.say(&screen::text(&PlanOutput::of(vec![planned]), self.layout));
     }
 
     /// The end of a change that is not blocked.
@@ -129,13 +123,7 @@ impl Narrator {
     }
 
     pub fn trimmed(&self, one: &Candidate, end: &TrimEnd) {
-        let planned = one
-            .plan
-            .planned
-            .verdict
-            .trim
-            .iter()
-            .flat_map(|trim| &trim.partitions);
+        let planned = one.verdict().trimmed().iter();
         let (records, bytes) = planned.fold((0_i64, 0_i64), |(records, bytes), one| {
             let offsets = one.start_after.saturating_sub(one.log_start);
             (records.saturating_add(offsets), bytes.saturating_add(one.bytes))
@@ -143,8 +131,10 @@ impl Narrator {
         let size = about_bytes(scaled(bytes, end.records.try_into().unwrap_or(i64::MAX), records));
         let deleted = match end.records {
             0 => "not trimmed".to_owned(),
-            1 => format!("deleted 1 record (about {size} a replica)"),
-            records => format!("deleted {records} records (about {size} a replica)"),
+            records => format!(
+                "deleted {} (about {size} a replica)",
+                text::plural(records, "record")
+            ),
         };
         let (attention, why) = match (end.records, &end.obstacle) {
             (0, None) => (Attention::Blocked, Some(NOT_READ.to_owned())),
@@ -185,23 +175,10 @@ impl Narrator {
     }
 }
 
-/// `1 topic`, `3 topics`.
-pub(super) fn topics(count: usize) -> String {
-    format!("{count} topic{}", if count == 1 { "" } else { "s" })
-}
-
 /// `a, b and 3 more`, or all of them if the list `is_whole`.
 pub(super) fn named(topics: &[&str], is_whole: bool) -> String {
     let most = if is_whole { usize::MAX } else { MAX_NAMED };
-    let names: Vec<String> = topics
-        .iter()
-        .take(most)
-        .map(|topic| text::escaped(topic))
-        .collect();
-    match topics.len() - names.len() {
-        0 => names.join(", "),
-        more => format!("{} and {more} more", names.join(", ")),
-    }
+    text::first_of(topics.iter().map(|topic| text::escaped(topic)), most)
 }
 
 /// One command for each set of former values. None of them asks, so that several can be pasted at once.

@@ -1,5 +1,6 @@
 //! A topic as something declares it, and why a declaration has no verdict.
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use tidemark_core::contract::{DesiredTopic, NotApplied, Owner};
 use tidemark_operator::resource::manifest::ValidationError;
@@ -143,5 +144,10 @@ impl ManifestError {
                 ..ValidationError::of_file(message)
             },
         }
+    }
+
+    /// The error of a resource that has no verdict.
+    pub(crate) fn not_planned(file: &str, line: usize, name: &str, why: impl Display) -> Self {
+        Self::new(file, line, format!("{name} is not planned: {why}"))
     }
 }

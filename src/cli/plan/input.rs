@@ -38,7 +38,15 @@ pub struct TopicReplacement {
 }
 
 impl TopicReplacement {
-    pub(crate) const COMES_BACK_EMPTY: &str = "deleted and comes back empty";
+    /// A topic of the same name is created.
+    pub(crate) fn comes_back_empty(cause: impl Into<String>, created: Option<Declared>) -> Self {
+        Self {
+            effect: "deleted and comes back empty".to_owned(),
+            cause: cause.into(),
+            created: created.map(Box::new),
+            way_out: None,
+        }
+    }
 
     /// Without a full stop.
     pub fn sentence(&self) -> String {
@@ -89,8 +97,7 @@ impl PlanItem {
         let Declared {
             topic, file, line, ..
         } = self.manifest();
-        let message = format!("{} is not planned: {why}", preview::owner(topic).name);
-        ManifestError::new(file, *line, message)
+        ManifestError::not_planned(file, *line, &preview::owner(topic).name, why)
     }
 
     pub fn planned(&self, verdict: Verdict) -> Planned {
@@ -194,6 +201,11 @@ impl PlanNote {
             passes_strict: false,
             is_about_defaults: false,
         }
+    }
+
+    /// `PLACE: NAME is not checked: WHY`.
+    pub(crate) fn not_checked(place: &str, name: &str, why: &str) -> Self {
+        Self::new(name, format!("{place}: {name} is not checked: {why}"))
     }
 }
 

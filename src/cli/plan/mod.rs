@@ -49,7 +49,8 @@ use read::manifests::Kinds;
 use read::selector::TopicSelector;
 pub(crate) use show::findings::PlanOutput;
 pub(crate) use show::layout::Layout;
-pub(crate) use show::report::Output;
+pub(crate) use show::report::{Output, print};
+pub(crate) use show::screen;
 
 const USAGE: &str = "\
 tidemark plan [OPTIONS] --file <FILE>...
@@ -206,7 +207,7 @@ impl PlanCommand {
                 }
             }
         })?;
-        report.print(&self.view.output, self.view.strict, self.view.verbose)
+        print(&report, &self.view.output, self.view.strict, self.view.verbose)
     }
 
     async fn at_rest(&self, data: &Path, readers: &GivenReaders<'_>) -> anyhow::Result<PlanOutput> {
@@ -329,7 +330,7 @@ impl PlanView {
         readers.note_unmatched(&input, topics).await;
         let report = report(planner, &readers, asked, &input).await?;
         readers.note_unmatched_groups(&report.planned);
-        report.print(&self.output, self.strict, self.verbose)
+        print(&report, &self.output, self.strict, self.verbose)
     }
 
     fn read(&self, kinds: Kinds, namespace: &str, readers: &GivenReaders<'_>) -> anyhow::Result<PlanInput> {

@@ -4,17 +4,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde::Serialize;
-use tidemark_core::contract::{
-    Attention, ObservedMaxAge, ObservedTrim, Outcome, ReaderKind, SettingChange, Verdict,
-};
+use tidemark_core::contract::{Attention, Outcome, ReaderKind, SettingChange, Verdict};
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 use tidemark_core::units::scaled;
 use tidemark_operator::resource::kafka_topic::READERS_ANNOTATION;
-
-use crate::plan::show::render;
 
 /// Unchanged Topics that are named.
 const MAX_NAMED: usize = 5;
@@ -110,10 +106,7 @@ impl Planned {
     /// `deletes the topic with 1.2 GiB`, of a deletion.
     fn deletion(&self) -> Option<String> {
         let partitions = &self.verdict.partitions;
-        let bytes = partitions
-            .iter()
-            .map(|one| one.bytes_freed)
-            .fold(0, i64::saturating_add);
+        let bytes = self.verdict.bytes_freed();
         let about = if partitions.iter().all(|one| one.exact) {
             ""
         } else {
@@ -163,13 +156,24 @@ impl Planned {
 
     /// The change and what becomes of it: `orders (orders.yaml): retention.ms 30d → 3d is blocked (SlowReader)`.
     pub(crate) fn headline(&self) -> String {
-        let (title, reason) = (text::escaped(&self.title()), render::reason(&self.verdict));
+        let (title, reason) = (text::escaped(&self.title()), self.reason_in_headline());
         match (self.attention(), self.verdict.summary().1) {
             (Attention::Deletion, _) if self.verdict.reason != Reason::LossAccepted => {
                 format!("{title}{reason}")
             }
             (_, words) if self.is_deletion => format!("{title}, which {words}{reason}"),
             (_, words) => format!("{title} {words}{reason}"),
+        }
+    }
+
+    /// In parentheses after a space.
+    fn reason_in_headline(&self) -> String {
+        match self.verdict.reason {
+            Reason::Applied if self.verdict.broken_max_age().is_some() => {
+                format!(" ({})", Reason::WorstCaseExceedsMaxAge)
+            }
+            Reason::Applied => String::new(),
+            reason => format!(" ({reason})"),
         }
     }
 
@@ -184,14 +188,11 @@ impl Planned {
 
     /// What to do about slow readers, in the fields that this user has.
     pub fn next_step(&self) -> Option<String> {
-        if self.has_way_out {
-            return None;
-        }
         let readers = &self.verdict.readers;
         let can_catch_up = !readers.is_empty()
             && !self.verdict.is_blocked_by_gone_reader()
             && readers.iter().all(|reader| reader.kind != ReaderKind::Declared);
-        if self.verdict.reason != Reason::SlowReader || !can_catch_up {
+        if self.has_way_out || self.verdict.reason != Reason::SlowReader || !can_catch_up {
             return None;
         }
         let whom = if readers.len() == 1 { "it" } else { "them" };
@@ -242,30 +243,17 @@ impl Planned {
         matches!(self.verdict.verdict, Outcome::Refused | Outcome::Clamped)
     }
 
-    /// The finding, if its settings let a record outlive its `maxAge`.
-    pub fn broken_max_age(&self) -> Option<&ObservedMaxAge> {
-        self.verdict.broken_max_age()
-    }
-
     /// Whether it makes the plan fail, with exit code 2.
     pub(crate) fn fails(&self) -> bool {
-        self.is_refused() || self.broken_max_age().is_some()
+        self.is_refused() || self.verdict.broken_max_age().is_some()
     }
 
     /// The reason that it fails for, else that of its verdict.
     pub fn reason(&self) -> Reason {
-        match self.broken_max_age() {
+        match self.verdict.broken_max_age() {
             Some(_) if !self.is_refused() => Reason::WorstCaseExceedsMaxAge,
             _ => self.verdict.reason,
         }
-    }
-
-    /// The trim that it applies, if there is something to warn of.
-    pub(crate) fn notable_trim(&self) -> Option<&ObservedTrim> {
-        self.verdict
-            .trim
-            .as_deref()
-            .filter(|_| !self.verdict.warnings.is_empty())
     }
 
     /// The line of a field, else that of the document.
@@ -290,13 +278,8 @@ impl Planned {
 /// `unchanged: audit, clicks and 7 more`; `None` where no Topic is plainly unchanged.
 pub fn unchanged(planned: &[Planned]) -> Option<String> {
     let unchanged = planned.iter().filter(|one| one.is_plainly_unchanged());
-    let mut names = unchanged.map(|one| one.resource.as_str());
-    let named: Vec<&str> = names.by_ref().take(MAX_NAMED).collect();
-    let more = match names.count() {
-        0 => String::new(),
-        more => format!(" and {more} more"),
-    };
-    (!named.is_empty()).then(|| format!("unchanged: {}{more}", named.join(", ")))
+    let names = Vec::from_iter(unchanged.map(|one| one.resource.clone()));
+    (!names.is_empty()).then(|| format!("unchanged: {}", text::first_of(names, MAX_NAMED)))
 }
 
 /// The planned topics that have something to report, the gravest first. Safe changes begin with those that delete most
@@ -313,16 +296,13 @@ pub fn counts(planned: &[Planned]) -> Vec<String> {
     for one in planned {
         *counts.entry(one.standing()).or_default() += 1;
     }
-    let counted = counts.into_iter().map(|(standing, count)| {
-        let plural = if count == 1 { "" } else { "s" };
-        match standing {
-            Standing::Blocked => format!("{count} blocked"),
-            Standing::NotReady => format!("{count} not ready"),
-            Standing::Deletion => format!("{count} deletion{plural}"),
-            Standing::Warning => format!("{count} warning{plural}"),
-            Standing::Safe => format!("{count} safe"),
-            Standing::Unchanged => format!("{count} unchanged"),
-        }
+    let counted = counts.into_iter().map(|(standing, count)| match standing {
+        Standing::Blocked => format!("{count} blocked"),
+        Standing::NotReady => format!("{count} not ready"),
+        Standing::Deletion => text::plural(count, "deletion"),
+        Standing::Warning => text::plural(count, "warning"),
+        Standing::Safe => format!("{count} safe"),
+        Standing::Unchanged => format!("{count} unchanged"),
     });
     counted.collect()
 }

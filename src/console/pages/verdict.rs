@@ -51,11 +51,7 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
         Attention::Safe | Attention::Unchanged => Tone::Good,
     };
     let at_risk = verdict.readers.len() + verdict.more_readers as usize;
-    let freed = verdict
-        .partitions
-        .iter()
-        .map(|one| one.bytes_freed)
-        .fold(0, i64::saturating_add);
+    let freed = verdict.bytes_freed();
     html! {
         div class={ "banner " (tone.class()) } {
             p { (tone.mark(&format!("The change {words}"))) " " (widgets::sentence_about(&view.topic.name, &verdict.parts().finding)) }

@@ -1,10 +1,9 @@
 //! Names, figures and marks as every page shows them, in the units of the command line.
-use std::fmt::Display;
-
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, ObservedTrim};
 use tidemark_core::reason::{Progress, Reason};
 use tidemark_core::telemetry::short_names::ShortNames;
+pub use tidemark_core::telemetry::text::plural;
 use tidemark_core::telemetry::text::{self, escaped, truncated, without_topic};
 use tidemark_core::{keys, units};
 use tidemark_operator::backend::engine::segment;
@@ -100,12 +99,6 @@ pub(crate) fn time_text(at_ms: i64, format: &str) -> String {
 /// [`time_text`] as an element.
 pub fn time(at_ms: i64, format: &str) -> Markup {
     html! { time datetime=(time_text(at_ms, "%FT%TZ")) { (time_text(at_ms, format)) } }
-}
-
-/// `1 topic`, `2 topics`.
-pub fn plural(count: impl Display, noun: &str) -> String {
-    let count = count.to_string();
-    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
 }
 
 /// The value of a setting with its unit.

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Audience, ClosestReader, LoweringEffect, ObservedMaxAge, Outcome, Remedy, RemedyKind, SettingChange,
-    Verdict, Warning, WarningKind, is_policy_field,
+    Audience, ClosestReader, LoweringEffect, ObservedMaxAge, Outcome, PartitionTrim, Remedy, RemedyKind,
+    SettingChange, Verdict, Warning, WarningKind, is_policy_field,
 };
 use crate::keys::CLEANUP_POLICY;
 use crate::keys::effects::effect;
@@ -164,7 +164,7 @@ impl Verdict {
             ..Explanation::default()
         };
         self.not_checked.clear();
-        self.message = self.rendered();
+        self.render();
     }
 
     /// Puts a sentence before the finding.
@@ -180,7 +180,7 @@ impl Verdict {
         } else {
             words.notes.insert(0, finding);
         }
-        self.message = self.rendered();
+        self.render();
     }
 
     /// Adds a note.
@@ -229,13 +229,6 @@ impl Verdict {
             && self
                 .warnings_of(&[WarningKind::IgnoredLoss])
                 .any(|one| one == warning)
-    }
-
-    /// Takes out a note that does not hold for this user.
-    pub fn remove_sentence(&mut self, sentence: &str) {
-        self.reword("", |verdict| {
-            verdict.explanation.notes.retain(|note| note != sentence)
-        });
     }
 
     /// Words it for somebody who has no `spec.readers.onLoss`, and other names for the other fields of a Topic.
@@ -321,9 +314,26 @@ impl Verdict {
             .as_ref()
             .filter(|_| self.verdict == Outcome::Applied)?;
         let exact = effect.exact && !self.has_gaps();
-        let mut trimmed = self.trim.iter().flat_map(|trim| &trim.partitions);
-        let only_trim_deletes = effect.records <= 0 && trimmed.any(|one| one.start_after > one.log_start);
+        let only_trim_deletes = effect.records <= 0 && self.trims_records();
         (!only_trim_deletes).then(|| LoweringEffect { exact, ..effect }.shown())
+    }
+
+    /// What the first trim of a plan does to each partition.
+    pub fn trimmed(&self) -> &[PartitionTrim] {
+        self.trim.as_deref().map_or(&[], |trim| &trim.partitions)
+    }
+
+    /// Whether that trim deletes a record.
+    pub fn trims_records(&self) -> bool {
+        self.trimmed().iter().any(|one| one.start_after > one.log_start)
+    }
+
+    /// The bytes that the change frees on all partitions.
+    pub fn bytes_freed(&self) -> i64 {
+        self.partitions
+            .iter()
+            .map(|one| one.bytes_freed)
+            .fold(0, i64::saturating_add)
     }
 
     /// The reader that the change leaves little time, if it does.
@@ -339,9 +349,17 @@ impl Verdict {
 
     /// How much attention it needs, and what becomes of the change in a few words: `is blocked`.
     pub fn summary(&self) -> (Attention, &'static str) {
-        let mut trimmed = self.trim.iter().flat_map(|trim| &trim.partitions);
+        self.summary_with("is blocked", "is not applied")
+    }
+
+    /// The same words where they follow no subject: `blocked`.
+    pub fn label(&self) -> &'static str {
+        self.summary_with("blocked", "not applied").1
+    }
+
+    fn summary_with(&self, blocked: &'static str, not_applied: &'static str) -> (Attention, &'static str) {
         match self.verdict {
-            Outcome::Refused if self.reason == Reason::ObserveOnly => (Attention::Blocked, "is not applied"),
+            Outcome::Refused if self.reason == Reason::ObserveOnly => (Attention::Blocked, not_applied),
             Outcome::Refused if self.reason == Reason::AccessNotEnforced => match self.readers.is_empty() {
                 true => (Attention::Blocked, "leaves the topic open to every client"),
                 false => (
@@ -353,7 +371,7 @@ impl Verdict {
                 true => (Attention::Blocked, "applies in part"),
                 false => (Attention::Blocked, "applies in part, and deletes unread records"),
             },
-            Outcome::Refused => (Attention::Blocked, "is blocked"),
+            Outcome::Refused => (Attention::Blocked, blocked),
             Outcome::Clamped => (Attention::Blocked, "applies in part"),
             _ if self.broken_max_age().is_some() => (Attention::Blocked, "lets records outlive maxAge"),
             _ if self.reason == Reason::LossAccepted
@@ -372,9 +390,7 @@ impl Verdict {
             _ if self.reason == Reason::NoReadersKnown => {
                 (Attention::Warning, "applies, but no reader is known")
             }
-            _ if trimmed.any(|one| one.start_after > one.log_start) => {
-                (Attention::Warning, "trims records that are read")
-            }
+            _ if self.trims_records() => (Attention::Warning, "trims records that are read"),
             Outcome::Applied if self.warnings.is_empty() => (Attention::Safe, "applies safely"),
             Outcome::Applied => (Attention::Warning, "applies with a warning"),
             Outcome::Unchanged if !self.warnings.is_empty() => (Attention::Warning, "changes no setting"),
@@ -413,18 +429,14 @@ impl Verdict {
     }
 
     fn retain_next_steps(&mut self, keeps: impl Fn(RemedyKind) -> bool) {
-        self.reword(
-            "",
-            |Self {
-                 explanation: words, ..
-             }| {
-                let mut kinds = words.next_step_kinds.iter().copied();
-                words
-                    .next_steps
-                    .retain(|_| keeps(kinds.next().unwrap_or(RemedyKind::Other)));
-                words.next_step_kinds.retain(|kind| keeps(*kind));
-            },
-        );
+        self.reword("", |verdict| {
+            let words = &mut verdict.explanation;
+            let mut kinds = words.next_step_kinds.iter().copied();
+            words
+                .next_steps
+                .retain(|_| keeps(kinds.next().unwrap_or(RemedyKind::Other)));
+            words.next_step_kinds.retain(|kind| keeps(*kind));
+        });
     }
 
     /// Makes a change to the parts, by which the message gains `sentence`.

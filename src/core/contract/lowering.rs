@@ -2,6 +2,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::SafeLimit;
+use crate::telemetry::text::plural;
 use crate::units::{about_bytes, scaled, show_bytes, show_duration_ms};
 
 /// What the retention passes within the safety margin delete under a lower limit, on all partitions.
@@ -41,7 +42,7 @@ impl LoweringEffect {
         } else {
             ("up to ", "about ")
         };
-        let plural = if self.records == 1 { "" } else { "s" };
+        let records = plural(self.records, "record");
         let bytes = match self.bytes {
             ..=0 => String::new(),
             bytes => format!(" ({about}{})", about_bytes(bytes)),
@@ -50,10 +51,7 @@ impl LoweringEffect {
             0 => "under 1".to_owned(),
             percent => percent.min(100).to_string(),
         };
-        format!(
-            "deletes {bound}{} record{plural}{bytes}, {share} % of the topic",
-            self.records
-        )
+        format!("deletes {bound}{records}{bytes}, {share} % of the topic")
     }
 }
 

@@ -82,15 +82,10 @@ impl ReaderTotal {
         } else {
             "records"
         };
-        let partitions = if self.partitions == 1 {
-            "partition"
-        } else {
-            "partitions"
-        };
+        let partitions = text::plural(self.partitions, "partition");
         format!(
-            "{verb} lose {} unread {records} on {} {partitions}",
-            self.shown_records(),
-            self.partitions
+            "{verb} lose {} unread {records} on {partitions}",
+            self.shown_records()
         )
     }
 }

@@ -12,7 +12,7 @@ mod warnings;
 pub use changes::policy_changes;
 pub use deletion::DeletionEffect;
 pub use streams::stateful_streams_warning;
-pub use trim::{MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS, TRIM_NEEDS_DELETE, trim_conflict};
+pub use trim::{MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS, trim_conflict, trim_needs_delete};
 pub(crate) use warnings::DeclaredCeiling;
 pub use warnings::trim_summary;
 

@@ -13,9 +13,13 @@ pub const OLDER_THAN_MS: (i64, i64) = (0, i64::MAX);
 pub const MAX_AGE_MS: (i64, i64) = (MIN_MAX_AGE_MS, i64::MAX);
 /// The range of `spec.minAge`, ms.
 pub const MIN_AGE_MS: (i64, i64) = MAX_AGE_MS;
-/// The bound that `spec.trim` sets on `cleanup.policy`; it follows the field.
-pub const TRIM_NEEDS_DELETE: &str =
-    "needs cleanup.policy delete without compact; remove spec.trim, which would delete the keys of a table";
+
+/// The bound that trim sets on `cleanup.policy`. It follows the path of what declares the trim, and calls that `field`.
+pub fn trim_needs_delete(field: &str) -> String {
+    format!(
+        "needs cleanup.policy delete without compact; remove {field}, which would delete the keys of a table"
+    )
+}
 
 /// The first bound that `trim` breaks in these settings, with the partition if it is one of its own. What a topic
 /// inherits is checked by its storage.

@@ -2,7 +2,7 @@
 //!
 //! A group id can hold 32 KiB of anything: line breaks that forge a log line, escape sequences that a
 //! terminal obeys, bidirectional controls that reorder what a user reads.
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
 use std::io::Write as _;
 
 use tabwriter::TabWriter;
@@ -117,6 +117,22 @@ pub fn aligned<R: AsRef<[String]>>(rows: impl IntoIterator<Item = R>, gap: usize
 pub fn shortened(value: &str) -> String {
     const MOST: usize = 120;
     escaped(&truncated(value, MOST))
+}
+
+/// `1 topic`, `2 topics`.
+pub fn plural(count: impl Display, noun: &str) -> String {
+    let count = count.to_string();
+    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
+}
+
+/// The first `most` of the names: `a, b and 3 more`.
+pub fn first_of(names: impl IntoIterator<Item = String>, most: usize) -> String {
+    let mut names = names.into_iter();
+    let named = Vec::from_iter(names.by_ref().take(most)).join(", ");
+    match names.count() {
+        0 => named,
+        more => format!("{named} and {more} more"),
+    }
 }
 
 /// Sorted numbers as `0-11,14`.

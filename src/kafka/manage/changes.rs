@@ -38,9 +38,6 @@ use crate::write::Sender;
 use crate::write::permit::Permit;
 use crate::{CheckedChange, ClusterState, PlanError, check};
 
-/// The note on a lowering that has not gone in, and stays pending.
-pub(super) const CHECKED_AGAIN: &str = "It will be checked again";
-
 /// How a change is run if it is a lowering.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum LoweringRun<'a> {
@@ -59,6 +56,8 @@ pub(super) enum LoweringRun<'a> {
 pub(super) struct Changes<'a> {
     pub cluster: &'a Cluster,
     pub queue: &'a LoweringQueue,
+    /// Whether a lowering that has not gone in stays pending. Nothing tries that of a command again.
+    pub retries: bool,
 }
 
 impl Changes<'_> {
@@ -421,7 +420,7 @@ impl Changes<'_> {
             return Ok(Verdict::blocked(why.reason, message));
         }
         let changed = self.run_change(topic, record, intent, Apply::new).await?;
-        Ok(verdict_after(topic, changed))
+        Ok(verdict_after(topic, changed, self.retries))
     }
 
     async fn check_change(
@@ -542,7 +541,7 @@ impl Changes<'_> {
 }
 
 /// The verdict on a lowering that has ended.
-fn verdict_after(topic: &str, changed: Changed) -> Verdict {
+fn verdict_after(topic: &str, changed: Changed, is_retried: bool) -> Verdict {
     let rolled_back = changed.outcome == ApplyOutcome::RolledBack;
     match changed.verdict {
         Some(mut verdict) if rolled_back && verdict.verdict == Outcome::Refused => {
@@ -561,7 +560,9 @@ fn verdict_after(topic: &str, changed: Changed) -> Verdict {
             };
             let message = format!("{topic}: the change was {fate}: {cause}");
             let mut verdict = Verdict::queued(message);
-            verdict.add_sentence(CHECKED_AGAIN);
+            if is_retried {
+                verdict.add_sentence("It will be checked again");
+            }
             verdict
         }
     }

@@ -347,7 +347,7 @@ async fn outdated(
     }
 }
 
-async fn write(changes: Changes<'_>, topic: &Arc<str>, change: OneChange<'_>) -> ChangeEnd {
+async fn write(mut changes: Changes<'_>, topic: &Arc<str>, change: OneChange<'_>) -> ChangeEnd {
     let edits = change.edits();
     // One of these that is not declared is removed.
     let keys = edits.iter().map(|edit| edit.name.clone()).collect();
@@ -357,6 +357,7 @@ async fn write(changes: Changes<'_>, topic: &Arc<str>, change: OneChange<'_>) ->
         request_id: "",
     };
     let mut events = changes.cluster.events.subscribe();
+    changes.retries = false;
     let ended = Box::pin(changes.change(topic, &mut record, declared, LoweringRun::Now)).await;
     let has = async |expected: &Overrides| {
         let present = changes.cluster.changing(topic).overrides().await;
@@ -432,7 +433,6 @@ fn blocked_or_failed(topic: &str, error: StorageError) -> ChangeEnd {
 /// A blocked change that nothing tries again, with what its rollback has cost.
 fn given_up(mut verdict: Verdict, topic: &str, events: &[EngineEvent]) -> Verdict {
     verdict.pending = false;
-    verdict.remove_sentence(super::changes::CHECKED_AGAIN);
     let is_rollback = |event: &&EngineEvent| event.topic == topic && event.kind == EventKind::RolledBack;
     for event in events.iter().filter(is_rollback) {
         verdict.add_sentence(&event.message);

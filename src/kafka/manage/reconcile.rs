@@ -61,6 +61,7 @@ impl Manager {
         Changes {
             cluster: &self.cluster,
             queue: &self.queue,
+            retries: true,
         }
     }
 

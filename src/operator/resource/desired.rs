@@ -11,7 +11,7 @@ use tidemark_core::contract::{
 use tidemark_core::deletion::DELETION_DELAY_MS;
 use tidemark_core::keys::Unit;
 use tidemark_core::settings::Overrides;
-use tidemark_core::spec_rules::{self, MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS, TRIM_NEEDS_DELETE};
+use tidemark_core::spec_rules::{self, MAX_AGE_MS, MIN_AGE_MS, OLDER_THAN_MS, trim_needs_delete};
 use tidemark_core::telemetry::text::shortened;
 use tidemark_core::trim::InvalidTrim;
 use tidemark_core::{keys, names, settings, units};
@@ -179,7 +179,8 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
     );
     let partition_config = partition_overrides(topic, &spec.key("partitionConfig"), &mut errors);
     let mut readers = readers(topic.spec.readers.as_ref(), &spec.key("readers"), &mut errors);
-    let (trim, max_age_ms) = trim_and_max_age(&topic.spec, &config, &partition_config, &mut errors);
+    let (trim, max_age_ms) =
+        trim_and_max_age(&topic.spec, "spec.trim", &config, &partition_config, &mut errors);
     readers.min_age_ms = min_age_ms(topic.spec.min_age.as_ref(), spec.key("minAge"), &mut errors);
     let deletion_delay_ms = declared_delay_ms(&topic.spec, &mut errors);
     let access = topic.spec.access.clone().unwrap_or_default();
@@ -287,9 +288,10 @@ fn partition_overrides(topic: &Topic, path: &Path, errors: &mut Violations) -> V
     all
 }
 
-/// `spec.trim` and `spec.maxAge`, checked against the settings beside them.
+/// `spec.trim` and `spec.maxAge`, checked against the settings beside them. Advice calls the former `trim_name`.
 pub(super) fn trim_and_max_age(
     spec: &TopicSpec,
+    trim_name: &str,
     config: &Overrides,
     partitions: &[PartitionConfig],
     errors: &mut Violations,
@@ -314,9 +316,9 @@ pub(super) fn trim_and_max_age(
                 },
                 InvalidTrim::CleanupPolicy if partition.is_some() => Violation::of(
                     of_trim,
-                    format!("in the settings{of} too, it {TRIM_NEEDS_DELETE}"),
+                    format!("in the settings{of} too, it {}", trim_needs_delete(trim_name)),
                 ),
-                InvalidTrim::CleanupPolicy => Violation::of(of_trim, TRIM_NEEDS_DELETE),
+                InvalidTrim::CleanupPolicy => Violation::of(of_trim, trim_needs_delete(trim_name)),
                 InvalidTrim::Negative(_) => Violation::of(path, "must be at least 0"),
                 InvalidTrim::BelowMinAge { .. } => Violation::of(path, "must be at least minAge"),
             });

@@ -138,6 +138,13 @@ impl Node {
         self.field(name)?.node.as_text()
     }
 
+    /// The text of a field of `metadata`; empty without one.
+    pub fn metadata(&self, name: &str) -> &str {
+        self.at(&["metadata", name])
+            .and_then(Self::as_text)
+            .unwrap_or_default()
+    }
+
     /// The value if it is text: `no`, `12` and `null` are only in quotes.
     pub fn as_text(&self) -> Option<&str> {
         match &self.value {

@@ -1,7 +1,6 @@
 //! `spec.trim.olderThan`, `spec.maxAge` and `spec.minAge` of a Topic as annotations of a KafkaTopic.
 use tidemark_core::contract::TrimPolicy;
 use tidemark_core::settings::Overrides;
-use tidemark_core::spec_rules::TRIM_NEEDS_DELETE;
 use tidemark_core::suggestions;
 
 use super::accepted_loss::ACCEPT_LOSS_ANNOTATION;
@@ -72,7 +71,7 @@ pub(super) fn read(
         }
     }
     let mut of_spec = Violations::default();
-    let declared = desired::trim_and_max_age(spec, config, &[], &mut of_spec);
+    let declared = desired::trim_and_max_age(spec, "the annotation", config, &[], &mut of_spec);
     for mut violation in of_spec.listed {
         let is_max_age = violation.path == Path::of(&["spec", "maxAge"]);
         violation.path = path.key(if is_max_age {
@@ -80,9 +79,6 @@ pub(super) fn read(
         } else {
             TRIM_ANNOTATION
         });
-        if violation.message == TRIM_NEEDS_DELETE {
-            violation.message = TRIM_NEEDS_DELETE.replace("spec.trim", "the annotation");
-        }
         violations.add(|| violation);
     }
     declared

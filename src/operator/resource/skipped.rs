@@ -1,6 +1,7 @@
 //! What may bear on topics and is neither applied nor checked. It is named, so that a green plan does not stand
 //! for more than it checked, and it keeps a Topic that it mentions from counting as removed.
 use std::collections::BTreeSet;
+use std::fmt;
 
 use tidemark_core::suggestions;
 use tidemark_core::telemetry::text::shortened;
@@ -35,12 +36,32 @@ pub fn is_deleting_default(name: &str) -> bool {
 /// A document or a file that is not checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Skipped {
-    /// What it is, in the same words for each of its versions: `Kafka prod`.
-    pub subject: String,
+    pub subject: Subject,
     /// Why it is not checked, as a clause.
     pub reason: String,
     pub mentions: Mentions,
     pub kind: SkippedKind,
+}
+
+/// What is skipped, in the same words for each of its versions.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum Subject {
+    /// `Kafka prod`.
+    Named(String),
+    /// What has no name, such as the `file`.
+    The(&'static str),
+    /// A field of a kustomization.
+    Field(String),
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Named(name) => formatter.write_str(name),
+            Self::The(noun) => write!(formatter, "the {noun}"),
+            Self::Field(name) => write!(formatter, "the field {name}"),
+        }
+    }
 }
 
 /// What a plan has to tell apart among what is skipped.
@@ -107,7 +128,7 @@ pub(super) fn is_about_topics(kind: &str) -> bool {
 /// A file that is not parsed although it has a topic's resource.
 pub fn file(text: &str, reason: &str) -> ManifestEntry {
     let skipped = Skipped {
-        subject: "the file".to_owned(),
+        subject: Subject::The("file"),
         reason: reason.to_owned(),
         mentions: Mentions::in_text(text),
         kind: SkippedKind::Other,
@@ -119,7 +140,7 @@ pub fn file(text: &str, reason: &str) -> ManifestEntry {
 pub(super) fn resource(node: &Node, group: &str, kind: &str) -> Option<ManifestEntry> {
     let text = |path: &[&str]| node.at(path).and_then(Node::as_text);
     let name = text(&["metadata", "name"]).unwrap_or_default();
-    let mut subject = shortened(format!("{kind} {name}").trim());
+    let mut subject = Subject::Named(shortened(format!("{kind} {name}").trim()));
     let (mut fingerprint, mut mentions) = (node.fingerprint(), Mentions::none());
     let mut skipped_kind = SkippedKind::Other;
     let reason = match (group, kind) {
@@ -143,7 +164,7 @@ pub(super) fn resource(node: &Node, group: &str, kind: &str) -> Option<ManifestE
             format!("it is a resource of another operator ({})", shortened(group))
         }
         (_, "") if matches!(node.value, Value::Map(_)) => {
-            subject = "the document".to_owned();
+            subject = Subject::The("document");
             mentions = Mentions::Names(name_of(node).into_iter().collect());
             "it has no kind, so it is not a Kubernetes manifest".to_owned()
         }
@@ -202,7 +223,7 @@ pub(super) fn embedded(document: &Node) -> Vec<ManifestEntry> {
             }
         };
         let skipped = Skipped {
-            subject: "the manifest of a topic".to_owned(),
+            subject: Subject::The("manifest of a topic"),
             reason: format!(
                 "it is inside the document that begins in line {}; is it indented too far?",
                 document.line

@@ -3,7 +3,7 @@
 //! They see the manifest only. A `retention.ms` that a topic inherits is checked by its storage, and so is that
 //! of a single partition: reading a unit a thousand times does not fit in the budget of CEL.
 use kube::core::{Message, Rule};
-use tidemark_core::spec_rules::TRIM_NEEDS_DELETE;
+use tidemark_core::spec_rules::trim_needs_delete;
 use tidemark_core::units::DURATION_UNITS;
 
 const OLDER_THAN: &str = "self.trim.olderThan";
@@ -30,7 +30,7 @@ pub(super) fn not_compacted() -> Rule {
     Rule::new(format!(
         "!has(self.trim) || !has(self.config) || !has({policy}) || {policy}.contains('delete') && !{policy}.contains('compact')"
     ))
-    .message(TRIM_NEEDS_DELETE)
+    .message(trim_needs_delete("spec.trim").as_str())
     .field_path(".trim")
 }
 
@@ -40,7 +40,7 @@ pub(super) fn no_partition_compacted() -> Rule {
     Rule::new(format!(
         "!has(self.trim) || !has(self.partitionConfig) || self.partitionConfig.all(p, !has(p.config) || !has({policy}) || {policy} == 'delete')"
     ))
-    .message(format!("in spec.partitionConfig too, it {TRIM_NEEDS_DELETE}").as_str())
+    .message(format!("in spec.partitionConfig too, it {}", trim_needs_delete("spec.trim")).as_str())
     .field_path(".trim")
 }
 

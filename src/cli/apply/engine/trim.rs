@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use tidemark_core::contract::{TrimOnce, TrimmedOnce};
+use tidemark_core::contract::{PartitionTrim, TrimOnce, TrimmedOnce};
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::trim::TrimRecord;
@@ -47,16 +47,10 @@ pub(super) async fn trim_once(
     stop: &CancellationToken,
     waits: &(dyn Fn(i64) + Sync),
 ) -> Vec<TrimEnd> {
-    let mut watched = Vec::from_iter(all.iter().map(|one| {
-        Watched {
-            one,
-            below: one
-                .planned_trim()
-                .iter()
-                .map(|cut| (cut.partition, cut.start_after))
-                .collect(),
-            since: None,
-        }
+    let mut watched = Vec::from_iter(all.iter().map(|one| Watched {
+        one,
+        below: starts(one.verdict().trimmed()),
+        since: None,
     }));
     let mut ends = Vec::new();
     while !watched.is_empty() && !stop.is_cancelled() {
@@ -86,14 +80,15 @@ pub(super) async fn trim_once(
     ends
 }
 
+/// By partition, the first offset that stays.
+fn starts(cuts: &[PartitionTrim]) -> BTreeMap<i32, i64> {
+    cuts.iter().map(|cut| (cut.partition, cut.start_after)).collect()
+}
+
 /// Takes the positions of now into account. Returns what is left of the safety margin.
 async fn look(applier: &EngineApplier, topic: &mut Watched<'_>) -> Result<Duration, StorageError> {
     let TrimmedOnce { due, headroom_ms, .. } = request(applier, topic.one, BTreeMap::new()).await?;
-    let read: BTreeMap<i32, i64> = due
-        .partitions
-        .iter()
-        .map(|cut| (cut.partition, cut.start_after))
-        .collect();
+    let read = starts(&due.partitions);
     for (partition, below) in &mut topic.below {
         *below = read.get(partition).map_or(0, |read| *read.min(below));
     }

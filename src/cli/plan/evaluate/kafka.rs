@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use futures::future::join_all;
-use tidemark_core::contract::{DesiredTopic, Outcome, Verdict};
+use tidemark_core::contract::{DesiredTopic, Outcome, TopicPolicy, Verdict};
 use tidemark_core::decision::WITHOUT_COMMITS;
 use tidemark_core::keys::TopicKey;
 use tidemark_core::settings::Overrides;
@@ -22,8 +22,7 @@ use tidemark_protocol::error_code::ErrorCode;
 use super::defaults::BrokerDefaults;
 use super::planner::Planner;
 use super::settings::SettingsPlanner;
-use super::terraform;
-use crate::plan::declared::{Declared, EarlierVersion, Origin, TopicPresence};
+use crate::plan::declared::{Declared, EarlierVersion, Origin, Resets, TopicPresence};
 use crate::plan::input::{PlanInput, PlanItem};
 
 /// The check itself does not say this, because it counts such groups where a process remembers them.
@@ -79,6 +78,23 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
         }
     }
 
+    /// The verdict on a topic that Terraform creates or updates.
+    async fn declared_by_terraform(&self, declared: &Declared, resets: &Resets) -> anyhow::Result<Verdict> {
+        let owned_keys = match resets {
+            Resets::Keys(keys) => keys.clone(),
+            Resets::Others => BTreeSet::new(),
+        };
+        let record = TopicRecord::new(declared.desired.owner.clone(), TopicPolicy::default(), owned_keys);
+        let known = KnownSpec {
+            has_policies: false,
+            applier: Applier::Other,
+            removes_others: *resets == Resets::Others,
+            ..KnownSpec::of(&record)
+        };
+        let topic = Arc::from(declared.topic.topic_name());
+        Ok(self.planner().plan(&topic, known, &declared.desired).await?)
+    }
+
     fn planner(&self) -> TopicPlanner<'_, C> {
         TopicPlanner {
             client: self.client,
@@ -121,7 +137,7 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
             removes_others: declared.origin == Origin::KafkaTopic,
         };
         let mut verdict = match &declared.origin {
-            Origin::Terraform(facts) => terraform::declared(&self.planner(), &declared, facts).await?,
+            Origin::Terraform(facts) => self.declared_by_terraform(&declared, &facts.resets).await?,
             Origin::Topic | Origin::KafkaTopic => manifests::declared(&self.planner(), manifest).await?,
         };
         self.check_replicas(&declared, &mut verdict);
@@ -132,7 +148,16 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
         Ok(with_expiry_caveat(match &deleted.origin {
             Origin::Topic => manifests::deleted(&self.planner(), version(deleted)).await?,
             Origin::KafkaTopic => manifests::deleted_kafka_topic(&self.planner(), version(deleted)).await?,
-            Origin::Terraform(facts) => terraform::deleted(&self.planner(), deleted, facts).await?,
+            Origin::Terraform(facts) => {
+                let topic = Arc::from(deleted.topic.topic_name());
+                let mut verdict = self.planner().deletion(&topic, &deleted.desired.readers).await?;
+                if facts.presence == TopicPresence::Possible {
+                    verdict.add_not_checked(
+                        "whether this is its cluster; a plan does not say that of a removed resource",
+                    );
+                }
+                verdict
+            }
         }))
     }
 

@@ -6,4 +6,3 @@ mod operator_rules;
 pub(crate) mod planner;
 pub(crate) mod reader_flags;
 pub(crate) mod settings;
-mod terraform;

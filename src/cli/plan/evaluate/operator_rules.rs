@@ -10,11 +10,8 @@ use crate::plan::declared::Declared;
 /// A Topic on unhealthy storage is not ready, whatever it declares. The exception is a change that deletes
 /// records on a full volume or in a damaged log: that can be the remedy, and a pipeline must not stop it.
 pub(crate) fn with_health(mut verdict: Verdict, health: &Health) -> Verdict {
-    let frees = verdict
-        .partitions
-        .iter()
-        .any(|partition| partition.bytes_freed > 0)
-        || (verdict.trim.iter().flat_map(|trim| &trim.partitions)).any(|partition| partition.bytes > 0);
+    let frees = verdict.partitions.iter().any(|one| one.bytes_freed > 0)
+        || verdict.trimmed().iter().any(|one| one.bytes > 0);
     if health.is_healthy() || (matches!(health.reason, Reason::DiskFull | Reason::Corrupt) && frees) {
         return verdict;
     }

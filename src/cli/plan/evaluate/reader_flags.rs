@@ -149,33 +149,25 @@ fn readable_accepted_loss(declared: &Declared, verdict: &Verdict) -> AcceptedLos
 }
 
 impl<P: Planner> WithReaderFlags<'_, P> {
-    /// The verdict with the loss accepted, if the file has this acceptance; else the one that is given.
-    async fn lifted(
-        &self,
-        declared: &Declared,
-        change: &AcceptedLoss,
-        verdict: Verdict,
-    ) -> anyhow::Result<Verdict> {
-        let accepts = |rules: &ReaderRules| rules.accepts(declared.topic.topic_name(), change);
-        if !AcceptedLoss::can_lift(&verdict) || !self.given.rules.as_ref().is_some_and(accepts) {
-            return Ok(verdict);
+    /// The verdict with the flags, and the acceptance that is to be offered for it. If the file has that one, the loss is
+    /// accepted.
+    async fn flagged(&self, declared: &Declared) -> anyhow::Result<(Verdict, AcceptedLoss)> {
+        let Self { planner, given } = self;
+        let change = AcceptedLoss::of_settings(&declared.desired.config);
+        let mut verdict = planner.declared(&given.applied_to(declared, &change)).await?;
+        let change = readable_accepted_loss(declared, &verdict);
+        let accepts = |rules: &ReaderRules| rules.accepts(declared.topic.topic_name(), &change);
+        if AcceptedLoss::can_lift(&verdict) && given.rules.as_ref().is_some_and(accepts) {
+            verdict = planner.declared(&given.applied_to(declared, &change)).await?;
         }
-        self.planner
-            .declared(&self.given.applied_to(declared, change))
-            .await
+        Ok((verdict, change))
     }
 }
 
 impl<P: Planner> Planner for WithReaderFlags<'_, P> {
     async fn declared(&self, declared: &Declared) -> anyhow::Result<Verdict> {
-        let change = AcceptedLoss::of_settings(&declared.desired.config);
         if matches!(declared.origin, Origin::Terraform(_)) {
-            let mut verdict = self
-                .planner
-                .declared(&self.given.applied_to(declared, &change))
-                .await?;
-            let change = readable_accepted_loss(declared, &verdict);
-            verdict = self.lifted(declared, &change, verdict).await?;
+            let (mut verdict, change) = self.flagged(declared).await?;
             offer(declared.topic.topic_name(), &change, &mut verdict);
             return Ok(verdict);
         }
@@ -190,25 +182,15 @@ impl<P: Planner> Planner for WithReaderFlags<'_, P> {
         if self.given.is_empty() || (plain.verdict == Outcome::Unchanged && !has_min_age()) {
             return Ok(plain);
         }
-        let flagged = self
-            .planner
-            .declared(&self.given.applied_to(declared, &change))
-            .await?;
-        let change = readable_accepted_loss(declared, &flagged);
-        Ok(compared(
-            self.lifted(declared, &change, flagged).await?,
-            plain,
-            declared,
-        ))
+        let (flagged, _) = self.flagged(declared).await?;
+        Ok(compared(flagged, plain, declared))
     }
 
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
         let change = AcceptedLoss::of_deletion();
+        let with_flags = self.given.applied_to(deleted, &change);
         if matches!(deleted.origin, Origin::Terraform(_)) {
-            let mut verdict = self
-                .planner
-                .deleted(&self.given.applied_to(deleted, &change))
-                .await?;
+            let mut verdict = self.planner.deleted(&with_flags).await?;
             offer(deleted.topic.topic_name(), &change, &mut verdict);
             return Ok(verdict);
         }
@@ -216,10 +198,7 @@ impl<P: Planner> Planner for WithReaderFlags<'_, P> {
         if self.given.is_empty() || plain.verdict == Outcome::Unchanged {
             return Ok(plain);
         }
-        let mut flagged = self
-            .planner
-            .deleted(&self.given.applied_to(deleted, &change))
-            .await?;
+        let mut flagged = self.planner.deleted(&with_flags).await?;
         if self.planner.stores_readers() && flagged.verdict == Outcome::Refused {
             flagged.add_not_checked(
                 "the flags that leave readers out; a deletion goes by the spec.readers of its Topic",

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, anyhow};
 use clap::Args;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use tidemark_core::contract::{DesiredTopic, ProblemCode, TrimPolicy, Verdict};
+use tidemark_core::contract::{DesiredTopic, ProblemCode, TrimPolicy, Verdict, Warning, WarningKind};
 use tidemark_core::keys::TopicKey;
 use tidemark_core::names::matches;
 use tidemark_core::reason::Reason;
@@ -204,7 +204,7 @@ impl SettingsFlags {
             let is_trim_asked = matches!(settings.trim, AskedTrim::On(_));
             // A pattern can match more than was meant.
             let state = TopicSurvey::new(topic).looks_like_state();
-            if let Some(why) = state.filter(|why| is_trim_asked && !verdict.message.contains(why)) {
+            if let Some(why) = state.filter(|why| is_trim_asked && !warns_of_state(&verdict, why)) {
                 verdict.add_warning(format!("{why}, so records that are read may still be needed"));
             }
             anyhow::Ok(Some(PlannedSettings {
@@ -275,6 +275,15 @@ impl AskedSettings {
         }
         desired
     }
+}
+
+/// Whether the guard has said itself `why` the topic looks like state, or which program keeps its state there.
+fn warns_of_state(verdict: &Verdict, why: &'static str) -> bool {
+    let mut unmet = verdict.warnings_of(&[WarningKind::UnmetRequirement]);
+    unmet.next().is_some()
+        || verdict
+            .warnings
+            .contains(&Warning::LooksLikeState { why }.to_string())
 }
 
 fn is_invalid(error: &anyhow::Error) -> bool {

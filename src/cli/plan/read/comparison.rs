@@ -262,7 +262,7 @@ impl<'a> ManifestComparison<'a> {
         } = &valid.declared;
         let note = |why: String| {
             let name = format!("{:?} {}", id.kind, id.key.1);
-            PlanNote::new(&name, format!("{file}:{line}: {name} is not checked: {why}"))
+            PlanNote::not_checked(&format!("{file}:{line}"), &name, &why)
         };
         let former_owner = predecessor
             .and_then(|former| former.declared.desired.owner.clone())
@@ -361,13 +361,12 @@ impl<'a> ManifestComparison<'a> {
 
 /// What becomes of the topic of a KafkaTopic that gets another name.
 fn renamed(from: &str, to: &str) -> TopicReplacement {
+    let cause = format!("Strimzi deletes it with KafkaTopic {from}, although {to} names it too");
     TopicReplacement {
-        effect: TopicReplacement::COMES_BACK_EMPTY.to_owned(),
-        cause: format!("Strimzi deletes it with KafkaTopic {from}, although {to} names it too"),
-        created: None,
         way_out: Some(format!(
             "To keep the topic, first commit the annotation {MANAGED_ANNOTATION}: \"false\" on {from}, and then rename it"
         )),
+        ..TopicReplacement::comes_back_empty(cause, None)
     }
 }
 

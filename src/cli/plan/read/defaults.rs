@@ -29,12 +29,6 @@ impl StrimziKafka {
     pub fn read(file: &str, resource: &Node) -> Option<Self> {
         let is_kafka = resource.text("kind")? == "Kafka"
             && resource.text("apiVersion")?.starts_with("kafka.strimzi.io/");
-        let text = |field: &str| {
-            resource
-                .at(&["metadata", field])
-                .and_then(Node::as_text)
-                .unwrap_or_default()
-        };
         let settings = resource
             .at(&["spec", "kafka", "config"])
             .map(Node::fields)
@@ -42,8 +36,8 @@ impl StrimziKafka {
         is_kafka.then(|| Self {
             file: file.to_owned(),
             line: resource.line,
-            namespace: text("namespace").to_owned(),
-            name: text("name").to_owned(),
+            namespace: resource.metadata("namespace").to_owned(),
+            name: resource.metadata("name").to_owned(),
             config: broker_config(
                 settings
                     .iter()

@@ -135,12 +135,8 @@ pub(crate) fn replacement(declared: &Declared) -> Option<PlanItem> {
     };
     let forced = (is_at_stake && is_replaced_on_change(&declared.topic))
         .then(|| format!("Argo CD deletes a resource with {FORCED} at each sync that changes it"));
-    let replacement = TopicReplacement {
-        effect: TopicReplacement::COMES_BACK_EMPTY.to_owned(),
-        cause: why_recurring(&declared.topic).or(forced)?,
-        created: Some(Box::new(declared.clone())),
-        way_out: None,
-    };
+    let cause = why_recurring(&declared.topic).or(forced)?;
+    let replacement = TopicReplacement::comes_back_empty(cause, Some(declared.clone()));
     // It is the resource in Kubernetes that is deleted, with the topic that it names.
     let mut deleted = declared.clone();
     deleted.topic.spec.deletion_delay = None;

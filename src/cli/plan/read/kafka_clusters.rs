@@ -75,11 +75,9 @@ impl PlannedCluster {
         let is_missed = self.after.is_some() && self.after().is_none();
         let is_noted = input.notes.iter().any(|note| note.name == *address);
         if is_missed && !is_noted && input.items.iter().any(PlanItem::needs_check) {
-            let sentence = format!(
-                "{file}: {address} is not checked: its KafkaCluster is invalid or has sensitive values, so its readers \
-                 and rules do not count"
-            );
-            input.notes.push(PlanNote::new(address, sentence));
+            let why =
+                "its KafkaCluster is invalid or has sensitive values, so its readers and rules do not count";
+            input.notes.push(PlanNote::not_checked(file, address, why));
         }
     }
 }
@@ -399,8 +397,7 @@ pub(super) fn compare(base: Option<&Read>, now: &Read, is_bound: bool, input: &m
         } else {
             continue;
         };
-        let sentence = format!("{}: {} is not checked: {why}", is.file, is.name());
-        input.notes.push(PlanNote::new(&is.name(), sentence));
+        input.notes.push(PlanNote::not_checked(&is.file, &is.name(), why));
     }
 }
 

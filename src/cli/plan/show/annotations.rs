@@ -11,28 +11,27 @@ pub struct LineFinding {
     pub level: &'static str,
     pub reason: Reason,
     pub line: usize,
-    pub message: String,
+}
+
+/// The Topics that have a finding, each with it.
+pub(super) fn line_findings(planned: &[Planned]) -> impl Iterator<Item = (&Planned, LineFinding)> {
+    planned.iter().filter_map(|one| Some((one, line_finding(one)?)))
 }
 
 /// The finding of one Topic: a blocked change, else a broken `maxAge`, else a trim that starts or changes,
-/// else a deletion or a warning. Its message has the others among its warnings.
-pub(crate) fn line_finding(one: &Planned) -> Option<LineFinding> {
-    let (level, reason, line) = match (one.verdict.verdict, one.broken_max_age()) {
+/// else a deletion or a warning. The message of its verdict has the others among its warnings.
+fn line_finding(one: &Planned) -> Option<LineFinding> {
+    let (level, reason, line) = match (one.verdict.verdict, one.verdict.broken_max_age()) {
         (Outcome::Refused, _) | (Outcome::Clamped, Some(_)) => ("error", one.reason(), one.line_of_change()),
         (Outcome::Clamped, None) => ("warning", one.reason(), one.line_of_change()),
         (_, Some(_)) => ("error", one.reason(), one.line_of("maxAge")),
-        (_, None) => match (one.notable_trim(), one.attention()) {
-            (Some(trim), _) => ("warning", trim.reason, one.line_of("trim.olderThan")),
-            (None, Attention::Deletion | Attention::Warning) => {
-                ("warning", one.reason(), one.line_of_change())
+        (_, None) => match (&one.verdict.trim, one.attention()) {
+            (Some(trim), _) if !one.verdict.warnings.is_empty() => {
+                ("warning", trim.reason, one.line_of("trim.olderThan"))
             }
-            (None, _) => return None,
+            (_, Attention::Deletion | Attention::Warning) => ("warning", one.reason(), one.line_of_change()),
+            _ => return None,
         },
     };
-    Some(LineFinding {
-        level,
-        reason,
-        line,
-        message: one.message(),
-    })
+    Some(LineFinding { level, reason, line })
 }

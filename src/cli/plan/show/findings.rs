@@ -28,6 +28,14 @@ pub struct PlanOutput {
 pub(crate) const PINNING: &str = "Give the blocked topics today's value as an override, in their manifests if they have any; the default can then go down:";
 
 impl PlanOutput {
+    /// These verdicts, and nothing else.
+    pub(crate) fn of(planned: Vec<Planned>) -> Self {
+        Self {
+            planned,
+            ..Self::default()
+        }
+    }
+
     /// What there is to say before anything is asked.
     pub(crate) fn for_input(input: &PlanInput) -> Self {
         Self {

@@ -4,14 +4,19 @@ use std::fmt::Write;
 use tidemark_core::reason::Reason;
 
 use super::annotations::{self, LineFinding};
+use super::findings::PlanOutput;
 use crate::output::job_log;
 use crate::plan::declared::ManifestError;
-use crate::plan::planned::Planned;
 
-/// One annotation for each validation error, each Topic that does not simply apply, and each note.
-pub fn commands(planned: &[Planned], errors: &[ManifestError], notes: &[String]) -> String {
-    let mut text = String::new();
-    for ManifestError { file, error } in errors {
+/// One annotation for the heading of a plan that has not checked everything, each warning about a KafkaCluster, each
+/// validation error, each Topic that does not simply apply, and each note.
+pub fn commands(output: &PlanOutput) -> String {
+    let warning = |title: &str, text: &str| format!("::warning title={title}::{}\n", data(text));
+    let mut text = output
+        .partial_heading()
+        .map_or_else(String::new, |heading| warning("Retention plan", &heading));
+    text.extend(output.warnings.iter().map(|one| warning("Less protection", one)));
+    for ManifestError { file, error } in &output.errors {
         let (file, line, message) = (property(file), error.line.max(1), data(&error.to_string()));
         let _ = writeln!(
             text,
@@ -19,35 +24,15 @@ pub fn commands(planned: &[Planned], errors: &[ManifestError], notes: &[String])
             Reason::Invalid
         );
     }
-    for one in planned {
-        let Some(LineFinding {
-            level,
-            reason,
-            line,
-            message,
-        }) = annotations::line_finding(one)
-        else {
-            continue;
-        };
-        let (file, message) = (property(&one.file), data(&message));
-        let title = property(&format!("{}: {reason}", one.resource));
+    for (one, finding) in annotations::line_findings(&output.planned) {
+        let LineFinding { level, line, .. } = finding;
+        let (file, message) = (property(&one.file), data(&one.message()));
+        let title = property(&format!("{}: {}", one.resource, finding.reason));
         let _ = writeln!(text, "::{level} file={file},line={line},title={title}::{message}");
     }
-    for note in notes {
-        let _ = writeln!(text, "::warning title=Not checked::{}", data(note));
-    }
+    let notes = output.notes.iter();
+    text.extend(notes.map(|note| warning("Not checked", &note.sentence)));
     text
-}
-
-/// One annotation for each warning about a KafkaCluster.
-pub(crate) fn warnings(warnings: &[String]) -> String {
-    let annotation = |warning: &String| format!("::warning title=Less protection::{}\n", data(warning));
-    warnings.iter().map(annotation).collect()
-}
-
-/// The first annotation of a plan that has not checked everything.
-pub(crate) fn heading(heading: &str) -> String {
-    format!("::warning title=Retention plan::{}\n", data(heading))
 }
 
 /// The text of a command: its end is a line feed, so that must not be in it.
@@ -70,7 +55,7 @@ mod tests {
 
     #[test]
     fn a_refusal_is_an_error_at_the_changed_setting_and_one_line() {
-        let text = commands(&examples::three(), &[], &[]);
+        let text = commands(&PlanOutput::of(examples::three()));
         assert_eq!(text.lines().count(), 1, "{text}");
         let start = "::error file=topics/orders.yaml,line=9,title=orders%3A SlowReader::group <b>billing</b>";
         assert!(

@@ -3,22 +3,18 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use tidemark_core::contract::Attention;
 use tidemark_core::spec_rules::trim_summary;
 
-use crate::plan::planned::Planned;
+use super::findings::PlanOutput;
 
 /// A test case a Topic; a refusal or a broken `maxAge` is a failure, an invalid manifest an error, and a note a
-/// skipped case. `heading` is that of a plan that has not checked everything.
+/// skipped case.
 ///
 /// # Errors
 /// The report cannot be written as XML.
-pub fn report(
-    heading: Option<&str>,
-    planned: &[Planned],
-    errors: &[String],
-    notes: &[String],
-) -> anyhow::Result<String> {
+pub fn report(output: &PlanOutput) -> anyhow::Result<String> {
+    let (heading, notes) = (output.partial_heading(), output.note_lines());
     let heading = heading.map_or_else(String::new, |heading| format!(": {heading}"));
     let mut suite = TestSuite::new(format!("retention plan{heading}"));
-    for one in planned {
+    for one in &output.planned {
         let mut status = TestCaseStatus::success();
         if one.fails() {
             status = TestCaseStatus::non_success(NonSuccessKind::Failure);
@@ -38,11 +34,11 @@ pub fn report(
         }
         suite.add_test_case(case);
     }
-    for error in errors {
+    for error in output.error_lines() {
         let status = TestCaseStatus::non_success(NonSuccessKind::Error);
         suite.add_test_case(TestCase::new(error.as_str(), status));
     }
-    for note in notes {
+    for note in &notes {
         suite.add_test_case(TestCase::new(note.as_str(), TestCaseStatus::skipped()));
     }
     let mut report = Report::new("tidemark plan");
@@ -60,7 +56,7 @@ mod tests {
 
     #[test]
     fn a_refusal_fails_its_test_case() {
-        let report = report(None, &examples::three(), &[], &[]).unwrap();
+        let report = report(&PlanOutput::of(examples::three())).unwrap();
         assert!(report.contains("tests=\"3\" failures=\"1\""), "{report}");
         assert!(
             report.contains("type=\"SlowReader\"") && report.contains("group &lt;b&gt;billing"),

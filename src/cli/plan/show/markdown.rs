@@ -111,12 +111,8 @@ pub fn document(report: &PlanOutput) -> String {
 /// The paragraphs between the heading and the table.
 fn introduction(report: &PlanOutput) -> Vec<String> {
     let mut paragraphs = Vec::from_iter(report.asked.iter().map(|asked| format!("Asked {}.", code(asked))));
-    paragraphs.extend(
-        report
-            .error_lines()
-            .iter()
-            .map(|error| format!("❌ {}", code(error))),
-    );
+    let errors = report.error_lines();
+    paragraphs.extend(errors.iter().map(|error| format!("❌ {}", code(error))));
     let notes = report.note_lines();
     paragraphs.extend(
         notes
@@ -160,15 +156,8 @@ fn row(one: &Planned) -> String {
 
 /// What needs attention is open, with its partitions and proofs folded.
 fn section(one: &Planned, shared: &SharedSentences) -> String {
-    let caveats = shared.own_caveats(one);
     let layout = Layout::new(None, false);
-    let body = render::body(
-        layout,
-        &one.verdict,
-        &render::cause(one),
-        one.next_step().as_slice(),
-        &shared.left_out(one),
-    ) + &layout.sentences(&caveats);
+    let body = render::body(layout, one, shared, Vec::new());
     let (body, details) = (fenced(&body), render::details(layout, &one.verdict));
     let details = match details.trim_start_matches('\n') {
         "" => String::new(),

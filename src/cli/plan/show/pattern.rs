@@ -252,11 +252,7 @@ fn sentences(one: &Planned, shared: &SharedSentences) -> Vec<String> {
     let cause = match one.reason() {
         Reason::Applied => None,
         Reason::SlowReader => Some("blocked (SlowReader): unread records would be deleted".to_owned()),
-        reason => Some(format!(
-            "{} ({reason}): {}",
-            verdict.summary().1.trim_start_matches("is "),
-            render::cause(one)
-        )),
+        reason => Some(format!("{} ({reason}): {}", verdict.label(), render::cause(one))),
     };
     let summary = trim::summary(verdict);
     let deleted = verdict

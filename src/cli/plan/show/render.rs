@@ -2,27 +2,17 @@
 //! who ask.
 use tidemark_core::contract::{
     ClosestReader, Explanation, Outcome, PartitionVerdict, ReaderAtRisk, ReaderKind, RemedyKind, SafeLimit,
-    Verdict, WarningKind,
+    SettingChange, Verdict, WarningKind,
 };
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 use tidemark_core::units;
 
 use super::layout::Layout;
+use super::shared::SharedSentences;
 use super::trim;
 use crate::plan::TRIM_KEY;
 use crate::plan::planned::{Planned, WrittenIn};
-
-/// The reason that a headline names, in parentheses after a space.
-pub(in crate::plan) fn reason(verdict: &Verdict) -> String {
-    match verdict.reason {
-        Reason::Applied if verdict.broken_max_age().is_some() => {
-            format!(" ({})", Reason::WorstCaseExceedsMaxAge)
-        }
-        Reason::Applied => String::new(),
-        reason => format!(" ({reason})"),
-    }
-}
 
 /// The finding without what a headline says, the change and its outcome.
 pub(super) fn cause(one: &Planned) -> String {
@@ -30,10 +20,7 @@ pub(super) fn cause(one: &Planned) -> String {
     let is_told = !one.changes().is_empty() || one.verdict.verdict == Outcome::Unchanged;
     let rest = match text::without_topic(&one.topic, &finding) {
         _ if is_told && !cause.is_empty() && finding.ends_with(&cause) => cause,
-        // The engine's sentence on a change of trim alone.
-        change if is_told && change.starts_with(&format!("{TRIM_KEY} ")) && !change.contains(':') => {
-            String::new()
-        }
+        _ if is_about_trim_alone(&one.verdict) => String::new(),
         other => other.to_owned(),
     };
     // The headline names the resource.
@@ -42,6 +29,14 @@ pub(super) fn cause(one: &Planned) -> String {
         true => format!("{}: {rest}", one.topic),
         false => rest,
     }
+}
+
+/// Whether the finding only repeats a change of trim: no setting changes, so the engine has decided nothing.
+fn is_about_trim_alone(verdict: &Verdict) -> bool {
+    let is_undecided = verdict.is_in_parts() && verdict.explanation.cause.is_empty();
+    // Values that are hidden look alike, and their finding says why.
+    let is_trim = |change: &SettingChange| change.key == TRIM_KEY && change.from != change.to;
+    verdict.verdict == Outcome::Applied && is_undecided && verdict.changes.iter().any(is_trim)
 }
 
 /// The sentences of a verdict that a terminal shows only with `--verbose`.
@@ -66,15 +61,9 @@ pub(super) fn for_verbose(one: &Planned, layout: Layout) -> Vec<String> {
     sentences
 }
 
-/// All below the headline but the caveats, beginning with `finding`. `steps` come before those of the verdict, and the
-/// sentences `left_out` are said elsewhere.
-pub(super) fn body(
-    layout: Layout,
-    verdict: &Verdict,
-    finding: &str,
-    steps: &[String],
-    left_out: &[String],
-) -> String {
+/// All below the headline. What is `shared` with other verdicts and the sentences `hidden` are left out.
+pub(super) fn body(layout: Layout, one: &Planned, shared: &SharedSentences, hidden: Vec<String>) -> String {
+    let (verdict, left_out) = (&one.verdict, [shared.left_out(one), hidden].concat());
     let mut words = verdict.parts();
     words.notes.retain(|note| !left_out.contains(note));
     words.next_steps.retain(|step| !left_out.contains(step));
@@ -86,32 +75,26 @@ pub(super) fn body(
         || verdict.endangered_reader().is_none()
         || verdict.applies_the_rest()
     {
-        text.push_str(&layout.sentences(&[finding.to_owned()]));
+        text.push_str(&layout.sentences(&[cause(one)]));
     }
     text.push_str(&layout.sentences(&words.notes));
     // A message that has no parts has these already.
     if verdict.is_in_parts() {
         let closest = verdict.closest_reader.iter().map(|reader| reader.sentence());
-        let summary = trim::summary(verdict);
-        let warnings = verdict
-            .warnings
-            .iter()
-            .filter(|warning| !summary.contains(warning));
-        let warnings = warnings.map(|warning| format!("Warning: {warning}"));
-        let sentences = closest.chain(summary.clone()).chain(warnings);
-        let own: Vec<String> = sentences
-            .filter(|sentence| !left_out.contains(sentence))
-            .collect();
+        let sentences = closest
+            .chain(trim::summary(verdict))
+            .chain(trim::other_warnings(verdict));
+        let own = Vec::from_iter(sentences.filter(|sentence| !left_out.contains(sentence)));
         text.push_str(&layout.sentences(&own));
     }
     text.push_str(&layout.sentences(&other_parts(verdict)));
-    text.push_str(&layout.sentences(steps));
+    text.push_str(&layout.sentences(one.next_step().as_slice()));
     // These may have a command, which has to stay on one line to be copied.
     text.push_str(&Layout::new(None, false).sentences(&words.next_steps));
     if layout.is_verbose {
         text.push_str(&details(layout, verdict));
     }
-    text
+    text + &layout.sentences(&shared.own_caveats(one))
 }
 
 /// What else keeps the Topic from being ready, beside the finding.
@@ -193,12 +176,9 @@ fn partitions(layout: Layout, verdict: &Verdict) -> String {
     if verdict.more_readers_at_risk > 0 {
         at_risk.push_str(&format!("  and {} more\n", verdict.more_readers_at_risk));
     }
-    let limits = verdict
-        .lowest_safe
-        .iter()
-        .map(SafeLimit::shown)
-        .reduce(|one, other| format!("{one}, {other}"));
-    let lowest = limits.map(|limits| format!("Lowest that passes now, with no time for an outage: {limits}"));
+    let limits = Vec::from_iter(verdict.lowest_safe.iter().map(SafeLimit::shown)).join(", ");
+    let lowest =
+        (!limits.is_empty()).then(|| format!("Lowest that passes now, with no time for an outage: {limits}"));
     let blocks = [moved, at_risk, layout.sentences(lowest.as_slice())]
         .into_iter()
         .chain(trim::tables(verdict, layout));
@@ -279,10 +259,13 @@ mod tests {
 
     fn plain(refused: &Verdict) -> String {
         let layout = Layout::new(None, true);
-        let (attention, words) = refused.summary();
-        let text = layout.headline(attention, &format!("orders {words}{}", reason(refused)))
-            + &body(layout, refused, &refused.parts().finding, &[], &[])
-            + &layout.sentences(&refused.parts().caveats);
+        let one = Planned {
+            written_in: WrittenIn::Flags,
+            verdict: refused.clone(),
+            ..examples::three().remove(0)
+        };
+        let text = layout.headline(one.attention(), &one.headline())
+            + &body(layout, &one, &SharedSentences::default(), Vec::new());
         anstream::adapter::strip_str(&text).to_string()
     }
 
@@ -296,7 +279,7 @@ mod tests {
             value: 8 * 86_400_000 + 1,
         }];
         let expected = "\
-✗ orders is blocked (SlowReader)
+✗ orders: retention.ms 30d → 5d is blocked (SlowReader)
   group billing would lose 350 records
 
   PARTITION   START NOW   START AFTER   RECORDS GONE   BYTES GONE
@@ -315,9 +298,12 @@ mod tests {
     fn a_change_of_an_unknown_setting_is_not_called_safe() {
         let mut applied = examples::three().remove(1).verdict;
         applied.add_not_checked("readers without commits");
-        assert!(plain(&applied).starts_with("✓ orders applies safely\n"));
+        assert!(plain(&applied).starts_with("✓ orders: retention.ms 30d → 5d applies safely\n"));
         applied.changes[0].key = "vendor.expiry.ms".to_owned();
-        assert!(plain(&applied).starts_with("! orders applies, but a setting was not checked\n"));
+        assert!(
+            plain(&applied)
+                .starts_with("! orders: vendor.expiry.ms 30d → 5d applies, but a setting was not checked\n")
+        );
     }
 
     #[test]

@@ -62,100 +62,76 @@ struct PlannedJson<'a> {
     advised_retention_ms: Option<i64>,
 }
 
-impl PlanOutput {
-    /// Prints the verdicts, also where other manifests are invalid.
-    ///
-    /// # Errors
-    /// There are such manifests, the plan `is_strict` and has not checked something, or an output cannot be written.
-    pub(crate) fn print(
-        &self,
-        outputs: &[Output],
-        is_strict: bool,
-        is_verbose: bool,
-    ) -> anyhow::Result<ExitStatus> {
-        for Output { format, file } in outputs {
-            let columns = file.is_none().then(output::columns).flatten();
-            let text = self.text(*format, Layout::new(columns, is_verbose))?;
-            match file {
-                None => _ = show(&inert_output(*format, text))?,
-                Some(file) => {
-                    let plain = anstream::adapter::strip_str(&text).to_string();
-                    std::fs::write(file, plain).with_context(|| format!("write {}", file.display()))?;
-                }
+/// Prints the verdicts, also where other manifests are invalid.
+///
+/// # Errors
+/// There are such manifests, the plan `is_strict` and has not checked something, or an output cannot be written.
+pub(crate) fn print(
+    plan: &PlanOutput,
+    outputs: &[Output],
+    is_strict: bool,
+    is_verbose: bool,
+) -> anyhow::Result<ExitStatus> {
+    for Output { format, file } in outputs {
+        let columns = file.is_none().then(output::columns).flatten();
+        let text = in_format(plan, *format, Layout::new(columns, is_verbose))?;
+        match file {
+            None => _ = show(&inert_output(*format, text))?,
+            Some(file) => {
+                let plain = anstream::adapter::strip_str(&text).to_string();
+                std::fs::write(file, plain).with_context(|| format!("write {}", file.display()))?;
             }
         }
-        // The formats for programs have no place for these.
-        let shows_all = |output: &Output| {
-            output.file.is_none() && matches!(output.format, PlanFormat::Table | PlanFormat::Markdown)
-        };
-        if !outputs.iter().any(shows_all) {
-            let heading = self
-                .partial_heading()
-                .map(|heading| format!("Retention plan: {heading}"));
-            let pinning = self.pinning.iter().map(|command| format!("{PINNING} {command}"));
-            let remarks = self.remarks.iter().cloned().chain(pinning);
-            for note in heading.into_iter().chain(self.note_lines()).chain(remarks) {
-                output::note(&job_log::inert(&text::escaped(&note)));
-            }
-            self.asked
-                .iter()
-                .for_each(|asked| announce(&format!("asked {asked}")));
-        }
-        if !self.errors.is_empty() {
-            anyhow::bail!(
-                "manifests that cannot be planned:\n  {}",
-                job_log::inert(&self.error_lines().join("\n  "))
-            );
-        }
-        if is_strict && let Some(gaps) = self.gaps() {
-            anyhow::bail!("--strict: {}", job_log::inert(&gaps));
-        }
-        if self.planned.iter().any(Planned::fails) {
-            return Ok(ExitStatus::WouldBeRefused);
-        }
-        Ok(ExitStatus::Done)
     }
+    // The formats for programs have no place for these.
+    let shows_all = |output: &Output| {
+        output.file.is_none() && matches!(output.format, PlanFormat::Table | PlanFormat::Markdown)
+    };
+    if !outputs.iter().any(shows_all) {
+        let heading = plan
+            .partial_heading()
+            .map(|heading| format!("Retention plan: {heading}"));
+        let pinning = plan.pinning.iter().map(|command| format!("{PINNING} {command}"));
+        let remarks = plan.remarks.iter().cloned().chain(pinning);
+        for note in heading.into_iter().chain(plan.note_lines()).chain(remarks) {
+            output::note(&job_log::inert(&text::escaped(&note)));
+        }
+        plan.asked
+            .iter()
+            .for_each(|asked| announce(&format!("asked {asked}")));
+    }
+    if !plan.errors.is_empty() {
+        anyhow::bail!(
+            "manifests that cannot be planned:\n  {}",
+            job_log::inert(&plan.error_lines().join("\n  "))
+        );
+    }
+    if is_strict && let Some(gaps) = plan.gaps() {
+        anyhow::bail!("--strict: {}", job_log::inert(&gaps));
+    }
+    if plan.planned.iter().any(Planned::fails) {
+        return Ok(ExitStatus::WouldBeRefused);
+    }
+    Ok(ExitStatus::Done)
+}
 
-    /// The verdicts as people read them.
-    pub fn table(&self, layout: Layout) -> String {
-        screen::text(self, layout)
-    }
-
-    fn text(&self, format: PlanFormat, layout: Layout) -> anyhow::Result<String> {
-        let Self { planned, errors, .. } = self;
-        let notes = self.note_lines();
-        let heading = self.partial_heading();
-        Ok(match format {
-            PlanFormat::Table => self.table(layout),
-            PlanFormat::Json => {
-                let asked = self.asked.as_deref();
-                let list: Vec<_> = planned
-                    .iter()
-                    .map(|planned| PlannedJson {
-                        planned,
-                        asked,
-                        attention: planned.standing(),
-                        advised_retention_ms: planned.retention_ms_to_choose(),
-                    })
-                    .collect();
-                text::escaped_json(&serde_json::to_string_pretty(&list)?) + "\n"
-            }
-            PlanFormat::Markdown => markdown::document(self),
-            PlanFormat::Github => {
-                let heading = heading.as_deref().map(github::heading).unwrap_or_default();
-                let (warnings, notes) = notes.split_at(self.warnings.len());
-                heading + &github::warnings(warnings) + &github::commands(planned, errors, notes)
-            }
-            PlanFormat::Sarif => {
-                let mut log = sarif::log(planned, errors, &notes);
-                if let Some(heading) = &heading {
-                    sarif::add_heading(&mut log, heading);
-                }
-                serde_json::to_string_pretty(&log)? + "\n"
-            }
-            PlanFormat::Junit => junit::report(heading.as_deref(), planned, &self.error_lines(), &notes)?,
-        })
-    }
+fn in_format(plan: &PlanOutput, format: PlanFormat, layout: Layout) -> anyhow::Result<String> {
+    Ok(match format {
+        PlanFormat::Table => screen::text(plan, layout),
+        PlanFormat::Json => {
+            let list = plan.planned.iter().map(|planned| PlannedJson {
+                planned,
+                asked: plan.asked.as_deref(),
+                attention: planned.standing(),
+                advised_retention_ms: planned.retention_ms_to_choose(),
+            });
+            text::escaped_json(&serde_json::to_string_pretty(&Vec::from_iter(list))?) + "\n"
+        }
+        PlanFormat::Markdown => markdown::document(plan),
+        PlanFormat::Github => github::commands(plan),
+        PlanFormat::Sarif => serde_json::to_string_pretty(&sarif::log(plan))? + "\n",
+        PlanFormat::Junit => junit::report(plan)?,
+    })
 }
 
 /// A plan for standard output; formats for programs read the same as before.

@@ -6,15 +6,14 @@ use serde_json::{Value, json};
 use tidemark_core::reason::Reason;
 
 use super::annotations::{self, LineFinding};
+use super::findings::PlanOutput;
 use crate::plan::declared::ManifestError;
 use crate::plan::planned::Planned;
 
 /// The log file of one run.
-pub fn log(planned: &[Planned], errors: &[ManifestError], notes: &[String]) -> Value {
-    let found: Vec<(&Planned, LineFinding)> = planned
-        .iter()
-        .filter_map(|one| Some((one, annotations::line_finding(one)?)))
-        .collect();
+pub fn log(output: &PlanOutput) -> Value {
+    let (errors, notes) = (&output.errors, output.note_lines());
+    let found = Vec::from_iter(annotations::line_findings(&output.planned));
     let reasons: BTreeSet<Reason> = found
         .iter()
         .map(|(_, finding)| finding.reason)
@@ -47,13 +46,11 @@ pub fn log(planned: &[Planned], errors: &[ManifestError], notes: &[String]) -> V
         log["runs"][0]["invocations"] =
             json!([{"executionSuccessful": true, "toolExecutionNotifications": notes}]);
     }
+    if let Some(heading) = output.partial_heading() {
+        log["runs"][0]["automationDetails"] =
+            json!({"description": message(&format!("Retention plan: {heading}"))});
+    }
     log
-}
-
-/// Describes the run of a plan that has not checked everything.
-pub(crate) fn add_heading(log: &mut Value, heading: &str) {
-    log["runs"][0]["automationDetails"] =
-        json!({"description": message(&format!("Retention plan: {heading}"))});
 }
 
 /// Text that stays text: in a message `{0}` is a placeholder (SARIF 3.11.5), and `[a](b)` a link (3.11.6).
@@ -77,7 +74,7 @@ fn result((one, finding): (&Planned, LineFinding)) -> Value {
     json!({
         "ruleId": finding.reason.as_str(),
         "level": finding.level,
-        "message": message(&format!("{}: {}", one.title(), finding.message)),
+        "message": message(&format!("{}: {}", one.title(), one.message())),
         "locations": locations(&one.file, finding.line),
         "partialFingerprints": {"topic/v1": one.topic},
     })
@@ -113,7 +110,7 @@ mod tests {
 
     #[test]
     fn a_refusal_is_a_result_with_its_rule_and_line() {
-        let log = log(&examples::three(), &[], &[]);
+        let log = log(&PlanOutput::of(examples::three()));
         let run = &log["runs"][0];
         assert_eq!(run["results"].as_array().map(Vec::len), Some(1));
         assert_eq!(

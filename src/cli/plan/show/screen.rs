@@ -23,30 +23,30 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
     };
     let shared = SharedSentences::find(&listed, layout.is_verbose);
     let is_pattern = !listed.is_empty() || output.remarks.is_empty();
-    if !is_alone
+    let is_table = !is_alone
         && is_pattern
         && !layout.is_verbose
-        && listed.iter().all(|one| one.written_in == WrittenIn::Flags)
-    {
-        let mut sections = pattern::sections(&listed, &shared, layout);
-        sections.push(last_lines(output, &shared.caveats, layout));
-        sections.retain(|section| !section.is_empty());
-        return sections.join("\n");
-    }
-    let own_caveats = |one: &Planned| shared.own_caveats(one);
+        && listed.iter().all(|one| one.written_in == WrittenIn::Flags);
+    let mut sections = match is_table {
+        true => pattern::sections(&listed, &shared, layout),
+        false => sections(&listed, &shared, is_alone, layout),
+    };
+    sections.push(last_lines(output, &shared.caveats, layout));
+    sections.retain(|section| !section.is_empty());
+    sections.join("\n")
+}
+
+/// A section for each verdict that needs attention, what several of them share, and the safe changes.
+fn sections(listed: &[&Planned], shared: &SharedSentences, is_alone: bool, layout: Layout) -> Vec<String> {
     let (safe, others): (Vec<&Planned>, Vec<&Planned>) = listed.iter().partition(|one| {
-        one.attention() == Attention::Safe && !is_alone && !layout.is_verbose && own_caveats(one).is_empty()
+        one.attention() == Attention::Safe
+            && !is_alone
+            && !layout.is_verbose
+            && shared.own_caveats(one).is_empty()
     });
     let section = |one: &&Planned| {
         layout.headline(one.attention(), &one.headline())
-            + &render::body(
-                layout,
-                &one.verdict,
-                &render::cause(one),
-                one.next_step().as_slice(),
-                &[shared.left_out(one), render::for_verbose(one, layout)].concat(),
-            )
-            + &layout.sentences(&own_caveats(one))
+            + &render::body(layout, one, shared, render::for_verbose(one, layout))
     };
     let mut sections: Vec<String> = others.iter().map(section).collect();
     let of_several = shared.by_topics().into_iter();
@@ -56,9 +56,7 @@ pub fn text(output: &PlanOutput, layout: Layout) -> String {
         }),
     );
     sections.push(safe_lines(&safe, !others.is_empty(), layout));
-    sections.push(last_lines(output, &shared.caveats, layout));
-    sections.retain(|section| !section.is_empty());
-    sections.join("\n")
+    sections
 }
 
 /// The caveats of a run. The standing ones are said briefly, and only where something is allowed, or is blocked for
@@ -113,16 +111,14 @@ fn safe_sum(safe: &[&Planned], follow_others: bool) -> String {
         bytes => format!(" and free up to about {} a replica", about_bytes(bytes)),
     };
     let lowerings = || safe.iter().filter_map(|one| one.verdict.lowering.as_deref());
+    let bound = if lowerings().all(|one| one.exact) {
+        ""
+    } else {
+        "up to "
+    };
     let deleted = match lowerings().map(|one| one.records).fold(0, i64::saturating_add) {
         0 => String::new(),
-        records => format!(
-            "; {}{records} records go",
-            if lowerings().all(|one| one.exact) {
-                ""
-            } else {
-                "up to "
-            }
-        ),
+        records => format!("; {bound}{records} records go"),
     };
     let other = if follow_others { " other" } else { "" };
     let large = safe.iter().filter(|one| one.large_share().is_some());
@@ -155,13 +151,9 @@ fn last_lines(output: &PlanOutput, caveats: &[String], layout: Layout) -> String
     if let Some(caveats) = caveat_line(output, caveats, layout) {
         text.push_str(&layout.line("", &caveats));
     }
-    let lead = format!("{} ", painted(PARTLY, "warning:"));
-    for warning in &output.warnings {
-        text.push_str(&layout.line(&lead, &text::escaped(warning)));
-    }
-    let lead = format!("{} ", painted(PARTLY, "note:"));
-    for note in &output.notes {
-        text.push_str(&layout.line(&lead, &text::escaped(&note.sentence)));
+    let warnings = output.warnings.iter().map(|warning| ("warning:", warning));
+    for (lead, sentence) in warnings.chain(output.notes.iter().map(|note| ("note:", &note.sentence))) {
+        text.push_str(&layout.line(&format!("{} ", painted(PARTLY, lead)), &text::escaped(sentence)));
     }
     if let Some(unchanged) = planned::unchanged(planned).filter(|_| !is_alone) {
         text.push_str(&layout.line("", &unchanged));

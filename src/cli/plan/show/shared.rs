@@ -71,21 +71,18 @@ fn of_trim(one: &Planned) -> Vec<String> {
     if verdict.trim.is_none() || one.attention() == Attention::Blocked || !verdict.is_in_parts() {
         return Vec::new();
     }
-    let summary = trim::summary(verdict);
-    let warnings = verdict
-        .warnings
-        .iter()
-        .filter(|warning| !summary.contains(warning));
-    let warnings: Vec<String> = warnings.map(|warning| format!("Warning: {warning}")).collect();
-    // The first says what this trim deletes.
     let words = verdict.parts();
-    [
-        words.notes,
-        summary.into_iter().skip(1).collect(),
-        warnings,
-        words.next_steps,
-    ]
-    .concat()
+    // The first says what this trim deletes.
+    let of_trim = trim::summary(verdict)
+        .into_iter()
+        .skip(1)
+        .chain(trim::other_warnings(verdict));
+    words
+        .notes
+        .into_iter()
+        .chain(of_trim)
+        .chain(words.next_steps)
+        .collect()
 }
 
 /// `orders`, `2 topics (a, b)`, `43 topics (a, b, c, …)`.

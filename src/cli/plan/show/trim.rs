@@ -18,6 +18,16 @@ pub fn summary(verdict: &Verdict) -> Vec<String> {
         .collect()
 }
 
+/// The warnings that the [`summary`] does not have, as sentences.
+pub(super) fn other_warnings(verdict: &Verdict) -> impl Iterator<Item = String> {
+    let summary = summary(verdict);
+    let others = verdict
+        .warnings
+        .iter()
+        .filter(move |warning| !summary.contains(warning));
+    others.map(|warning| format!("Warning: {warning}"))
+}
+
 /// What trim deletes on each partition, and keeps for each reader.
 pub(crate) fn tables(verdict: &Verdict, layout: Layout) -> impl Iterator<Item = String> {
     verdict

@@ -6,7 +6,7 @@ use tidemark_core::telemetry::text;
 use super::scan;
 use crate::resource::contents::{self, ManifestEntry, Meaning, ReadOptions};
 use crate::resource::kustomization::{self, Kustomization};
-use crate::resource::skipped::{self, Mentions, Skipped, SkippedKind};
+use crate::resource::skipped::{self, Mentions, Skipped, SkippedKind, Subject};
 
 /// Documentation shows manifests without declaring them.
 const DOCUMENTATION: [&str; 5] = ["adoc", "html", "md", "mdx", "rst"];
@@ -24,7 +24,7 @@ pub fn entries(path: &Path, text: &str, options: ReadOptions<'_>) -> Vec<Manifes
     if let Some(chart) = chart_of_template(path, text) {
         let chart = text::escaped(&chart.to_string_lossy());
         let skipped = Skipped {
-            subject: "the file".to_owned(),
+            subject: Subject::The("file"),
             reason: format!("it is a template of the Helm chart {chart}"),
             mentions: if skipped::has_topic(text) {
                 Mentions::Any

@@ -13,7 +13,7 @@ use super::rules::{self, RulesReading};
 use super::scan::{self, Scan};
 use crate::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
 use crate::resource::manifest::Manifests;
-use crate::resource::skipped::{Mentions, Skipped, SkippedKind};
+use crate::resource::skipped::{Mentions, Skipped, SkippedKind, Subject};
 use crate::resource::target::Target;
 use crate::resource::topic::Topic;
 
@@ -78,7 +78,7 @@ impl Unapplied {
 
 fn skipped(meaning: &Meaning) -> Option<Skipped> {
     let kafka_topic = |name: &str, mentions| Skipped {
-        subject: format!("KafkaTopic {name}").trim_end().to_owned(),
+        subject: Subject::Named(format!("KafkaTopic {name}").trim_end().to_owned()),
         reason: "Strimzi applies KafkaTopics; `tidemark plan --kafka` checks them".to_owned(),
         mentions,
         kind: SkippedKind::Other,
@@ -98,7 +98,7 @@ fn skipped(meaning: &Meaning) -> Option<Skipped> {
             Mentions::Any,
         )),
         Meaning::Kustomization(kustomization) => Some(Skipped {
-            subject: format!("the field {}", kustomization.transformation.as_ref()?.0),
+            subject: Subject::Field(kustomization.transformation.as_ref()?.0.to_string()),
             reason: "the manifests count as they are; to apply it, run on the output of `kubectl kustomize`"
                 .to_owned(),
             mentions: Mentions::none(),

@@ -84,11 +84,7 @@ impl SourceFile {
     /// Whether it declares a topic, or may be meant to.
     pub fn is_about_topics(&self) -> bool {
         match &self.role {
-            FileRole::Manifests(entries) => {
-                entries.iter().any(is_declaration)
-                    || !self.unjudged.kafkas.is_empty()
-                    || !self.unjudged.clusters.is_empty()
-            }
+            FileRole::Manifests(entries) => entries.iter().any(is_declaration) || self.unjudged.has_cluster(),
             FileRole::Template { has_topic, .. } => *has_topic,
             FileRole::Unreadable(_) | FileRole::Terraform(_) => true,
             FileRole::Foreign { .. } | FileRole::Kustomization => false,

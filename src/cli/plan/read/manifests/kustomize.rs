@@ -8,7 +8,7 @@ use tidemark_operator::resource::contents::{self, ManifestEntry, Meaning, ReadOp
 use tidemark_operator::source::directory::scan;
 
 use super::files::{self, FileRole, SourceFile};
-use super::overlay::{HELM_CHARTS, LoadRestrictor, Overlay, folder, identity};
+use super::overlay::{LoadRestrictor, Overlay, RenderObstacle, folder, identity};
 use super::sandbox;
 use super::unjudged::{FileNames, Unjudged};
 use super::{DeploymentId, WITH_BASE};
@@ -54,9 +54,7 @@ impl Rendering {
     pub fn is_about_topics(&self) -> bool {
         match &self.entries {
             Ok(entries) => {
-                entries.iter().any(|(_, entry)| files::is_declaration(entry))
-                    || !self.unjudged.kafkas.is_empty()
-                    || !self.unjudged.clusters.is_empty()
+                entries.iter().any(|(_, entry)| files::is_declaration(entry)) || self.unjudged.has_cluster()
             }
             Err(_) => true,
         }
@@ -91,7 +89,7 @@ impl FoundOverlay {
 pub struct Kustomizations {
     /// The kustomizations that are deployed: each that was named, and each that is no part of another.
     deployed: Vec<FoundOverlay>,
-    all: BTreeSet<DeploymentId>,
+    pub all: BTreeSet<DeploymentId>,
     folders: BTreeSet<PathBuf>,
     /// The files that the deployed ones lead to.
     used: BTreeSet<PathBuf>,
@@ -141,10 +139,6 @@ impl Kustomizations {
         }
     }
 
-    pub fn all(&self) -> BTreeSet<DeploymentId> {
-        self.all.clone()
-    }
-
     pub(crate) fn inclusion(&self, file: &Path) -> Inclusion {
         if self.folders.is_empty() || file.as_os_str() == files::STANDARD_INPUT {
             return Inclusion::Outside;
@@ -192,30 +186,18 @@ fn entries(
     unjudged: &mut Unjudged,
 ) -> Result<Vec<(String, ManifestEntry)>, RenderFailure> {
     let file = shown_path(&overlay.file);
-    let has_charts = overlay
-        .obstacle
-        .as_ref()
-        .is_some_and(|obstacle| obstacle.why == HELM_CHARTS);
-    let flag = if has_charts { "--enable-helm " } else { "" };
+    let flag = if overlay.needs_helm { "--enable-helm " } else { "" };
     let command = format!(
         "kubectl kustomize {flag}{} | tidemark plan -f - {WITH_BASE}",
         shell_word(&folder(&overlay.file).to_string_lossy())
     );
-    if let Some(obstacle) = &overlay.obstacle {
-        let message = format!("{}; correct it, or plan what it renders: {command}", obstacle.why);
+    if let Some(RenderObstacle { file, line, why }) = &overlay.obstacle {
+        let message = format!("{why}; correct it, or plan what it renders: {command}");
         return Err(RenderFailure {
-            error: Box::new(ManifestError::new(
-                &shown_path(&obstacle.file),
-                obstacle.line,
-                message,
-            )),
+            error: Box::new(ManifestError::new(&shown_path(file), *line, message)),
             fingerprint: overlay.fingerprint,
         });
     }
-    let failure = |message, fingerprint| RenderFailure {
-        error: Box::new(ManifestError::new(&file, 0, message)),
-        fingerprint,
-    };
     let texts = overlay
         .resources
         .iter()
@@ -242,7 +224,12 @@ fn entries(
             }
             return Ok(written);
         }
-        Err(error) => return Err(failure(error.message(&command), None)),
+        Err(error) => {
+            return Err(RenderFailure {
+                error: Box::new(ManifestError::new(&file, 0, error.message(&command))),
+                fingerprint: None,
+            });
+        }
     };
     let mut sources = EntrySources::new();
     for (file, entry) in &written {

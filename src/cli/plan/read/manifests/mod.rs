@@ -8,7 +8,7 @@ use tidemark_operator::preview;
 use tidemark_operator::resource::contents::{self, ManifestEntry, Meaning, ReadOptions, TopicKind};
 use tidemark_operator::resource::desired;
 use tidemark_operator::resource::manifest::ValidationError;
-use tidemark_operator::resource::skipped::{Skipped, SkippedKind};
+use tidemark_operator::resource::skipped::{Skipped, SkippedKind, Subject};
 use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::scan::Key;
 
@@ -180,7 +180,7 @@ pub fn read(paths: &[PathBuf], options: ReadOptions<'_>, restrictor: LoadRestric
         files.extend(found);
     }
     let kustomizations = Kustomizations::find(&files, paths, restrictor);
-    read.kustomizations = kustomizations.all();
+    read.kustomizations.clone_from(&kustomizations.all);
     for rendering in kustomizations.render(&files, options) {
         if rendering.is_about_topics() {
             without_topics.remove(&rendering.input);
@@ -222,22 +222,14 @@ pub fn read_one(file: &str, text: &str, options: ReadOptions<'_>) -> Result<Vali
 
 impl Read {
     fn take_unjudged(&mut self, deployment: &DeploymentId, unjudged: Unjudged) {
+        fn deployed<T>(by: &DeploymentId, all: Vec<T>) -> impl Iterator<Item = (DeploymentId, T)> {
+            all.into_iter().map(|one| (by.clone(), one))
+        }
         self.skipped.extend(unjudged.skipped);
-        self.kafkas.extend(
-            unjudged
-                .kafkas
-                .into_iter()
-                .map(|kafka| (deployment.clone(), kafka)),
-        );
-        let clusters = unjudged.clusters.into_iter();
-        self.clusters
-            .extend(clusters.map(|cluster| (deployment.clone(), cluster)));
-        let limits = unjudged.limits.into_iter();
-        self.limits
-            .extend(limits.map(|limits| (deployment.clone(), limits)));
-        let containers = unjudged.containers.into_iter();
-        self.containers
-            .extend(containers.map(|container| (deployment.clone(), container)));
+        self.kafkas.extend(deployed(deployment, unjudged.kafkas));
+        self.clusters.extend(deployed(deployment, unjudged.clusters));
+        self.limits.extend(deployed(deployment, unjudged.limits));
+        self.containers.extend(deployed(deployment, unjudged.containers));
     }
 
     fn take_rendering(&mut self, rendering: Rendering) {
@@ -308,15 +300,15 @@ impl Read {
         if let FileRole::Manifests(entries) = &mut source.role {
             for entry in std::mem::take(entries) {
                 let subject = match (files::declared_name(&entry), &entry.meaning) {
-                    (Some((kind, name)), _) => format!("{kind:?} {name}"),
-                    (None, Meaning::Invalid(_)) => unchecked::THE_DOCUMENT.to_owned(),
+                    (Some((kind, name)), _) => Subject::Named(format!("{kind:?} {name}")),
+                    (None, Meaning::Invalid(_)) => unchecked::THE_DOCUMENT,
                     (None, _) => {
                         entries.push(entry);
                         continue;
                     }
                 };
                 let reason = "it is not among the resources of the kustomization above it";
-                let skipped = SkippedManifest::new(&file, entry.line, &subject, reason, entry.fingerprint);
+                let skipped = SkippedManifest::new(&file, entry.line, subject, reason, entry.fingerprint);
                 self.skipped.push(skipped);
             }
         }
@@ -341,8 +333,13 @@ impl Read {
                 self.unrendered.push(ManifestError::new(&shown, 0, message));
             } else {
                 let reason = "it has templates, which are not rendered here; none names the kind of a topic";
-                self.skipped
-                    .push(SkippedManifest::new(&shown, 0, "the Helm chart", reason, 0));
+                self.skipped.push(SkippedManifest::new(
+                    &shown,
+                    0,
+                    Subject::The("Helm chart"),
+                    reason,
+                    0,
+                ));
             }
         }
     }
@@ -378,7 +375,7 @@ impl Read {
             Meaning::Skipped(skipped) => {
                 return self.skipped.push(SkippedManifest {
                     is_about_defaults: skipped.kind == SkippedKind::BrokerDefaults,
-                    ..SkippedManifest::new(file, line, &skipped.subject, &skipped.reason, fingerprint)
+                    ..SkippedManifest::new(file, line, skipped.subject, &skipped.reason, fingerprint)
                 });
             }
             Meaning::KafkaCluster(_) | Meaning::Kustomization(_) | Meaning::Unrelated => return,

@@ -9,8 +9,6 @@ use tidemark_operator::resource::document::{self, Node};
 use tidemark_operator::resource::kustomization::FILE_NAMES;
 use tidemark_operator::source::directory::scan;
 
-/// Why an overlay with `helmCharts` is not rendered.
-pub(crate) const HELM_CHARTS: &str = "its Helm charts are not rendered unasked";
 /// Fields whose values kustomize never loads, so a URL in them is only text. In lower case, as it compares them.
 const DATA_FIELDS: [&str; 9] = [
     "annotations",
@@ -59,6 +57,8 @@ pub struct Overlay {
     pub only_lists: bool,
     /// The first reason not to render it.
     pub obstacle: Option<RenderObstacle>,
+    /// Whether that reason is a Helm chart.
+    pub needs_helm: bool,
     /// A hash of all that the kustomization leads to; `None` if a part of that was not read.
     pub fingerprint: Option<u64>,
     pub restrictor: LoadRestrictor,
@@ -139,6 +139,7 @@ impl Overlay {
             used: BTreeSet::new(),
             only_lists: true,
             obstacle: None,
+            needs_helm: false,
             fingerprint: Some(0),
             restrictor,
             repository: repository(file),
@@ -192,7 +193,12 @@ impl Overlay {
                     }
                 }
                 "helmcharts" | "helmchartinflationgenerator" => {
-                    self.refuse(file, field.line, HELM_CHARTS.to_owned());
+                    self.needs_helm |= self.obstacle.is_none();
+                    self.refuse(
+                        file,
+                        field.line,
+                        "its Helm charts are not rendered unasked".to_owned(),
+                    );
                     self.mentioned(file, &field.node);
                     self.mentioned_folders(file, node);
                     self.read_folder(&folder(file).join("charts"));

@@ -1,16 +1,16 @@
 //! What may change topics without being the manifest of one: programs, values, and resources that deploy others.
 use std::path::Path;
 
-use tidemark_core::telemetry::text::shortened;
-use tidemark_core::telemetry::text::{escaped, shell_word};
+use tidemark_core::telemetry::text::{escaped, shell_word, shortened};
 use tidemark_operator::resource::document::{self, Node, Value};
+use tidemark_operator::resource::skipped::Subject;
 use tidemark_operator::source::directory::scan;
 
 use crate::plan::input::PlanNote;
 use crate::plan::read::terraform::document as terraform;
 
-pub(crate) const THE_DOCUMENT: &str = "the document";
-pub(crate) const THE_FILE: &str = "the file";
+pub(crate) const THE_DOCUMENT: Subject = Subject::The("document");
+pub(crate) const THE_FILE: Subject = Subject::The("file");
 
 const OF_TERRAFORM: [&str; 7] = [
     ".tf",
@@ -43,7 +43,7 @@ pub struct SkippedManifest {
     pub file: String,
     /// 0 for a whole file.
     pub line: usize,
-    pub subject: String,
+    pub subject: Subject,
     pub reason: String,
     pub fingerprint: u64,
     pub relevance: Relevance,
@@ -62,11 +62,11 @@ pub enum Relevance {
 }
 
 impl SkippedManifest {
-    pub fn new(file: &str, line: usize, subject: &str, reason: &str, fingerprint: u64) -> Self {
+    pub fn new(file: &str, line: usize, subject: Subject, reason: &str, fingerprint: u64) -> Self {
         Self {
             file: file.to_owned(),
             line,
-            subject: subject.to_owned(),
+            subject,
             reason: reason.to_owned(),
             fingerprint,
             relevance: Relevance::IfChanged,
@@ -76,22 +76,18 @@ impl SkippedManifest {
 
     /// The subject, or the last part of the path where that has no name: the same on both sides of a change.
     pub fn name(&self) -> &str {
-        if !self.subject.starts_with("the ") {
-            return &self.subject;
+        match &self.subject {
+            Subject::Named(name) => name,
+            Subject::The(_) | Subject::Field(_) => self.file.rsplit('/').next().unwrap_or(&self.file),
         }
-        self.file.rsplit('/').next().unwrap_or(&self.file)
     }
 
     pub fn note(&self) -> PlanNote {
-        let line = if self.line == 0 {
-            String::new()
-        } else {
-            format!(":{}", self.line)
+        let place = match self.line {
+            0 => self.file.clone(),
+            line => format!("{}:{line}", self.file),
         };
-        let sentence = format!(
-            "{}{line}: {} is not checked: {}",
-            self.file, self.subject, self.reason
-        );
+        let sentence = format!("{place}: {} is not checked: {}", self.subject, self.reason);
         PlanNote {
             is_about_defaults: self.is_about_defaults,
             ..PlanNote::new(self.name(), sentence)
@@ -133,15 +129,15 @@ pub fn program(path: &Path) -> Option<(SkippedManifest, String)> {
 
 /// A file that is not read as manifests, although it may declare topics.
 pub(crate) fn whole_file(path: &Path, text: &str) -> Option<SkippedManifest> {
+    let of_terraform = |reason: String| SkippedManifest {
+        relevance: Relevance::WithoutTerraformPlan,
+        ..of_file(path, text, &reason)
+    };
     if is_of_terraform(path) {
-        let reason = format!(
-            "it is for Terraform or OpenTofu; check their plan: {}",
-            terraform::COMMAND
-        );
-        return Some(SkippedManifest {
-            relevance: Relevance::WithoutTerraformPlan,
-            ..of_file(path, text, &reason)
-        });
+        let command = terraform::COMMAND;
+        return Some(of_terraform(format!(
+            "it is for Terraform or OpenTofu; check their plan: {command}"
+        )));
     }
     if ends_with_any(path, &OF_GENERATORS) {
         let reason = "it is a program that may print manifests; pipe those into `tidemark plan -f -`";
@@ -152,14 +148,10 @@ pub(crate) fn whole_file(path: &Path, text: &str) -> Option<SkippedManifest> {
         return Some(of_file(path, text, reason));
     }
     if terraform::is_output(text) {
-        let reason = format!(
-            "it is an output of Terraform, which is read only by name: -f {}",
-            shell_word(&path.to_string_lossy())
-        );
-        return Some(SkippedManifest {
-            relevance: Relevance::WithoutTerraformPlan,
-            ..of_file(path, text, &reason)
-        });
+        let file = shell_word(&path.to_string_lossy());
+        return Some(of_terraform(format!(
+            "it is an output of Terraform, which is read only by name: -f {file}"
+        )));
     }
     let name = path.file_name()?.to_string_lossy();
     if name != "Chart.yaml" && !name.starts_with("values") {
@@ -192,13 +184,11 @@ pub(crate) fn deployer(file: &str, node: &Node) -> Option<SkippedManifest> {
     let group = node.text("apiVersion")?.split('/').next()?;
     let kind = node.text("kind")?;
     let spec = node.at(&["spec"])?;
-    let name = node
-        .at(&["metadata", "name"])
-        .and_then(Node::as_text)
-        .unwrap_or_default();
-    let subject = shortened(format!("{kind} {name}").trim_end());
-    let skipped =
-        |reason: &str, fingerprint| SkippedManifest::new(file, node.line, &subject, reason, fingerprint);
+    let name = node.metadata("name");
+    let subject = Subject::Named(shortened(format!("{kind} {name}").trim_end()));
+    let skipped = |reason: &str, fingerprint| {
+        SkippedManifest::new(file, node.line, subject.clone(), reason, fingerprint)
+    };
     let whole = document::fingerprint((name, spec.fingerprint()));
     match (group, kind) {
         ("helm.toolkit.fluxcd.io", "HelmRelease") | ("helm.cattle.io", "HelmChart") => Some(skipped(
@@ -220,24 +210,16 @@ pub(crate) fn deployer(file: &str, node: &Node) -> Option<SkippedManifest> {
                 .collect();
             let fingerprint = document::fingerprint((name, values));
             let cure = "plan what `flux build kustomization` prints";
-            Some(
-                match FLUX_TRANSFORMATIONS
-                    .iter()
-                    .find(|field| spec.at(&[field]).is_some())
-                {
-                    Some(field) => SkippedManifest {
-                        relevance: Relevance::IfTopicsChange,
-                        ..skipped(
-                            &format!("Flux applies its {field}, which may change topics; {cure}"),
-                            fingerprint,
-                        )
-                    },
-                    None => skipped(
-                        &format!("Flux applies and prunes what its path has; {cure}"),
-                        fingerprint,
-                    ),
-                },
-            )
+            let mut transformations = FLUX_TRANSFORMATIONS.iter();
+            let Some(field) = transformations.find(|field| spec.at(&[field]).is_some()) else {
+                let reason = format!("Flux applies and prunes what its path has; {cure}");
+                return Some(skipped(&reason, fingerprint));
+            };
+            let reason = format!("Flux applies its {field}, which may change topics; {cure}");
+            Some(SkippedManifest {
+                relevance: Relevance::IfTopicsChange,
+                ..skipped(&reason, fingerprint)
+            })
         }
         _ => None,
     }

@@ -7,6 +7,7 @@ use tidemark_core::telemetry::text::shortened;
 use tidemark_net::text::decode;
 use tidemark_operator::resource::cluster_manifest::ClusterManifest;
 use tidemark_operator::resource::document::{self, Node, Value, fingerprint};
+use tidemark_operator::resource::skipped::Subject;
 use tidemark_operator::source::directory::scan;
 
 use super::unchecked::{self, Relevance, SkippedManifest, THE_DOCUMENT, THE_FILE};
@@ -40,6 +41,11 @@ pub struct FileNames<'a> {
 }
 
 impl Unjudged {
+    /// Whether it has a Kafka or a KafkaCluster.
+    pub(crate) fn has_cluster(&self) -> bool {
+        !self.kafkas.is_empty() || !self.clusters.is_empty()
+    }
+
     pub fn extend(&mut self, other: Self) {
         self.skipped.extend(other.skipped);
         self.containers.extend(other.containers);
@@ -92,7 +98,7 @@ impl Unjudged {
 
     pub(crate) fn of_text(file: FileNames<'_>, text: &str) -> Self {
         let mut found = Self::default();
-        found.note(file, THE_FILE, file.within, mentions::in_text(file.within, text));
+        found.note(file, &THE_FILE, file.within, mentions::in_text(file.within, text));
         found
             .limits
             .extend(WrittenLimits::in_text(file.shown, file.within, text));
@@ -124,7 +130,7 @@ impl Unjudged {
         let Some(kind) = resource.text("kind") else {
             let found = mentions::in_document(file.within, resource);
             let subject = if resource.line > 1 { THE_DOCUMENT } else { THE_FILE };
-            return self.note(file, subject, file.within, found);
+            return self.note(file, &subject, file.within, found);
         };
         let version = resource.text("apiVersion").unwrap_or_default();
         // These have a verdict or a note of their own, or only describe settings.
@@ -135,25 +141,34 @@ impl Unjudged {
         {
             return;
         }
-        let name = resource.at(&["metadata", "name"]).and_then(Node::as_text);
-        let subject = format!("{kind} {}", without_hash(kind, name.unwrap_or_default()));
+        let subject = format!("{kind} {}", without_hash(kind, resource.metadata("name")));
         let names = format!("{version} {subject}");
         let found = match kind {
             "Secret" => mentions::in_document(&names, &decoded(resource)),
             _ => mentions::in_document(&names, resource),
         };
-        let namespace = resource.at(&["metadata", "namespace"]).and_then(Node::as_text);
-        let identity = format!("{subject} {}", namespace.unwrap_or_default());
-        self.note(file, &shortened(subject.trim_end()), &identity, found);
+        let identity = format!("{subject} {}", resource.metadata("namespace"));
+        self.note(
+            file,
+            &Subject::Named(shortened(subject.trim_end())),
+            &identity,
+            found,
+        );
     }
 
-    fn note(&mut self, file: FileNames<'_>, subject: &str, identity: &str, found: Vec<Mention>) {
+    fn note(&mut self, file: FileNames<'_>, subject: &Subject, identity: &str, found: Vec<Mention>) {
         let identity = fingerprint(identity);
         self.skipped.extend(found.iter().map(|mention| {
             let fingerprint = fingerprint((identity, mention.fingerprint));
             SkippedManifest {
                 is_about_defaults: mention.is_about_defaults(),
-                ..SkippedManifest::new(file.shown, mention.line, subject, &mention.reason(), fingerprint)
+                ..SkippedManifest::new(
+                    file.shown,
+                    mention.line,
+                    subject.clone(),
+                    &mention.reason(),
+                    fingerprint,
+                )
             }
         }));
     }
@@ -169,10 +184,7 @@ fn limits_of(file: FileNames<'_>, resource: &Node) -> Option<WrittenLimits> {
     if is_of_strimzi || version.starts_with("tidemark.dev/") || kind == "CustomResourceDefinition" {
         return None;
     }
-    let [name, namespace] = ["name", "namespace"].map(|field| {
-        let written = resource.at(&["metadata", field]);
-        written.and_then(Node::as_text).unwrap_or_default()
-    });
+    let (name, namespace) = (resource.metadata("name"), resource.metadata("namespace"));
     let group = version.split('/').next().unwrap_or_default();
     let names = format!("{group} {kind} {} {namespace}", without_hash(kind, name));
     match kind {

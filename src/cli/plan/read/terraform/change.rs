@@ -3,7 +3,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use serde_json::Value;
-use serde_json::value::RawValue;
 use tidemark_core::contract::{DeletionPolicy, DesiredTopic};
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::settings::Overrides;
@@ -13,15 +12,21 @@ use tidemark_operator::preview;
 use tidemark_operator::resource::target::Target;
 use tidemark_operator::resource::topic::{Topic, TopicSpec};
 
-use super::document::{ResourceChange, has_true};
+use super::document::{ResourceChange, has_true, parsed};
 use super::error::ChangeError;
 use super::providers::{RemovedKey, TopicResource};
 use crate::plan::declared::{
     Declared, ManifestError, Origin, Resets, TerraformFacts, TopicPresence, UNKNOWN_NAME,
 };
+use crate::plan::read::selector::{self, ADDRESS, TopicSelector};
 
 /// The most JSON of the resource of a topic, bytes. An ordinary one has 1 KiB.
 const MAX_TOPIC_BYTES: usize = 64 << 10;
+const PROVIDER: &str = "provider";
+/// Why a topic is deleted whose resource stays.
+pub(super) const IS_REPLACED: &str = "the plan replaces its resource";
+
+type ClusterLabels = BTreeMap<String, String>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TerraformAction {
@@ -94,11 +99,6 @@ impl<'a> TerraformChange<'a> {
                 most_kib: MAX_TOPIC_BYTES >> 10,
             });
         }
-        // What cannot be parsed has no name, which is an error.
-        let parsed = |raw: Option<&RawValue>| -> Value {
-            raw.and_then(|raw| serde_json::from_str(raw.get()).ok())
-                .unwrap_or_default()
-        };
         let marks = [entry.change.before_sensitive, entry.change.after_sensitive].map(parsed);
         let is_marked = |attribute: &str| {
             marks
@@ -118,6 +118,7 @@ impl<'a> TerraformChange<'a> {
             resource,
             provider,
             action: TerraformAction::parse(&entry.change.actions),
+            // What cannot be parsed has no name, which is an error.
             before: parsed(entry.change.before),
             after: parsed(entry.change.after),
             unknown: parsed(entry.change.after_unknown),
@@ -126,7 +127,7 @@ impl<'a> TerraformChange<'a> {
     }
 
     pub fn error(&self, why: &impl Display) -> ManifestError {
-        ManifestError::new(self.file, 0, format!("{} is not planned: {why}", self.address))
+        ManifestError::not_planned(self.file, 0, &self.address, why)
     }
 
     pub(crate) fn name_before(&self) -> Option<&str> {
@@ -204,6 +205,60 @@ impl<'a> TerraformChange<'a> {
             updated.replicas = self.replicas();
         }
         Ok(updated)
+    }
+
+    /// What tells its cluster from others; `None` where the plan does not say.
+    pub fn cluster(&self) -> Option<ClusterLabels> {
+        match self.action {
+            TerraformAction::Create => self.cluster_in(&self.after),
+            _ => self.cluster_in(&self.before),
+        }
+    }
+
+    /// Whether a replacement creates the topic where it deletes it.
+    pub(crate) fn stays_on_cluster(&self) -> bool {
+        self.cluster_in(&self.after)
+            .is_none_or(|after| Some(after) == self.cluster())
+    }
+
+    fn cluster_in(&self, attributes: &Value) -> Option<ClusterLabels> {
+        if self.resource.cluster.is_empty() {
+            return Some([(PROVIDER.to_owned(), self.provider_label()?)].into());
+        }
+        let labels = self.resource.cluster.iter();
+        labels
+            .map(|(label, value)| Some(((*label).to_owned(), value(attributes)?.to_owned())))
+            .collect()
+    }
+
+    /// The key of a provider that a module configures has a colon, which a selector cannot have.
+    fn provider_label(&self) -> Option<String> {
+        let key = self.provider.as_ref()?;
+        Some(key.replace(|character| !selector::is_in_name(character), "."))
+    }
+
+    pub(super) fn is_selected(&self, selector: &TopicSelector) -> Option<bool> {
+        if !selector.matches_address(Some(&self.whole_address)) {
+            return Some(false);
+        }
+        if selector.has_only_addresses() {
+            return Some(true);
+        }
+        let mut labels = self.cluster()?;
+        labels.insert(ADDRESS.to_owned(), self.whole_address.clone());
+        labels.extend(self.provider_label().map(|key| (PROVIDER.to_owned(), key)));
+        Some(selector.matches(&labels))
+    }
+
+    /// A selector for its cluster, with placeholders for attributes.
+    pub(super) fn suggestion(&self) -> String {
+        let provider = self.provider_label().map(|key| format!("{PROVIDER}={key}"));
+        let labels = self.resource.cluster.iter();
+        let terms: Vec<String> = provider
+            .into_iter()
+            .chain(labels.map(|(label, _)| format!("{label}={}", label.to_uppercase())))
+            .collect();
+        format!("--selector {} for that of {}", terms.join(","), self.address)
     }
 
     fn declared(&self, name: &str, presence: TopicPresence, resets: Resets) -> Result<Declared, ChangeError> {

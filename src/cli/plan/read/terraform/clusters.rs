@@ -3,75 +3,15 @@
 //! The plan does not have its address, so the user selects. Attributes may be secret, and are never printed.
 use std::collections::BTreeMap;
 
-use serde_json::Value;
 use tidemark_core::telemetry::text;
 
 use super::change::{TerraformAction, TerraformChange};
 use crate::plan::declared::ManifestError;
 use crate::plan::input::{PlanInput, PlanNote};
-use crate::plan::read::selector::{self, ADDRESS, TopicSelector};
+use crate::plan::read::selector::{ADDRESS, TopicSelector};
 
-const PROVIDER: &str = "provider";
 /// Clusters that an error lists.
 const MAX_LISTED: usize = 8;
-
-type ClusterLabels = BTreeMap<String, String>;
-
-impl TerraformChange<'_> {
-    /// What tells its cluster from others; `None` where the plan does not say.
-    pub fn cluster(&self) -> Option<ClusterLabels> {
-        match self.action {
-            TerraformAction::Create => self.cluster_in(&self.after),
-            _ => self.cluster_in(&self.before),
-        }
-    }
-
-    /// Whether a replacement creates the topic where it deletes it.
-    pub(crate) fn stays_on_cluster(&self) -> bool {
-        self.cluster_in(&self.after)
-            .is_none_or(|after| Some(after) == self.cluster())
-    }
-
-    fn cluster_in(&self, attributes: &Value) -> Option<ClusterLabels> {
-        if self.resource.cluster.is_empty() {
-            return Some([(PROVIDER.to_owned(), self.provider_label()?)].into());
-        }
-        let labels = self.resource.cluster.iter();
-        labels
-            .map(|(label, value)| Some(((*label).to_owned(), value(attributes)?.to_owned())))
-            .collect()
-    }
-
-    /// The key of a provider that a module configures has a colon, which a selector cannot have.
-    fn provider_label(&self) -> Option<String> {
-        let key = self.provider.as_ref()?;
-        Some(key.replace(|character| !selector::is_in_name(character), "."))
-    }
-
-    fn is_selected(&self, selector: &TopicSelector) -> Option<bool> {
-        if !selector.matches_address(Some(&self.whole_address)) {
-            return Some(false);
-        }
-        if selector.has_only_addresses() {
-            return Some(true);
-        }
-        let mut labels = self.cluster()?;
-        labels.insert(ADDRESS.to_owned(), self.whole_address.clone());
-        labels.extend(self.provider_label().map(|key| (PROVIDER.to_owned(), key)));
-        Some(selector.matches(&labels))
-    }
-
-    /// A selector for its cluster, with placeholders for attributes.
-    fn suggestion(&self) -> String {
-        let provider = self.provider_label().map(|key| format!("{PROVIDER}={key}"));
-        let labels = self.resource.cluster.iter();
-        let terms: Vec<String> = provider
-            .into_iter()
-            .chain(labels.map(|(label, _)| format!("{label}={}", label.to_uppercase())))
-            .collect();
-        format!("--selector {} for that of {}", terms.join(","), self.address)
-    }
-}
 
 /// The changes on one cluster, and those whose cluster is unknown. If that takes a selection, there are none.
 pub fn select<'a>(

@@ -125,6 +125,12 @@ impl ResourceChange<'_> {
     }
 }
 
+/// A value of a change; null if it is absent or cannot be parsed.
+pub(super) fn parsed(raw: Option<&RawValue>) -> Value {
+    raw.and_then(|raw| serde_json::from_str(raw.get()).ok())
+        .unwrap_or_default()
+}
+
 /// Whether some part of `after_unknown` or of the marks of sensitive values is set.
 pub(crate) fn has_true(value: &Value) -> bool {
     match value {

@@ -10,8 +10,8 @@ use tidemark_operator::resource::contents::ReadOptions;
 use tidemark_operator::resource::document::{self, Node};
 use tidemark_operator::resource::manifest::ValidationError;
 
-use super::change::TerraformAction;
-use super::document::{MAX_RESOURCE_BYTES, ResourceChange, has_true};
+use super::change::{IS_REPLACED, TerraformAction};
+use super::document::{MAX_RESOURCE_BYTES, ResourceChange, has_true, parsed};
 use super::error::ChangeError;
 use super::others;
 use crate::plan::declared::{Declared, EarlierVersion, ManifestError};
@@ -51,9 +51,9 @@ fn declares_topic(manifest: &Value) -> bool {
 
 /// The manifest of a resource, or the marks on it: `true` marks all that is below it.
 fn manifest(raw: Option<&RawValue>) -> Value {
-    match raw.and_then(|raw| serde_json::from_str(raw.get()).ok()) {
-        Some(Value::Object(mut attributes)) => attributes.remove("manifest").unwrap_or_default(),
-        other => other.unwrap_or_default(),
+    match parsed(raw) {
+        Value::Object(mut attributes) => attributes.remove("manifest").unwrap_or_default(),
+        other => other,
     }
 }
 
@@ -77,9 +77,7 @@ fn body(attributes: &Value) -> Value {
 /// The marks on the manifest of a `kubectl_manifest`. The provider marks every `yaml_body`, and itself shows the name,
 /// and in `yaml_body_parsed` all values but the `sensitive_fields`.
 fn marks_of_body(attributes: &Value, marks: Option<&RawValue>) -> Value {
-    let marks: Value = marks
-        .and_then(|raw| serde_json::from_str(raw.get()).ok())
-        .unwrap_or_default();
+    let marks = parsed(marks);
     let is_marked = |attribute: &str| marks == true || has_true(&marks[attribute]);
     let is_shown = attributes["yaml_body_parsed"].is_string() && !is_marked("yaml_body_parsed");
     let hides_fields = attributes["sensitive_fields"].get(0).is_some();
@@ -170,8 +168,12 @@ impl<'a> ManifestChange<'a> {
 
     pub fn add_to(&self, options: ReadOptions<'_>, input: &mut PlanInput) {
         if let Err(why) = self.items(options, input) {
-            let message = format!("{} is not planned: {why}", text::name(&self.address));
-            input.errors.push(ManifestError::new(self.file, 0, message));
+            input.errors.push(ManifestError::not_planned(
+                self.file,
+                0,
+                &text::name(&self.address),
+                why,
+            ));
         }
     }
 
@@ -196,24 +198,16 @@ impl<'a> ManifestChange<'a> {
         let is_topic = |one: &Declared, other: &Declared| one.topic.topic_name() == other.topic.topic_name();
         match (deleted, after) {
             (Some(deleted), Some(after)) if is_topic(&deleted, &after.declared) => {
-                let replacement = TopicReplacement {
-                    effect: TopicReplacement::COMES_BACK_EMPTY.to_owned(),
-                    cause: "the plan replaces its resource".to_owned(),
-                    created: Some(Box::new(after.declared)),
-                    way_out: None,
-                };
+                let replacement = TopicReplacement::comes_back_empty(IS_REPLACED, Some(after.declared));
                 input.items.push(PlanItem::Replaced(deleted, replacement));
             }
             (deleted, after) => {
                 input.items.extend(deleted.map(PlanItem::Deleted));
                 let Some(after) = after else { return Ok(()) };
                 if let Some(why) = after.not_applied {
-                    let address = text::name(&self.address);
-                    let sentence = format!(
-                        "{}: {address} is not checked: Strimzi does not apply it while {why}",
-                        self.file
-                    );
-                    input.notes.push(PlanNote::new(&address, sentence));
+                    let why = format!("Strimzi does not apply it while {why}");
+                    let note = PlanNote::not_checked(self.file, &text::name(&self.address), &why);
+                    input.notes.push(note);
                     return Ok(());
                 }
                 let was = before.filter(|was| !self.action.deletes() || is_topic(was, &after.declared));

@@ -7,7 +7,7 @@ use tidemark_core::telemetry::text;
 use tidemark_operator::resource::cluster_manifest::CLUSTER_KIND;
 use tidemark_operator::resource::contents::ReadOptions;
 
-use self::change::{TerraformAction, TerraformChange};
+use self::change::{IS_REPLACED, TerraformAction, TerraformChange};
 use self::document::PlanDocument;
 use self::error::{ChangeError, DocumentError};
 use self::manifest::ManifestChange;
@@ -54,8 +54,7 @@ pub fn add(
         let count = changes.len();
         changes.retain(|change| change.action.changes());
         if let count @ 1.. = count - changes.len() {
-            let what = if count == 1 { "topic" } else { "topics" };
-            let name = format!("{count} other {what}");
+            let name = text::plural(count, "other topic");
             let sentence = format!("what {address} does to {name} of the plan is not checked");
             input.notes.push(PlanNote::new(&name, sentence));
         }
@@ -111,24 +110,19 @@ impl<'a> FoundChanges<'a> {
                 match TerraformChange::new(file, entry, resource, facts.provider) {
                     Ok(change) => self.topics.push(change),
                     Err(_) if !TerraformAction::parse(&entry.change.actions).changes() => {}
-                    Err(why) => {
-                        let message = format!("{address} is not planned: {why}");
-                        input.errors.push(ManifestError::new(file, 0, message));
-                    }
+                    Err(why) => input
+                        .errors
+                        .push(ManifestError::not_planned(file, 0, &address, why)),
                 }
             } else if let Some(manifest) = ManifestChange::from_entry(file, entry) {
                 manifest.add_to(options, input);
             } else if ManifestChange::changes_cluster(file, entry) {
-                let sentence = format!(
-                    "{file}: {address} is not checked: it changes a KafkaCluster, which may affect topics that the plan \
-                     does not change"
-                );
-                input.notes.push(PlanNote::new(&address, sentence));
+                let why = "it changes a KafkaCluster, which may affect topics that the plan does not change";
+                input.notes.push(PlanNote::not_checked(file, &address, why));
             } else if let Some(unchecked) = UncheckedResource::from_entry(entry, &facts) {
-                let sentence = format!("{file}: {address} is not checked: {}", unchecked.why);
                 input.notes.push(PlanNote {
                     is_about_defaults: unchecked.is_about_defaults,
-                    ..PlanNote::new(&address, sentence)
+                    ..PlanNote::not_checked(file, &address, &unchecked.why)
                 });
                 if unchecked.reaches_all_topics {
                     self.reaching_all_topics.push(address);
@@ -176,12 +170,8 @@ impl<'a> TerraformChanges<'a> {
             _ => TopicPresence::Expected,
         };
         let unchanged = |message: &str| {
-            let existing = change.existing(presence)?;
-            Ok::<_, ChangeError>(PlanItem::settled(
-                existing,
-                Outcome::Unchanged,
-                message.to_owned(),
-            ))
+            let existing = change.existing(presence);
+            existing.map(|existing| PlanItem::settled(existing, Outcome::Unchanged, message.to_owned()))
         };
         Ok(Some(match change.action {
             TerraformAction::Keep => unchanged("the plan does not change it")?,
@@ -217,12 +207,7 @@ impl<'a> TerraformChanges<'a> {
         change: &TerraformChange<'_>,
         topic: &str,
     ) -> Result<Option<TopicReplacement>, ChangeError> {
-        let mut replacement = TopicReplacement {
-            effect: TopicReplacement::COMES_BACK_EMPTY.to_owned(),
-            cause: "the plan replaces its resource".to_owned(),
-            created: None,
-            way_out: None,
-        };
+        let mut replacement = TopicReplacement::comes_back_empty(IS_REPLACED, None);
         let creator = self.created.get(topic).copied();
         if let Some(other) = creator.filter(|address| *address != change.address) {
             replacement.cause = format!("the plan creates it as {other}; a `moved` block would keep it");

@@ -97,11 +97,8 @@ fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
             format!("because spec.readers.onLoss is Allow: {}", list(impact, sentence)),
         ),
         _ => {
-            let (count, plural) = (
-                impact.readers_checked,
-                if impact.readers_checked == 1 { "" } else { "s" },
-            );
-            (allowed, format!("{count} reader{plural} checked, {no_loss}"))
+            let readers = text::plural(impact.readers_checked, "reader");
+            (allowed, format!("{readers} checked, {no_loss}"))
         }
     }
 }
