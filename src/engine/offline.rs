@@ -19,7 +19,7 @@ use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_broker::groups::config::GroupConfig;
 use tidemark_broker::groups::topics::TopicImage;
 use tidemark_core::contract::{DesiredTopic, PartitionConfig, ReadersPolicy, Verdict};
-use tidemark_core::decision::{Doubt, decide};
+use tidemark_core::decision::{UnknownFact, decide};
 use tidemark_core::names::collide;
 use tidemark_core::positions::{add_gone, forgotten_by_ignoring, recall_expired};
 use tidemark_core::reason::Reason;
@@ -294,12 +294,14 @@ impl AtRest {
         if let Some(why) = self.unreadable.doubt(record.id)
             && layers::might_lower_any(record.baseline(), proposed)
         {
-            facts.doubts.push(Doubt::Because(Reason::ReaderUnknown, why));
+            facts
+                .unknown
+                .push(UnknownFact::Because(Reason::ReaderUnknown, why));
         }
         let has_records = |partition| log(partition).is_none_or(|offsets| !offsets.is_empty());
         let adoption =
             record.doubt_about_adoption(proposed, &desired.readers, || readers.clone(), has_records);
-        facts.doubts.extend(adoption);
+        facts.unknown.extend(adoption);
         let mut verdict = decide(facts).verdict();
         record.describe(&mut verdict);
         if let Some(warning) = forgotten_by_ignoring(&with_ignored, &desired.readers) {

@@ -1,5 +1,5 @@
 //! The errors of a check.
-use tidemark_core::decision::Doubt;
+use tidemark_core::decision::UnknownFact;
 use tidemark_core::keys::InvalidValue;
 use tidemark_core::reason::Reason;
 use tidemark_kafka_client::{ClusterError, ClusterErrorKind};
@@ -43,7 +43,7 @@ fn until(error: &ClusterError) -> String {
 
 impl PlanError {
     /// The same as a doubt that blocks one topic, if the cluster answers and the trouble is that topic's alone.
-    pub(crate) fn doubt(&self) -> Option<Doubt> {
+    pub(crate) fn doubt(&self) -> Option<UnknownFact> {
         let (reason, why) = match self {
             Self::ReplicaUnreachable { .. } => (Reason::ReplicaOffline, self.to_string()),
             Self::Topic(_, error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => (
@@ -66,6 +66,6 @@ impl PlanError {
             }
             _ => return None,
         };
-        Some(Doubt::Because(reason, why))
+        Some(UnknownFact::Because(reason, why))
     }
 }

@@ -187,7 +187,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let id = self.state.metadata(topic).map(|found| format_id(found.id));
         let mut facts = Facts::without_readers(topic, action, policy);
         facts.topic_id = id.unwrap_or_default();
-        facts.doubts.push(doubt);
+        facts.unknown.push(doubt);
         Ok(verdict_on(&decide(facts), self.state))
     }
 

@@ -28,7 +28,7 @@ pub struct Facts {
     pub logs: LogFacts,
     pub readers: ReaderFacts,
     /// What keeps the storage from knowing who would lose what.
-    pub doubts: Vec<Doubt>,
+    pub unknown: Vec<UnknownFact>,
     /// What it has left out, or had to assume.
     pub unchecked: Vec<Unchecked>,
     /// Other steps that lead to the same end on this storage, should the action be blocked.
@@ -157,7 +157,7 @@ pub struct UnreadBytes {
 
 /// Why it is unknown what an action would delete, or who would lose it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Doubt {
+pub enum UnknownFact {
     /// These partitions are offline, or their settings cannot be read.
     Unreadable(Vec<i32>),
     /// The wall clock has jumped ahead.
@@ -200,7 +200,7 @@ impl Facts {
                 offsets_retention_ms: None,
                 remarks: Remarks::default(),
             },
-            doubts: Vec::new(),
+            unknown: Vec::new(),
             unchecked: Vec::new(),
             workaround: None,
         }

@@ -1,5 +1,5 @@
 //! What becomes of a plan while the file of `--readers` is invalid or unreadable.
-use super::{Action, Alteration, Doubt, Facts, decide};
+use super::{Action, Alteration, Facts, UnknownFact, decide};
 use crate::contract::{FollowedRules, Outcome, ReadersPolicy, SettingChange, Verdict};
 use crate::keys::effects::{is_deciding, keeps_as_long};
 
@@ -23,8 +23,8 @@ pub fn under_rules(rules: &FollowedRules, topic: &str, verdict: Verdict) -> Verd
     };
     let mut facts = Facts::without_readers(topic, action, &ReadersPolicy::default());
     facts
-        .doubts
-        .push(Doubt::Because(doubt.reason, doubt.message.clone()));
+        .unknown
+        .push(UnknownFact::Because(doubt.reason, doubt.message.clone()));
     Verdict {
         changes: verdict.changes,
         ..decide(facts).verdict()

@@ -123,7 +123,7 @@ fn row(rule: Rule) -> (fn(&mut Scene), [Cell; 3]) {
             [Blocks(Reason::BelowMinAge); 3],
         ),
         Rule::Unknown => (
-            |scene| scene.found = |facts| facts.doubts.push(Doubt::Unreadable(vec![1])),
+            |scene| scene.found = |facts| facts.unknown.push(UnknownFact::Unreadable(vec![1])),
             [Blocks(Reason::ReaderUnknown); 3],
         ),
         Rule::Compacted => (
@@ -141,7 +141,7 @@ fn row(rule: Rule) -> (fn(&mut Scene), [Cell; 3]) {
                     name: "job".to_owned(),
                     behind_at_most_ms: DAY_MS,
                 });
-                scene.found = |facts| facts.doubts.push(Doubt::Clock);
+                scene.found = |facts| facts.unknown.push(UnknownFact::Clock);
             },
             [Blocks(Reason::ClockInDoubt); 3],
         ),
@@ -301,7 +301,7 @@ fn under_min_age_a_clock_in_doubt_blocks_all_but_a_lower_limit_by_age() {
     let blocked_by = KINDS.map(|kind| {
         let mut scene = calm(kind);
         scene.policy.min_age_ms = Some(DAY_MS);
-        scene.found = |facts| facts.doubts.push(Doubt::Clock);
+        scene.found = |facts| facts.unknown.push(UnknownFact::Clock);
         scene.decide().blocked_by()
     });
     assert_eq!(blocked_by, [None, Some(Rule::Clock), Some(Rule::Clock)]);

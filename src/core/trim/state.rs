@@ -1,32 +1,15 @@
 //! The condition `TrimActive`, from what was found on each partition.
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::contract::{KeptBytes, ObservedTrim, PartitionTrim, ReaderKind, TrimPolicy};
+use crate::contract::{KeptBytes, NotApplied, ObservedTrim, PartitionTrim, ReaderKind, TrimPolicy};
 use crate::reason::Reason;
 use crate::suggestions::meant;
 use crate::telemetry::text;
 use crate::units::show_duration_ms;
 
-/// Why nothing of a topic is trimmed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TrimObstacle {
-    /// `Paused`, `ObserveOnly`, `NotAuthorized`, `ReadersIncomplete`, `ClockInDoubt` and the like.
-    pub reason: Reason,
-    /// Follows "nothing is trimmed: ". It has no figures that change.
-    pub cause: String,
-}
-
-impl TrimObstacle {
-    pub fn new(reason: Reason, cause: impl Into<String>) -> Self {
-        Self {
-            reason,
-            cause: cause.into(),
-        }
-    }
-
-    pub fn paused() -> Self {
-        Self::new(Reason::Paused, "the Topic is paused")
-    }
+/// Why nothing of a paused topic is trimmed.
+pub fn paused() -> NotApplied {
+    NotApplied::new(Reason::Paused, "the Topic is paused")
 }
 
 /// A counted reader on a partition.
@@ -53,14 +36,19 @@ pub struct PartitionFinding {
 }
 
 /// The state of trim on a topic. The caller adds what only it knows, such as `exact` and the times.
+///
+/// The message of an `obstacle` follows "nothing is trimmed: ", and has no figures that change.
 pub fn trim_state(
     policy: TrimPolicy,
-    obstacle: Option<&TrimObstacle>,
+    obstacle: Option<&NotApplied>,
     partitions: &[PartitionFinding],
 ) -> ObservedTrim {
     let readers = kept_by_reader(partitions);
     let (reason, message) = match obstacle {
-        Some(obstacle) => (obstacle.reason, format!("nothing is trimmed: {}", obstacle.cause)),
+        Some(obstacle) => (
+            obstacle.reason,
+            format!("nothing is trimmed: {}", obstacle.message),
+        ),
         None => condition(policy, &readers, partitions),
     };
     let kept = partitions.iter().map(|found| found.trim.kept_bytes);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemark_core::contract::{ClosestReader, Outcome, ReadersPolicy, SafeLimit};
-use tidemark_core::decision::{Doubt, ReaderFacts, decide};
+use tidemark_core::decision::{ReaderFacts, UnknownFact, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention;
 use tidemark_core::retention::{
@@ -191,7 +191,7 @@ impl Checker {
             with_view: &with_view,
         };
         let (mut facts, was_compacted) = change.facts(projections, stopped);
-        facts.doubts.extend(self.doubts(topic, proposal, unreadable));
+        facts.unknown.extend(self.unknown(topic, proposal, unreadable));
         describe_readers(&self.readers, topic, &mut facts.readers, now_ms);
         let (outcome, reason) = facts.ruling_on_readers();
         if outcome == Outcome::Applied {
@@ -229,13 +229,13 @@ impl Checker {
     }
 
     /// Returns what the check cannot know: positions that the state store may have lost, and unreadable partitions.
-    fn doubts(&self, topic: &TopicState, proposal: Proposal<'_>, unreadable: Vec<i32>) -> Vec<Doubt> {
+    fn unknown(&self, topic: &TopicState, proposal: Proposal<'_>, unreadable: Vec<i32>) -> Vec<UnknownFact> {
         let lost_state = self
             .state_check
             .doubt(topic.record.id)
             .filter(|_| proposal.might_lower_any(topic))
-            .map(|why| Doubt::Because(Reason::ReaderUnknown, why));
-        let unreadable = (!unreadable.is_empty()).then_some(Doubt::Unreadable(unreadable));
+            .map(|why| UnknownFact::Because(Reason::ReaderUnknown, why));
+        let unreadable = (!unreadable.is_empty()).then_some(UnknownFact::Unreadable(unreadable));
         lost_state.into_iter().chain(unreadable).collect()
     }
 

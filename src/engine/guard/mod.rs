@@ -47,7 +47,7 @@ use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_core::contract::{
     ChangeHistory, DesiredTopic, EventKind, NotApplied, Outcome, PlanQuery, ReadersPolicy, Verdict,
 };
-use tidemark_core::decision::{Doubt, decide};
+use tidemark_core::decision::{UnknownFact, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules::{self, Review};
 use tidemark_core::telemetry::failpoints::fail_point;
@@ -237,7 +237,7 @@ impl Guard {
         let mut evaluation = self.checker.check_from(at_ms, topic, proposal(change), policy);
         if let Some(doubt) = self.doubt_about_adoption(topic, proposal(change), policy) {
             let mut facts = evaluation.decision.into_facts();
-            facts.doubts.push(doubt);
+            facts.unknown.push(doubt);
             evaluation.decision = decide(facts);
         }
         fail_point("guard::checked");
@@ -260,7 +260,7 @@ impl Guard {
         topic: &TopicState,
         proposal: Proposal<'_>,
         policy: &ReadersPolicy,
-    ) -> Option<Doubt> {
+    ) -> Option<UnknownFact> {
         let has_records = |partition: i32| {
             let log = topic.log(partition);
             log.is_none_or(|log| log.log_start() < log.log_end())

@@ -7,7 +7,7 @@ use tidemark_core::contract::{
 use tidemark_core::decision::{TrimFacts, decide};
 use tidemark_core::max_age::{BlockedSettings, MIN_MAX_AGE_MS, MaxAgeCheck};
 use tidemark_core::retention::{PositionState, Reader, counted_readers};
-use tidemark_core::trim::{self, TrimObstacle};
+use tidemark_core::trim;
 use tidemark_core::units::show_duration_ms;
 use tidemark_log::fs::checkpoints::format_id;
 
@@ -111,7 +111,7 @@ impl Guard {
                     .map(|reader| Reader::declared(&reader.name, [PositionState::Assigned]))
                     .collect(),
             };
-            let paused = desired.paused.then(TrimObstacle::paused);
+            let paused = desired.paused.then(trim::paused);
             let survey = TrimSurvey {
                 policy: trim,
                 headroom_ms: checker.headroom_ms(policy),

@@ -1,9 +1,9 @@
 //! Trim as the logs and readers of a topic show it now. Status, plan and pass all ask here.
-use tidemark_core::contract::{ObservedTrim, TrimPolicy};
+use tidemark_core::contract::{NotApplied, ObservedTrim, TrimPolicy};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CountedReader, PassView, Role, Rules, SegmentProfile};
 use tidemark_core::settings::CleanupPolicy;
-use tidemark_core::trim::{PartitionFinding, TrimObstacle, TrimRule, TrimStall, trim_state};
+use tidemark_core::trim::{PartitionFinding, TrimRule, TrimStall, paused, trim_state};
 use tidemark_log::log_state::OffsetBounds;
 use tidemark_log::partition::PartitionLog;
 
@@ -43,13 +43,9 @@ pub(crate) fn least_position(
 }
 
 /// Why nothing of a topic is trimmed now, if so.
-pub(crate) fn obstacle_of(
-    topic: &TopicState,
-    state: &StateCheck,
-    clock: &ClockGuard,
-) -> Option<TrimObstacle> {
+pub(crate) fn obstacle_of(topic: &TopicState, state: &StateCheck, clock: &ClockGuard) -> Option<NotApplied> {
     if topic.record.paused {
-        return Some(TrimObstacle::paused());
+        return Some(paused());
     }
     // A Kafka client may have changed it, or the change to `delete` is blocked. Partitions without overrides
     // are alike.
@@ -61,11 +57,11 @@ pub(crate) fn obstacle_of(
     let mut logs = plain.map(|(_, log)| log).into_iter().chain(overridden);
     if logs.any(|log| log.settings().cleanup_policy != CleanupPolicy::DELETE) {
         let cause = "the cleanup.policy in force is not delete";
-        return Some(TrimObstacle::new(Reason::Invalid, cause));
+        return Some(NotApplied::new(Reason::Invalid, cause));
     }
     if topic.record.was_compacted {
         let cause = "the topic was compacted, and trim would delete the latest value of old keys";
-        return Some(TrimObstacle::new(Reason::CompactedData, cause));
+        return Some(NotApplied::new(Reason::CompactedData, cause));
     }
     doubt_about(Some(topic), state, clock)
 }
@@ -75,12 +71,12 @@ pub(crate) fn doubt_about(
     topic: Option<&TopicState>,
     state: &StateCheck,
     clock: &ClockGuard,
-) -> Option<TrimObstacle> {
+) -> Option<NotApplied> {
     if let Some(cause) = topic.and_then(|topic| state.doubt(topic.record.id)) {
-        return Some(TrimObstacle::new(Reason::ReadersIncomplete, cause));
+        return Some(NotApplied::new(Reason::ReadersIncomplete, cause));
     }
     let is_clock_in_doubt = clock.times_for_verdict().or_ms.is_some();
-    is_clock_in_doubt.then(|| TrimObstacle::new(Reason::ClockInDoubt, "the wall clock jumped"))
+    is_clock_in_doubt.then(|| NotApplied::new(Reason::ClockInDoubt, "the wall clock jumped"))
 }
 
 /// The question what a trim would do if the readers stayed where they are.
@@ -89,7 +85,7 @@ pub(crate) struct TrimSurvey<'a> {
     pub policy: TrimPolicy,
     pub headroom_ms: i64,
     pub readers: &'a [CountedReader],
-    pub obstacle: Option<TrimObstacle>,
+    pub obstacle: Option<NotApplied>,
     /// Wall time, ms.
     pub now_ms: i64,
 }

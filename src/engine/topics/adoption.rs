@@ -3,7 +3,7 @@
 //! Its settings and committed offsets stayed on Kafka. It may have been compacted, so no default may limit it. Groups
 //! may have unread records, so a limit needs a known reader or an accepted loss.
 use tidemark_core::contract::{OnLoss, ReadersPolicy, WhenNone};
-use tidemark_core::decision::Doubt;
+use tidemark_core::decision::UnknownFact;
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{Reader, counted_readers, has_known_reader};
@@ -76,7 +76,7 @@ impl TopicRecord {
         policy: &ReadersPolicy,
         readers: impl FnOnce() -> Vec<Reader>,
         has_records: impl Fn(i32) -> bool,
-    ) -> Option<Doubt> {
+    ) -> Option<UnknownFact> {
         let is_lowered = |partition: i32| {
             rules(self.baseline(), partition).is_lowered_by(&rules(proposed, partition))
                 && has_records(partition)
@@ -91,6 +91,6 @@ impl TopicRecord {
         };
         let counted = counted_readers(readers(), &policy);
         let is_known = has_known_reader(counted.iter().map(|one| (&one.reader, one.required)), &policy);
-        (!is_known).then(|| Doubt::Because(Reason::NoReadersKnown, READERS_UNKNOWN.to_owned()))
+        (!is_known).then(|| UnknownFact::Because(Reason::NoReadersKnown, READERS_UNKNOWN.to_owned()))
     }
 }

@@ -8,7 +8,7 @@ use tidemark_core::contract::{
     Outcome, ReaderKind, ReadersPolicy, Remedy, SafeLimit, SettingChange, Warning,
 };
 use tidemark_core::decision::{
-    Action, Alteration, Doubt, Facts, KeyLoss, NOT_ATOMIC, ReaderFacts, Unchecked, UnreadBytes,
+    Action, Alteration, Facts, KeyLoss, NOT_ATOMIC, ReaderFacts, Unchecked, UnknownFact, UnreadBytes,
     WITHOUT_COMMITS,
 };
 use tidemark_core::keys::effects::{KeyEffect, effect};
@@ -163,7 +163,9 @@ impl ObservedChange<'_> {
             "a reader may be missing from the list of groups: {}",
             causes.join("; ")
         );
-        facts.doubts.push(Doubt::Because(Reason::ReadersIncomplete, why));
+        facts
+            .unknown
+            .push(UnknownFact::Because(Reason::ReadersIncomplete, why));
         Some(facts)
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
 use tidemark_core::contract::{DeclaredReader, ReaderKind, ReadersPolicy, Remedy, WhenNone};
-use tidemark_core::decision::{Doubt, Facts, Unchecked, for_forgotten_groups};
+use tidemark_core::decision::{Facts, Unchecked, UnknownFact, for_forgotten_groups};
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::positions::SkippedOffsets;
 use tidemark_core::reason::Reason;
@@ -141,8 +141,8 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         if facts.readers.impact.losses.is_empty() {
             let why = Box::pin(self.describe_stranded(&counted, &partitions)).await?;
             facts
-                .doubts
-                .extend(why.map(|why| Doubt::Because(Reason::SlowReader, why)));
+                .unknown
+                .extend(why.map(|why| UnknownFact::Because(Reason::SlowReader, why)));
         }
         let (topic, found) = (self.observed.topic, &mut facts.readers);
         for risk in &mut found.impact.at_risk {

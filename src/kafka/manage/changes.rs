@@ -14,13 +14,13 @@ use tidemark_core::write_intent::WriteIntent;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::blockers::LoweringBasis;
 use super::clamp::clamp;
 use super::cluster::Cluster;
 use super::decide::{
     ChangeAction, DeclaredChange, DeclaredSettings, decide_change, history, is_clamped, recognise_clamp,
     record_outcome,
 };
-use super::objections::LoweringBasis;
 use super::queue::LoweringQueue;
 use super::{describe, drift, history};
 use crate::apply::change::Changed;
@@ -414,7 +414,7 @@ impl Changes<'_> {
                 return Ok(verdict);
             }
         }
-        if let Some(why) = LoweringBasis::new(self.cluster, record, intent).objection() {
+        if let Some(why) = LoweringBasis::new(self.cluster, record, intent).blocker() {
             let change = describe(&intent.before, &intent.after);
             let message = format!("{topic}: {change} blocked: {}", why.message);
             return Ok(Verdict::blocked(why.reason, message));

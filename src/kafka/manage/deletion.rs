@@ -4,7 +4,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{
     ChangeHistory, DeleteTopic, EventKind, NotApplied, Outcome, OwnedTopic, ProblemCode, Verdict,
 };
-use tidemark_core::decision::{Doubt, decide};
+use tidemark_core::decision::{UnknownFact, decide};
 use tidemark_core::deletion::{describe_delay, describe_pending};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::counted_readers;
@@ -109,7 +109,9 @@ pub(super) async fn delete(
         sets_back: false,
     });
     let mut facts = Box::pin(gather(cluster.client(), &state, change, &policy, now_ms)).await?;
-    facts.doubts.extend((!is_clock_trusted).then_some(Doubt::Clock));
+    facts
+        .unknown
+        .extend((!is_clock_trusted).then_some(UnknownFact::Clock));
     let decision = decide(facts);
     let mut verdict = verdict_on(&decision, &state);
     if request.dry_run {

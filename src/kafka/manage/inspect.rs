@@ -17,8 +17,8 @@ use tidemark_core::survey::{ReaderSurvey, Survey, SurveyPage, SurveyQuery, Topic
 use tokio::sync::Mutex;
 
 use super::Manager;
+use super::blockers::held_back;
 use super::declarations::PolledTopics;
-use super::objections::held_back;
 use super::observed::{Sizes, observed};
 use crate::observe::snapshot::Snapshot;
 use crate::planned::{KnownSpec, TopicPlanner};

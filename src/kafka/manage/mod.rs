@@ -10,7 +10,7 @@
 //! | the public face | `storage` |
 //! | the parts, and the calls of a reconciliation | `reconcile` |
 //! | what all jobs share: who declares a topic, which Topics are valid, the mode, events | `cluster`, `declarations`, `confirmations`, `mode`, `events` |
-//! | changes of settings, their queue, clamps, what stops them late | `changes`, `queue`, `clamp`, `objections` |
+//! | changes of settings, their queue, clamps, what stops them late | `changes`, `queue`, `clamp`, `blockers` |
 //! | deletion | `deletion` |
 //! | what others have changed | `drift` |
 //! | trim and `maxAge` | `trimming`, over `trimmer` and `age_watch` |
@@ -22,6 +22,7 @@
 //! | one change or one trim, for `tidemark apply` | `once` |
 //! | questions that must leave no trace, for the webhook | `topic_copy` |
 mod age_watch;
+mod blockers;
 mod changes;
 mod clamp;
 mod cluster;
@@ -36,7 +37,6 @@ mod exporter;
 mod history;
 mod inspect;
 mod mode;
-mod objections;
 mod observed;
 mod observer;
 pub mod once;

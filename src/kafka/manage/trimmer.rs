@@ -4,12 +4,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::{MappedMutexGuard, Mutex};
-use tidemark_core::contract::{ObservedTrim, ReaderKind};
+use tidemark_core::contract::{NotApplied, ObservedTrim, ReaderKind};
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_MS};
 use tidemark_core::reason::Reason;
 use tidemark_core::survey::{Survey, TopicSurvey};
 use tidemark_core::telemetry::clock::Clock;
-use tidemark_core::trim::{TrimObstacle, TrimRecord, trim_state};
+use tidemark_core::trim::{TrimRecord, trim_state};
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, TopicPartition};
 
 use crate::ages::TopicAgeSettings;
@@ -238,14 +238,14 @@ impl Trimmer {
     }
 
     /// What stands in the way, as far as a poll shows.
-    fn obstacle(&self, readers: &TrimReaders<'_>) -> Option<TrimObstacle> {
+    fn obstacle(&self, readers: &TrimReaders<'_>) -> Option<NotApplied> {
         let clock = || {
             let cause =
                 "the wall clock jumped ahead; trim goes on when it is back or confirmed, or after an hour";
             self.clock
                 .lock()
                 .doubted_until_ms()
-                .map(|_| TrimObstacle::new(Reason::ClockInDoubt, cause))
+                .map(|_| NotApplied::new(Reason::ClockInDoubt, cause))
         };
         let of_manager = readers.trimmed.terms.obstacle.clone();
         of_manager

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use tidemark_core::contract::{EventKind, ObservedTopic, Owner};
-use tidemark_core::decision::{Doubt, decide};
+use tidemark_core::contract::{EventKind, NotApplied, ObservedTopic, Owner};
+use tidemark_core::decision::{UnknownFact, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::survey::Survey;
 use tidemark_core::telemetry::clock::millis;
-use tidemark_core::trim::{TrimObstacle, TrimSums};
+use tidemark_core::trim::{TrimSums, paused};
 use tokio::time::Instant;
 
 use super::age_watch::AgeWatch;
@@ -110,7 +110,7 @@ impl TrimController<'_> {
             }
         };
         if let Some(why) = self.cluster.mode.why_unchanged() {
-            declared.terms.obstacle = Some(TrimObstacle::new(Reason::ObserveOnly, why));
+            declared.terms.obstacle = Some(NotApplied::new(Reason::ObserveOnly, why));
         }
         let (policy, now_ms) = (&declared.readers, self.cluster.now_ms());
         declared.arrived = self.cluster.states().read(topic, |state| {
@@ -119,22 +119,22 @@ impl TrimController<'_> {
         Some(declared)
     }
 
-    fn obstacle_of_owner(&self, topic: &str, owner: &Owner, record: &TopicRecord) -> Option<TrimObstacle> {
+    fn obstacle_of_owner(&self, topic: &str, owner: &Owner, record: &TopicRecord) -> Option<NotApplied> {
         if record.paused || self.cluster.is_paused(topic) {
-            return Some(TrimObstacle::paused());
+            return Some(paused());
         }
         if let Some(competitor) = self.cluster.competitor(topic) {
             let cause = competitor.verdict(topic).message;
-            return Some(TrimObstacle::new(Reason::Conflict, cause));
+            return Some(NotApplied::new(Reason::Conflict, cause));
         }
         if record.remembered.was_compacted {
             let cause = "the topic was compacted, and trim would delete the latest value of old keys; only \
                          spec.readers.onLoss: Allow starts it";
-            return Some(TrimObstacle::new(Reason::CompactedData, cause));
+            return Some(NotApplied::new(Reason::CompactedData, cause));
         }
         let cause = "its Topic has not been applied as it is now, or is being deleted";
         (!self.cluster.is_read_only() && !self.cluster.confirmed.confirms_trim(topic, owner, record))
-            .then(|| TrimObstacle::new(Reason::Progressing, cause))
+            .then(|| NotApplied::new(Reason::Progressing, cause))
     }
 
     pub(crate) fn trimmed_topics(&self, topics: &PolledTopics) -> TrimmedTopics {
@@ -292,8 +292,8 @@ impl TrimController<'_> {
             };
             let mut facts = declared.facts(&now.state, &topic, &below);
             facts
-                .doubts
-                .extend((!self.cluster.trusts_clock(&now.state)).then_some(Doubt::Clock));
+                .unknown
+                .extend((!self.cluster.trusts_clock(&now.state)).then_some(UnknownFact::Clock));
             match Permit::trim(&decide(facts), &evidence) {
                 Ok(permit) => permits.push(permit),
                 Err(why) => tracing::debug!(%topic, why = why.message, "a round of trim is put off"),

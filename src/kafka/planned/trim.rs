@@ -2,10 +2,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tidemark_core::contract::{DesiredTopic, EffectiveValue, ObservedTrim, Outcome, ValueSource, Verdict};
+use tidemark_core::contract::{
+    DesiredTopic, EffectiveValue, NotApplied, ObservedTrim, Outcome, ValueSource, Verdict,
+};
 use tidemark_core::decision::{WITHOUT_COMMITS, decide};
 use tidemark_core::reason::Reason;
-use tidemark_core::trim::{TrimObstacle, trim_state};
+use tidemark_core::trim::trim_state;
 use tidemark_kafka_client::{ChangeRequest, ClusterClient, ClusterError, TopicPartition};
 use tidemark_protocol::admin::ConfigEdit;
 
@@ -86,11 +88,11 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             );
         }
         if let Some(error) = self.lacking(ChangeRequest::DeleteRecords).await {
-            trimmed.terms.obstacle = Some(TrimObstacle::new(Reason::Unsupported, error.to_string()));
+            trimmed.terms.obstacle = Some(NotApplied::new(Reason::Unsupported, error.to_string()));
         }
         let trim = match trimmed.refused_by(settings.as_ref()) {
             Some(refusal) if refusal.reason == Reason::Invalid && !is_blocked => {
-                verdict.refuse(Reason::Invalid, format!("{topic}: {}", refusal.cause));
+                verdict.refuse(Reason::Invalid, format!("{topic}: {}", refusal.message));
                 return Ok(());
             }
             Some(refusal) => trim_state(policy, Some(&refusal), &[]),
@@ -111,7 +113,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             ))
             .await;
             // The plan's own trim says what is in doubt.
-            facts.doubts.clear();
+            facts.unknown.clear();
             decide(facts).add_warnings_to(verdict);
             for unchecked in self.state.groups.unchecked().chain([WITHOUT_COMMITS]) {
                 verdict.add_not_checked(unchecked);

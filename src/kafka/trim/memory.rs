@@ -1,12 +1,12 @@
 //! What is remembered of a trimmed topic from poll to poll. None of it is stored: after a start, trim waits for
 //! one headroom.
 
-use tidemark_core::contract::{ObservedTrim, ReadersPolicy, TrimPolicy};
+use tidemark_core::contract::{NotApplied, ObservedTrim, ReadersPolicy, TrimPolicy};
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::LogEnds;
 use tidemark_core::sorted_map::SortedMap;
 use tidemark_core::telemetry::clock::{Clock, millis};
-use tidemark_core::trim::{PartitionFinding, PositionWindow, TrimObstacle, trim_state};
+use tidemark_core::trim::{PartitionFinding, PositionWindow, trim_state};
 use tidemark_kafka_client::ClusterError;
 
 use super::examine::ExaminedPartition;
@@ -238,7 +238,7 @@ impl TrimMemory {
     }
 
     /// The condition `TrimActive`, apart from failures.
-    pub fn state(&self, readers: &TrimReaders<'_>, obstacle: Option<&TrimObstacle>) -> ObservedTrim {
+    pub fn state(&self, readers: &TrimReaders<'_>, obstacle: Option<&NotApplied>) -> ObservedTrim {
         let trimmed = readers.trimmed;
         let mut report = trim_state(trimmed.policy, obstacle, &self.findings(readers));
         report.hint_at_misspellings(&trimmed.readers, || {
@@ -259,7 +259,7 @@ impl TrimMemory {
     }
 
     /// The condition `TrimActive`.
-    pub fn report(&self, readers: &TrimReaders<'_>, obstacle: Option<TrimObstacle>) -> ObservedTrim {
+    pub fn report(&self, readers: &TrimReaders<'_>, obstacle: Option<NotApplied>) -> ObservedTrim {
         let trimmed = readers.trimmed;
         let obstacle = obstacle.or_else(|| match &self.settings {
             Some(settings) => trimmed.refused_by(settings.as_ref()),
@@ -290,8 +290,8 @@ impl TrimMemory {
 }
 
 /// The obstacle of a topic that has had no round.
-pub(crate) fn not_begun() -> TrimObstacle {
-    TrimObstacle::new(
+pub(crate) fn not_begun() -> NotApplied {
+    NotApplied::new(
         Reason::Progressing,
         "trim begins with the next poll of the cluster",
     )

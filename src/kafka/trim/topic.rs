@@ -2,13 +2,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tidemark_core::contract::{PartitionTrim, ReaderKind, ReadersPolicy, TrimPolicy};
-use tidemark_core::decision::{Doubt, Facts, PartitionCut, TrimFacts};
+use tidemark_core::contract::{NotApplied, PartitionTrim, ReaderKind, ReadersPolicy, TrimPolicy};
+use tidemark_core::decision::{Facts, PartitionCut, TrimFacts, UnknownFact};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CLOCK_TOLERANCE_MS, CountedReader, PositionState, Reader, counted_readers};
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::text;
-use tidemark_core::trim::{self, PartitionFinding, ReaderFinding, TrimObstacle};
+use tidemark_core::trim::{self, PartitionFinding, ReaderFinding};
 use tidemark_kafka_client::{ClusterError, TopicPartition};
 use tidemark_log::fs::checkpoints::format_id;
 
@@ -32,7 +32,7 @@ pub struct TrimmedTopic {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TrimTerms {
     /// Why nothing may be deleted, such as a pause.
-    pub obstacle: Option<TrimObstacle>,
+    pub obstacle: Option<NotApplied>,
     /// The id that the resource has recorded for its topic.
     pub recorded_id: Option<String>,
     /// A `retention.ms` that another operator is about to apply.
@@ -100,10 +100,10 @@ impl TrimmedTopic {
         facts.readers.restores_table |= state.groups.is_table_source(topic);
         let obstacle = self.terms.obstacle.iter();
         facts
-            .doubts
-            .extend(obstacle.map(|obstacle| Doubt::Because(obstacle.reason, obstacle.cause.clone())));
+            .unknown
+            .extend(obstacle.map(|obstacle| UnknownFact::Because(obstacle.reason, obstacle.message.clone())));
         if !state.groups.incomplete.is_empty() {
-            facts.doubts.push(Doubt::Because(
+            facts.unknown.push(UnknownFact::Because(
                 Reason::ReadersIncomplete,
                 "readers may be missing".to_owned(),
             ));
@@ -159,10 +159,10 @@ impl TrimmedTopic {
     pub(crate) fn refused_by(
         &self,
         settings: Result<&TopicAgeSettings, &ClusterError>,
-    ) -> Option<TrimObstacle> {
+    ) -> Option<NotApplied> {
         let unknown = |whose: &str, error: &ClusterError| {
             let cause = format!("the settings of {whose} cannot be read: {error}");
-            Some(TrimObstacle::new(error.reason(), cause))
+            Some(NotApplied::new(error.reason(), cause))
         };
         let settings = match settings {
             Ok(settings) => settings,
@@ -178,7 +178,7 @@ impl TrimmedTopic {
             .err()
         });
         if let Some(invalid) = invalid.or(trim::check_min_age(self.policy, &self.readers).err()) {
-            return Some(TrimObstacle::new(Reason::Invalid, invalid.to_string()));
+            return Some(NotApplied::new(Reason::Invalid, invalid.to_string()));
         }
         let (broker, error) = settings.silent.as_ref().filter(|_| settings.inherits_retention)?;
         unknown(
@@ -246,7 +246,7 @@ impl<'a> TrimReaders<'a> {
     }
 
     /// Why the topic may be another one than the resource means.
-    pub(crate) fn identity_obstacle(&self) -> Option<TrimObstacle> {
+    pub(crate) fn identity_obstacle(&self) -> Option<NotApplied> {
         let (reason, cause) = match self.state.topics.get(self.topic) {
             None => (
                 Reason::Progressing,
@@ -273,12 +273,12 @@ impl<'a> TrimReaders<'a> {
                 (Reason::IdentityMismatch, cause)
             }
         };
-        Some(TrimObstacle::new(reason, cause))
+        Some(NotApplied::new(reason, cause))
     }
 
     /// Why a reader may be missing.
-    pub fn incomplete(&self) -> Option<TrimObstacle> {
-        let incomplete = |cause: String| Some(TrimObstacle::new(Reason::ReadersIncomplete, cause));
+    pub fn incomplete(&self) -> Option<NotApplied> {
+        let incomplete = |cause: String| Some(NotApplied::new(Reason::ReadersIncomplete, cause));
         if let Some(why) = self.state.groups.incomplete.first() {
             return incomplete(format!("readers may be missing: {why}"));
         }

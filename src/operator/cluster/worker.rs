@@ -10,7 +10,6 @@ use tidemark_core::contract::{EngineEvent, EventKind, NotApplied};
 use tidemark_core::keys::Unit;
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::Storage as _;
-use tidemark_core::trim::TrimObstacle;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::TopicRecords;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
@@ -273,7 +272,7 @@ impl Worker {
         match guarded {
             Some(guarded) => self.declarations.watched = guarded.watched.clone(),
             None => {
-                let obstacle = TrimObstacle::new(Reason::Progressing, "the KafkaTopics cannot be listed");
+                let obstacle = NotApplied::new(Reason::Progressing, "the KafkaTopics cannot be listed");
                 for watched in self.declarations.watched.values_mut() {
                     watched.trim.obstacle = Some(obstacle.clone());
                 }

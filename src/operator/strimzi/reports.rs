@@ -3,10 +3,10 @@
 
 use kube::ResourceExt as _;
 use kube::api::DynamicObject;
+use tidemark_core::contract::NotApplied;
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
-use tidemark_core::trim::TrimObstacle;
 
 use crate::backend::kafka::{TrimAndMaxAge, TrimTerms, WatchedTopic};
 use crate::events::TopicEvent;
@@ -34,18 +34,18 @@ pub(crate) fn declare(
 ) {
     let (handling, desired) = (&read.handling, &read.desired);
     let obstacle = if is_shared {
-        Some(TrimObstacle::new(
+        Some(NotApplied::new(
             Reason::Conflict,
             "several KafkaTopics name this topic; delete all but one",
         ))
     } else if has_unreadable_memory(object) {
-        Some(TrimObstacle::new(Reason::ReadersIncomplete, unreadable_memory()))
+        Some(NotApplied::new(Reason::ReadersIncomplete, unreadable_memory()))
     } else if object
         .annotations()
         .get(PAUSED_ANNOTATION)
         .is_some_and(|paused| paused == "true")
     {
-        Some(TrimObstacle::new(
+        Some(NotApplied::new(
             Reason::Paused,
             format!("it is paused by {PAUSED_ANNOTATION}"),
         ))
@@ -55,9 +55,7 @@ pub(crate) fn declare(
         } else {
             Reason::Immutable
         };
-        handling
-            .why_not_applied()
-            .map(|why| TrimObstacle::new(reason, why))
+        handling.why_not_applied().map(|why| NotApplied::new(reason, why))
     };
     let is_held = Pause::from_annotations(object.annotations()) == Pause::Hold;
     let retention_ms = desired

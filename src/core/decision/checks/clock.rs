@@ -1,7 +1,7 @@
 //! A clock that is ahead makes records look older than they are.
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::subject::subject;
-use crate::decision::{Action, Doubt, Facts};
+use crate::decision::{Action, Facts, UnknownFact};
 use crate::keys::RETENTION_MS;
 use crate::reason::Reason;
 
@@ -15,6 +15,6 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
         Action::Alter(change) if change.edits.keys().eq([RETENTION_MS]) => !facts.policy.declared.is_empty(),
         _ => facts.policy.goes_by_age(),
     };
-    (facts.doubts.contains(&Doubt::Clock) && needs_clock)
+    (facts.unknown.contains(&UnknownFact::Clock) && needs_clock)
         .then(|| Finding::blocks(Reason::ClockInDoubt, &subject(facts), CAUSE))
 }

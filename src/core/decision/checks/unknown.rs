@@ -2,14 +2,14 @@
 use crate::contract::Outcome;
 use crate::decision::finding::{Finding, Findings};
 use crate::decision::subject::subject;
-use crate::decision::{Doubt, Facts};
+use crate::decision::{Facts, UnknownFact};
 use crate::reason::Reason;
 
 pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
-    facts.doubts.iter().find_map(|doubt| match doubt {
-        Doubt::Because(reason, why) => Some(Finding::blocks(*reason, &subject(facts), why)),
-        Doubt::Unreadable(partitions) => Some(unreadable(facts, partitions)),
-        Doubt::Clock => None,
+    facts.unknown.iter().find_map(|doubt| match doubt {
+        UnknownFact::Because(reason, why) => Some(Finding::blocks(*reason, &subject(facts), why)),
+        UnknownFact::Unreadable(partitions) => Some(unreadable(facts, partitions)),
+        UnknownFact::Clock => None,
     })
 }
 

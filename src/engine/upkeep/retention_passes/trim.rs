@@ -9,13 +9,13 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidemark_broker::groups::commit_lock::CommitLock;
-use tidemark_core::contract::{EventKind, ObservedTrim, TrimPolicy};
+use tidemark_core::contract::{EventKind, NotApplied, ObservedTrim, TrimPolicy};
 use tidemark_core::decision::{PartitionCut, TrimFacts, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{CountedReader, Rules, SegmentProfile};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::metrics::Metrics;
-use tidemark_core::trim::{DELETION_REASON, PositionWindow, TrimObstacle, TrimRecord, TrimSums};
+use tidemark_core::trim::{DELETION_REASON, PositionWindow, TrimRecord, TrimSums};
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::phase::Phase;
@@ -303,7 +303,7 @@ impl Trimmer {
         millis(self.config.clock.monotonic())
     }
 
-    fn obstacle(&self, topic: &TopicState) -> Option<TrimObstacle> {
+    fn obstacle(&self, topic: &TopicState) -> Option<NotApplied> {
         obstacle_of(topic, &self.state_check, &self.clock_guard)
     }
 

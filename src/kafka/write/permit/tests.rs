@@ -1,5 +1,5 @@
 use tidemark_core::contract::{Outcome, ReadersPolicy, TrimPolicy};
-use tidemark_core::decision::{Doubt, Facts, decide};
+use tidemark_core::decision::{Facts, UnknownFact, decide};
 use tidemark_core::retention::check_readers;
 use uuid::Uuid;
 
@@ -27,9 +27,9 @@ fn obstacle(
     let policy = ReadersPolicy::default();
     let impact = check_readers(&[], &[], &policy, &mut |_, _| None).on("orders");
     let mut facts = Facts::new(format_id(topic_id), action, &policy, impact);
-    let doubt = Doubt::Because(Reason::ReadersIncomplete, String::new());
+    let doubt = UnknownFact::Because(Reason::ReadersIncomplete, String::new());
     facts
-        .doubts
+        .unknown
         .extend((outcome == Outcome::Refused).then_some(doubt));
     Permit::delete_topic(&decide(facts), &seen(), evidence).err()
 }

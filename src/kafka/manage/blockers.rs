@@ -1,6 +1,6 @@
 //! What stops a lowering that the guard allows: the check has gone by a declaration or a clock that is out of date.
 use tidemark_core::contract::{NotApplied, Owner, PendingChange, ReadersPolicy, Verdict};
-use tidemark_core::decision::{Action, Alteration, Doubt, Facts, decide};
+use tidemark_core::decision::{Action, Alteration, Facts, UnknownFact, decide};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::write_intent::WriteIntent;
@@ -33,21 +33,21 @@ impl<'a> LoweringBasis<'a> {
     }
 
     /// Why the lowering must not go in now.
-    pub(crate) fn objection(&self) -> Option<NotApplied> {
-        let mut doubts = Vec::new();
+    pub(crate) fn blocker(&self) -> Option<NotApplied> {
+        let mut unknown = Vec::new();
         if self
             .owner
             .as_ref()
             .is_some_and(|owner| !self.cluster.confirmed.declares(owner, &self.readers))
         {
             let why = "its Topic has not been applied as it is now, or is being deleted";
-            doubts.push(Doubt::Because(Reason::Progressing, why.to_owned()));
+            unknown.push(UnknownFact::Because(Reason::Progressing, why.to_owned()));
         }
         let period = self.cluster.watched_clock().trusted_period();
-        doubts.extend((period.is_none() || period != self.began_in).then_some(Doubt::Clock));
+        unknown.extend((period.is_none() || period != self.began_in).then_some(UnknownFact::Clock));
         let action = Action::Alter(Alteration::between(&self.change.before, &self.change.after));
         let decision = decide(Facts {
-            doubts,
+            unknown,
             ..Facts::without_readers("", action, &self.readers)
         });
         (!decision.is_allowed())
@@ -58,7 +58,7 @@ impl<'a> LoweringBasis<'a> {
 impl Authority for LoweringBasis<'_> {
     fn write_conditions(&self, topic: &str) -> WriteConditions {
         WriteConditions {
-            against_lowering: self.objection(),
+            against_lowering: self.blocker(),
             ..self.cluster.write_conditions(topic)
         }
     }
