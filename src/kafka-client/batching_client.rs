@@ -238,8 +238,7 @@ impl ClusterClient for BatchingClient {
             -> Result<Answers<Arc<str>, TopicMetadata>, ClusterError>;
         fn log_volumes(broker: i32) -> Result<Answers<String, LogDirectory>, ClusterError>;
         fn list_groups(broker: i32) -> Result<Vec<GroupListing>, ClusterError>;
-        fn load_groups(coordinators: &Coordinators, listed: &[(i32, GroupListing)])
-            -> Result<bool, ClusterError>;
+        fn load_groups(coordinators: &Coordinators) -> Result<(), ClusterError>;
         fn describe_groups(groups: &BTreeMap<Arc<str>, GroupType>) -> Answers<Arc<str>, GroupDescription>;
         fn committed_offsets(groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Positions>;
         fn commits(groups: &BTreeSet<Arc<str>>) -> Answers<Arc<str>, Commits>;

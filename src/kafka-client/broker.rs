@@ -1,5 +1,4 @@
 //! One broker and the connections to it.
-use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -30,6 +29,7 @@ const CONNECT: Duration = Duration::from_secs(10);
 const MAX_IN_FLIGHT: usize = 100;
 
 /// A broker. Requests go one after the other over a connection, which is made when it is needed.
+#[derive(Debug, Default)]
 pub(super) struct BrokerClient {
     /// `host:port`.
     pub address: String,
@@ -46,23 +46,13 @@ pub(super) struct BrokerClient {
     pub change_timed_out_at: parking_lot::Mutex<Option<Instant>>,
 }
 
-impl fmt::Debug for BrokerClient {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "Broker({})", self.address)
-    }
-}
-
 impl BrokerClient {
     /// Does not connect yet.
     pub fn new(address: String, id: Option<i32>) -> Self {
         Self {
             address,
             id,
-            connection: Mutex::default(),
-            fetch_connection: Mutex::default(),
-            size_connection: Mutex::default(),
-            has_connected: AtomicBool::new(false),
-            change_timed_out_at: parking_lot::Mutex::default(),
+            ..Self::default()
         }
     }
 

@@ -44,7 +44,7 @@ dyn_client! {
     async fn settings(broker: i32, resources: &'a [ConfigResource], keys: &'a [&'a str])
         -> Response<Vec<Response<Vec<Setting>>>>;
     async fn list_groups(broker: i32) -> Response<Vec<GroupListing>>;
-    async fn load_groups(coordinators: &'a Coordinators, listed: &'a [(i32, GroupListing)]) -> Response<bool>;
+    async fn load_groups(coordinators: &'a Coordinators) -> Response<()>;
     async fn describe_groups(groups: &'a BTreeMap<Arc<str>, GroupType>) -> Answers<Arc<str>, GroupDescription>;
     async fn committed_offsets(groups: &'a Names) -> Answers<Arc<str>, Positions>;
     async fn commits(groups: &'a Names) -> Answers<Arc<str>, Commits>;

@@ -327,13 +327,9 @@ impl ClusterClient for KafkaClient {
         !self.routing.lacks_stable_reads.load(Ordering::Relaxed)
     }
 
-    async fn load_groups(
-        &self,
-        coordinators: &Coordinators,
-        listed: &[(i32, GroupListing)],
-    ) -> Result<bool, ClusterError> {
+    async fn load_groups(&self, coordinators: &Coordinators) -> Result<(), ClusterError> {
         let read_stable = |groups| loaded::read_stable(&self.routing, coordinators, groups);
-        self.loaded.pass(coordinators, listed, read_stable).await
+        self.loaded.pass(coordinators, read_stable).await
     }
 
     async fn describe_groups(

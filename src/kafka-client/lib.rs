@@ -161,13 +161,11 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
     /// none, or report earlier commits, without an error.
     fn has_loaded_groups(&self, coordinators: &Coordinators) -> bool;
 
-    /// Waits for a moment until they do. The coordinators of the groups in `listed`, each with its broker, are
-    /// taken on trust; a poll names none. Returns whether any coordinator was asked.
+    /// Waits for a moment until they do.
     fn load_groups(
         &self,
         coordinators: &Coordinators,
-        listed: &[(i32, GroupListing)],
-    ) -> impl Future<Output = Result<bool, ClusterError>> + Send;
+    ) -> impl Future<Output = Result<(), ClusterError>> + Send;
 
     /// Whether the coordinators could be asked for a stable read, as those of Apache Kafka can.
     fn has_stable_reads(&self) -> bool {

@@ -18,7 +18,7 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::commits::Consistency;
 use super::routing::{Routing, answer_each, metadata_request};
-use super::{Answers, ClusterError, ClusterErrorKind, Commits, GroupListing, NeededAcl, commits};
+use super::{Answers, ClusterError, ClusterErrorKind, Commits, NeededAcl, commits};
 
 /// The topic whose partitions divide the groups among the brokers.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -40,20 +40,17 @@ impl Loaded {
         *self.0.lock() == *coordinators
     }
 
-    /// Passes the barrier, and returns whether that took a request. `read_stable` makes a stable `OffsetFetch` for some
-    /// groups, each given with its partition of `__consumer_offsets`.
+    /// Passes the barrier. `read_stable` makes a stable `OffsetFetch` for some groups, each
+    /// given with its partition of `__consumer_offsets`.
     ///
     /// # Errors
     /// When a coordinator does not show that its reads are current.
     pub async fn pass<T, F: Future<Output = Answers<Arc<str>, T>>>(
         &self,
         coordinators: &Coordinators,
-        listed: &[(i32, GroupListing)],
         read_stable: impl FnOnce(BTreeMap<Arc<str>, i32>) -> F,
-    ) -> Result<bool, ClusterError> {
-        let listed = listed.iter().map(|(broker, group)| (*broker, &*group.id));
-        let missing = probes(coordinators, listed)?;
-        let has_asked = !missing.is_empty();
+    ) -> Result<(), ClusterError> {
+        let missing = probes(coordinators)?;
         if !Defence::Barrier.is_removed() {
             for (group, answer) in read_stable(missing.clone()).await {
                 let partition = missing.get(&group).copied().unwrap_or_default();
@@ -61,7 +58,7 @@ impl Loaded {
             }
         }
         self.0.lock().clone_from(coordinators);
-        Ok(has_asked)
+        Ok(())
     }
 }
 
@@ -124,23 +121,9 @@ fn stalled(error: ClusterError, coordinators: &Coordinators, partition: i32, gro
     }
 }
 
-/// The partitions of which their leader has `listed` no group, each by the name of a group that would be in
-/// it.
-fn probes<'a>(
-    coordinators: &Coordinators,
-    listed: impl IntoIterator<Item = (i32, &'a str)>,
-) -> Result<BTreeMap<Arc<str>, i32>, ClusterError> {
-    let mut missing = coordinators.clone();
-    for (broker, group) in listed {
-        let partition = partition_of(group, coordinators.len());
-        if missing
-            .get(&partition)
-            .is_some_and(|(leader, _)| *leader == broker)
-        {
-            missing.remove(&partition);
-        }
-    }
-    let mut names = BTreeMap::new();
+/// Every partition, by the name of a group that would be in it.
+fn probes(coordinators: &Coordinators) -> Result<BTreeMap<Arc<str>, i32>, ClusterError> {
+    let (mut missing, mut names) = (coordinators.clone(), BTreeMap::new());
     let tries = 0..coordinators.len().saturating_mul(MAX_TRIES);
     for name in tries.map(|number| format!("tidemark-{number}")) {
         if missing.is_empty() {
@@ -187,11 +170,6 @@ mod tests {
         assert!(loaded.are(&coordinators));
         coordinators.insert(7, (1, 1));
         assert!(!loaded.are(&coordinators));
-        let asked = |listed_by| probes(&coordinators, [(listed_by, "billing")]).unwrap().len();
-        assert_eq!(
-            (asked(1), asked(2)),
-            (49, 50),
-            "only the list of the leader counts"
-        );
+        assert_eq!(probes(&coordinators).unwrap().len(), 50);
     }
 }

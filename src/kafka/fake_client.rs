@@ -270,8 +270,8 @@ impl ClusterClient for FakeClient {
         true
     }
 
-    async fn load_groups(&self, _: &Coordinators, _: &[(i32, GroupListing)]) -> Result<bool, ClusterError> {
-        Ok(false)
+    async fn load_groups(&self, _: &Coordinators) -> Result<(), ClusterError> {
+        Ok(())
     }
 
     async fn describe_groups(

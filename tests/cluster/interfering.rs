@@ -146,12 +146,8 @@ impl ClusterClient for Interfering {
         self.client.has_loaded_groups(coordinators)
     }
 
-    async fn load_groups(
-        &self,
-        coordinators: &Coordinators,
-        listed: &[(i32, GroupListing)],
-    ) -> Result<bool, ClusterError> {
-        self.client.load_groups(coordinators, listed).await
+    async fn load_groups(&self, coordinators: &Coordinators) -> Result<(), ClusterError> {
+        self.client.load_groups(coordinators).await
     }
 
     async fn describe_groups(

@@ -271,11 +271,7 @@ impl ClusterClient for SimulatedClient {
         self.loaded.are(coordinators)
     }
 
-    async fn load_groups(
-        &self,
-        coordinators: &Coordinators,
-        listed: &[(i32, GroupListing)],
-    ) -> Result<bool, ClusterError> {
+    async fn load_groups(&self, coordinators: &Coordinators) -> Result<(), ClusterError> {
         let read_stable = |groups: BTreeMap<Arc<str>, i32>| async move {
             let mut answers = Answers::new();
             for (group, number) in groups {
@@ -284,7 +280,7 @@ impl ClusterClient for SimulatedClient {
             }
             answers
         };
-        self.loaded.pass(coordinators, listed, read_stable).await
+        self.loaded.pass(coordinators, read_stable).await
     }
 
     async fn describe_groups(

@@ -50,7 +50,7 @@ async fn pass_barrier(
     };
     match reported.confirm(client, cluster, None).await.coordinators {
         Some(error) => Err(error),
-        None => client.load_groups(coordinators, &[]).await.map(drop),
+        None => client.load_groups(coordinators).await,
     }
 }
 
