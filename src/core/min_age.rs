@@ -41,11 +41,6 @@ impl MinAgeBreach {
     }
 }
 
-/// The limit by age that these values of `cleanup.policy` and `retention.ms` make.
-pub(crate) fn age_limit_ms(policy: &str, retention_ms: i64) -> Option<i64> {
-    (CleanupPolicy::parse(policy).delete && retention_ms >= 0).then_some(retention_ms)
-}
-
 /// Why a topic whose `retention.ms` is in force does not keep its `minAge`, if it does not.
 pub fn below_min_age(min_age_ms: Option<i64>, retention_ms: Option<i64>) -> Option<NotApplied> {
     let (min_age_ms, retention_ms) = min_age_ms
@@ -68,7 +63,7 @@ pub fn below_min_age_on<'a>(
     let retention_ms = |partition: i32| {
         // The engine leaves Kafka's default out of what is in force.
         let policy = value(partition, CLEANUP_POLICY).unwrap_or("delete");
-        age_limit_ms(policy, value(partition, RETENTION_MS)?.parse().ok()?)
+        CleanupPolicy::parse(policy).limit(value(partition, RETENTION_MS)?.parse().ok()?)
     };
     let limits = Vec::from_iter(min_age_ms.map(|_| 0..partitions.max(1))?.map(retention_ms));
     let (partition, mut below) = (0..)

@@ -3,7 +3,7 @@
 //! Only names tell them apart. The patterns of an owner are narrower than those by which a topic merely looks like state,
 //! because they lead to advice. A name never lifts a block.
 use crate::contract::Warning;
-use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
+use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, topic_key};
 use crate::names::matches;
 use crate::settings::Overrides;
 use crate::units::DAY_MS;
@@ -81,12 +81,12 @@ impl StateOwner {
     /// The required settings that a new topic with these overrides does not meet, as `key=value`, on brokers
     /// that have Kafka's defaults.
     pub(crate) fn unmet_by_new(self, config: &Overrides) -> Vec<String> {
-        let defaults = [
-            (CLEANUP_POLICY, "delete"),
-            (RETENTION_MS, "604800000"),
-            (RETENTION_BYTES, "-1"),
-        ];
-        self.unmet(defaults.map(|(key, default)| (key, config.get(key).map_or(default, String::as_str))))
+        let value = |key: &str| config.get(key).map(String::as_str).or(topic_key(key)?.default);
+        self.unmet(
+            self.required()
+                .iter()
+                .filter_map(|&(key, _)| Some((key, value(key)?))),
+        )
     }
 
     /// Whether each of its records has a key.

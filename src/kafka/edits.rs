@@ -24,6 +24,13 @@ pub(crate) fn config_edits(edits: &Edits) -> Vec<ConfigEdit> {
     set.into_iter().chain(removed).map(edit).collect()
 }
 
+pub(crate) fn apply_edit(overrides: &mut Overrides, edit: &ConfigEdit) {
+    match &edit.value {
+        Some(value) => overrides.insert(edit.name.clone(), value.clone()),
+        None => overrides.remove(&edit.name),
+    };
+}
+
 /// Gives `key` the value that it has in `before`, or none.
 pub(crate) fn restore(overrides: &mut Overrides, before: &Overrides, key: &str) {
     match before.get(key) {

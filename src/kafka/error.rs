@@ -2,6 +2,7 @@
 use tidemark_core::decision::UnknownFact;
 use tidemark_core::keys::InvalidValue;
 use tidemark_core::reason::Reason;
+use tidemark_core::spec_rules::SpecRejection;
 use tidemark_kafka_client::{ClusterError, ClusterErrorKind};
 use tidemark_protocol::error_code::ErrorCode;
 
@@ -18,8 +19,8 @@ pub enum PlanError {
     #[error(transparent)]
     Settings(#[from] InvalidValue),
     /// What only Tidemark's own engine can do.
-    #[error("{0} is not possible on a Kafka cluster")]
-    Unsupported(String),
+    #[error(transparent)]
+    Unsupported(#[from] SpecRejection),
     /// A broker with a replica is down, or does not answer.
     #[error(
         "nothing is lowered or reset until broker {broker}, which has a replica, {}",

@@ -41,7 +41,8 @@ pub use check::bounds::{
     ClusterLog, Proof, ReaderCheck, ReaderVerdict, SizeProof, TimeProof, Unread, arrivals_bytes,
 };
 pub(crate) use check::clamp::least_retention_ms;
-pub use check::lowering::{Lowering, ReplicaSettings};
+pub use check::deciding::DecidingSettings;
+pub use check::lowering::Lowering;
 pub use check::plan::{CheckedChange, can_clamp, check, plan};
 pub use edits::edits;
 pub use error::PlanError;

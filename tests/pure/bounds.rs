@@ -4,7 +4,7 @@
 //! its own; records arrive in between. No reader that was proved safe may find a record gone.
 use tidemark_core::retention::{PassView, Rules, SegmentFacts, SegmentProfile};
 use tidemark_kafka::{
-    ClusterLog, Lowering, Proof, ReaderCheck, ReaderVerdict, ReplicaSettings, SizeProof, TimeProof, Unread,
+    ClusterLog, DecidingSettings, Lowering, Proof, ReaderCheck, ReaderVerdict, SizeProof, TimeProof, Unread,
 };
 
 use crate::log::T;
@@ -204,11 +204,18 @@ impl Case {
                 Replica::random(random, &batches, log_start, rules)
             })
             .collect();
-        let settings = |rules| ReplicaSettings {
+        let settings = |rules| DecidingSettings {
             rules,
             compact: false,
             log_append_time: false,
             remote: false,
+            compaction_lag_ms: None,
+            tombstones_ms: None,
+            jitter_ms: 0,
+            index_bytes: 0,
+            index_interval_bytes: 0,
+            remote_unreported: false,
+            unreported: None,
         };
         // Larger segments before make every change a lowering, one without limits too.
         let before = Rules {

@@ -34,6 +34,11 @@ impl CleanupPolicy {
             compact: self.compact || other.compact,
         }
     }
+
+    /// The limit that a `value` of `retention.ms` or `retention.bytes` sets under this policy.
+    pub fn limit(self, value: i64) -> Option<i64> {
+        (self.delete && value >= 0).then_some(value)
+    }
 }
 
 impl FromStr for CleanupPolicy {

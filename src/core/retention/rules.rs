@@ -34,15 +34,7 @@ pub(crate) fn is_for_ever(age_limit_ms: Option<i64>) -> bool {
 
 impl Default for Rules {
     fn default() -> Self {
-        const WEEK_MS: i64 = 7 * 24 * 60 * 60 * 1000;
-        Self {
-            delete: true,
-            retention_ms: WEEK_MS,
-            retention_bytes: -1,
-            segment_ms: WEEK_MS,
-            segment_bytes: 1 << 30,
-            ignore_ahead_ms: -1,
-        }
+        Self::from(&TopicSettings::default())
     }
 }
 

@@ -322,7 +322,7 @@ fn partitions_of(count: i32) -> String {
 ///
 /// # Errors
 /// The first such field.
-pub(crate) fn check_kafka_support(desired: &DesiredTopic) -> Result<(), SpecRejection> {
+pub fn check_kafka_support(desired: &DesiredTopic) -> Result<(), SpecRejection> {
     let own_key = desired.config.keys().find(|key| key.starts_with("tidemark."));
     let field = match own_key {
         _ if !desired.partition_config.is_empty() => "partitionConfig",

@@ -3,8 +3,8 @@ use super::SpecRejection;
 use crate::contract::{DesiredTopic, PartitionConfig, TrimPolicy};
 use crate::keys::{CLEANUP_POLICY, RETENTION_MS};
 use crate::max_age::MIN_MAX_AGE_MS;
-use crate::min_age::{age_limit_ms, below_min_age};
-use crate::settings::Overrides;
+use crate::min_age::below_min_age;
+use crate::settings::{CleanupPolicy, Overrides};
 use crate::trim::{InvalidTrim, check_min_age, validate};
 
 /// The range of `spec.trim.olderThan`, ms.
@@ -81,7 +81,7 @@ pub(super) fn check_new(desired: &DesiredTopic) -> Result<(), SpecRejection> {
     let below = layers.find_map(|config| {
         let value = |key: &str| config.get(key).or(desired.config.get(key));
         let policy = value(CLEANUP_POLICY).map_or("delete", String::as_str);
-        let limit_ms = age_limit_ms(policy, value(RETENTION_MS)?.trim().parse().ok()?);
+        let limit_ms = CleanupPolicy::parse(policy).limit(value(RETENTION_MS)?.trim().parse().ok()?);
         below_min_age(desired.readers.min_age_ms, limit_ms)
     });
     below.map_or(Ok(()), |below| {

@@ -22,10 +22,10 @@ pub struct RetentionLimits {
 impl RetentionLimits {
     /// The limits that these values of `cleanup.policy`, `retention.ms` and `retention.bytes` make.
     pub fn from_settings(policy: &str, retention_ms: i64, retention_bytes: i64) -> Self {
-        let limit = |value: i64| (CleanupPolicy::parse(policy).delete && value >= 0).then_some(value);
+        let policy = CleanupPolicy::parse(policy);
         Self {
-            age_ms: limit(retention_ms),
-            size_bytes: limit(retention_bytes),
+            age_ms: policy.limit(retention_ms),
+            size_bytes: policy.limit(retention_bytes),
         }
     }
 

@@ -11,13 +11,18 @@ use tidemark_core::retention::{KeyRetention, Rules, is_lower};
 use tidemark_core::settings::{CleanupPolicy, Overrides};
 use tidemark_core::telemetry::text::shortened;
 
-use super::lowering::ReplicaSettings;
-
-/// What one broker deletes of a topic. A limit that it does not report is here as none, so that any value for
-/// it is a lowering.
+/// What one broker deletes of a topic: defaults differ from broker to broker. A limit that it does not report is
+/// here as none, so that any value for it is a lowering.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DecidingSettings {
-    pub replica: ReplicaSettings,
+    /// What deletes by age and size.
+    pub rules: Rules,
+    /// Whether `cleanup.policy` contains `compact`.
+    pub compact: bool,
+    /// Whether `message.timestamp.type` is `LogAppendTime`.
+    pub log_append_time: bool,
+    /// Whether `remote.storage.enable` is on.
+    pub remote: bool,
     /// `min.compaction.lag.ms`, where the topic is compacted.
     pub compaction_lag_ms: Option<i64>,
     /// `delete.retention.ms`, where the topic is compacted.
@@ -38,8 +43,8 @@ impl DecidingSettings {
     /// What decides whether the latest value of every key is kept.
     pub(crate) fn key_retention(&self) -> KeyRetention {
         KeyRetention {
-            compact: self.replica.compact,
-            rules: self.replica.rules,
+            compact: self.compact,
+            rules: self.rules,
         }
     }
 
@@ -48,15 +53,15 @@ impl DecidingSettings {
     /// A pass reads `cleanup.policy` first and each limit later (`UnifiedLog.deleteOldSegments`). So a limit that is
     /// lowered can act once although `delete` is removed with it.
     pub(crate) fn replacing(mut self, before: &Self) -> Self {
-        let former = before.replica.rules;
+        let former = before.rules;
         let mixed = Rules {
             delete: former.delete,
-            ..self.replica.rules
+            ..self.rules
         };
         if is_lower(mixed.age_limit_ms(), former.age_limit_ms())
             || is_lower(mixed.size_limit_bytes(), former.size_limit_bytes())
         {
-            self.replica.rules = mixed;
+            self.rules = mixed;
         }
         self
     }
@@ -109,12 +114,10 @@ impl DecidingSettings {
         let predates_remote =
             values.contains_key("message.format.version") && !values.contains_key(LOCAL_RETENTION_MS);
         Ok(Self {
-            replica: ReplicaSettings {
-                rules,
-                compact,
-                log_append_time: is(MESSAGE_TIMESTAMP_TYPE, "LogAppendTime"),
-                remote: is(REMOTE_STORAGE_ENABLE, "true"),
-            },
+            rules,
+            compact,
+            log_append_time: is(MESSAGE_TIMESTAMP_TYPE, "LogAppendTime"),
+            remote: is(REMOTE_STORAGE_ENABLE, "true"),
             compaction_lag_ms: compact.then_some(number(MIN_COMPACTION_LAG_MS, i64::MAX)?),
             tombstones_ms: compact.then_some(number(DELETE_RETENTION_MS, i64::MAX)?),
             jitter_ms: number("segment.jitter.ms", 0)?,

@@ -101,7 +101,7 @@ impl ObservedChange<'_> {
     pub fn is_compacted(&self) -> bool {
         self.brokers
             .iter()
-            .any(|(before, after)| before.replica.compact || after.replica.compact)
+            .any(|(before, after)| before.compact || after.compact)
     }
 
     /// Whether a limit by age or size is lowered, or segments close sooner under one.
@@ -250,8 +250,8 @@ impl ObservedChange<'_> {
         let impact = check_readers(projections, readers, self.policy, &mut last_data).on(self.topic);
         let mut facts = Facts::new(format_id(self.topic_id), self.action(lowers), self.policy, impact);
         for (before, after) in self.brokers {
-            facts.logs.is_compacted |= before.replica.compact;
-            facts.logs.adds_compaction |= after.replica.compact && !before.replica.compact;
+            facts.logs.is_compacted |= before.compact;
+            facts.logs.adds_compaction |= after.compact && !before.compact;
         }
         facts.logs.cleanup = self.settings.cleanup();
         facts
@@ -328,11 +328,7 @@ impl ObservedChange<'_> {
 
     /// A warning about the first declared reader for which only their timestamps show that the deleted records are read.
     fn unknown_arrivals(&self, projections: &[ProjectedPartition], now_ms: i64) -> Option<Warning> {
-        if self
-            .brokers
-            .iter()
-            .all(|(before, _)| before.replica.log_append_time)
-        {
+        if self.brokers.iter().all(|(before, _)| before.log_append_time) {
             return None;
         }
         let arrivals = self.state.groups.arrivals.get(self.topic);
@@ -395,7 +391,7 @@ impl ObservedChange<'_> {
     fn rules(&self) -> impl Iterator<Item = (Rules, Rules)> {
         self.brokers
             .iter()
-            .map(|(before, after)| (before.replica.rules, after.replica.rules))
+            .map(|(before, after)| (before.rules, after.rules))
     }
 
     fn projection(&self, prover: &Prover, checked: &CheckedPartition<'_>) -> ProjectedPartition {

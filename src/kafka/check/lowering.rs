@@ -1,19 +1,7 @@
 //! Whether a change of settings can delete anything sooner, and under which limits it is to be checked then.
 use tidemark_core::retention::Rules;
 
-/// A topic's effective settings on one broker that holds a replica of it: defaults differ from broker to
-/// broker.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReplicaSettings {
-    /// What deletes by age and size.
-    pub rules: Rules,
-    /// Whether `cleanup.policy` contains `compact`.
-    pub compact: bool,
-    /// Whether `message.timestamp.type` is `LogAppendTime`.
-    pub log_append_time: bool,
-    /// Whether `remote.storage.enable` is on.
-    pub remote: bool,
-}
+use super::deciding::DecidingSettings;
 
 /// A change that can delete records sooner than the settings in effect: the tightest of the limits after it,
 /// over all replicas.
@@ -51,8 +39,8 @@ impl Lowering {
     };
 
     /// The limits after a change, whether or not it lowers one.
-    pub fn limits(brokers: &[(ReplicaSettings, ReplicaSettings)]) -> Self {
-        let any = |holds: fn(&ReplicaSettings, &ReplicaSettings) -> bool| {
+    pub fn limits(brokers: &[(DecidingSettings, DecidingSettings)]) -> Self {
+        let any = |holds: fn(&DecidingSettings, &DecidingSettings) -> bool| {
             brokers.iter().any(|(before, after)| holds(before, after))
         };
         let adds_compaction = any(|before, after| after.compact && !before.compact);

@@ -20,7 +20,6 @@ pub(crate) mod probe;
 pub(crate) mod prover;
 pub(crate) mod settings;
 mod stopped;
-pub(crate) mod support;
 pub(crate) mod tightening;
 pub(crate) mod topic;
 pub(crate) mod unread;

@@ -8,13 +8,13 @@ use tidemark_core::keys::effects::keeps_as_long;
 use tidemark_core::keys::{CLEANUP_POLICY, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::{CleanupPolicy, Overrides};
+use tidemark_core::spec_rules::check_kafka_support;
 use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::facts::ObservedChange;
 use super::settings::SettingsChange;
-use super::support::check_support;
 use super::tightening::Tightening;
 use super::topic::TopicCheck;
 use crate::edits::edits;
@@ -45,7 +45,7 @@ pub async fn plan(
     desired: &DesiredTopic,
     now_ms: i64,
 ) -> Result<Verdict, PlanError> {
-    check_support(desired)?;
+    check_kafka_support(desired)?;
     let edits = edits(&Overrides::new(), &desired.config);
     let change = (topic, CheckedChange::Proposed(&edits));
     check(client, state, change, &desired.readers, now_ms).await

@@ -17,8 +17,8 @@ use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 
 use super::deciding::DecidingSettings;
-use super::lowering::Lowering;
 use super::tightening::Tightening;
+use crate::edits::apply_edit;
 use crate::error::PlanError;
 use crate::observe::assumptions::foreign_key;
 use crate::observe::settings::{SettingsByBroker, SettingsOnBroker};
@@ -115,8 +115,8 @@ impl SettingsChange {
     /// The rules that delete on any broker afterwards.
     pub(crate) fn cleanup(&self) -> Option<CleanupPolicy> {
         let policies = self.brokers.iter().map(|(_, after)| CleanupPolicy {
-            delete: after.replica.rules.delete,
-            compact: after.replica.compact,
+            delete: after.rules.delete,
+            compact: after.compact,
         });
         policies.reduce(CleanupPolicy::either)
     }
@@ -170,21 +170,13 @@ impl SettingsChange {
         Ok(())
     }
 
-    /// The limits after the edits, if they can delete anything sooner.
-    ///
-    /// # Errors
-    /// As [`tightening`](Self::tightening).
-    pub fn lowering(&self) -> Result<Option<Lowering>, PlanError> {
-        Ok(self.tightening()?.map(|tightening| tightening.limits))
-    }
-
     /// What the edits can delete sooner, if anything.
     ///
     /// A raise needs no answer from every broker: an outage is when retention is raised.
     ///
     /// # Errors
     /// When they reset a key to a default that is unknown, or lower one while a broker does not answer.
-    pub(super) fn tightening(&self) -> Result<Option<Tightening>, PlanError> {
+    pub(crate) fn tightening(&self) -> Result<Option<Tightening>, PlanError> {
         if let Some(key) = self.default_unknown {
             let error = self.broker_unknown.clone();
             return Err(PlanError::Topic(
@@ -259,11 +251,8 @@ pub fn with_raises(
     let (settings, mut raised) = (&settings.and_with_overrides(present), present.clone());
     for edit in edits.iter().filter(|edit| is_deciding(&edit.name)) {
         let change = SettingsChange::from_edits(settings, std::slice::from_ref(edit))?;
-        if matches!(change.lowering(), Ok(None)) && change.raises() {
-            match &edit.value {
-                Some(value) => raised.insert(edit.name.clone(), value.clone()),
-                None => raised.remove(&edit.name),
-            };
+        if matches!(change.tightening(), Ok(None)) && change.raises() {
+            apply_edit(&mut raised, edit);
         }
     }
     Ok(raised)

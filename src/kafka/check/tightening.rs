@@ -79,13 +79,9 @@ impl Tightening {
     ) -> Option<Self> {
         type Pair = (DecidingSettings, DecidingSettings);
         let any = |holds: fn(&Pair) -> bool| brokers.iter().any(holds);
-        let replicas: Vec<_> = brokers
-            .iter()
-            .map(|(before, after)| (before.replica, after.replica))
-            .collect();
-        let limits = Lowering::limits(&replicas);
+        let limits = Lowering::limits(brokers);
         let rolls = any(|(before, after)| {
-            after.replica.rules.rolls_sooner_than(&before.replica.rules)
+            after.rules.rolls_sooner_than(&before.rules)
                 || after.jitter_ms > before.jitter_ms
                 || after.index_bytes < before.index_bytes
                 || after.index_interval_bytes < before.index_interval_bytes
@@ -95,15 +91,14 @@ impl Tightening {
                 .iter()
                 .any(|(before, after)| is_lower(limit(after), limit(before)))
         };
-        let age = lowers(|settings| settings.replica.rules.age_limit_ms());
-        let size = lowers(|settings| settings.replica.rules.size_limit_bytes())
+        let age = lowers(|settings| settings.rules.age_limit_ms());
+        let size = lowers(|settings| settings.rules.size_limit_bytes())
             // A log that is no longer compacted reaches its limit sooner.
-            || any(|(before, after)| before.replica.compact && !after.replica.compact);
+            || any(|(before, after)| before.compact && !after.compact);
         let lag = lowers(|settings| settings.compaction_lag_ms);
         // Where compaction is switched on, the lag keeps the cleaner away from tombstones as well.
-        let tombstones = any(|(before, after)| {
-            before.replica.compact && is_lower(after.tombstones_ms, before.tombstones_ms)
-        });
+        let tombstones =
+            any(|(before, after)| before.compact && is_lower(after.tombstones_ms, before.tombstones_ms));
         let least = |limit: fn(&DecidingSettings) -> Option<i64>| {
             brokers.iter().filter_map(|(_, after)| limit(after)).min()
         };
@@ -129,8 +124,7 @@ impl Tightening {
         // What another policy deletes depends on settings that are unknown.
         let is_blind = tightening.unreported.is_some()
             && any(|(before, after)| {
-                let policy =
-                    |settings: &DecidingSettings| (settings.replica.rules.delete, settings.replica.compact);
+                let policy = |settings: &DecidingSettings| (settings.rules.delete, settings.compact);
                 policy(before) != policy(after)
             });
         (tightening.age || tightening.size || lag || tombstones || limits.drops_remote || is_blind)
@@ -147,20 +141,14 @@ impl Tightening {
 mod tests {
     use super::*;
     use crate::check::bounds::tests::settings;
-    use crate::check::lowering::ReplicaSettings;
 
     const HOUR: i64 = 3_600_000;
 
-    fn limits(brokers: &[(ReplicaSettings, ReplicaSettings)]) -> Option<Lowering> {
-        let deciding = |replica: ReplicaSettings| DecidingSettings {
-            replica,
+    fn limits(brokers: &[(DecidingSettings, DecidingSettings)]) -> Option<Lowering> {
+        let deciding = |replica: DecidingSettings| DecidingSettings {
             compaction_lag_ms: replica.compact.then_some(0),
             tombstones_ms: replica.compact.then_some(0),
-            jitter_ms: 0,
-            index_bytes: 0,
-            index_interval_bytes: 0,
-            remote_unreported: false,
-            unreported: None,
+            ..replica
         };
         let pairs = brokers
             .iter()
@@ -168,7 +156,7 @@ mod tests {
         Tightening::from_brokers(&Vec::from_iter(pairs), false).map(|found| found.limits)
     }
 
-    fn lowering(before: ReplicaSettings, after: ReplicaSettings) -> Option<Lowering> {
+    fn lowering(before: DecidingSettings, after: DecidingSettings) -> Option<Lowering> {
         limits(&[(before, after)])
     }
 
@@ -230,7 +218,7 @@ mod tests {
             (Some(HOUR), false)
         );
         assert!(lowering(deletes, compacts).is_some_and(|found| found.adds_compaction));
-        let tiered = ReplicaSettings {
+        let tiered = DecidingSettings {
             remote: true,
             ..deletes
         };

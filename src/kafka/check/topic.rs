@@ -68,7 +68,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
         mut change: Tightening,
     ) -> Result<Option<MinAgeBreach>, PlanError> {
         let limits = |settings: &DecidingSettings| AgeLimits {
-            retention_ms: settings.replica.rules.age_limit_ms(),
+            retention_ms: settings.rules.age_limit_ms(),
             compaction_lag_ms: settings.compaction_lag_ms,
         };
         let mut brokers = self.observed.brokers.iter();

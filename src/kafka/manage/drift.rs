@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::cluster::Cluster;
 use super::decide::{OutsideFacts, RepairAction, decide_repair};
-use super::describe;
+use super::{describe, describe_edited};
 use crate::check::settings::SettingsChange;
 use crate::edits::edits;
 use crate::memory::deleted_unread::describe_losses;
@@ -115,11 +115,6 @@ pub(crate) async fn check_overrides(
     }
     let mut is_flip = undo.iter().any(|edit| record.owned_keys.contains(&edit.name));
     if undo.iter().any(|edit| is_deciding(&edit.name)) {
-        // A poll reads no other keys, so their former values may be unknown.
-        let changed = |mut overrides: Overrides| {
-            overrides.retain(|key, _| undo.iter().any(|edit| edit.name == *key));
-            overrides
-        };
         let is_late = cluster.writer.as_ref().is_some_and(|writer| {
             let sent = writer.sent.lock();
             undo.iter()
@@ -132,7 +127,8 @@ pub(crate) async fn check_overrides(
         } else {
             ""
         };
-        let what = describe(&changed((*expected).clone()), &changed(present.clone()));
+        // A poll reads no other keys, so their former values may be unknown.
+        let what = describe_edited(&undo, &expected, &present);
         let change = OutsideChange {
             present: &present,
             read_at,

@@ -57,6 +57,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_kafka_client::TopicMetadata;
+use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;
 
 pub use self::declarations::{Declarations, WatchedTopic, WatchedTopics};
@@ -85,22 +86,19 @@ fn known_topic<'a>(state: &'a ClusterState, topic: &str) -> Result<Option<&'a To
 
 /// A change of overrides in words: `retention.ms 7d → 1d`.
 fn describe(before: &Overrides, after: &Overrides) -> String {
-    let changed: BTreeSet<&String> = before
-        .keys()
-        .chain(after.keys())
-        .filter(|key| before.get(*key) != after.get(*key))
-        .collect();
-    let shown = |key: &str, value: Option<&String>| {
+    describe_edited(&crate::edits(before, after), before, after)
+}
+
+/// The same for those settings that `edits` name; empty if none of them differs.
+fn describe_edited(edits: &[ConfigEdit], before: &Overrides, after: &Overrides) -> String {
+    let keys = BTreeSet::from_iter(edits.iter().map(|edit| &edit.name));
+    let shown = |key: &str, overrides: &Overrides| {
+        let value = overrides.get(key);
         value.map_or_else(|| "default".to_owned(), |value| keys::shown(key, value))
     };
-    let changes = changed.into_iter().map(|key| {
-        format!(
-            "{key} {} → {}",
-            shown(key, before.get(key)),
-            shown(key, after.get(key))
-        )
-    });
-    changes.collect::<Vec<_>>().join(", ")
+    let changed = keys.into_iter().filter(|key| before.get(*key) != after.get(*key));
+    let changes = changed.map(|key| format!("{key} {} → {}", shown(key, before), shown(key, after)));
+    Vec::from_iter(changes).join(", ")
 }
 
 async fn side_by_side(changes: Vec<impl Future<Output = ()>>, limit: usize) {

@@ -25,12 +25,12 @@ use tokio_util::sync::CancellationToken;
 use super::changes::{Changes, LoweringRun};
 use super::decide::DeclaredSettings;
 use super::queue::MAX_CONCURRENT_CHANGES;
-use super::{ClusterStorage, TrimTerms, WatchedTopic, describe, known_topic};
+use super::{ClusterStorage, TrimTerms, WatchedTopic, describe_edited, known_topic};
 use crate::ages::TopicAgeSettings;
 pub use crate::write::retry::RetriedRollbacks;
 use tidemark_kafka_client::ClusterClient;
 
-use crate::edits::edits;
+use crate::edits::{apply_edit, edits};
 use crate::observe::snapshot::POLL_INTERVAL;
 use crate::topic::record::TopicRecord;
 use crate::topic::store::TopicRecords;
@@ -88,27 +88,18 @@ impl OneChange<'_> {
     /// The `present` overrides with this change.
     pub fn applied_to(&self, present: &Overrides) -> Overrides {
         let mut after = present.clone();
-        for ConfigEdit { name, value, .. } in self.edits() {
-            match value {
-                Some(value) => after.insert(name, value),
-                None => after.remove(&name),
-            };
+        for edit in self.edits() {
+            apply_edit(&mut after, &edit);
         }
         after
     }
 
     /// The verdict that blocks it, if the topic with this id and these overrides is not what was planned on.
     pub fn outdated_by(&self, topic_id: &str, present: &Overrides) -> Option<Verdict> {
-        let edits = self.edits();
-        let edited = |overrides: &Overrides| {
-            let mut edited = overrides.clone();
-            edited.retain(|key, _| edits.iter().any(|edit| edit.name == *key));
-            edited
-        };
+        let change = describe_edited(&self.edits(), self.former, present);
         let (reason, what) = if topic_id != self.topic_id {
             (Reason::IdentityMismatch, "created the topic again".to_owned())
-        } else if edited(self.former) != edited(present) {
-            let change = describe(&edited(self.former), &edited(present));
+        } else if !change.is_empty() {
             (Reason::Conflict, format!("changed {change}"))
         } else {
             return None;

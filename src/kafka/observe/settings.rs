@@ -17,6 +17,7 @@ use tidemark_kafka_client::{ClusterClient, ClusterError, DEFAULTS_IN_OTHER_UNITS
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, ConfigSource};
 use tidemark_protocol::error_code::ErrorCode;
 
+use crate::edits::apply_edit;
 use crate::error::PlanError;
 
 /// Kafka's key of a broker's check interval.
@@ -139,11 +140,7 @@ impl SettingsOnBroker {
     pub fn edited(&self, edits: &[ConfigEdit]) -> Self {
         let mut edited = self.clone();
         for edit in edits {
-            let overrides = Arc::make_mut(&mut edited.overrides);
-            match &edit.value {
-                Some(value) => overrides.insert(edit.name.clone(), value.clone()),
-                None => overrides.remove(&edit.name),
-            };
+            apply_edit(Arc::make_mut(&mut edited.overrides), edit);
         }
         edited
     }

@@ -192,7 +192,7 @@ impl Permit {
         let write = Write::Alter(AlterKind::Raise, edits(&change.before, &change.after));
         let permit = Self::new(topic, write, "it deletes nothing sooner on any broker", read_at);
         Ok(settings
-            .lowering()?
+            .tightening()?
             .is_none()
             .then(|| permit.replacing(&change.before)))
     }

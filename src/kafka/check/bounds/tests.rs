@@ -3,7 +3,7 @@ use tidemark_core::newtypes::Millis;
 use tidemark_core::retention::{PassView, Rules, SegmentFacts, SegmentProfile};
 
 use super::*;
-use crate::ReplicaSettings;
+use crate::DecidingSettings;
 
 const NOW: i64 = 1_700_000_000_000;
 const MINUTE: i64 = 60_000;
@@ -11,8 +11,8 @@ const HOUR: i64 = 60 * MINUTE;
 const DAY: i64 = 24 * HOUR;
 const MIB: i64 = 1 << 20;
 
-pub fn settings(retention_ms: i64, retention_bytes: i64) -> ReplicaSettings {
-    ReplicaSettings {
+pub fn settings(retention_ms: i64, retention_bytes: i64) -> DecidingSettings {
+    DecidingSettings {
         rules: Rules {
             retention_ms,
             retention_bytes,
@@ -21,11 +21,18 @@ pub fn settings(retention_ms: i64, retention_bytes: i64) -> ReplicaSettings {
         compact: false,
         log_append_time: false,
         remote: false,
+        compaction_lag_ms: None,
+        tombstones_ms: None,
+        jitter_ms: 0,
+        index_bytes: 0,
+        index_interval_bytes: 0,
+        remote_unreported: false,
+        unreported: None,
     }
 }
 
 /// From settings without limits to these, seen from `headroom_ms` before a pass.
-fn check(after: ReplicaSettings, headroom_ms: i64) -> ReaderCheck {
+fn check(after: DecidingSettings, headroom_ms: i64) -> ReaderCheck {
     ReaderCheck {
         lowering: Lowering::limits(&[(settings(-1, -1), after)]),
         now_ms: NOW,
@@ -182,12 +189,12 @@ fn a_segment_that_ends_below_the_first_kept_record_is_lost_for_certain() {
 fn a_compacted_topic_leans_on_the_brokers_clock_only() {
     let mut after = settings(HOUR, -1);
     after.compact = true;
-    let before = ReplicaSettings {
+    let before = DecidingSettings {
         rules: Rules::unlimited(),
         ..after
     };
     let verdict = |log_append_time, age_ms| {
-        let [before, after] = [before, after].map(|settings| ReplicaSettings {
+        let [before, after] = [before, after].map(|settings| DecidingSettings {
             log_append_time,
             ..settings
         });
@@ -209,7 +216,7 @@ fn a_compacted_topic_leans_on_the_brokers_clock_only() {
 
 #[test]
 fn remote_storage_has_bounds_of_its_own() {
-    let tiered = ReplicaSettings {
+    let tiered = DecidingSettings {
         remote: true,
         ..settings(-1, 1_000)
     };
@@ -223,7 +230,7 @@ fn remote_storage_has_bounds_of_its_own() {
         limited.verdict(&log, 99, next(NOW, Some(1))),
         ReaderVerdict::MayLose
     );
-    let on = ReplicaSettings {
+    let on = DecidingSettings {
         remote: true,
         ..settings(-1, -1)
     };

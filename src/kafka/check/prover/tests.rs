@@ -150,8 +150,8 @@ fn a_safe_reader_loses_nothing_that_the_old_settings_keep_in_any_segmentation() 
             .filter(|base| *base == 0 || random.bool())
             .collect();
         let at_ms = NOW + random.i64(0..=prover.headroom_ms);
-        let [twin, changed] = [before, after]
-            .map(|settings| start_after_pass(&batches, &bases, &settings.replica.rules, at_ms));
+        let [twin, changed] =
+            [before, after].map(|settings| start_after_pass(&batches, &bases, &settings.rules, at_ms));
         for position in 0..count {
             if let (Ok(proof), _) = proved(&prover, &log(&prover, &batches), &batches, position) {
                 assert!(
