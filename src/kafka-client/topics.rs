@@ -39,6 +39,12 @@ pub struct ClusterDescription {
     pub may_describe: bool,
 }
 
+impl ClusterDescription {
+    pub fn is_up(&self, broker: i32) -> bool {
+        self.brokers.iter().any(|one| one.id == broker)
+    }
+}
+
 impl From<DescribeClusterResponse> for ClusterDescription {
     fn from(answer: DescribeClusterResponse) -> Self {
         let brokers = answer.brokers.into_iter().filter_map(|broker| {

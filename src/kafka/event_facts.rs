@@ -30,6 +30,13 @@ pub(crate) struct TopicEvent {
     pub facts: EventFacts,
 }
 
+impl TopicEvent {
+    pub fn of_reader(kind: EventKind, reader: &str, message: String) -> Self {
+        let facts = EventFacts::Readers(vec![reader.to_owned()]);
+        Self { kind, message, facts }
+    }
+}
+
 /// Hears of each event as it is emitted. The history of events keeps no facts, because they have no bound.
 pub trait EventListener: Debug + Send + Sync {
     fn emitted(&self, event: &EngineEvent, facts: &EventFacts);

@@ -40,7 +40,7 @@ pub use apply::clamp_mark;
 pub use check::bounds::{
     ClusterLog, Proof, ReaderCheck, ReaderVerdict, SizeProof, TimeProof, Unread, arrivals_bytes,
 };
-pub(crate) use check::clamp::least_retention_ms;
+
 pub use check::deciding::DecidingSettings;
 pub use check::lowering::Lowering;
 pub use check::plan::{CheckedChange, can_clamp, check, plan};

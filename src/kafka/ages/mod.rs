@@ -18,7 +18,7 @@ use crate::check::next_batches::next_batches;
 use crate::check::unread::NextBatch;
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::settings::CHECK_INTERVAL_MS;
-use crate::observe::state::{ClusterState, leader_changed};
+use crate::observe::state::{ClusterState, largest_ms};
 
 /// How soon a topic with `maxAge` is read again after an error, ms.
 const RETRY_INTERVAL_MS: i64 = 30_000;
@@ -133,8 +133,7 @@ pub(crate) async fn read_timestamps(
     let (mut found, mut first, mut largest) = (Answers::new(), BTreeMap::new(), BTreeMap::new());
     for (topic, has_max_age) in topics {
         for key in state.partitions_of(topic) {
-            let log = state.logs.get(&key).cloned();
-            match log.unwrap_or_else(|| Err(leader_changed())) {
+            match state.log_or_error(&key) {
                 Ok(log) if log.log_start >= log.high_watermark => {}
                 Ok(_) => {
                     largest.extend(has_max_age.then(|| (key.clone(), OffsetAt::MaxTimestamp)));
@@ -164,17 +163,12 @@ pub(crate) async fn read_timestamps(
             Some(Err(error)) if error.code() != Some(ErrorCode::OffsetOutOfRange) => Err(error),
             Some(_) => Ok(None),
         };
-        let largest_ms = match largest.remove(&key) {
-            // Kafka 2.8 cannot be asked for it.
-            None => Ok(None),
-            Some(Err(error)) if error.lacks_api() => Ok(None),
-            Some(listed) => listed.map(|listed| listed?.timestamp_ms),
-        };
+
         let timestamps = first_ms.and_then(|first_ms| {
             Ok(PartitionTimestamps {
                 partition: key.partition,
                 first_ms,
-                largest_ms: largest_ms?,
+                largest_ms: largest_ms(largest.remove(&key))?,
             })
         });
         found.insert(key, timestamps);

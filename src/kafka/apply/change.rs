@@ -24,7 +24,7 @@ use crate::check::plan::{CheckedChange, gather, verdict_on};
 use crate::check::settings::SettingsChange;
 use crate::edits::edits;
 use crate::error::PlanError;
-use crate::memory::deleted_unread::{checked_logs, lost_since};
+use crate::memory::deleted_unread::{checked_logs, lost_by};
 use crate::observe::newest::{OverridesByBroker, agreed};
 use crate::observe::settings::overrides;
 use crate::observe::settings::{SettingsByBroker, describe_topic};
@@ -392,7 +392,11 @@ impl<C: ClusterClient> Changing<'_, C> {
             }
             Ok((_, state)) => {
                 // A reader that a pass has overtaken has nothing more to lose, so no verdict names it.
-                let lost = lost_since(&changed.logs, &state, self.topic, &record.policy.readers);
+                let (readers, before) = (
+                    state.readers(self.topic),
+                    (&changed.logs[..], &Default::default()),
+                );
+                let lost = lost_by(readers, before, &state, self.topic, &record.policy.readers);
                 let overtaken = lost.into_iter().flatten().find(|lost| lost.moved_back);
                 match overtaken.filter(|_| record.policy.readers.on_loss != OnLoss::Allow) {
                     Some(lost) => {

@@ -5,38 +5,17 @@ use std::sync::Arc;
 use futures::{StreamExt as _, TryStreamExt as _};
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::retention::{Activity, IdleReader, counted_readers};
-use tidemark_kafka_client::{ClusterClient, ClusterError, TopicPartition};
-use tidemark_protocol::error_code::ErrorCode;
+use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
 use super::bounds::ReaderCheck;
 use super::lowering::Lowering;
 use super::settings::SettingsChange;
 use super::unread::{NextBatch, RemoteLogReader};
 use crate::error::PlanError;
-use crate::observe::state::ClusterState;
+use crate::observe::state::{ClusterState, answer};
 
 /// Partitions that are checked in one batch.
 const AT_ONCE: usize = 8;
-
-/// The least `retention.ms` under which the time rule leaves every reader its next record, up to a minute,
-/// ms: the age of that record and the safety margin of its reader.
-///
-/// The slowest reader settles a partition for all with its margin: what it has not read, a quicker one has before it
-/// or still ahead.
-///
-/// # Errors
-/// When a broker that has to be asked does not answer.
-pub(crate) async fn least_retention_ms(
-    client: &impl ClusterClient,
-    state: &ClusterState,
-    topic: &Arc<str>,
-    policy: &ReadersPolicy,
-    now_ms: i64,
-) -> Result<i64, PlanError> {
-    Ok(clamp_floor(client, state, topic, policy, 0, now_ms)
-        .await?
-        .least_ms)
-}
 
 /// The least `retention.ms` of a clamp, and the time for which that value leaves every reader its next record.
 pub(crate) struct ClampFloor {
@@ -44,7 +23,14 @@ pub(crate) struct ClampFloor {
     pub holds_ms: i64,
 }
 
-/// Works as [`least_retention_ms`] does, with a headroom of at least `reserve_ms`.
+/// The least `retention.ms` under which the time rule leaves every reader its next record, up to a minute,
+/// ms: the age of that record and the safety margin of its reader, which is at least `reserve_ms`.
+///
+/// The slowest reader settles a partition for all with its margin: what it has not read, a quicker one has before it
+/// or still ahead.
+///
+/// # Errors
+/// When a broker that has to be asked does not answer.
 pub(crate) async fn clamp_floor(
     client: &impl ClusterClient,
     state: &ClusterState,
@@ -54,20 +40,17 @@ pub(crate) async fn clamp_floor(
     now_ms: i64,
 ) -> Result<ClampFloor, PlanError> {
     let failed = |error| PlanError::Topic(topic.to_string(), error);
-    let unknown = || failed(ClusterError::from(ErrorCode::UnknownTopicOrPartition));
-    let metadata = state.topics.get(topic).ok_or_else(unknown)?;
-    let metadata = metadata.as_ref().map_err(|error| failed(error.clone()))?;
+    let metadata = answer(&state.topics, topic).map_err(failed)?;
     let settings = SettingsChange::read(client, topic, &metadata.brokers(), &[]).await?;
     let holds_ms = policy.headroom_ms.unwrap_or(settings.headroom_ms).max(reserve_ms);
     let readers = counted_readers(state.before_skips(state.readers(topic), topic, policy), policy);
     let numbers: Vec<i32> = metadata.partitions.keys().copied().collect();
     let mut not_running = state.groups.activities(topic).not_running(&readers);
     not_running.retain(|_| policy.stopped_margin_ms(holds_ms).is_some());
-    let (readers, not_running, failed, unknown) = (&readers, &not_running, &failed, &unknown);
+    let (readers, not_running, failed) = (&readers, &not_running, &failed);
     let partitions = futures::stream::iter(numbers).map(|partition| async move {
         let key = TopicPartition::new(topic, partition);
-        let log = state.logs.get(&key).ok_or_else(unknown)?;
-        let log = log.as_ref().map_err(|error| failed(error.clone()))?;
+        let log = answer(&state.logs, &key).map_err(failed)?;
         let positions = readers
             .iter()
             .filter_map(|reader| reader.counted_position(partition, log.high_watermark));

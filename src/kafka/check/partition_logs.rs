@@ -172,8 +172,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
             .zip(self.metadata.partitions.values())
             .map(|(key, replicas)| {
                 let failed = |error| PlanError::Topic(key.to_string(), error);
-                let polled = state.logs.get(key).cloned();
-                let polled = polled.unwrap_or_else(|| Err(leader_changed())).map_err(failed)?;
+                let polled = state.log_or_error(key).map_err(failed)?;
                 let found = |answers: &Answers<TopicPartition, Option<ListedOffset>>| {
                     answers.get(key).cloned().unwrap_or(Ok(None)).map_err(failed)
                 };

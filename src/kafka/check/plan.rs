@@ -11,7 +11,6 @@ use tidemark_core::settings::{CleanupPolicy, Overrides};
 use tidemark_core::spec_rules::check_kafka_support;
 use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;
-use tidemark_protocol::error_code::ErrorCode;
 
 use super::facts::ObservedChange;
 use super::settings::SettingsChange;
@@ -19,7 +18,7 @@ use super::tightening::Tightening;
 use super::topic::TopicCheck;
 use crate::edits::edits;
 use crate::error::PlanError;
-use crate::observe::state::ClusterState;
+use crate::observe::state::{ClusterState, answer};
 
 /// A change whose readers are checked.
 #[derive(Debug, Clone, Copy)]
@@ -120,18 +119,15 @@ pub(crate) async fn gather(
     policy: &ReadersPolicy,
     now_ms: i64,
 ) -> Result<Facts, PlanError> {
-    let metadata = state.topics.get(topic).map_or_else(
-        || Err(ClusterError::from(ErrorCode::UnknownTopicOrPartition)),
-        |metadata| metadata.as_ref().map_err(Clone::clone),
-    );
-    let metadata = metadata.map_err(|error| PlanError::Topic(topic.to_string(), error))?;
+    let metadata =
+        answer(&state.topics, topic).map_err(|error| PlanError::Topic(topic.to_string(), error))?;
     let edits = match change {
         CheckedChange::Proposed(edits) | CheckedChange::Made(edits) | CheckedChange::MadeByOthers(edits) => {
             edits
         }
         CheckedChange::Deletion => &[],
     };
-    let is_up = |id: &i32| state.cluster.brokers.iter().any(|broker| broker.id == *id);
+    let is_up = |id: &i32| state.cluster.is_up(*id);
     let (mut up, down): (BTreeSet<i32>, BTreeSet<i32>) = metadata.brokers().into_iter().partition(is_up);
     if up.is_empty() {
         // Every broker knows the settings of every topic, which is enough for a raise.

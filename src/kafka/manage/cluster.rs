@@ -70,9 +70,8 @@ pub(super) struct Cluster {
 
 impl Cluster {
     pub fn new(client: BatchingClient, topics: TopicRecords, clock: Arc<dyn Clock>) -> Self {
-        let states = topics.states.clone();
         Self {
-            observer: Observer::new(client, DeclaredTopics::new(topics), states, clock),
+            observer: Observer::new(client, DeclaredTopics::new(topics), clock),
             checks: SharedPolls::default(),
             surveyor: Surveyor::default(),
             mode: ManagingMode::default(),

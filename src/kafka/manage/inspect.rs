@@ -20,12 +20,13 @@ use super::Manager;
 use super::blockers::held_back;
 use super::declarations::PolledTopics;
 use super::observed::{Sizes, observed};
+use crate::ClusterState;
+use crate::check::clamp::clamp_floor;
 use crate::observe::snapshot::Snapshot;
 use crate::planned::{KnownSpec, TopicPlanner};
 use crate::survey::disks::directories;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 use crate::topic::record::TopicRecord;
-use crate::{ClusterState, least_retention_ms};
 
 /// Topics that are observed at a time.
 const MAX_CONCURRENT_TOPICS: usize = 10;
@@ -415,13 +416,13 @@ impl InspectStorage for Manager {
                 && change.key == RETENTION_MS
                 && verdict.lowest_safe.is_empty()
                 && !verdict.readers_at_risk.is_empty()
-                && let Ok(value) = least_retention_ms(client, state, topic, &desired.readers, now_ms).await
-                && value < i64::MAX
+                && let Ok(floor) = clamp_floor(client, state, topic, &desired.readers, 0, now_ms).await
+                && floor.least_ms < i64::MAX
             {
                 verdict.lowest_safe = vec![SafeLimit {
                     key: change.key.clone(),
                     partition: None,
-                    value,
+                    value: floor.least_ms,
                 }];
             }
             Ok(verdict)

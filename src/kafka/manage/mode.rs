@@ -18,8 +18,8 @@ pub struct ManagingMode(Mutex<Permission>);
 struct Permission {
     observes_only: bool,
     assumes_apache_kafka: bool,
-    /// What the guard has to assume of these brokers, in words.
-    assumptions: Vec<String>,
+    /// What the guard has to assume of these brokers.
+    assumptions: Vec<Assumption>,
     read_at: Option<Instant>,
 }
 
@@ -46,7 +46,7 @@ impl ManagingMode {
             format!(
                 "{}; to manage this cluster all the same, set spec.assumeApacheKafka of its KafkaCluster to true, or \
                  give `tidemark run` --assume-apache-kafka",
-                permission.assumptions.join("; ")
+                Vec::from_iter(permission.assumptions.iter().map(ToString::to_string)).join("; ")
             )
         })
     }
@@ -79,11 +79,12 @@ impl ManagingMode {
         // Some brokers show what they are only in the settings of a topic.
         let has_topic = state.topics.values().any(Result::is_ok);
         if has_topic || !found.is_empty() {
-            permission.assumptions = found.iter().map(ToString::to_string).collect();
+            permission.assumptions = found;
             permission.read_at = Some(Instant::now());
         } else {
-            let hidden = Assumption::HiddenOffsets.to_string();
-            permission.assumptions.retain(|assumed| *assumed != hidden);
+            permission
+                .assumptions
+                .retain(|assumed| *assumed != Assumption::HiddenOffsets);
         }
         Ok(())
     }

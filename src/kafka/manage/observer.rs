@@ -16,7 +16,6 @@ use crate::observe::settings::ClusterSettings;
 use crate::observe::snapshot::{POLL_INTERVAL, Snapshot};
 use crate::observe::state::{ClusterState, Polled};
 use crate::observe::verdict_counts::VerdictCounts;
-use crate::topic::state::TopicStates;
 
 /// How long a failed poll answers for those that come after it: a cluster that is away costs its deadline
 /// once, not once a topic.
@@ -36,7 +35,6 @@ pub(crate) struct Observer {
     pub scope: DeclaredTopics,
     /// Where the checks on its polls count what they find.
     pub verdicts: Arc<VerdictCounts>,
-    states: TopicStates,
     last: tokio::sync::Mutex<Option<TimedPoll>>,
     between: Mutex<BetweenPolls>,
     lookups: Batcher<Arc<str>, StateOrError>,
@@ -82,14 +80,8 @@ enum Also<'a> {
 }
 
 impl Observer {
-    pub fn new(
-        client: BatchingClient,
-        scope: DeclaredTopics,
-        states: TopicStates,
-        clock: Arc<dyn Clock>,
-    ) -> Self {
+    pub fn new(client: BatchingClient, scope: DeclaredTopics, clock: Arc<dyn Clock>) -> Self {
         Self {
-            states,
             client,
             clock,
             scope,
@@ -225,12 +217,13 @@ impl Observer {
             true => Polled::ExternalAnd(&topics),
             false => Polled::Named(&topics),
         };
-        let mut state = Box::pin(ClusterState::read(&self.client, polled, Some(&self.states))).await?;
+        let states = &self.scope.records.states;
+        let mut state = Box::pin(ClusterState::read(&self.client, polled, Some(states))).await?;
         self.scope.confirm_cluster(&state.cluster.id).await?;
         state.verdicts = Arc::clone(&self.verdicts);
         let now_ms = self.clock.wall_ms();
         state.groups.located_ms = now_ms;
-        self.states.complete(&mut state, now_ms);
+        states.complete(&mut state, now_ms);
         state.read_declared(&self.client, &declared, now_ms).await;
         Ok(Arc::new(state))
     }

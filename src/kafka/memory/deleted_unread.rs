@@ -40,7 +40,7 @@ pub(crate) fn describe_losses(lost: &[DeletedUnread]) -> String {
     format!("unread records were deleted: {}", largest.join("; "))
 }
 
-/// What has to be stored of a check for [`lost_since`].
+/// What has to be stored of a check for [`lost_by`].
 pub(crate) fn checked_logs(state: &ClusterState, topic: &Arc<str>, verdict: &Verdict) -> Vec<NotedLog> {
     let bounds = verdict
         .partitions
@@ -54,24 +54,8 @@ pub(crate) fn checked_logs(state: &ClusterState, topic: &Arc<str>, verdict: &Ver
     logs.collect()
 }
 
-/// What was deleted behind the readers of `topic` since its logs were `checked`, the most first; `None` where a
-/// reader or a log is unknown.
-pub(crate) fn lost_since(
-    checked: &[NotedLog],
-    state: &ClusterState,
-    topic: &Arc<str>,
-    policy: &ReadersPolicy,
-) -> Option<Vec<DeletedUnread>> {
-    lost_by(
-        state.readers(topic),
-        (checked, &TrailingMarkers::default()),
-        state,
-        topic,
-        policy,
-    )
-}
-
-/// As [`lost_since`], for these readers, and without the offsets that are known to be `markers`.
+/// What was deleted behind these readers of `topic` since its logs were `checked`, the most first, without the
+/// offsets that are known to be `markers`; `None` where a reader or a log is unknown.
 pub(crate) fn lost_by(
     readers: Vec<Reader>,
     (checked, markers): (&[NotedLog], &TrailingMarkers),

@@ -30,7 +30,7 @@ use self::markers::TrailingMarkers;
 use self::mirrors::GoneMirrors;
 use self::positions::{LastPositions, PolledPositions};
 use self::purges::TopicPurges;
-use crate::event_facts::{EventFacts, TopicEvent};
+use crate::event_facts::TopicEvent;
 use crate::observe::arrivals::Arrivals;
 use crate::{ClusterState, LogOffsets};
 
@@ -338,23 +338,18 @@ impl TopicMemory {
                 Arc::make_mut(&mut self.positions).forget_released(group, positions);
                 continue;
             }
-            let cause = *cause;
             let vanished = VanishedGroup {
                 topic,
                 group,
-                cause,
+                cause: *cause,
                 positions,
             };
-            news.events.push(TopicEvent {
-                kind: EventKind::ReaderVanished,
-                message: match found.bounded.contains(group) {
-                    true => {
-                        format!("by the lower bounds that were stored of its positions, {vanished}")
-                    }
-                    false => vanished.to_string(),
-                },
-                facts: EventFacts::Readers(vec![group.to_string()]),
-            });
+            let message = match found.bounded.contains(group) {
+                true => format!("by the lower bounds that were stored of its positions, {vanished}"),
+                false => vanished.to_string(),
+            };
+            let event = TopicEvent::of_reader(EventKind::ReaderVanished, group, message);
+            news.events.push(event);
         }
         let uncommitted = self.uncommitted.forget_ignored(&readers, policy);
         let groups = found
@@ -364,15 +359,10 @@ impl TopicMemory {
         let others = uncommitted
             .iter()
             .map(|one| (one.kind, one.name.clone(), one.next_offsets()));
-        let gone = groups.chain(others);
-        let gone = gone
-            .map(|(kind, name, next)| (released_with_positions(topic, (kind, &name), next, policy), name));
-        for (message, name) in gone {
-            news.events.push(TopicEvent {
-                kind: EventKind::Released,
-                message,
-                facts: EventFacts::Readers(vec![name]),
-            });
+        for (kind, name, next) in groups.chain(others) {
+            let message = released_with_positions(topic, (kind, &name), next, policy);
+            let event = TopicEvent::of_reader(EventKind::Released, &name, message);
+            news.events.push(event);
         }
         news.of_vanished = found
             .lost
@@ -392,11 +382,8 @@ impl TopicMemory {
         });
         for group in BTreeSet::from_iter(new.iter().map(|one| &one.group)) {
             let message = SkippedOffsets::describe(&new, poll.topic, group, poll.policy);
-            news.events.extend(message.map(|message| TopicEvent {
-                kind: EventKind::ReaderVanished,
-                message,
-                facts: EventFacts::Readers(vec![group.clone()]),
-            }));
+            let event = |message| TopicEvent::of_reader(EventKind::ReaderVanished, group, message);
+            news.events.extend(message.map(event));
         }
         self.skipped = [kept, new].concat();
     }

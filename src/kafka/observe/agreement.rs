@@ -58,10 +58,10 @@ impl Reported<'_> {
     ) -> Unconfirmed {
         let mut all = Unconfirmed::default();
         // Beside a single broker there may be a fenced one, which still answers and names itself as a leader.
-        let is_listed = |id: i32| cluster.brokers.iter().any(|broker| broker.id == id);
+
         let are_leaders_listed = answered(self.topics)
             .flat_map(|(_, topic)| topic.terms())
-            .all(|(_, term)| term.is_none_or(|term| is_listed(term.leader)));
+            .all(|(_, term)| term.is_none_or(|term| cluster.is_up(term.leader)));
         if (cluster.brokers.len() < 2 && are_leaders_listed) || Defence::Agreement.is_removed() {
             return all;
         }

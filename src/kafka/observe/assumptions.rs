@@ -1,6 +1,5 @@
 //! What the guard has to assume of a cluster that is not Apache Kafka, or does not show all of it.
 use std::collections::BTreeMap;
-use std::fmt;
 
 use tidemark_core::telemetry::text;
 use tidemark_kafka_client::{ClusterClient, ClusterError, OFFSETS_TOPIC, Setting};
@@ -15,33 +14,17 @@ use super::truncation::is_unsupported;
 const FOREIGN_PREFIXES: [&str; 4] = ["automq.", "confluent.", "diskless.", "redpanda."];
 
 /// Something that cannot be checked on a cluster. Such a cluster is managed only on explicit request.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Assumption {
     /// The brokers are not Apache Kafka: they report this setting.
+    #[error("the brokers are not Apache Kafka (they report {}), and the check assumes Apache Kafka's rules", text::name(.0))]
     Foreign(String),
     /// `__consumer_offsets` is hidden, so it is unknown whether every coordinator has listed its groups.
+    #[error("the brokers hide {OFFSETS_TOPIC}, and the check assumes that they list every group")]
     HiddenOffsets,
     /// The brokers do not report the sizes of logs.
+    #[error("the brokers hide the sizes of logs, and the check assumes Apache Kafka's rules for timestamps")]
     HiddenSizes,
-}
-
-impl fmt::Display for Assumption {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Foreign(key) => write!(
-                formatter,
-                "the brokers are not Apache Kafka (they report {}), and the check assumes Apache Kafka's rules",
-                text::name(key)
-            ),
-            Self::HiddenOffsets => write!(
-                formatter,
-                "the brokers hide {OFFSETS_TOPIC}, and the check assumes that they list every group"
-            ),
-            Self::HiddenSizes => formatter.write_str(
-                "the brokers hide the sizes of logs, and the check assumes Apache Kafka's rules for timestamps",
-            ),
-        }
-    }
 }
 
 /// A setting that shows that a broker is not Apache Kafka. The size that such a broker reports proves

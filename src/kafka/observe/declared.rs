@@ -5,10 +5,9 @@ use std::sync::Arc;
 use tidemark_core::contract::{DeclaredReader, ReaderKind};
 use tidemark_core::retention::{Position, PositionState, Reader};
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, OffsetAt, TopicPartition};
-use tidemark_protocol::error_code::ErrorCode;
 
 use super::arrivals::Arrivals;
-use super::state::ClusterState;
+use super::state::{ClusterState, answer};
 use super::timeline::at_times;
 use super::truncation::is_unsupported;
 
@@ -17,17 +16,7 @@ pub type DeclaredByTopic = BTreeMap<Arc<str>, Vec<DeclaredReader>>;
 
 /// Where they are: at the first record that is not older than `behindAtMost`, at the high watermark where
 /// there is none, and at the log start for -1. A backfill that a manager has seen arrive is unread too. One request a
-/// broker for each place in the lists, however many topics there are.
-pub async fn declared_readers(
-    client: &impl ClusterClient,
-    state: &ClusterState,
-    declared: &DeclaredByTopic,
-    now_ms: i64,
-) -> Answers<Arc<str>, Vec<Reader>> {
-    locate(client, state, &state.groups.arrivals, declared, now_ms).await
-}
-
-/// [`declared_readers`] by these `arrivals`. Without any, only timestamps decide.
+/// broker for each place in the lists, however many topics there are. Without any `arrivals`, only timestamps decide.
 pub(crate) async fn locate(
     client: &impl ClusterClient,
     state: &ClusterState,
@@ -61,8 +50,7 @@ pub(crate) async fn locate(
                 if reader.is_from_start() {
                     return Ok(Position::from(PositionState::Assigned));
                 }
-                let log = state.logs.get(&partition).cloned();
-                let log = log.unwrap_or_else(|| Err(ErrorCode::UnknownTopicOrPartition.into()))?;
+                let log = answer(&state.logs, &partition)?;
                 let listed = found.remove(&partition).unwrap_or(Ok(None))?;
                 // Records that came after the logs were read are no part of the check.
                 let position = listed.map_or(log.high_watermark, |offset| offset.min(log.high_watermark));

@@ -351,11 +351,11 @@ impl ClusterGroups {
         before: &CoordinatorsOrError,
         after: &CoordinatorsOrError,
     ) {
-        let asked = |leader: i32| cluster.brokers.iter().any(|broker| broker.id == leader);
         self.incomplete.extend(match (before, after) {
             (Err(error), _) | (_, Err(error)) => Some(ReadersIncomplete::Coordinators(error.clone())),
-            (Ok(before), Ok(after)) => (before != after || after.values().any(|(leader, _)| !asked(*leader)))
-                .then_some(ReadersIncomplete::Moved),
+            (Ok(before), Ok(after)) => (before != after
+                || after.values().any(|(leader, _)| !cluster.is_up(*leader)))
+            .then_some(ReadersIncomplete::Moved),
         });
     }
 

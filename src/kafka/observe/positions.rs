@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::retention::{CountedPosition, CountedReader, Reading, Role, Unknown, counted_readers};
 use tidemark_core::survey::{
-    NoSafeValue, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, Survey, TopicSurvey, UnknownCause,
+    NoSafeValue, PartitionSurvey, PositionSurvey, ReaderSurvey, Survey, TopicSurvey, UnknownCause,
 };
 use tidemark_kafka_client::{Answers, ClusterClient, Positions, TopicPartition};
 
@@ -33,10 +33,7 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
     let partitions = metadata.partitions.iter().map(|(number, partition)| {
         let key = TopicPartition::new(name, *number);
         let offsets = match state.logs.get(&key) {
-            Some(Ok(log)) => Ok(OffsetSpan {
-                log_start: log.log_start,
-                high_watermark: log.high_watermark,
-            }),
+            Some(Ok(log)) => Ok(*log),
             Some(Err(error)) => Err(error.to_string()),
             None => Err("it was created during the poll".to_owned()),
         };

@@ -1,4 +1,5 @@
 //! One poll of a cluster: who reads, and where each log starts and ends.
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
@@ -7,6 +8,7 @@ use std::time::Duration;
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::positions::{SkippedOffsets, add_gone, recall_expired};
 use tidemark_core::retention::{PositionState, Reader, Reading};
+use tidemark_core::survey::OffsetSpan;
 use tidemark_kafka_client::{
     Answers, ClusterClient, ClusterDescription, ClusterError, ListedOffset, OFFSETS_TOPIC, OffsetAt, Term,
     TopicMetadata, TopicPartition,
@@ -16,7 +18,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::agreement::Reported;
-use super::declared::{DeclaredByTopic, declared_readers};
+use super::declared::{DeclaredByTopic, locate};
 use super::groups::{ClusterGroups, CoordinatorsOrError, ReadersIncomplete, coordinators};
 use super::memory::LogMemory;
 use super::mirrors::{ClusterMirrors, is_sync_topic};
@@ -31,14 +33,8 @@ const PAUSE: Duration = Duration::from_millis(750);
 /// How often a poll is made before partitions whose leader changes under it count as unknown.
 const ATTEMPTS: usize = 3;
 
-/// The bounds of a partition's log, as its leader has them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LogOffsets {
-    /// Log start offset.
-    pub log_start: i64,
-    /// High watermark.
-    pub high_watermark: i64,
-}
+/// The log start and the high watermark of a partition.
+pub type LogOffsets = OffsetSpan;
 
 /// What one poll found.
 #[derive(Debug, Clone)]
@@ -179,6 +175,14 @@ impl ClusterState {
         self.logs.get(key)?.as_ref().ok().copied()
     }
 
+    /// The same, with the error. A partition that the poll lacks has changed its leader meanwhile.
+    pub(crate) fn log_or_error(&self, key: &TopicPartition) -> Result<LogOffsets, ClusterError> {
+        self.logs
+            .get(key)
+            .cloned()
+            .unwrap_or_else(|| Err(leader_changed()))
+    }
+
     /// Whether the cluster has no such topic. One that cannot be looked up is not missing.
     pub(crate) fn lacks(&self, topic: &str) -> bool {
         self.topics.get(topic).is_none_or(is_unknown)
@@ -297,7 +301,7 @@ impl ClusterState {
         declared: &DeclaredByTopic,
         now_ms: i64,
     ) {
-        self.declared = declared_readers(client, self, declared, now_ms).await;
+        self.declared = locate(client, self, &self.groups.arrivals, declared, now_ms).await;
     }
 
     /// Polls again, for a few seconds at most, while brokers disagree, leaders move, or a further commit could show
@@ -477,6 +481,15 @@ pub(crate) fn answered<K, V>(answers: &Answers<K, V>) -> impl Iterator<Item = (&
     all.filter_map(|(key, answer)| Some((key, answer.as_ref().ok()?)))
 }
 
+/// The answer about a topic or a partition. One that has none is unknown to the cluster.
+pub(crate) fn answer<'a, K: Ord + Borrow<Q>, Q: Ord + ?Sized, V>(
+    answers: &'a Answers<K, V>,
+    key: &Q,
+) -> Result<&'a V, ClusterError> {
+    let found = answers.get(key).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    found.as_ref().map_err(Clone::clone)
+}
+
 /// Each partition with the id of its topic and its term.
 fn partitions(
     topics: &Answers<Arc<str>, TopicMetadata>,
@@ -535,6 +548,16 @@ pub(crate) async fn log_offsets(
         (partition, offsets)
     });
     logs.collect()
+}
+
+/// The timestamp in the answer to `MaxTimestamp`, if that was asked for. Kafka 2.8 cannot be asked.
+pub(crate) fn largest_ms(
+    listed: Option<Result<Option<ListedOffset>, ClusterError>>,
+) -> Result<Option<i64>, ClusterError> {
+    match listed.unwrap_or(Ok(None)) {
+        Err(error) if error.lacks_api() => Ok(None),
+        listed => listed.map(|listed| listed?.timestamp_ms),
+    }
 }
 
 fn is_of_election(error: &ClusterError) -> bool {

@@ -14,7 +14,7 @@ use tidemark_protocol::admin::ConfigEdit;
 use super::{Applier, KnownSpec, TopicPlanner};
 use crate::ages::{DeclaredMaxAge, TopicAgeSettings};
 use crate::memory::{PolledTopic, TopicMemory};
-use crate::observe::declared::declared_readers;
+use crate::observe::declared::locate;
 use crate::survey::freed::freed_by_trim;
 use crate::trim::examine::{TrimCandidate, examine};
 use crate::trim::memory::TrimMemory;
@@ -138,7 +138,8 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         };
         // The poll has the readers that were declared before this change, if any.
         let wanted = [(Arc::clone(topic), trimmed.readers.declared.clone())].into();
-        let located = declared_readers(self.client, self.state, &wanted, self.now_ms).await;
+        let arrivals = &self.state.groups.arrivals;
+        let located = locate(self.client, self.state, arrivals, &wanted, self.now_ms).await;
         let readers = TrimReaders::with_located(self.state, topic, trimmed, located.get(topic));
         let limits = trimmed.limits(&settings, self.now_ms);
         let (mut candidates, mut failure) = (BTreeMap::new(), None);

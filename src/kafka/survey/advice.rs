@@ -49,9 +49,8 @@ pub(crate) fn lowest_safe_ms(
             show_duration_ms(STOPPED_MARGIN_MS)
         )));
     }
-    let metadata = state.metadata(&topic.name);
-    let is_up = |id: &i32| state.cluster.brokers.iter().any(|broker| broker.id == *id);
-    if let Some(down) = metadata.and_then(|metadata| metadata.brokers().into_iter().find(|id| !is_up(id))) {
+    let brokers = state.metadata(&topic.name).map(|metadata| metadata.brokers());
+    if let Some(down) = brokers.iter().flatten().find(|id| !state.cluster.is_up(**id)) {
         return Err(NoSafeValue::Unknown(format!(
             "broker {down} holds a replica and is down"
         )));

@@ -12,6 +12,7 @@ use tidemark_kafka_client::{Answers, ClusterError};
 use tidemark_protocol::error_code::ErrorCode;
 
 use crate::observe::settings::{ClusterSettings, FOREIGN_TIERING, SettingsByBroker, SettingsOnBroker};
+use crate::observe::state::answer;
 
 /// The settings of a topic that a survey needs: the tightest of any broker that holds a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -159,8 +160,7 @@ impl TopicLimits {
 
     /// The settings of a topic, or why they are unknown.
     pub fn get(&self, topic: &str) -> Result<&EffectiveRetention, ClusterError> {
-        let found = self.topics.get(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        found.as_ref().map_err(Clone::clone)
+        answer(&self.topics, topic)
     }
 }
 

@@ -80,6 +80,8 @@ pub struct SurveyRequest {
     pub trim_floor_ms: Option<i64>,
     /// How long readers must be able to stop under an advised `retention.ms`, ms.
     pub outage_ms: i64,
+    /// How long a group without members may seem to stand still before its next commit.
+    pub commit_expected_ms: i64,
     pub now_ms: i64,
 }
 
@@ -93,6 +95,7 @@ impl SurveyRequest {
             pace: SurveyPace::Command,
             trim_floor_ms: None,
             outage_ms: DEFAULT_OUTAGE_MS,
+            commit_expected_ms: COMMIT_EXPECTED_MS,
             now_ms,
         }
     }
@@ -202,8 +205,8 @@ impl Surveyor {
             &ClusterSettings::default(),
         )
         .await?;
-        request.now_ms = clock.wall_ms();
-        let mut survey = self.survey_expecting(client, &now, &request, &policy, 0).await;
+        (request.now_ms, request.commit_expected_ms) = (clock.wall_ms(), 0);
+        let mut survey = self.survey(client, &now, &request, &policy).await;
         expiring::find_live(client, &now.state, polled_at, &mut survey, policy).await;
         Ok((survey, now))
     }
@@ -215,18 +218,6 @@ impl Surveyor {
         now: &Snapshot,
         request: &SurveyRequest,
         policy: impl Fn(&str) -> ReadersPolicy,
-    ) -> Survey {
-        self.survey_expecting(client, now, request, policy, COMMIT_EXPECTED_MS)
-            .await
-    }
-
-    async fn survey_expecting(
-        &self,
-        client: &impl ClusterClient,
-        now: &Snapshot,
-        request: &SurveyRequest,
-        policy: impl Fn(&str) -> ReadersPolicy,
-        commit_expected_ms: i64,
     ) -> Survey {
         let (state, depth) = (&*now.state, request.depth);
         let mut names: Vec<Arc<str>> = state.topics.keys().cloned().collect();
@@ -289,7 +280,7 @@ impl Surveyor {
         self.memory
             .lock()
             .stopped
-            .mark_expiring(now, &mut survey, commit_expected_ms);
+            .mark_expiring(now, &mut survey, request.commit_expected_ms);
         if depth >= SurveyDepth::Topics {
             self.add_safe_values(client, state, &limits, depth, &mut survey, policies)
                 .await;

@@ -90,12 +90,7 @@ pub(crate) async fn read_all(
                 return;
             };
             for (partition, scan) in chunk {
-                let reader = RemoteLogReader {
-                    client: limit.client,
-                    partition,
-                    high_watermark: scan.offsets.end,
-                    compacted: false,
-                };
+                let reader = RemoteLogReader::new(limit.client, partition, scan.offsets.end);
                 let response = responses.remove(partition).and_then(Result::ok);
                 match response.and_then(|response| reader.runs(&response, scan.offsets.start, bytes).ok()) {
                     Some(fetched) if !fetched.runs.is_empty() => {

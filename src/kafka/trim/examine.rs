@@ -13,7 +13,7 @@ use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::memory::LogMemory;
 use crate::observe::next_records::{NextRecord, UnreadFrom};
 use crate::observe::sizes::{PartitionSizes, Replicas};
-use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
+use crate::observe::state::{ClusterState, LogOffsets, answered, largest_ms, leader_changed};
 use crate::observe::timeline::{Milestone, Precision, TimeQuery, Timelines};
 
 /// So few offsets at the end of a log may all be transaction markers, which no reader commits past.
@@ -89,15 +89,6 @@ pub(crate) async fn examine(
     facts.into_iter().map(examined).collect()
 }
 
-/// The partitions of which every answer has come.
-fn known(
-    facts: &Answers<TopicPartition, TrimmableLog>,
-) -> impl Iterator<Item = (&TopicPartition, &TrimmableLog)> {
-    facts
-        .iter()
-        .filter_map(|(key, facts)| Some((key, facts.as_ref().ok()?)))
-}
-
 /// Fetches the last batch that would go, where its time of arrival does not show that it is old. Beyond the
 /// `limit`, a search finds an old record up to which the log may go.
 async fn note_unstamped(
@@ -107,7 +98,7 @@ async fn note_unstamped(
 ) {
     let seen_to = |key: &TopicPartition| candidates.get(key).map_or(0, |candidate| candidate.seen_to);
     let (mut doubted, mut searched) = (Vec::new(), Vec::new());
-    for (key, facts) in known(facts) {
+    for (key, facts) in answered(facts) {
         if let Some(last) = facts.last_to_go()
             && (last >= seen_to(key) || facts.floor().is_none())
         {
@@ -138,7 +129,7 @@ async fn note_next_batches(
     limit: &FetchLimit<'_, impl ClusterClient>,
     facts: &mut Answers<TopicPartition, TrimmableLog>,
 ) {
-    let unread = known(facts)
+    let unread = answered(facts)
         .filter(|(_, facts)| needs_next(facts))
         .map(|(key, facts)| (key.clone(), facts.position()..facts.high_watermark))
         .collect();
@@ -149,7 +140,7 @@ async fn note_next_batches(
             _ => {}
         }
     }
-    let unfetched = known(facts)
+    let unfetched = answered(facts)
         .filter(|(_, facts)| facts.next_step() == TrimStep::Peek)
         .map(|(key, facts)| (key.clone(), facts.position()))
         .collect();
@@ -241,12 +232,7 @@ async fn read_facts(
             high_watermark: candidate.log.high_watermark,
             last_stable: stable.remove(key).ok_or_else(leader_changed)??,
             first_young: young.remove(key).ok_or_else(leader_changed)??,
-            largest_ms: match largest.remove(key) {
-                // Kafka 2.8 cannot be asked for it.
-                None => None,
-                Some(Err(error)) if error.lacks_api() => None,
-                Some(listed) => listed?.and_then(|listed| listed.timestamp_ms),
-            },
+            largest_ms: largest_ms(largest.remove(key))?,
             next: None,
             seen_to: None,
             milestone: None,

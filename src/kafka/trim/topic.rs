@@ -9,13 +9,13 @@ use tidemark_core::retention::{CLOCK_TOLERANCE_MS, CountedReader, PositionState,
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::text;
 use tidemark_core::trim::{self, PartitionFinding, ReaderFinding};
-use tidemark_kafka_client::{ClusterError, TopicPartition};
+use tidemark_kafka_client::ClusterError;
 use tidemark_log::fs::checkpoints::format_id;
 
 use super::decide::{TrimLimits, TrimStep};
 use super::examine::ExaminedPartition;
 use crate::ages::TopicAgeSettings;
-use crate::observe::state::{ClusterState, LogOffsets, leader_changed};
+use crate::observe::state::{ClusterState, LogOffsets};
 
 /// The spec of a topic with `trim`, and what its manager knows of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -222,14 +222,8 @@ impl<'a> TrimReaders<'a> {
 
     /// Each partition with its log, or why that is unknown.
     pub fn logs(&self) -> Vec<(i32, Result<LogOffsets, ClusterError>)> {
-        let metadata = self.state.metadata(self.topic).into_iter();
-        let with_log = |&partition: &i32| {
-            let log = self.state.logs.get(&TopicPartition::new(self.topic, partition));
-            (partition, log.cloned().unwrap_or_else(|| Err(leader_changed())))
-        };
-        metadata
-            .flat_map(|found| found.partitions.keys())
-            .map(with_log)
+        let keys = self.state.partitions_of(self.topic);
+        keys.map(|key| (key.partition, self.state.log_or_error(&key)))
             .collect()
     }
 

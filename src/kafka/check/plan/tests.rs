@@ -5,6 +5,7 @@ use tidemark_core::contract::{OnLoss, Outcome, ReadersPolicy, WhenNone};
 use super::*;
 use crate::fake_client::{FakeClient, FakeGroup, group, orders};
 use tidemark_core::decision::{NOT_ATOMIC, WITHOUT_COMMITS};
+use tidemark_protocol::error_code::ErrorCode;
 
 const NOW: i64 = 1_700_000_000_000;
 const HOUR: i64 = 3_600_000;

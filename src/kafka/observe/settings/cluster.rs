@@ -20,7 +20,7 @@ use super::{
 };
 use crate::observe::memory::LogMemory;
 use crate::observe::snapshot::POLL_INTERVAL;
-use crate::observe::state::{ClusterState, answered};
+use crate::observe::state::{ClusterState, answer, answered};
 
 /// What is read beside the deciding keys: `maxAge`, the lowest safe value and the diagnosis depend on them.
 const OTHER_KEYS: [&str; 8] = [
@@ -176,8 +176,7 @@ impl ClusterSettings {
     /// # Errors
     /// Why they are unknown.
     pub fn for_topic(&self, topic: &str) -> Result<&SettingsByBroker, ClusterError> {
-        let found = self.topics.get(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        found.as_ref().map_err(Clone::clone)
+        answer(&self.topics, topic)
     }
 
     /// What a topic of `state` has with these overrides.
@@ -251,20 +250,19 @@ impl ClusterSettings {
 
 /// The leader of the topic whose `turn` it is, or else any broker that is up.
 fn asked_broker(state: &ClusterState, topic: &str, turn: usize) -> Option<i32> {
-    let up = || state.cluster.brokers.iter().map(|broker| broker.id);
     let partitions = state
         .metadata(topic)
         .into_iter()
         .flat_map(|found| found.partitions.values());
     let mut leaders = Vec::new();
     for leader in partitions.filter_map(|partition| partition.leader.as_ref().ok()) {
-        if !leaders.contains(leader) && up().any(|id| id == *leader) {
+        if !leaders.contains(leader) && state.cluster.is_up(*leader) {
             leaders.push(*leader);
         }
     }
     turn.checked_rem(leaders.len())
         .map(|index| leaders[index])
-        .or_else(|| up().next())
+        .or_else(|| Some(state.cluster.brokers.first()?.id))
 }
 
 /// The topics to ask each broker for. One that leads none is asked for any, which shows its defaults.
