@@ -149,24 +149,17 @@ fn is_unlimited(ms: i64) -> bool {
 }
 
 /// Why settings give no bound.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum NoBound {
     /// The term of this name is unlimited.
+    #[error("{0} is unlimited")]
     Unlimited(&'static str),
+    #[error("the topic has tiered storage")]
     Tiered,
+    #[error("cleanup.policy lacks delete")]
     NoDeletePolicy,
+    #[error("the topic is compacted")]
     Compacted,
-}
-
-impl fmt::Display for NoBound {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unlimited(name) => write!(formatter, "{name} is unlimited"),
-            Self::Tiered => formatter.write_str("the topic has tiered storage"),
-            Self::NoDeletePolicy => formatter.write_str("cleanup.policy lacks delete"),
-            Self::Compacted => formatter.write_str("the topic is compacted"),
-        }
-    }
 }
 
 /// The worst case: how long a record can stay on disk. The longer one is the greater.
@@ -257,21 +250,6 @@ pub struct BlockedSettings<'a> {
     pub reader: Option<&'a str>,
 }
 
-/// Reason and message of the condition `MaxAgeOk`. The message has no figure that changes with time.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MaxAgeFinding {
-    /// `WithinMaxAge`, `Overdue` or `WorstCaseExceedsMaxAge`.
-    pub reason: Reason,
-    pub message: String,
-}
-
-impl MaxAgeFinding {
-    /// The status of the condition.
-    pub fn is_ok(&self) -> bool {
-        self.reason == Reason::WithinMaxAge
-    }
-}
-
 /// The promise of one topic, and the settings that must keep it.
 #[derive(Debug, Clone, Copy)]
 pub struct MaxAgeCheck<'a> {
@@ -286,8 +264,9 @@ pub struct MaxAgeCheck<'a> {
 
 impl MaxAgeCheck<'_> {
     /// Decides the condition. A plan, which checks settings alone, passes no `timestamps`. `None` where no
-    /// settings are known and no record is overdue: what was not checked is not reported as kept.
-    pub fn finding(&self, timestamps: &[PartitionTimestamps], now_ms: i64) -> Option<MaxAgeFinding> {
+    /// settings are known and no record is overdue: what was not checked is not reported as kept. The message has
+    /// no figure that changes with time.
+    pub fn observed(&self, timestamps: &[PartitionTimestamps], now_ms: i64) -> Option<ObservedMaxAge> {
         let (topic, max_age) = (self.topic, show_max_age(self.max_age_ms));
         let stay = LongestStay::from_settings(self.settings);
         let too_long = stay.filter(|stay| stay.exceeds(self.max_age_ms));
@@ -309,18 +288,12 @@ impl MaxAgeCheck<'_> {
                 format!("{topic}: records stay at most {}, maxAge is {max_age}", stay?),
             ),
         };
-        Some(MaxAgeFinding { reason, message })
-    }
-
-    /// [`Self::finding`] with the figures of a status.
-    pub fn observed(&self, timestamps: &[PartitionTimestamps], now_ms: i64) -> Option<ObservedMaxAge> {
-        let MaxAgeFinding { reason, message } = self.finding(timestamps, now_ms)?;
         let firsts = timestamps.iter().filter_map(|found| found.first_ms);
         Some(ObservedMaxAge {
             max_age_ms: self.max_age_ms,
             reason,
             message,
-            worst_case_ms: LongestStay::from_settings(self.settings).and_then(LongestStay::ms),
+            worst_case_ms: stay.and_then(LongestStay::ms),
             oldest_record_ms: firsts.filter(|ms| *ms >= 0).min(),
         })
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
-use tidemark_core::telemetry::text;
+use tidemark_core::telemetry::text::flag_with;
 
 use crate::output;
 
@@ -80,13 +80,6 @@ impl Args for GivenFlags {
     fn augment_args_for_update(command: Command) -> Command {
         command
     }
-}
-
-/// `--flag value` as it is pasted into a shell.
-pub(crate) fn flag_with(flag: &str, value: &str) -> String {
-    // As a word of its own, such a value would be a flag.
-    let separator = if value.starts_with('-') { '=' } else { ' ' };
-    format!("--{flag}{separator}{}", text::shell_word(value))
 }
 
 /// The typed flags that `tidemark plan` needs to ask the same backend about the same readers, as shell words.

@@ -5,11 +5,10 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use tidemark_core::keys;
 use tidemark_core::settings::Overrides;
-use tidemark_core::telemetry::text;
+use tidemark_core::telemetry::text::{self, flag_with};
 use tidemark_operator::resource::target::Target;
 
 use crate::flags::backend::without_user;
-use crate::flags::given::flag_with;
 
 /// The value that removes an override.
 pub const DEFAULT: &str = "default";

@@ -32,7 +32,7 @@ fn check<'a>(max_age: &str, settings: &'a [AgeSettings]) -> MaxAgeCheck<'a> {
 }
 
 fn message(check: MaxAgeCheck<'_>) -> String {
-    check.finding(&[], NOW).unwrap().message
+    check.observed(&[], NOW).unwrap().message
 }
 
 fn reason(settings: AgeSettings, first_ms: Option<i64>, largest_ms: Option<i64>) -> Reason {
@@ -42,7 +42,7 @@ fn reason(settings: AgeSettings, first_ms: Option<i64>, largest_ms: Option<i64>)
         largest_ms,
     }];
     check("24h", &[settings])
-        .finding(&timestamps, NOW)
+        .observed(&timestamps, NOW)
         .unwrap()
         .reason
 }
@@ -72,8 +72,8 @@ fn a_day_of_retention_does_not_keep_a_day() {
 
 #[test]
 fn the_bound_itself_is_kept() {
-    assert!(check("1386m", &[good()]).finding(&[], NOW).unwrap().is_ok());
-    assert!(!check("83159999", &[good()]).finding(&[], NOW).unwrap().is_ok());
+    assert!(check("1386m", &[good()]).observed(&[], NOW).unwrap().is_ok());
+    assert!(!check("83159999", &[good()]).observed(&[], NOW).unwrap().is_ok());
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn old_records_and_future_timestamps_are_overdue() {
 
 #[test]
 fn unknown_settings_are_not_reported_as_kept() {
-    assert_eq!(check("24h", &[]).finding(&[], NOW), None);
+    assert_eq!(check("24h", &[]).observed(&[], NOW), None);
 }
 
 #[test]

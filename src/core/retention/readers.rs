@@ -53,10 +53,7 @@ impl Position {
 
 impl Default for Position {
     fn default() -> Self {
-        Self {
-            state: PositionState::Absent,
-            updated_ms: -1,
-        }
+        PositionState::Absent.into()
     }
 }
 

@@ -36,26 +36,15 @@ pub(super) fn setting_changes(
 pub fn policy_changes(from: &TopicPolicy, to: &DesiredTopic) -> Vec<SettingChange> {
     let mut changes = SpecChanges::default();
     changes.choice("deletionPolicy", &from.deletion_policy, &to.deletion_policy);
-    let [before, after] = [from.deletion_delay_ms, to.deletion_delay_ms]
-        .map(|ms| ms.map_or_else(|| "none".to_owned(), units::show_duration_ms));
-    changes.value("deletionDelay", &before, &after);
+    let delays = [from.deletion_delay_ms, to.deletion_delay_ms];
+    changes.duration("deletionDelay", delays, "none");
     changes.readers(&from.readers, &to.readers);
-    let [before, after] = [from.trim, to.trim].map(|trim| {
-        trim.map_or_else(
-            || "off".to_owned(),
-            |trim| units::show_duration_ms(trim.older_than_ms),
-        )
-    });
-    changes.value("trim.olderThan", &before, &after);
+    let floors = [from.trim, to.trim].map(|trim| Some(trim?.older_than_ms));
+    changes.duration("trim.olderThan", floors, "off");
     let [before, after] =
         [from.max_age_ms, to.max_age_ms].map(|ms| ms.map_or_else(|| "none".to_owned(), show_max_age));
     changes.value("maxAge", &before, &after);
-    let [before, after] = [&from.readers, &to.readers].map(|policy| {
-        policy
-            .min_age_ms
-            .map_or_else(|| "none".to_owned(), units::show_duration_ms)
-    });
-    changes.value("minAge", &before, &after);
+    changes.duration("minAge", [from.readers.min_age_ms, to.readers.min_age_ms], "none");
     changes.0
 }
 
@@ -64,11 +53,6 @@ struct SpecChanges(Vec<SettingChange>);
 
 impl SpecChanges {
     fn readers(&mut self, from: &ReadersPolicy, to: &ReadersPolicy) {
-        let headroom = |policy: &ReadersPolicy| {
-            policy
-                .headroom_ms
-                .map_or_else(|| "default".to_owned(), units::show_duration_ms)
-        };
         let names = |groups: &[String]| groups.iter().map(|group| text::name(group)).collect();
         let ignored =
             |policy: &ReadersPolicy| policy.ignored.iter().map(|one| text::name(&one.group)).collect();
@@ -81,7 +65,7 @@ impl SpecChanges {
         };
         self.choice("readers.onLoss", &from.on_loss, &to.on_loss);
         self.choice("readers.whenNone", &from.when_none, &to.when_none);
-        self.value("readers.headroom", &headroom(from), &headroom(to));
+        self.duration("readers.headroom", [from.headroom_ms, to.headroom_ms], "default");
         self.list(
             "readers.required",
             [from, to].map(|policy| names(&policy.required)),
@@ -100,6 +84,11 @@ impl SpecChanges {
             .for_each(|removed| self.value(key, removed.as_str(), "(removed)"));
         to.difference(&from)
             .for_each(|added| self.value(key, "(new)", added));
+    }
+
+    fn duration(&mut self, key: &str, values: [Option<i64>; 2], unset: &str) {
+        let [from, to] = values.map(|ms| ms.map_or_else(|| unset.to_owned(), units::show_duration_ms));
+        self.value(key, &from, &to);
     }
 
     /// The variants of a choice have the names that a manifest has for them.

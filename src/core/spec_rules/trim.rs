@@ -39,39 +39,24 @@ pub fn trim_conflict(
 }
 
 pub(super) fn check(desired: &DesiredTopic) -> Result<(), SpecRejection> {
+    let reject = |field, message| Err(SpecRejection::OutOfBounds { field, message });
     if let Some(ms) = desired.readers.min_age_ms.filter(|ms| *ms < MIN_AGE_MS.0) {
-        return Err(SpecRejection::OutOfBounds {
-            field: "readers.minAgeMs",
-            message: format!("spec.minAge is {ms} ms: it must be at least {}", MIN_AGE_MS.0),
-        });
+        let message = format!("spec.minAge is {ms} ms: it must be at least {}", MIN_AGE_MS.0);
+        return reject("readers.minAgeMs", message);
     }
-    if let Some(invalid) = desired
-        .trim
-        .and_then(|trim| check_min_age(trim, &desired.readers).err())
-    {
-        return Err(SpecRejection::OutOfBounds {
-            field: "trim",
-            message: invalid.to_string(),
-        });
+    if let Some(Err(invalid)) = desired.trim.map(|trim| check_min_age(trim, &desired.readers)) {
+        return reject("trim", invalid.to_string());
     }
     if let Some(ms) = desired.max_age_ms.filter(|ms| *ms < MIN_MAX_AGE_MS) {
-        return Err(SpecRejection::OutOfBounds {
-            field: "maxAgeMs",
-            message: format!("spec.maxAge is {ms} ms: it must be at least {MIN_MAX_AGE_MS}"),
-        });
+        let message = format!("spec.maxAge is {ms} ms: it must be at least {MIN_MAX_AGE_MS}");
+        return reject("maxAgeMs", message);
     }
-    let conflict = desired
-        .trim
-        .and_then(|trim| trim_conflict(trim, &desired.config, &desired.partition_config));
-    let message = match conflict {
-        None => return Ok(()),
-        Some((None, invalid)) => invalid.to_string(),
-        Some((Some(partition), invalid)) => format!("partition {partition}: {invalid}"),
-    };
-    Err(SpecRejection::OutOfBounds {
-        field: "trim",
-        message,
-    })
+    let conflict = |trim| trim_conflict(trim, &desired.config, &desired.partition_config);
+    match desired.trim.and_then(conflict) {
+        None => Ok(()),
+        Some((None, invalid)) => reject("trim", invalid.to_string()),
+        Some((Some(partition), invalid)) => reject("trim", format!("partition {partition}: {invalid}")),
+    }
 }
 
 /// A topic that exists is left to the guard, which lets a raise pass that is not enough yet.

@@ -154,6 +154,20 @@ impl Inspection<'_> {
         }
     }
 
+    /// A finding about the bytes that `reader` has not read.
+    fn of_reader(
+        &self,
+        kind: FindingKind,
+        reader: &ReaderSurvey,
+        message: String,
+        next_step: String,
+    ) -> TopicFinding {
+        TopicFinding {
+            group: Some(reader.name.clone()),
+            ..self.finding(kind, self.topic.unread_bytes(reader), message, next_step)
+        }
+    }
+
     fn filled(&self) -> impl Iterator<Item = &PartitionSurvey> {
         self.topic
             .partitions
@@ -251,12 +265,8 @@ impl Inspection<'_> {
         let ignore = if reader.required {
             "take it off readers.required".to_owned()
         } else {
-            format!(
-                "list it under readers.ignored (topics, plan: --ignore-group{}{})",
-                // As a word of its own, such a name would be a flag.
-                if reader.name.starts_with('-') { '=' } else { ' ' },
-                text::shell_word(&reader.name)
-            )
+            let flag = text::flag_with("ignore-group", &reader.name);
+            format!("list it under readers.ignored (topics, plan: {flag})")
         };
         let has_time = lost == 0
             && reader.headroom_bytes().is_none()
@@ -290,10 +300,7 @@ impl Inspection<'_> {
         } else {
             FindingKind::StoppedGroup
         };
-        Some(TopicFinding {
-            group: Some(reader.name.clone()),
-            ..self.finding(kind, self.topic.unread_bytes(reader), message, next_step)
-        })
+        Some(self.of_reader(kind, reader, message, next_step))
     }
 
     fn reader_in_danger(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
@@ -318,15 +325,7 @@ impl Inspection<'_> {
             raise if raise.is_empty() => step.to_owned(),
             raise => format!("{step},{raise}"),
         };
-        Some(TopicFinding {
-            group: Some(reader.name.clone()),
-            ..self.finding(
-                FindingKind::ReaderInDanger,
-                self.topic.unread_bytes(reader),
-                message,
-                next_step,
-            )
-        })
+        Some(self.of_reader(FindingKind::ReaderInDanger, reader, message, next_step))
     }
 
     fn open_transaction(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
@@ -339,15 +338,7 @@ impl Inspection<'_> {
             .next()?;
         let message = open.finding(reader.kind, &reader.name, partition);
         let next_step = open.next_step(&self.topic.name, partition);
-        Some(TopicFinding {
-            group: Some(reader.name.clone()),
-            ..self.finding(
-                FindingKind::OpenTransaction,
-                self.topic.unread_bytes(reader),
-                message,
-                next_step,
-            )
-        })
+        Some(self.of_reader(FindingKind::OpenTransaction, reader, message, next_step))
     }
 
     /// Compacted topics are left out: they are state, which is read without commits.
@@ -381,23 +372,17 @@ impl Inspection<'_> {
         }
         let next_step = "look for readers that commit no offsets (Spark, Flink) and list them under \
                          readers.declared; if there are none, lower the retention with readers.whenNone: Allow";
-        Some(
-            self.finding(
-                FindingKind::NoReaders,
-                size.unwrap_or(0),
-                message,
-                match expires_in_ms
-                    .and(self.topic.looks_like_state())
-                    .and(self.topic.limits)
-                {
-                    Some(_) if self.topic.has_partition_limits() => {
-                        "read them, or raise the limits of their partitions".to_owned()
-                    }
-                    Some(limits) => format!("read them, or raise {}", limits.raise_advice()),
-                    None => self.unless_state(next_step),
-                },
-            ),
-        )
+        let next_step = match expires_in_ms
+            .and(self.topic.looks_like_state())
+            .and(self.topic.limits)
+        {
+            Some(_) if self.topic.has_partition_limits() => {
+                "read them, or raise the limits of their partitions".to_owned()
+            }
+            Some(limits) => format!("read them, or raise {}", limits.raise_advice()),
+            None => self.unless_state(next_step),
+        };
+        Some(self.finding(FindingKind::NoReaders, size.unwrap_or(0), message, next_step))
     }
 
     /// When `retention.ms` takes the oldest record of a topic that has no reader at all, if that is soon, ms.

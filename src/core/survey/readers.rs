@@ -1,6 +1,5 @@
 //! The readers of a surveyed topic.
 use std::cmp::Reverse;
-use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -11,23 +10,30 @@ use crate::telemetry::text;
 use crate::units::scaled;
 
 /// Why a figure of a reader on a partition is unknown.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum UnknownCause {
     /// The offsets of the partition cannot be read, and with them no other figure.
+    #[error("the offsets of the partition are unknown: {0}")]
     Offsets(String),
     /// It has not committed. Age and headroom are those of the log start.
+    #[error("no committed offset; counted from the log start")]
     NoCommit,
     /// What it committed is no position in this log. Age and headroom are those of the log start.
+    #[error("{0}; counted from the log start")]
     Position(String),
     /// The timestamp of its next record.
+    #[error("the age of the next record is unknown: {0}")]
     NextRecord(String),
     /// The limits of the topic.
+    #[error("the limits of the topic are unknown: {0}")]
     Limits(String),
     /// The size of the partition, which has a size limit.
+    #[error("the size of the partition is unknown: {0}")]
     Size(String),
     /// Whether its commit is still a position in this log. All figures are those of that commit.
+    #[error("{0}; the figures are those of that offset; see `tidemark explain ReaderUnknown`")]
     Epoch(String),
 }
 
@@ -52,23 +58,6 @@ impl UnknownCause {
     /// Whether the guard cannot trust what the reader has committed.
     pub(crate) fn doubts_position(&self) -> bool {
         matches!(self, Self::Position(_) | Self::Epoch(_))
-    }
-}
-
-impl fmt::Display for UnknownCause {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Offsets(why) => write!(formatter, "the offsets of the partition are unknown: {why}"),
-            Self::NoCommit => write!(formatter, "no committed offset; counted from the log start"),
-            Self::Position(why) => write!(formatter, "{why}; counted from the log start"),
-            Self::Epoch(why) => write!(
-                formatter,
-                "{why}; the figures are those of that offset; see `tidemark explain ReaderUnknown`"
-            ),
-            Self::NextRecord(why) => write!(formatter, "the age of the next record is unknown: {why}"),
-            Self::Limits(why) => write!(formatter, "the limits of the topic are unknown: {why}"),
-            Self::Size(why) => write!(formatter, "the size of the partition is unknown: {why}"),
-        }
     }
 }
 

@@ -88,6 +88,13 @@ pub fn shell_word(text: &str) -> String {
     word + "'"
 }
 
+/// `--flag value` as it is pasted into a shell.
+pub fn flag_with(flag: &str, value: &str) -> String {
+    // As a word of its own, such a value would be a flag.
+    let separator = if value.starts_with('-') { '=' } else { ' ' };
+    format!("--{flag}{separator}{}", shell_word(value))
+}
+
 /// Whether the character shows as itself.
 pub(crate) fn is_printable(character: char) -> bool {
     matches!(character, ' '..='~') || character.escape_debug().len() == 1

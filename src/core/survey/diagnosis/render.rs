@@ -138,9 +138,7 @@ impl FreeingStep {
     pub fn commands(&self, flags: &str, topics: &[&str]) -> Vec<String> {
         let mut lead = format!("tidemark apply {flags}").trim_end().to_owned();
         for topic in topics {
-            // As a word of its own, such a name would be a flag.
-            let separator = if topic.starts_with('-') { '=' } else { ' ' };
-            lead.push_str(&format!(" --topic{separator}{}", text::shell_word(topic)));
+            lead = format!("{lead} {}", text::flag_with("topic", topic));
         }
         let command = |setting: &String| match (setting.starts_with("trim."), self.is_unread) {
             (true, _) => format!("{lead} --set {setting} --headroom {WATCHED_FOR}"),
