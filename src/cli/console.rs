@@ -5,7 +5,6 @@ mod kafka;
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
@@ -39,25 +38,10 @@ Examples:
 
 const DEFAULT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 9099);
 
-/// Where the console listens.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Listen {
-    At(SocketAddr),
-    Off,
-}
-
-impl FromStr for Listen {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text {
-            "off" => Ok(Self::Off),
-            address => address
-                .parse()
-                .map(Self::At)
-                .map_err(|_| format!("IP:PORT, such as {DEFAULT}, or off")),
-        }
-    }
+/// The address of `--console`; `None` for `off`.
+fn listen_address(text: &str) -> Result<Option<SocketAddr>, String> {
+    let address = (text != "off").then(|| text.parse()).transpose();
+    address.map_err(|_| format!("IP:PORT, such as {DEFAULT}, or off"))
 }
 
 /// Where the console is, and who may read it.
@@ -65,7 +49,7 @@ impl FromStr for Listen {
 #[command(next_help_heading = "Console")]
 pub struct ConsoleFlags {
     /// Address of the console, for browsers; off for none
-    #[arg(long, env = "TIDEMARK_CONSOLE", default_value_t = DEFAULT.to_string(), value_name = "ADDR|off", value_parser = |text: &str| Listen::from_str(text).map(|_| text.to_owned()))]
+    #[arg(long, env = "TIDEMARK_CONSOLE", default_value_t = DEFAULT.to_string(), value_name = "ADDR|off", value_parser = |text: &str| listen_address(text).map(|_| text.to_owned()))]
     console: String,
     /// A host name by which browsers reach the console, besides localhost; may be repeated
     #[arg(
@@ -146,7 +130,7 @@ impl ConsoleFlags {
     }
 
     async fn listen(&self) -> anyhow::Result<Option<BoundConsole>> {
-        let Ok(Listen::At(address)) = self.console.parse() else {
+        let Ok(Some(address)) = listen_address(&self.console) else {
             return Ok(None);
         };
         let is_open = self.console_token_file.is_none() && self.console_trusted_header.is_none();

@@ -31,14 +31,9 @@ pub struct LastReadGroups {
 }
 
 impl LastReadGroups {
-    /// The patterns as `spec.readers.commitLastRead` has them.
-    pub fn patterns(&self) -> &[String] {
-        &self.commit_last_read
-    }
-
     /// `policy` with these groups added.
     pub fn over(&self, mut policy: ReadersPolicy) -> ReadersPolicy {
-        policy.commit_last_read.extend_from_slice(self.patterns());
+        policy.commit_last_read.extend_from_slice(&self.commit_last_read);
         policy
     }
 }
@@ -72,11 +67,13 @@ enum SurveyConnection<'a> {
 }
 
 impl<'a> SurveySource<'a> {
-    /// Connects with the first survey. `policy` says which readers of each topic count.
-    pub fn new(
+    /// Connects with the first survey. `policy` says which readers of each topic count. Names the `rules`
+    /// that match no topic.
+    pub async fn new(
         backend: Backend<'a>,
         depth: SurveyDepth,
         policy: ReadersPolicy,
+        rules: &RulesFile,
         terms: AdviceTerms,
     ) -> anyhow::Result<Self> {
         let connection = match backend {
@@ -90,34 +87,32 @@ impl<'a> SurveySource<'a> {
             }
             Backend::Kafka(address) => SurveyConnection::Kafka(Box::new(address.client()?), Box::default()),
         };
+        let rules = rules.policies()?;
+        match &connection {
+            SurveyConnection::Engine(_, client) => note_unmatched(&rules, topics_behind(client)).await,
+            SurveyConnection::Kafka(client, _) => note_unmatched(&rules, topics_of(&**client)).await,
+        }
         Ok(Self {
             connection,
             name: backend.to_string(),
             cluster_name: OnceLock::new(),
             depth,
             policy,
-            rules: PolicyRules::default(),
+            rules,
             terms,
         })
     }
 
-    /// The same with the rules of a file. It names those that match no topic.
-    pub async fn with_rules(self, file: &RulesFile) -> anyhow::Result<Self> {
-        let rules = file.policies()?;
-        match &self.connection {
-            SurveyConnection::Engine(_, client) => note_unmatched(&rules, topics_behind(client)).await,
-            SurveyConnection::Kafka(client, _) => note_unmatched(&rules, topics_of(&**client)).await,
-        }
-        Ok(Self { rules, ..self })
-    }
-
     /// Surveys the topics that these patterns match, or all but the internal ones, with its progress on a terminal.
     pub async fn survey(&self, topics: &[String]) -> anyhow::Result<Survey> {
-        if !has_pattern(topics) {
-            return self.survey_named(topics).await;
+        let is_pattern = has_pattern(topics);
+        let mut survey = self.survey_named(if is_pattern { &[] } else { topics }).await?;
+        if is_pattern {
+            keep_matching(&mut survey.topics, topics, |topic| &topic.name)?;
         }
-        let mut survey = self.survey_named(&[]).await?;
-        keep_matching(&mut survey.topics, topics, |topic| &topic.name)?;
+        if survey.topics.is_empty() {
+            output::note(&self.without_topics());
+        }
         Ok(survey)
     }
 
@@ -178,7 +173,7 @@ impl<'a> SurveySource<'a> {
     }
 
     /// What to say where it has no topic at all.
-    pub(crate) fn without_topics(&self) -> String {
+    fn without_topics(&self) -> String {
         match self.connection {
             SurveyConnection::Engine(..) => format!("{} has no topics", self.name()),
             SurveyConnection::Kafka(..) => format!(

@@ -95,10 +95,7 @@ async fn refused_until_read(stage: &mut Stage) -> anyhow::Result<()> {
     stage.declare("orders", "30d", "", Reason::Applied).await?;
     stage.produce_ten_days("orders").await?;
     stage.read_and_commit("billing", "orders", 0, 250).await?;
-    let picture = stage
-        .picture("orders", &[(250, "billing has read up to here")])
-        .await?;
-    draw(&picture)?;
+    draw(stage, "orders", &[(250, "billing has read up to here")]).await?;
 
     step(
         "A commit in Git lowers retention.ms from 30d to 5d. That would delete six segments; billing is still reading the third.",
@@ -107,10 +104,7 @@ async fn refused_until_read(stage: &mut Stage) -> anyhow::Result<()> {
     show_condition(&status, RETENTION_APPLIED)?;
     let would_be = would_be_start(&status)?;
     ensure!(would_be == 600, "the new log start would be {would_be}, not 600");
-    let picture = stage
-        .picture("orders", &[(250, "billing"), (would_be, "new log start")])
-        .await?;
-    draw(&picture)?;
+    draw(stage, "orders", &[(250, "billing"), (would_be, "new log start")]).await?;
 
     let deleted = stage.pass().await?;
     ensure!(
@@ -135,10 +129,7 @@ async fn refused_until_read(stage: &mut Stage) -> anyhow::Result<()> {
         stage.log_start("orders").await? == 600,
         "the log does not start at 600"
     );
-    let picture = stage
-        .picture("orders", &[(600, "billing, and the log start")])
-        .await?;
-    draw(&picture)?;
+    draw(stage, "orders", &[(600, "billing, and the log start")]).await?;
     Ok(())
 }
 
@@ -158,10 +149,7 @@ async fn clamped(stage: &mut Stage) -> anyhow::Result<()> {
     show_condition(&status, RETENTION_APPLIED)?;
     let deleted = stage.pass().await?;
     ensure!(deleted == 2, "{deleted} segments were deleted, not 2");
-    let picture = stage
-        .picture("clicks", &[(250, "reports has read up to here")])
-        .await?;
-    draw(&picture)?;
+    draw(stage, "clicks", &[(250, "reports has read up to here")]).await?;
 
     step("reports reads on and commits offset 600: retention.ms goes down to the declared 5d.")?;
     stage.read_and_commit("reports", "clicks", 250, 600).await?;
@@ -172,10 +160,7 @@ async fn clamped(stage: &mut Stage) -> anyhow::Result<()> {
     );
     let deleted = stage.pass().await?;
     ensure!(deleted == 4, "{deleted} segments were deleted, not 4");
-    let picture = stage
-        .picture("clicks", &[(600, "reports, and the log start")])
-        .await?;
-    draw(&picture)?;
+    draw(stage, "clicks", &[(600, "reports, and the log start")]).await?;
     Ok(())
 }
 
@@ -187,20 +172,20 @@ async fn weekend_outage(stage: &mut Stage) -> anyhow::Result<()> {
     stage.produce_ten_days("payments").await?;
     stage.read_and_commit("ledger", "payments", 0, 700).await?;
     let markers = [(700, "ledger stopped here"), (900, "floor: 2d")];
-    draw(&stage.picture("payments", &markers).await?)?;
+    draw(stage, "payments", &markers).await?;
 
     step(
         "A retention pass deletes what ledger has read. Two segments are older than 2d, the floor, and are kept for ledger; retention.ms 2d would have deleted their 200 unread records.",
     )?;
     trim_to(stage, 700, Reason::KeptForReader).await?;
-    draw(&stage.picture("payments", &markers).await?)?;
+    draw(stage, "payments", &markers).await?;
 
     step(
         "ledger is back and reads to the end. The topic shrinks to its floor: one segment, where 30d alone keeps ten.",
     )?;
     stage.read_and_commit("ledger", "payments", 700, 1_000).await?;
     trim_to(stage, 900, Reason::Trimming).await?;
-    draw(&stage.picture("payments", &[(1_000, "ledger")]).await?)
+    draw(stage, "payments", &[(1_000, "ledger")]).await
 }
 
 /// Runs a pass, after which payments must start at `start` and `TrimActive` have this reason.
@@ -256,7 +241,6 @@ fn step(text: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn draw(picture: &str) -> anyhow::Result<()> {
-    show(&format!("{picture}\n"))?;
-    Ok(())
+async fn draw(stage: &mut Stage, topic: &str, markers: &[(i64, &str)]) -> anyhow::Result<()> {
+    show(&(stage.picture(topic, markers).await? + "\n")).map(drop)
 }

@@ -34,7 +34,7 @@ pub struct EngineFlags {
     #[arg(long, env = "TIDEMARK_LISTEN", value_name = "ADDR", value_parser = address)]
     listen: Option<SocketAddr>,
     /// Address advertised to clients of --listen; default: the listen address
-    #[arg(long, env = "TIDEMARK_ADVERTISE", value_name = "HOST:PORT", value_parser = advertised)]
+    #[arg(long, env = "TIDEMARK_ADVERTISE", value_name = "HOST:PORT", value_parser = Advertised::parse)]
     advertise: Option<Advertised>,
     /// A listener for Kafka clients: `NAME=PROTOCOL://IP:PORT[,advertise=HOST:PORT]` with PLAINTEXT, SSL,
     /// SASL_PLAINTEXT or SASL_SSL; may be repeated, or separated by semicolons
@@ -279,10 +279,6 @@ fn partitions(text: &str) -> anyhow::Result<i32> {
     let count =
         count.with_context(|| format!("{PARTITIONS} must be a number from 1 to {MOST_PARTITIONS}"))?;
     Ok(i32::try_from(count)?)
-}
-
-fn advertised(text: &str) -> anyhow::Result<Advertised> {
-    Ok(Advertised::parse(text)?)
 }
 
 /// An empty identity is an unset variable, and must not accept any directory.

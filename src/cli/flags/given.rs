@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args, Command, FromArgMatches};
+use clap::{ArgMatches, Args, Command, Id};
 use tidemark_core::telemetry::text::flag_with;
 
 use crate::output;
@@ -16,6 +16,11 @@ use crate::output;
 pub struct GivenFlags(BTreeSet<String>);
 
 impl GivenFlags {
+    fn read(matches: &ArgMatches) -> Self {
+        let is_typed = |id: &&Id| matches.value_source(id.as_str()) == Some(ValueSource::CommandLine);
+        Self(matches.ids().filter(is_typed).map(ToString::to_string).collect())
+    }
+
     /// Whether the flag of this field was typed.
     pub fn has(&self, field: &str) -> bool {
         self.0.contains(field)
@@ -58,29 +63,35 @@ fn note(flags: &[String], when: &str) {
     }
 }
 
-impl FromArgMatches for GivenFlags {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let typed = matches
-            .ids()
-            .filter(|id| matches.value_source(id.as_str()) == Some(ValueSource::CommandLine));
-        Ok(Self(typed.map(ToString::to_string).collect()))
-    }
+/// Lets a type be flattened into a command, to which it adds no flag: its `read` gets the matches of the others.
+macro_rules! from_other_flags {
+    ($type:ty) => {
+        impl clap::FromArgMatches for $type {
+            fn from_arg_matches(matches: &clap::ArgMatches) -> Result<Self, clap::Error> {
+                Ok(Self::read(matches))
+            }
 
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        self.0.extend(Self::from_arg_matches(matches)?.0);
-        Ok(())
-    }
+            fn update_from_arg_matches(&mut self, matches: &clap::ArgMatches) -> Result<(), clap::Error> {
+                *self = Self::read(matches);
+                Ok(())
+            }
+        }
+
+        impl clap::Args for $type {
+            fn augment_args(command: clap::Command) -> clap::Command {
+                command
+            }
+
+            fn augment_args_for_update(command: clap::Command) -> clap::Command {
+                command
+            }
+        }
+    };
 }
+pub(super) use from_other_flags;
 
-impl Args for GivenFlags {
-    fn augment_args(command: Command) -> Command {
-        command
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        command
-    }
-}
+from_other_flags!(GivenFlags);
+from_other_flags!(PlanWords);
 
 /// The typed flags that `tidemark plan` needs to ask the same backend about the same readers, as shell words.
 /// Flatten it before those flags, as [`GivenFlags`].
@@ -91,8 +102,8 @@ pub struct PlanWords {
     pub names_backend: bool,
 }
 
-impl FromArgMatches for PlanWords {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+impl PlanWords {
+    fn read(matches: &ArgMatches) -> Self {
         let ids = [
             "kafka",
             "command_config",
@@ -103,7 +114,7 @@ impl FromArgMatches for PlanWords {
             "commit_last_read",
             "readers_file",
         ];
-        let given = GivenFlags::from_arg_matches(matches)?;
+        let given = GivenFlags::read(matches);
         let mut words = Vec::new();
         for id in ids.into_iter().filter(|id| given.has(id)) {
             for value in matches
@@ -122,26 +133,11 @@ impl FromArgMatches for PlanWords {
                 words.push(flag_with(&flag, value));
             }
         }
-        Ok(Self {
+        Self {
             words: words.join(" "),
             names_backend: ["kafka", "command_config", "control"]
                 .iter()
                 .any(|id| given.has(id)),
-        })
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
-    }
-}
-
-impl Args for PlanWords {
-    fn augment_args(command: Command) -> Command {
-        command
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        command
+        }
     }
 }

@@ -1,13 +1,14 @@
 //! Commands of `tidemark apply` that repeat the flags of this one, as they are pasted into a shell.
 use std::collections::{BTreeMap, BTreeSet};
 
+use clap::ArgMatches;
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args, Command, FromArgMatches};
 use tidemark_core::keys;
 use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::text::{self, flag_with};
 use tidemark_operator::resource::target::Target;
 
+use super::given::from_other_flags;
 use crate::flags::backend::without_user;
 
 /// The value that removes an override.
@@ -76,8 +77,10 @@ pub(crate) fn assignments(target: Target, from: &Overrides, to: &Overrides) -> V
     changed.map(assignment).collect()
 }
 
-impl FromArgMatches for RepeatedFlags {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+from_other_flags!(RepeatedFlags);
+
+impl RepeatedFlags {
+    fn read(matches: &ArgMatches) -> Self {
         let is_given = |field: &&str| {
             matches.ids().any(|id| id == field)
                 && matches
@@ -99,21 +102,6 @@ impl FromArgMatches for RepeatedFlags {
             });
             (field, words.collect())
         };
-        Ok(Self(fields.filter(is_given).map(words).collect()))
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
-    }
-}
-
-impl Args for RepeatedFlags {
-    fn augment_args(command: Command) -> Command {
-        command
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        command
+        Self(fields.filter(is_given).map(words).collect())
     }
 }

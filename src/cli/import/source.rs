@@ -9,7 +9,7 @@ use tidemark_core::names::{self, matches};
 use tidemark_core::telemetry::text;
 use tidemark_kafka::planned::replicas;
 use tidemark_kafka::{describe, overrides};
-use tidemark_kafka_client::{ClusterClient, ClusterError, Setting};
+use tidemark_kafka_client::ClusterClient;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::preview;
 use tidemark_protocol::admin::ConfigResource;
@@ -144,7 +144,7 @@ async fn of_kafka(
                     state,
                 });
             }
-            Err(error) if is_unknown(&error) => {}
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
             Err(error) => return Err(error).with_context(|| format!("read topic {}", text::name(&name))),
         }
     }
@@ -156,7 +156,11 @@ async fn of_kafka(
     });
     let brokers: Vec<i32> = cluster.brokers.iter().map(|broker| broker.id).collect();
     for chunk in topics.chunks_mut(MAX_TOPICS_PER_REQUEST) {
-        let answers = settings(client, &brokers, chunk).await?;
+        let resources = chunk
+            .iter()
+            .map(|topic| ConfigResource::Topic(topic.name.clone()));
+        // From the first broker that answers: all have the same overrides.
+        let answers = describe(client, &brokers, &Vec::from_iter(resources), &[]).await?;
         ensure!(
             answers.len() == chunk.len(),
             "the cluster has left out the settings of a topic"
@@ -173,19 +177,4 @@ async fn of_kafka(
         done.fetch_add(chunk.len(), Ordering::Relaxed);
     }
     Ok(topics)
-}
-
-fn is_unknown(error: &ClusterError) -> bool {
-    error.code() == Some(ErrorCode::UnknownTopicOrPartition)
-}
-
-/// The settings of each topic from the first broker that answers: all have the same overrides.
-async fn settings(
-    client: &impl ClusterClient,
-    brokers: &[i32],
-    topics: &[ExistingTopic],
-) -> Result<Vec<Result<Vec<Setting>, ClusterError>>, ClusterError> {
-    let names = topics.iter().map(|topic| topic.name.clone());
-    let resources: Vec<ConfigResource> = names.map(ConfigResource::Topic).collect();
-    describe(client, brokers, &resources, &[]).await
 }

@@ -109,15 +109,10 @@ impl ReadersCommand {
         }
         runtime()?.block_on(async {
             let policy = self.last_read.over(ReadersPolicy::default());
-            let source = SurveySource::new(backend, SurveyDepth::Readers, policy, AdviceTerms::default())?
-                .with_rules(&self.rules)
-                .await?;
+            let terms = AdviceTerms::default();
+            let source = SurveySource::new(backend, SurveyDepth::Readers, policy, &self.rules, terms).await?;
             let poll = async || {
-                let survey = source.survey(&view.topics).await?;
-                let mut polled = PolledRows::from_survey(&survey);
-                if survey.topics.is_empty() {
-                    note(&source.without_topics());
-                }
+                let mut polled = PolledRows::from_survey(&source.survey(&view.topics).await?);
                 if matches!(backend, Backend::Kafka(_)) {
                     polled.rows.sort_by(|one, other| {
                         (&one.topic, one.partition).cmp(&(&other.topic, other.partition))

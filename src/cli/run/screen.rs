@@ -134,38 +134,31 @@ pub fn line(report: &SourceReport, columns: Option<usize>) -> Option<String> {
         let name = topic.rsplit('/').next().unwrap_or(topic);
         without_topic(name, note).to_owned()
     };
-    let text = match report {
-        SourceReport::InvalidManifest { file, error } => format!("! {file}: {error}"),
-        SourceReport::ErrorsFixed { file, exists: true } => format!("  {file}: valid again"),
-        SourceReport::ErrorsFixed { file, exists: false } => format!("  {file}: removed"),
-        SourceReport::TopicEvent { topic, event } if event.warning => {
-            format!(
-                "! {}: {}: {}",
-                short(topic),
-                event.reason,
-                note(topic, &event.note)
-            )
-        }
+    let (is_warning, text) = match report {
+        SourceReport::InvalidManifest { file, error } => (true, format!("{file}: {error}")),
+        SourceReport::ErrorsFixed { file, exists: true } => (false, format!("{file}: valid again")),
+        SourceReport::ErrorsFixed { file, exists: false } => (false, format!("{file}: removed")),
         SourceReport::TopicEvent { topic, event } => {
-            format!("  {}: {}", short(topic), note(topic, &event.note))
+            let (topic, note) = (short(topic), note(topic, &event.note));
+            match event.warning {
+                true => (true, format!("{topic}: {}: {note}", event.reason)),
+                false => (false, format!("{topic}: {note}")),
+            }
         }
-        SourceReport::Status { topic, status } => format!("  {}: {}", short(topic), status_line(status)?),
-        SourceReport::Gone { topic } => format!("  {}: removed", short(topic)),
+        SourceReport::Status { topic, status } => {
+            (false, format!("{}: {}", short(topic), status_line(status)?))
+        }
+        SourceReport::Gone { topic } => (false, format!("{}: removed", short(topic))),
         SourceReport::Storage { reachable: true, .. } => return None,
-        SourceReport::Storage {
-            name,
-            reachable: false,
-        } => format!("! the {name} is unreachable"),
+        SourceReport::Storage { name, .. } => (true, format!("the {name} is unreachable")),
     };
-    let (mark, text) = text.split_at_checked(2)?;
-    let mark = match mark {
-        "! " => painted(BAD, mark),
-        _ => mark.to_owned(),
+    let lead = match is_warning {
+        true => format!("{time} {}", painted(BAD, "! ")),
+        false => format!("{time}   "),
     };
-    let lead = format!("{time} {mark}");
     Some(match columns {
-        Some(columns) => output::wrapped(&lead, text, columns),
-        None => lead + text,
+        Some(columns) => output::wrapped(&lead, &text, columns),
+        None => lead + &text,
     })
 }
 

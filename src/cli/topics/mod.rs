@@ -142,13 +142,8 @@ impl TopicsCommand {
                 trim_floor_ms: self.trim_older_than.map(millis),
                 outage_ms: self.outage.map(millis),
             };
-            let source = SurveySource::new(backend, SurveyDepth::Full, policy, terms)?
-                .with_rules(&self.rules)
-                .await?;
+            let source = SurveySource::new(backend, SurveyDepth::Full, policy, &self.rules, terms).await?;
             let survey = source.survey(&self.topics).await?;
-            if survey.topics.is_empty() {
-                note(&source.without_topics());
-            }
             anyhow::Ok((survey, source.name().to_owned()))
         })?;
         let (topics, findings) = (self.sort.sorted(&survey), survey.findings(&self.typed.words));
