@@ -40,38 +40,8 @@ impl EncodeLabelValue for Fixed {
     }
 }
 
-/// Label `api`: a Kafka API by name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct ApiLabel {
-    /// `Produce`, `Fetch`, …
-    pub api: Fixed,
-}
-
-/// Label `reason`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct ReasonLabel {
-    /// From a fixed set.
-    pub reason: Fixed,
-}
-
-/// Label `outcome`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct OutcomeLabel {
-    /// From a fixed set.
-    pub outcome: Fixed,
-}
-
-/// Label `result`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct TransactionResultLabel {
-    result: Fixed,
-}
-
-/// Label `mechanism`: how a client authenticates.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct MechanismLabel {
-    mechanism: Fixed,
-}
+/// One label with a value from a fixed set, such as `api` or `reason`.
+pub type Label = [(&'static str, &'static str); 1];
 
 /// Labels `listener` and `protocol`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -207,23 +177,23 @@ macro_rules! initial_metric {
 metrics! {
     /// The engine's own metrics.
     Metrics, "tidemark_build";
-    pub requests: Family<ApiLabel, Counter>, "tidemark_requests", "Requests answered";
-    pub request_seconds: Family<ApiLabel, Histogram, Seconds> = Family::new_with_constructor(Seconds),
+    pub requests: Family<Label, Counter>, "tidemark_requests", "Requests answered";
+    pub request_seconds: Family<Label, Histogram, Seconds> = Family::new_with_constructor(Seconds),
         "tidemark_request_duration_seconds", "Time from a fully received request to its response";
-    pub request_errors: Family<ApiLabel, Counter>, "tidemark_request_errors", "Requests answered with an error";
+    pub request_errors: Family<Label, Counter>, "tidemark_request_errors", "Requests answered with an error";
     pub connections: Gauge, "tidemark_connections", "Connections open now";
     exposed_listeners: Family<ListenerLabels, Gauge>,
         "tidemark_listener_exposed", "1 if other machines can connect without authentication, else 0";
-    authentications: Family<MechanismLabel, Counter>,
+    authentications: Family<Label, Counter>,
         "tidemark_authentications", "Authentications and reauthentications that succeeded";
-    authentication_failures: Family<MechanismLabel, Counter>,
+    authentication_failures: Family<Label, Counter>,
         "tidemark_authentication_failures", "Authentications and TLS handshakes that failed";
     pub expired_sessions: Counter,
         "tidemark_expired_sessions", "Connections closed because they did not authenticate again in time";
     pub connections_refused: Counter,
         "tidemark_connections_refused", "Connections refused because there were too many";
     pub malformed_requests: Counter, "tidemark_malformed_requests", "Requests that could not be read";
-    unsupported_requests: Family<ApiLabel, Counter>,
+    unsupported_requests: Family<Label, Counter>,
         "tidemark_unsupported_requests", "Requests of an API or version that is not served";
     authorization_denied: Family<[(&'static str, &'static str); 2], Counter>,
         "tidemark_authorization_denied", "Operations that no access rule allowed";
@@ -234,11 +204,11 @@ metrics! {
     pub flush_failures: Counter = flushes::FAILURES.clone(), "tidemark_flush_failures", "Flushes that failed";
     fetches_below_log_start: Family<TopicReader, Counter>,
         "tidemark_fetches_below_log_start", "Fetches of offsets below the log start, by client id";
-    pub retention_deleted_records: Family<ReasonLabel, Counter>,
+    pub retention_deleted_records: Family<Label, Counter>,
         "tidemark_retention_deleted_records", "Offsets deleted by retention; not every offset had a record";
-    pub retention_deleted_bytes: Family<ReasonLabel, Counter>,
+    pub retention_deleted_bytes: Family<Label, Counter>,
         "tidemark_retention_deleted_bytes", "Bytes deleted by retention";
-    pub retention_deleted_segments: Family<ReasonLabel, Counter>,
+    pub retention_deleted_segments: Family<Label, Counter>,
         "tidemark_retention_deleted_segments", "Segments deleted by retention";
     pub retention_pass_seconds: Histogram = Seconds.new_metric(),
         "tidemark_retention_pass_duration_seconds", "Time of one retention pass";
@@ -246,9 +216,9 @@ metrics! {
     pub compaction_removed_records: Counter,
         "tidemark_compaction_removed_records", "Records removed by compaction";
     pub compaction_errors: Counter, "tidemark_compaction_errors", "Cleanings that failed";
-    transactions_completed: Family<TransactionResultLabel, Counter>,
+    transactions_completed: Family<Label, Counter>,
         "tidemark_transactions_completed", "Transactions completed";
-    pub guard_verdicts: Family<OutcomeLabel, Counter>, "tidemark_guard_verdicts", "Verdicts of the guard";
+    pub guard_verdicts: Family<Label, Counter>, "tidemark_guard_verdicts", "Verdicts of the guard";
     pub indexes_rebuilt: Counter, "tidemark_indexes_rebuilt", "Indexes rebuilt at start";
     pub topics_deleted_outside: Counter, "tidemark_topics_deleted_outside", "Guarded topics that a Kafka client deleted";
     /// Label sets of `fetches_below_log_start`.
@@ -276,16 +246,14 @@ impl Metrics {
 
     /// Counts authentications; with none, the series begin at 0.
     pub fn authentications(&self, mechanism: &'static str, succeeded: u64, failed: u64) {
-        let label = MechanismLabel {
-            mechanism: Fixed(mechanism),
-        };
+        let label = [("mechanism", mechanism)];
         self.authentications.get_or_create(&label).inc_by(succeeded);
         self.authentication_failures.get_or_create(&label).inc_by(failed);
     }
 
     /// Counts one answered request.
     pub fn request(&self, api: &'static str, seconds: f64, error: bool) {
-        let label = ApiLabel { api: Fixed(api) };
+        let label = [("api", api)];
         self.requests.get_or_create(&label).inc();
         self.request_seconds.get_or_create(&label).observe(seconds);
         // Also where there was none: a counter that begins with its first error shows no increase.
@@ -294,7 +262,7 @@ impl Metrics {
 
     /// Counts a request that closed its connection because its API or version is not served.
     pub fn unsupported_request(&self, api: &'static str) {
-        let label = ApiLabel { api: Fixed(api) };
+        let label = [("api", api)];
         self.unsupported_requests.get_or_create(&label).inc();
     }
 
@@ -339,9 +307,7 @@ impl Metrics {
     /// Counts what a pass deleted for one reason: `start`, `size`, `time` or `trim`. With nothing, the
     /// series begin at 0.
     pub fn retention_deleted(&self, reason: &'static str, segments: u64, records: u64, bytes: u64) {
-        let label = ReasonLabel {
-            reason: Fixed(reason),
-        };
+        let label = [("reason", reason)];
         self.retention_deleted_segments
             .get_or_create(&label)
             .inc_by(segments);
@@ -353,17 +319,13 @@ impl Metrics {
 
     /// Counts completed transactions; with none, the series begins at 0.
     pub fn transactions_completed(&self, result: &'static str, count: u64) {
-        let label = TransactionResultLabel {
-            result: Fixed(result),
-        };
+        let label = [("result", result)];
         self.transactions_completed.get_or_create(&label).inc_by(count);
     }
 
     /// Counts answers of the guard; with none, the series begins at 0.
     pub fn verdicts(&self, outcome: &'static str, count: u64) {
-        let label = OutcomeLabel {
-            outcome: Fixed(outcome),
-        };
+        let label = [("outcome", outcome)];
         self.guard_verdicts.get_or_create(&label).inc_by(count);
     }
 }
