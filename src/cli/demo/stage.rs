@@ -9,6 +9,7 @@ use tidemark_core::contract::{ObservedTopic, PassReport, SegmentList};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::Storage;
 use tidemark_core::telemetry::clock::Clock;
+use tidemark_core::units::DAY_MS;
 use tidemark_engine::Engine;
 use tidemark_engine::config::EngineConfig;
 use tidemark_operator::backend::engine::ControlClient;
@@ -22,7 +23,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::picture::{Marker, Segment, columns, draw};
 
-const DAY_MS: i64 = 24 * 3600 * 1000;
 /// Longer than anything here takes; reached only when something is wrong.
 const DEADLINE: Duration = Duration::from_secs(20);
 

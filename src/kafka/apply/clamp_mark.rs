@@ -2,8 +2,8 @@
 //!
 //! A clamp has to be raised as its reader falls behind. If the record of it is lost, it must not pass for a
 //! limit that somebody chose.
+use tidemark_core::units::MINUTE_MS;
 
-const MINUTE_MS: i64 = 60_000;
 /// A clamp is a whole number of minutes and so many ms. Clusters hold such values: it can never change.
 pub(crate) const MARK_MS: i64 = 7_357;
 

@@ -5,10 +5,10 @@
 //! pass leaves a certain record where it is, on every replica and however that replica has divided the log
 //! into segments. Both rules must leave it, so a [`Proof`] has a part for each.
 use tidemark_core::newtypes::Millis;
+use tidemark_core::units::MINUTE_MS;
 
 use super::lowering::Lowering;
 
-const MINUTE_MS: i64 = 60_000;
 /// How much later a surviving record of a compacted topic may be stamped than the one that a proof leans on,
 /// ms.
 const COMPACTION_MARGIN_MS: i64 = MINUTE_MS;
