@@ -133,13 +133,8 @@ pub fn trim_summary(trim: &ObservedTrim) -> Vec<String> {
         let kept = trim.amount(slowest.bytes);
         first.push_str(&format!(", and keeps {kept} for {}", named(slowest)));
     }
-    let readers = (!trim.readers.is_empty()).then(|| {
-        let names: Vec<String> = trim.readers.iter().take(MAX_NAMED).map(named).collect();
-        match trim.readers.len() - names.len() {
-            0 => format!("counted readers: {}", names.join(", ")),
-            more => format!("counted readers: {} and {more} more", names.join(", ")),
-        }
-    });
+    let names = text::first_of(trim.readers.iter().map(named), MAX_NAMED);
+    let readers = (!trim.readers.is_empty()).then(|| format!("counted readers: {names}"));
     let age = trim
         .retention_ms
         .map(|ms| format!("unread records stay for up to {}", show_duration_ms(ms)));

@@ -1,6 +1,7 @@
 //! Whether a KafkaCluster guards the KafkaTopics that it names, for its status.
 use kube::{Client, ResourceExt as _};
 use tidemark_core::contract::NotApplied;
+use tidemark_core::telemetry::text::plural;
 
 use super::discovery::KafkaOrError;
 use super::status::Guarding;
@@ -31,14 +32,11 @@ pub(super) async fn check(
         ));
     };
     probe::run(client, any).await?;
-    let (count, plural) = (
-        listed.managed.len(),
-        if listed.managed.len() == 1 { "" } else { "s" },
-    );
+    let topics = plural(listed.managed.len(), "KafkaTopic");
     let guards = match cluster.strimzi_effect() {
-        StrimziEffect::Warn => format!("only warns about {count} KafkaTopic{plural} in {namespace}"),
+        StrimziEffect::Warn => format!("only warns about {topics} in {namespace}"),
         StrimziEffect::Hold | StrimziEffect::Deny => {
-            format!("guards {count} KafkaTopic{plural} in {namespace}")
+            format!("guards {topics} in {namespace}")
         }
     };
     let mut unreadable = listed

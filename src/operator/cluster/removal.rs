@@ -9,6 +9,7 @@ use kube::ResourceExt as _;
 use kube::api::{Api, DynamicObject};
 use tidemark_core::contract::{NotApplied, Verdict};
 use tidemark_core::reason::Reason;
+use tidemark_core::telemetry::text::first_of;
 
 use super::Shared;
 use crate::api_error;
@@ -219,7 +220,7 @@ impl Remaining {
                 format!(
                     "the deletion of KafkaTopic {} is denied: wait if a reader is behind, or annotate it with \
                  {MANAGED_ANNOTATION}: \"false\" to keep its topic, or with {ACCEPT_LOSS_ANNOTATION}: \"{}\"",
-                    first_few(&names),
+                    first_of(names.iter().cloned(), MAX_NAMED),
                     AcceptedLoss::of_deletion()
                 ),
             ));
@@ -232,7 +233,7 @@ impl Remaining {
                 Reason::Progressing,
                 format!(
                     "Topic {} is being deleted: wait for that, or set its spec.deletionPolicy to Retain",
-                    first_few(&self.topics)
+                    first_of(self.topics.iter().cloned(), MAX_NAMED)
                 ),
             ));
         }
@@ -252,14 +253,6 @@ impl Remaining {
             cluster.name_any()
         );
         Some(NotApplied::new(reason, message))
-    }
-}
-
-fn first_few(names: &[String]) -> String {
-    let (named, others) = names.split_at(names.len().min(MAX_NAMED));
-    match others.len() {
-        0 => named.join(", "),
-        more => format!("{} and {more} more", named.join(", ")),
     }
 }
 

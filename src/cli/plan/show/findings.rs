@@ -1,12 +1,10 @@
 //! What one run of a plan found, before it has a format.
 use tidemark_core::telemetry::text;
 
+use super::shared::first_few;
 use crate::plan::declared::ManifestError;
 use crate::plan::input::{PlanInput, PlanNote};
 use crate::plan::planned::{self, Planned};
-
-/// The most names of unchecked things that a heading lists.
-const MAX_NAMED: usize = 3;
 
 /// The verdicts of one run, and what has none.
 #[derive(Debug, Default)]
@@ -110,8 +108,6 @@ impl PlanOutput {
             .collect();
         let count = names.len();
         names.dedup();
-        let more = if names.len() > MAX_NAMED { ", …" } else { "" };
-        names.truncate(MAX_NAMED);
-        (count > 0).then(|| format!("{count} not checked ({}{more})", names.join(", ")))
+        (count > 0).then(|| format!("{count} not checked ({})", first_few(&names)))
     }
 }

@@ -95,11 +95,7 @@ pub fn document(report: &PlanOutput) -> String {
         comment.push(&format!("\n{}", fenced(&lines)));
     }
     if !shared.caveats.is_empty() {
-        let lines: String = shared
-            .caveats
-            .iter()
-            .map(|caveat| layout.line("", caveat))
-            .collect();
+        let lines = String::from_iter(shared.caveats.iter().map(|caveat| layout.line("", caveat)));
         comment.push(&format!("\n{}", fenced(&lines)));
     }
     for one in listed.iter().filter(|one| !one.verdict.message.is_empty()) {
@@ -114,12 +110,8 @@ fn introduction(report: &PlanOutput) -> Vec<String> {
     let errors = report.error_lines();
     paragraphs.extend(errors.iter().map(|error| format!("❌ {}", code(error))));
     let notes = report.note_lines();
-    paragraphs.extend(
-        notes
-            .iter()
-            .take(MAX_NOTES)
-            .map(|note| format!("⚠️ {}", code(note))),
-    );
+    let listed = notes.iter().take(MAX_NOTES);
+    paragraphs.extend(listed.map(|note| format!("⚠️ {}", code(note))));
     if let more @ 1.. = notes.len().saturating_sub(MAX_NOTES) {
         paragraphs.push(format!("⚠️ {more} more notes; `tidemark plan` prints them."));
     }

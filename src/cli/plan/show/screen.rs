@@ -102,10 +102,8 @@ fn safe_lines(safe: &[&Planned], follow_others: bool, layout: Layout) -> String 
 
 fn safe_sum(safe: &[&Planned], follow_others: bool) -> String {
     let partitions = || safe.iter().flat_map(|one| &one.verdict.partitions);
-    let freed = match partitions()
-        .map(|one| one.bytes_freed)
-        .fold(0, i64::saturating_add)
-    {
+    let freed = safe.iter().map(|one| one.verdict.bytes_freed());
+    let freed = match freed.fold(0, i64::saturating_add) {
         0 => String::new(),
         bytes if partitions().all(|one| one.exact) => format!(" and free {}", about_bytes(bytes)),
         bytes => format!(" and free up to about {} a replica", about_bytes(bytes)),

@@ -8,7 +8,7 @@ use super::trim;
 use crate::plan::evaluate::kafka::EXPIRED_GROUPS;
 use crate::plan::planned::Planned;
 
-/// Topics that are named before a sentence.
+/// The names that stand for a longer list.
 const MAX_NAMED: usize = 3;
 /// A warning that fewer topics have stays with each.
 const MIN_SHARING: usize = 3;
@@ -87,12 +87,16 @@ fn of_trim(one: &Planned) -> Vec<String> {
 
 /// `orders`, `2 topics (a, b)`, `43 topics (a, b, c, …)`.
 pub fn topics(names: &[String]) -> String {
-    let more = if names.len() > MAX_NAMED { ", …" } else { "" };
-    let named: Vec<&str> = names.iter().take(MAX_NAMED).map(String::as_str).collect();
     match names {
         [only] => only.clone(),
-        _ => format!("{} topics ({}{more})", names.len(), named.join(", ")),
+        _ => format!("{} topics ({})", names.len(), first_few(names)),
     }
+}
+
+/// `a, b, c, …`.
+pub(super) fn first_few(names: &[String]) -> String {
+    let more = if names.len() > MAX_NAMED { ", …" } else { "" };
+    names[..names.len().min(MAX_NAMED)].join(", ") + more
 }
 
 /// The sentences that exactly the same resources have, with those.
