@@ -5,8 +5,9 @@ use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text::truncated;
 
 use super::plan::ReconcilePlan;
+use super::status::Brief;
 use crate::resource::conditions::{
-    CAPACITY_OK, MAX_AGE_OK, MAX_NOTE_BYTES, READY, RETENTION_APPLIED, TRIM_ACTIVE, without_advice,
+    CAPACITY_OK, MAX_AGE_OK, MAX_NOTE_BYTES, READY, RETENTION_APPLIED, TRIM_ACTIVE,
 };
 use crate::resource::status::{Condition, TopicStatus};
 
@@ -21,6 +22,8 @@ pub struct TopicEvent {
     pub action: &'static str,
     /// The message, at most 1,024 bytes.
     pub note: String,
+    /// What Kubernetes gets in the place of a message that repeats a condition.
+    pub(crate) brief: Option<String>,
 }
 
 impl TopicEvent {
@@ -31,7 +34,16 @@ impl TopicEvent {
             reason,
             action,
             note: truncated(note, fitting.count()),
+            brief: None,
         }
+    }
+
+    /// `kubectl describe` shows an event beside the conditions, so one that repeats `RetentionApplied` has only the start
+    /// of that. A warning is kept, because nothing else draws the eye to a ready Topic.
+    fn shortened_to(self, brief: &Brief) -> Self {
+        let is_start = !brief.message.is_empty() && self.note.starts_with(&brief.message);
+        let brief = (is_start && (self.warning || !brief.omits_warning)).then(|| brief.message.clone());
+        Self { brief, ..self }
     }
 
     pub(crate) fn normal(reason: &'static str, action: &'static str, note: &str) -> Self {
@@ -44,11 +56,12 @@ impl TopicEvent {
 }
 
 /// The events of a reconciliation, given the status before and after it.
-pub fn events(
+pub(crate) fn events(
     plan: &ReconcilePlan,
     answer: Option<&Result<Verdict, StorageError>>,
     before: Option<&TopicStatus>,
     after: &TopicStatus,
+    brief: &Brief,
 ) -> Vec<TopicEvent> {
     let mut all = Vec::new();
     let verdict = answer.and_then(|answer| answer.as_ref().ok());
@@ -82,7 +95,7 @@ pub fn events(
     };
     if let Some((old, new)) = changed(RETENTION_APPLIED) {
         let was_pending = before.is_some_and(|status| status.plan.is_some());
-        all.extend(retention(old, new, was_pending, applied));
+        all.extend(retention(old, new, was_pending, applied).map(|event| event.shortened_to(brief)));
     }
     if let Some((old, new)) = changed(READY) {
         all.extend(not_ready(old, new));
@@ -143,21 +156,6 @@ fn retention(
             &new.message,
         )),
         _ => None,
-    }
-}
-
-/// The event as Kubernetes gets it. `kubectl describe` shows it beside the conditions, so one that repeats
-/// `RetentionApplied` has only the start of that. A warning is kept, because nothing else draws the eye to a ready Topic.
-pub(crate) fn beside(status: Option<&TopicStatus>, event: &TopicEvent) -> TopicEvent {
-    let message = |kind: &str| Some(&status?.condition(kind)?.message);
-    let is_repeated = message(RETENTION_APPLIED)
-        .is_some_and(|whole| whole.starts_with(event.note.trim_end_matches('…')))
-        && (event.warning || !event.note.contains("Warning: "));
-    let start = message(READY).map(|ready| without_advice(ready));
-    let start = start.filter(|start| is_repeated && !start.is_empty() && event.note.starts_with(start));
-    TopicEvent {
-        note: start.unwrap_or(&event.note).to_owned(),
-        ..event.clone()
     }
 }
 

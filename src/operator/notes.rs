@@ -1,6 +1,6 @@
 //! Notes on valid settings that may not do what their author expects, at the end of the message of
 //! `RetentionApplied`.
-use tidemark_core::contract::{DesiredTopic, ObservedTopic};
+use tidemark_core::contract::{DesiredTopic, ObservedTopic, Verdict, WarningKind};
 use tidemark_core::decision::{TrimFacts, decide};
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::spec_rules::{self, StorageKind};
@@ -8,24 +8,31 @@ use tidemark_core::telemetry::text;
 
 use crate::plan::ReconcilePlan;
 use crate::resource::conditions::RETENTION_APPLIED;
+use crate::resource::status::StatusWeakenedMinAge;
+use crate::resource::stored_messages::BEFORE_NOTE;
 use crate::resource::topic::Topic;
 
-const BEGIN: &str = ". Note: ";
-
-/// Notes to append to a message; empty where there are none.
-pub(crate) fn appended(storage: StorageKind, desired: &DesiredTopic) -> String {
+/// The notes as they follow the message; empty where there are none.
+pub(crate) fn appended(
+    storage: StorageKind,
+    found: &ObservedTopic,
+    desired: &DesiredTopic,
+    min_age: Option<&StatusWeakenedMinAge>,
+) -> String {
+    let min_age = min_age.filter(|one| one.is_note).map(|one| one.warning.clone());
     let single_copy = spec_rules::single_copy(desired).filter(|_| storage == StorageKind::Engine);
-    let notes = for_topic(storage, desired)
+    let notes = min_age
         .into_iter()
+        .chain(of_trim(found, desired))
+        .chain(for_topic(storage, desired))
         .chain(single_copy.map(|warning| warning.to_string()));
-    notes.map(|note| format!("{BEGIN}{note}")).collect()
+    notes.map(|note| format!("{BEFORE_NOTE}{note}")).collect()
 }
 
-/// Notes to append to a message: what the rules have to say about the trim of a topic, for as long as that is
-/// declared.
-pub(crate) fn of_trim(found: &ObservedTopic, desired: &DesiredTopic) -> String {
+/// What the rules have to say about the trim of a topic, for as long as that is declared.
+fn of_trim(found: &ObservedTopic, desired: &DesiredTopic) -> Vec<String> {
     let Some(trim) = desired.trim else {
-        return String::new();
+        return Vec::new();
     };
     let retention = found.in_force.config.get(RETENTION_MS);
     let facts = TrimFacts {
@@ -50,8 +57,8 @@ pub(crate) fn of_trim(found: &ObservedTopic, desired: &DesiredTopic) -> String {
             text::name(&first.group)
         )
     });
-    let notes = decide(facts.into()).verdict().warnings.into_iter().chain(ignored);
-    notes.map(|note| format!("{BEGIN}{note}")).collect()
+    let warnings = decide(facts.into()).verdict().warnings;
+    warnings.into_iter().chain(ignored).collect()
 }
 
 /// The notes on a Topic that asks for `desired`.
@@ -78,28 +85,32 @@ pub fn for_topic(storage: StorageKind, desired: &DesiredTopic) -> Vec<String> {
     notes
 }
 
-/// The note that `minAge` was lowered or removed, unless `message` says that. It stays until the next edit of the Topic,
-/// or until `minAge` is raised.
-pub(crate) fn of_min_age(topic: &Topic, plan: &ReconcilePlan, message: &str) -> String {
-    let is_raised = plan
-        .desired
-        .as_ref()
-        .is_some_and(|now| now.readers.min_age_ms > plan.former_min_age_ms);
-    let earlier = || {
-        let before = topic.condition(RETENTION_APPLIED)?;
-        let is_current = Some(before.observed_generation) == topic.metadata.generation && !is_raised;
-        let mut notes = before.message.split(BEGIN).skip(1).filter(|_| is_current);
-        notes.find(|note| note.starts_with("minAge ")).map(str::to_owned)
-    };
-    let note = plan.weakened_min_age().or_else(earlier);
-    note.filter(|note| !message.contains(note))
-        .map(|note| format!("{BEGIN}{note}"))
-        .unwrap_or_default()
-}
-
-pub(crate) fn without(message: &str) -> &str {
-    message
-        .find(BEGIN)
-        .and_then(|at| message.get(..at))
-        .unwrap_or(message)
+/// The warning that `minAge` was lowered or removed. Unless the message has it from its `verdict`, or `is_carried_over`
+/// with it, it is a note, which stays until the next edit of the Topic or until `minAge` is raised.
+pub(crate) fn of_min_age(
+    topic: &Topic,
+    plan: &ReconcilePlan,
+    verdict: Option<&Verdict>,
+    is_carried_over: bool,
+) -> Option<StatusWeakenedMinAge> {
+    let is_raised = plan.desired.as_ref()?.readers.min_age_ms > plan.former_min_age_ms;
+    let generation = topic
+        .condition(RETENTION_APPLIED)
+        .map(|before| before.observed_generation);
+    let is_current = generation == topic.metadata.generation && !is_raised;
+    let before = topic.status.as_ref().and_then(|status| status.min_age_warning());
+    let earlier = |is_note| Some(before.clone().filter(|one| one.is_note == is_note)?.warning);
+    let mut warnings = verdict
+        .into_iter()
+        .flat_map(|one| one.warning_kinds.iter().zip(&one.warnings));
+    let given = warnings
+        .find(|(kind, _)| matches!(kind, WarningKind::MinAgeLowered | WarningKind::MinAgeRemoved))
+        .map(|(_, warning)| warning.clone())
+        .or_else(|| earlier(false).filter(|_| is_carried_over));
+    let note = plan
+        .weakened_min_age()
+        .or_else(|| earlier(true).filter(|_| is_current));
+    let is_note = note.is_some() && note != given;
+    let warning = note.or(given)?;
+    Some(StatusWeakenedMinAge { warning, is_note })
 }

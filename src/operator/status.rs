@@ -30,8 +30,9 @@ use crate::resource::conditions::{
 };
 use crate::resource::status::{
     MAX_LISTED, StatusInForce, StatusPartitionValues, StatusPlan, StatusPlanPartition, StatusReaderAtRisk,
-    StatusReaders, TopicStatus,
+    StatusReaders, StatusWeakenedMinAge, TopicStatus,
 };
+use crate::resource::stored_messages;
 use crate::resource::topic::Topic;
 
 /// What a status is computed from.
@@ -101,8 +102,16 @@ const ALL_IN_EFFECT: &str = "all declared settings are in effect";
 /// Settings that are listed whatever their source.
 const ALWAYS_SHOWN: &[&str] = &["retention.ms", "retention.bytes", "segment.ms", "segment.bytes"];
 
+/// What an event that repeats `RetentionApplied` may be shortened to.
+pub(crate) struct Brief {
+    /// The message of `Ready`, without advice.
+    pub message: String,
+    /// Whether the verdict in `RetentionApplied` has a warning.
+    pub omits_warning: bool,
+}
+
 /// The status, given what all topics can take of the engine's volume.
-pub(crate) fn status(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> TopicStatus {
+pub(crate) fn status(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> (TopicStatus, Brief) {
     let before = facts.topic.status.clone().unwrap_or_default();
     let unreachable = facts.is_unreachable();
     let mut status = TopicStatus {
@@ -121,7 +130,14 @@ pub(crate) fn status(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> TopicSt
     } else {
         facts.topic.metadata.generation.unwrap_or(0)
     };
-    let findings = findings(facts, demand);
+    let (retention, storage) = (retention(facts), storage(facts));
+    let ready = ready(facts, &retention, &storage);
+    let brief = Brief {
+        message: ready.message.trim_end_matches([' ', '.']).to_owned(),
+        omits_warning: retention.has_warning,
+    };
+    status.weakened_min_age = retention.min_age;
+    let findings = findings(facts, [ready, retention.finding, storage], demand);
     // A pipeline waits for `observedGeneration` and then reads `Ready` once, so the edit must have its verdict by then.
     let is_under_way = |finding: &Finding| finding.kind == READY && finding.reason == Reason::Progressing;
     status.observed_generation = Some(match unreachable || findings.iter().any(is_under_way) {
@@ -137,7 +153,7 @@ pub(crate) fn status(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> TopicSt
         generation.max(0),
         &time(facts.now_ms),
     ));
-    status
+    (status, brief)
 }
 
 /// A time in RFC 3339, to the second, as in `metav1.Time`.
@@ -300,9 +316,11 @@ fn pending_change(pending: &PendingChange, found: &ObservedTopic, facts: &Facts<
 }
 
 /// The conditions, without their times.
-fn findings(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> Vec<Finding> {
-    let (retention, storage) = (retention(facts), storage(facts));
-    let ready = ready(facts, &retention, &storage);
+fn findings(
+    facts: &Facts<'_>,
+    [ready, retention, storage]: [Finding; 3],
+    demand: Option<VolumeDemand>,
+) -> Vec<Finding> {
     let mut all = Vec::new();
     if ready.state != ConditionStatus::True {
         all.extend(conditions::of_progress(ready.reason).map(|kind| Finding {
@@ -336,23 +354,6 @@ fn blockers(facts: &Facts<'_>, reason: Reason) -> Option<String> {
         .then(|| format!("waits for {}; see the condition Ready", list_readers(readers)))
 }
 
-/// The start of the message of `RetentionApplied`, which alone has the whole verdict.
-fn brief(facts: &Facts<'_>, retention: &Finding) -> String {
-    let pending = facts
-        .own_topic()
-        .and_then(|found| Some(&found.pending.as_ref()?.verdict));
-    let verdict = pending.or_else(|| facts.answer?.as_ref().ok());
-    // Without a verdict, the message is carried over from the status before.
-    let earlier = || facts.topic.condition(READY).map(|ready| ready.message.clone());
-    let brief = verdict.map(Verdict::brief).into_iter().chain(earlier());
-    let mut starts = brief.filter_map(|brief| {
-        let brief = facts.topic.without_name(&brief).trim_end_matches('.');
-        let (lead, rest) = retention.message.split_once(brief)?;
-        (!brief.is_empty() && rest.starts_with(". ")).then(|| format!("{lead}{brief}"))
-    });
-    starts.next().unwrap_or_else(|| retention.message.clone())
-}
-
 fn exposed(topic: &ObservedTopic) -> Option<Finding> {
     let names = topic.exposed_listeners.join(", ");
     let message = format!("other machines can connect without authentication on listener {names}");
@@ -368,7 +369,7 @@ fn with_page(mut ready: Finding) -> Finding {
     ready
 }
 
-fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
+fn ready(facts: &Facts<'_>, retention: &Retention, storage: &Finding) -> Finding {
     let paused = |blocked: &NotApplied| blocked.reason == Reason::Paused && is_as_declared(facts);
     let by_plan = facts.plan.blocked.clone().filter(|blocked| !paused(blocked));
     if let Some(blocked) = by_plan.or_else(|| facts.blocked_by_answer()) {
@@ -382,7 +383,7 @@ fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
         }
         return Finding::new(READY, ConditionStatus::Unknown, blocked.reason, message);
     }
-    let failed = [retention, storage]
+    let failed = [&retention.finding, storage]
         .into_iter()
         .find(|finding| finding.state != ConditionStatus::True);
     if let (None, Some(part)) = (
@@ -405,8 +406,8 @@ fn ready(facts: &Facts<'_>, retention: &Finding, storage: &Finding) -> Finding {
         },
         None => Finding {
             kind: READY,
-            message: brief(facts, retention),
-            ..retention.clone()
+            message: retention.brief.clone(),
+            ..retention.finding.clone()
         },
     }
 }
@@ -482,74 +483,132 @@ fn replicas_not_applied(facts: &Facts<'_>) -> Option<NotApplied> {
     )
 }
 
-fn retention(facts: &Facts<'_>) -> Finding {
-    let (state, reason, message) = retention_applied(facts);
-    let message = facts.topic.without_name(&message);
+/// `RetentionApplied`, with the parts of its message that others need.
+struct Retention {
+    finding: Finding,
+    /// The start of the message, for `Ready`.
+    brief: String,
+    has_warning: bool,
+    min_age: Option<StatusWeakenedMinAge>,
+}
+
+/// Where the message of `RetentionApplied` comes from.
+enum Source<'a> {
+    Sentence(String),
+    /// A verdict, after these words.
+    Verdict(String, &'a Verdict),
+    /// The status before.
+    CarriedOver(&'a str),
+}
+
+fn retention(facts: &Facts<'_>) -> Retention {
+    let (state, reason, source) = retention_applied(facts);
+    let (lead, words, verdict) = match &source {
+        Source::Sentence(words) => ("", words.as_str(), None),
+        Source::Verdict(lead, verdict) => (lead.as_str(), verdict.message.as_str(), Some(*verdict)),
+        Source::CarriedOver(words) => ("", *words, None),
+    };
     // Without a full stop, as in `Ready`.
-    let mut message = message.trim_end_matches('.').to_owned();
+    let shown = |words: &str| format!("{lead}{}", facts.topic.without_name(words).trim_end_matches('.'));
+    let (mut message, mut min_age) = (shown(words), None);
     if let Some(desired) = &facts.plan.desired
         && let Some(found) = facts.after.topic()
         && state != ConditionStatus::Unknown
     {
-        message.push_str(&notes::of_min_age(facts.topic, facts.plan, &message));
-        message.push_str(&notes::of_trim(found, desired));
-        message.push_str(&notes::appended(facts.storage, desired));
+        let is_carried_over = matches!(source, Source::CarriedOver(_));
+        min_age = notes::of_min_age(facts.topic, facts.plan, verdict, is_carried_over);
+        message.push_str(&notes::appended(facts.storage, found, desired, min_age.as_ref()));
     }
-    Finding::new(RETENTION_APPLIED, state, reason, message)
+    // Without a verdict, the start is that of the status before.
+    let earlier = facts.topic.condition(READY).map(|ready| shown(&ready.message));
+    let mut starts = verdict
+        .map(|verdict| shown(&verdict.brief()))
+        .into_iter()
+        .chain(earlier);
+    let brief = starts.find(|start| !start.is_empty() && message.starts_with(&format!("{start}. ")));
+    Retention {
+        brief: brief.unwrap_or_else(|| message.clone()),
+        finding: Finding::new(RETENTION_APPLIED, state, reason, message),
+        has_warning: verdict.is_some_and(|one| !one.warnings.is_empty() || one.endangered_reader().is_some()),
+        min_age,
+    }
 }
 
-fn retention_applied(facts: &Facts<'_>) -> (ConditionStatus, Reason, String) {
+fn retention_applied<'a>(facts: &Facts<'a>) -> (ConditionStatus, Reason, Source<'a>) {
     if let Some(Err(error)) = facts.answer
         && error.code() == Some(ProblemCode::Invalid)
     {
-        return (ConditionStatus::False, Reason::Invalid, error.to_string());
+        return (
+            ConditionStatus::False,
+            Reason::Invalid,
+            Source::Sentence(error.to_string()),
+        );
     }
     if let Some(NotApplied { reason, message }) = facts.blocked() {
         match reason {
             Reason::Invalid | Reason::Unsupported | Reason::NotAuthorized | Reason::ObserveOnly => {
-                return (ConditionStatus::False, reason, message);
+                return (ConditionStatus::False, reason, Source::Sentence(message));
             }
             Reason::Paused => {}
             // Storage accepts no change, but the settings in force can be read.
             Reason::DiskFull | Reason::ReadOnly | Reason::Corrupt | Reason::PermissionDenied
                 if facts.after.topic().is_some() => {}
-            _ => return (ConditionStatus::Unknown, reason, message),
+            _ => return (ConditionStatus::Unknown, reason, Source::Sentence(message)),
         }
     }
     let Some(topic) = facts.after.topic() else {
         let message = "the topic does not exist yet; the operator creates it".to_owned();
-        return (ConditionStatus::Unknown, Reason::Progressing, message);
+        return (
+            ConditionStatus::Unknown,
+            Reason::Progressing,
+            Source::Sentence(message),
+        );
     };
     let declared = facts.plan.desired.as_ref();
     let drift = declared.and_then(|desired| differences(desired, topic).into_iter().next());
     match (&topic.pending, drift) {
         (Some(pending), drift) => {
+            let repaired = drift.filter(|_| pending.origin().is_repair());
+            let lead = repaired
+                .map(|drift| format!("Drift: {drift}. "))
+                .unwrap_or_default();
             let verdict = &pending.verdict;
-            let message = match drift.filter(|_| pending.origin().is_repair()) {
-                Some(drift) => format!("Drift: {drift}. {}", facts.topic.without_name(&verdict.message)),
-                None => verdict.message.clone(),
+            (
+                ConditionStatus::False,
+                pending_reason(verdict),
+                Source::Verdict(lead, verdict),
+            )
+        }
+        (None, Some(drift)) => {
+            let reason = if facts.topic.is_paused() {
+                Reason::Paused
+            } else {
+                Reason::Drift
             };
-            (ConditionStatus::False, pending_reason(verdict), message)
+            (
+                ConditionStatus::False,
+                reason,
+                Source::Sentence(drift.to_string()),
+            )
         }
-        (None, Some(drift)) if facts.topic.is_paused() => {
-            (ConditionStatus::False, Reason::Paused, drift.to_string())
-        }
-        (None, Some(drift)) => (ConditionStatus::False, Reason::Drift, drift.to_string()),
         (None, None) => {
-            let (reason, message) = applied(facts);
-            (ConditionStatus::True, reason, message)
+            let (reason, source) = applied(facts);
+            (ConditionStatus::True, reason, source)
         }
     }
 }
 
 /// Why all declared settings are in effect: by this answer, else as reported for the same generation before.
-fn applied(facts: &Facts<'_>) -> (Reason, String) {
+fn applied<'a>(facts: &Facts<'a>) -> (Reason, Source<'a>) {
     let known = |reason| matches!(reason, Reason::Applied | Reason::NoReadersKnown);
     if let Some(Ok(verdict)) = facts.answer
         && verdict.verdict == Outcome::Applied
     {
         let reason = Some(verdict.reason).filter(|reason| known(*reason));
-        return (reason.unwrap_or(Reason::Applied), verdict.message.clone());
+        return (
+            reason.unwrap_or(Reason::Applied),
+            Source::Verdict(String::new(), verdict),
+        );
     }
     let before = facts.topic.condition(RETENTION_APPLIED).filter(|before| {
         Some(before.observed_generation) == facts.topic.metadata.generation
@@ -557,8 +616,11 @@ fn applied(facts: &Facts<'_>) -> (Reason, String) {
             && known(before.known_reason())
     });
     match before {
-        Some(before) => (before.known_reason(), notes::without(&before.message).to_owned()),
-        None => (Reason::Applied, ALL_IN_EFFECT.to_owned()),
+        Some(before) => (
+            before.known_reason(),
+            Source::CarriedOver(stored_messages::without_notes(&before.message)),
+        ),
+        None => (Reason::Applied, Source::Sentence(ALL_IN_EFFECT.to_owned())),
     }
 }
 

@@ -3,7 +3,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context;
 use serde_json::json;
-use tidemark_core::trim::is_kept_for_gone_reader;
 use tidemark_core::units::about_bytes;
 use tidemark_operator::resource::columns;
 use tidemark_operator::resource::columns::Column;
@@ -306,7 +305,7 @@ fn notes(topics: &Shown, table: &StatusTable) -> String {
             .into_iter()
             .chain(failed)
             .chain(warnings)
-            .chain(status.weakened_min_age().map(str::to_owned))
+            .chain(status.min_age_warning().map(|weakened| weakened.warning))
         {
             text.push_str(&paragraph(&table.lead(key), &sentence));
         }
@@ -342,14 +341,10 @@ fn trimmed(status: &TopicStatus) -> Option<String> {
     });
     let more = (trim.kept_for_omitted > 0).then(|| format!("less for {} more", trim.kept_for_omitted));
     let limits = format!("trim after {}, retention {ceiling}", trim.older_than);
-    let message = status
-        .condition(TRIM_ACTIVE)
-        .map(|condition| condition.message.clone());
-    let way_out = message.filter(|message| is_kept_for_gone_reader(message));
     let parts: Vec<String> = std::iter::once(limits)
         .chain(kept)
         .chain(more)
-        .chain(way_out)
+        .chain(status.trim_advice().map(str::to_owned))
         .collect();
     Some(parts.join("; "))
 }

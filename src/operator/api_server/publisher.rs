@@ -47,7 +47,7 @@ impl EventPublisher {
 
     /// Publishes an event. In a namespace that is being deleted that is forbidden, and nothing depends on it.
     pub async fn publish(&self, topic: &Topic, event: &TopicEvent, metrics: &OperatorMetrics) {
-        let note = topic.without_name(&event.note);
+        let note = topic.without_name(event.brief.as_ref().unwrap_or(&event.note));
         self.publish_about(&topic.object_ref(&()), event, note, metrics)
             .await;
     }
@@ -71,7 +71,7 @@ impl EventPublisher {
             action: event.action.to_owned(),
             secondary: None,
         };
-        let recorder = self.recorder(resource, event);
+        let recorder = self.recorder(resource, event.reason, note);
         let published = recorder.publish(&body, resource).await;
         metrics.request("event", published.is_ok());
         if let Err(error) = published {
@@ -83,15 +83,15 @@ impl EventPublisher {
         }
     }
 
-    fn recorder(&self, resource: &ObjectReference, event: &TopicEvent) -> Recorder {
-        let key = (resource.uid.clone().unwrap_or_default(), event.reason);
+    fn recorder(&self, resource: &ObjectReference, reason: &'static str, note: &str) -> Recorder {
+        let key = (resource.uid.clone().unwrap_or_default(), reason);
         let mut published = self.published.lock();
         let recorder = match published.get(&key) {
-            Some(before) if before.note == event.note => before.recorder.clone(),
+            Some(before) if before.note == note => before.recorder.clone(),
             _ => Recorder::new(self.client.clone(), self.reporter.clone()),
         };
         let now = Published {
-            note: event.note.clone(),
+            note: note.to_owned(),
             recorder: recorder.clone(),
             at: Instant::now(),
         };
@@ -169,12 +169,7 @@ mod tests {
         }))
         .expect("a Topic");
         for note in ["35 records", "25 records", "25 records"] {
-            let event = TopicEvent {
-                warning: true,
-                reason: "Refused",
-                action: "Apply",
-                note: note.to_owned(),
-            };
+            let event = TopicEvent::warning("Refused", "Apply", note);
             events.publish(&topic, &event, &OperatorMetrics::new()).await;
         }
         let wanted = ["POST 35 records", "POST 25 records", "PATCH 25 records x2"];

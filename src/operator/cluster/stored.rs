@@ -12,10 +12,10 @@ use tidemark_kafka::{ClampedLimits, StoredTopic, TopicRecord};
 use super::pending_deletions;
 use crate::resource::bounded::unreadable_status_fields;
 use crate::resource::conditions::RETENTION_APPLIED;
-use crate::resource::desired;
 use crate::resource::kafka_cluster::KafkaClusterStatus;
 use crate::resource::status::StatusPlan;
 use crate::resource::topic::Topic;
+use crate::resource::{desired, stored_messages};
 
 /// The fields of its status in which a Topic stores the record of its topic.
 pub(super) fn topic_fields(record: &TopicRecord) -> [(&'static str, Value); 4] {
@@ -63,7 +63,10 @@ pub(super) fn of_topic(topic: &Topic, us: &Owner) -> TopicRecord {
     let pending = plan.map(|plan| {
         let blocked = topic.condition(RETENTION_APPLIED);
         let (reason, message) = blocked.map_or((Reason::Progressing, String::new()), |blocked| {
-            (blocked.known_reason(), blocked.message.clone())
+            (
+                blocked.known_reason(),
+                stored_messages::without_notes(&blocked.message).to_owned(),
+            )
         });
         PendingChange {
             request_id: origin(plan, &message).request_id(""),
@@ -114,8 +117,7 @@ pub(super) fn for_raises(topic: &Topic, us: Owner) -> TopicRecord {
 
 /// The origin of the pending change of a Topic. With it, a raise by another client stays over a restart too.
 fn origin(plan: &StatusPlan, message: &str) -> Origin {
-    // Earlier releases stored it only as these words, at the start of the message of `RetentionApplied`.
-    match plan.drift_repair || message.starts_with("Drift: ") {
+    match plan.drift_repair || stored_messages::is_drift_repair(message) {
         true => Origin::DriftRepair,
         false => Origin::Edit,
     }

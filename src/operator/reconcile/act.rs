@@ -34,9 +34,7 @@ impl Effects {
     /// Whether storage has queued an edit of a topic that the Topic had before, and nothing else happened that only this
     /// reconciliation could report.
     pub(crate) fn only_queued_edit(&self, topic: &Topic, observed: &Observed, plan: &ReconcilePlan) -> bool {
-        let is_queued =
-            |verdict: &Verdict| verdict.reason == Reason::Progressing && verdict.not_applied.is_empty();
-        matches!(&self.answer, Some(Ok(verdict)) if is_queued(verdict))
+        matches!(&self.answer, Some(Ok(verdict)) if verdict.is_queued() && verdict.not_applied.is_empty())
             && matches!(plan.actions[..], [PlannedAction::Apply(_)])
             && plan.weakened_min_age().is_none()
             && observed.is_ours()

@@ -39,15 +39,17 @@ impl<S: Backend> Reconciler<S> {
             answer: effects.answer.as_ref(),
             now_ms: self.clock.wall_ms(),
         };
-        let mut status = status::status(&facts, self.storage.volume_demand());
+        let (mut status, mut brief) = status::status(&facts, self.storage.volume_demand());
         if let Some(blocked) = &effects.deletion_event {
             report_blocked_deletion(&mut status, blocked, &facts);
+            // `Ready` is about the deletion now.
+            brief.message.clear();
         }
         let difference = throttle::compare(topic.status.as_ref(), &status);
         let defers_stats = difference == StatusDifference::Stats && !stats_after.is_zero();
         let writes_status = difference != StatusDifference::None && !defers_stats;
 
-        let mut events = events::events(plan, facts.answer, topic.status.as_ref(), &status);
+        let mut events = events::events(plan, facts.answer, topic.status.as_ref(), &status, &brief);
         if difference == StatusDifference::Facts {
             events.extend(effects.deletion_event);
         }
@@ -120,7 +122,7 @@ fn next(facts: &Facts<'_>, status: &TopicStatus) -> Next {
 fn result(facts: &Facts<'_>, status: &TopicStatus) -> &'static str {
     match facts.answer {
         Some(Err(_)) => "retry",
-        Some(Ok(verdict)) if verdict.reason == Reason::Progressing => "retry",
+        Some(Ok(verdict)) if verdict.is_queued() => "retry",
         Some(Ok(verdict)) if verdict.verdict == Outcome::Refused => "refused",
         Some(Ok(_)) => "applied",
         None if facts.plan.blocked.is_some() => "blocked",

@@ -149,12 +149,6 @@ pub(crate) fn with_advice(message: &str, reason: Reason) -> String {
     }
 }
 
-/// The message without its last sentence, which says where to read what to do.
-pub fn without_advice(message: &str) -> &str {
-    let advised = message.rsplit_once(ADVICE);
-    advised.map_or(message, |(start, _)| start.trim_end_matches([' ', '.']))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

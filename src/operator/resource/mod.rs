@@ -23,6 +23,7 @@ pub mod reader_rules;
 pub mod schema;
 pub mod skipped;
 pub mod status;
+pub(crate) mod stored_messages;
 pub mod strimzi;
 pub(crate) mod strimzi_spec;
 pub mod target;

@@ -12,8 +12,8 @@ use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::EffectiveValue;
 use tidemark_core::write_intent::WriteIntent;
 
-use super::conditions::{READY, RETENTION_APPLIED, with_advice};
-use super::schema;
+use super::conditions::{READY, RETENTION_APPLIED, TRIM_ACTIVE, with_advice};
+use super::{schema, stored_messages};
 
 /// The most readers, partitions and overrides that a status lists.
 pub(crate) const MAX_LISTED: usize = 10;
@@ -91,6 +91,9 @@ pub struct TopicStatus {
     /// With spec.maxAge: the declared maximum age, and how long the settings in force let a record stay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_age: Option<StatusMaxAge>,
+    /// The warning that minAge was lowered or removed, while the message of RetentionApplied has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub weakened_min_age: Option<StatusWeakenedMinAge>,
     /// When settings last came into force.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::date_time")]
@@ -251,6 +254,9 @@ pub struct StatusTrim {
     /// For how many more readers records are kept.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub kept_for_omitted: i32,
+    /// Whether the reader for which most is kept is gone, and so does not catch up by itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub kept_for_gone_reader: bool,
 }
 
 /// A reader for which records older than spec.trim.olderThan are kept.
@@ -275,6 +281,18 @@ pub struct StatusMaxAge {
     /// The longest that a record can stay, human-readable: 8d 1h 6m. Absent where no bound is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub worst_case: Option<String>,
+}
+
+/// The warning that minAge was lowered or removed, while the message of RetentionApplied has it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StatusWeakenedMinAge {
+    /// The warning, human-readable.
+    pub warning: String,
+    /// Whether it is a note, which stays until the next edit or until minAge is raised. Otherwise it ends with
+    /// the verdict that gave it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_note: bool,
 }
 
 /// One condition.
@@ -332,15 +350,23 @@ impl TopicStatus {
         })
     }
 
-    /// The warning that `minAge` was lowered or removed, for as long as the status has it.
-    pub fn weakened_min_age(&self) -> Option<&str> {
-        let message = &self.condition(RETENTION_APPLIED)?.message;
-        let sentences = message.split(". ");
-        let mut remarks = sentences.filter_map(|one| {
-            one.strip_prefix("Note: ")
-                .or_else(|| one.strip_prefix("Warning: "))
-        });
-        remarks.find(|remark| remark.starts_with("minAge ") && remark.contains("protect"))
+    /// `weakenedMinAge`, also of a status that an earlier release has stored.
+    pub fn min_age_warning(&self) -> Option<StatusWeakenedMinAge> {
+        let applied = self
+            .condition(RETENTION_APPLIED)
+            .filter(|one| one.status != "Unknown")?;
+        self.weakened_min_age.clone().or_else(|| {
+            let (warning, is_note) = stored_messages::weakened_min_age(&applied.message)?;
+            let warning = warning.to_owned();
+            Some(StatusWeakenedMinAge { warning, is_note })
+        })
+    }
+
+    /// The message of `TrimActive`, if it says how to stop keeping records for a reader that does not catch up.
+    pub fn trim_advice(&self) -> Option<&str> {
+        let active = self.condition(TRIM_ACTIVE)?;
+        let is_gone = active.reason == Reason::KeptForReader && self.trim.as_ref()?.kept_for_gone_reader;
+        (is_gone || stored_messages::advises_to_ignore(&active.message)).then_some(&active.message)
     }
 
     /// The condition of this type.

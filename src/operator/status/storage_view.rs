@@ -43,7 +43,7 @@ pub fn topic(found: ObservedTopic) -> Topic {
         None => found.last_applied_ms.max(0),
     };
     let readiness = status::readiness(&found);
-    let mut status = status::status(
+    let (mut status, _) = status::status(
         &Facts {
             topic: &topic,
             plan: &ReconcilePlan::default(),

@@ -72,7 +72,7 @@ fn without_stats(status: &TopicStatus) -> TopicStatus {
     let mut status = status.clone();
     status.readers = None;
     if let Some(trim) = &mut status.trim {
-        (trim.kept_bytes, trim.kept_for_omitted) = (0, 0);
+        (trim.kept_bytes, trim.kept_for_omitted, trim.kept_for_gone_reader) = (0, 0, false);
         trim.kept_for.clear();
     }
     if let Some(plan) = &mut status.plan {
@@ -90,6 +90,7 @@ fn without_stats(status: &TopicStatus) -> TopicStatus {
             plan.readers_at_risk_omitted = 1;
             plan.readers_at_risk.clear();
         }
+        status.weakened_min_age = None;
         for condition in status.conditions.iter_mut().flatten() {
             condition.message.clear();
         }

@@ -480,8 +480,7 @@ async fn write_status<S: Backend>(
 
 async fn publish<S: Backend>(context: &Context<S>, topic: &Topic, events: &[TopicEvent]) {
     for event in events {
-        let event = crate::events::beside(topic.status.as_ref(), event);
-        context.events.publish(topic, &event, &context.metrics).await;
+        context.events.publish(topic, event, &context.metrics).await;
         fail_point("reconcile::event-published");
     }
 }
