@@ -67,10 +67,13 @@ impl Refusal {
             Some(key) => format!("{prefix}.{key}"),
             None => prefix.to_owned(),
         };
-        Self::InvalidConfig {
-            field,
-            message: error.to_string(),
-        }
+        Self::config(field, error.to_string())
+    }
+
+    /// [`Self::InvalidConfig`].
+    pub(crate) fn config(field: impl Into<String>, message: impl Into<String>) -> Self {
+        let (field, message) = (field.into(), message.into());
+        Self::InvalidConfig { field, message }
     }
 
     /// The error code for a Kafka client.

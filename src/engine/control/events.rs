@@ -24,9 +24,7 @@ pub(super) async fn history(
     State(control): State<Control>,
     query: Asked<EventQuery>,
 ) -> Result<Json<EventList>, Failure> {
-    let Some(backend) = control.backend() else {
-        return Err(Failure::not_ready(&control.waiting()));
-    };
+    let backend = control.started()?;
     Ok(Json(backend.events.history(&query?.0)))
 }
 
@@ -35,9 +33,7 @@ pub(super) async fn stream(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<Sse<impl Stream<Item = Result<Event, serde_json::Error>>>, Failure> {
-    let Some(backend) = control.backend() else {
-        return Err(Failure::not_ready(&control.waiting()));
-    };
+    let backend = control.started()?;
     let events = Arc::clone(&backend.events);
     let is_operator = query.as_deref() == Some(UNREPORTED_EVENTS);
     let last_event_id = headers.get("last-event-id");

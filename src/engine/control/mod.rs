@@ -30,6 +30,7 @@ use tidemark_log::recovery::recovery_progress::RecoveryProgress;
 use tidemark_net::secret::Secret;
 use tokio_util::sync::CancellationToken;
 
+use self::problem::Failure;
 use self::server::{ControlAccess, ControlRoutes, ControlServer};
 use crate::EngineError;
 use crate::clients::credential_store::CredentialStore;
@@ -94,6 +95,11 @@ impl Control {
 
     fn backend(&self) -> Option<Arc<ControlBackend>> {
         self.shared.backend.get().and_then(Weak::upgrade)
+    }
+
+    /// The backend, for a request that needs it.
+    fn started(&self) -> Result<Arc<ControlBackend>, Failure> {
+        self.backend().ok_or_else(|| Failure::not_ready(&self.waiting()))
     }
 
     /// Counts what is read again, to be shown until there is an engine.

@@ -26,9 +26,7 @@ async fn run_blocking<T: Send + 'static>(
     control: &Control,
     work: impl FnOnce(&ControlBackend) -> Result<T, Refusal> + Send + 'static,
 ) -> JsonResult<T> {
-    let Some(backend) = control.backend() else {
-        return Err(Failure::not_ready(&control.waiting()));
-    };
+    let backend = control.started()?;
     let answer = tokio::task::spawn_blocking(move || work(&backend))
         .await
         .map_err(|error| Failure::internal(error.to_string()))?;

@@ -31,42 +31,31 @@ const MAX_DECLARED: usize = 16;
 
 pub(crate) fn check_declared(readers: &[DeclaredReader]) -> Result<(), Refusal> {
     if readers.len() > MAX_DECLARED {
-        return Err(Refusal::InvalidConfig {
-            field: "readers.declared".to_owned(),
-            message: format!(
-                "has {} entries; at most {MAX_DECLARED} are allowed",
-                readers.len()
-            ),
-        });
+        return Err(too_many("readers.declared", readers.len(), MAX_DECLARED));
     }
     for (index, reader) in readers.iter().enumerate() {
         let ms = reader.behind_at_most_ms;
         if ms < 1 && ms != DeclaredReader::FROM_START {
-            return Err(Refusal::InvalidConfig {
-                field: format!("readers.declared[{index}].behindAtMostMs"),
-                message: format!("is {ms}; allowed is at least 1, or -1 for a reader from the start"),
-            });
+            return Err(Refusal::config(
+                format!("readers.declared[{index}].behindAtMostMs"),
+                format!("is {ms}; allowed is at least 1, or -1 for a reader from the start"),
+            ));
         }
     }
     Ok(())
 }
 
+fn too_many(field: &str, count: usize, most: usize) -> Refusal {
+    Refusal::config(field, format!("has {count} entries; at most {most} are allowed"))
+}
+
 fn check_access(rules: &[AccessRule]) -> Result<(), Refusal> {
     if rules.len() > access::MOST_RULES {
-        return Err(Refusal::InvalidConfig {
-            field: "access".to_owned(),
-            message: format!(
-                "has {} entries; at most {} are allowed",
-                rules.len(),
-                access::MOST_RULES
-            ),
-        });
+        return Err(too_many("access", rules.len(), access::MOST_RULES));
     }
     rules.iter().enumerate().try_for_each(|(index, rule)| {
-        rule.check().map_err(|invalid| Refusal::InvalidConfig {
-            field: format!("access[{index}].{}", invalid.field),
-            message: invalid.message,
-        })
+        rule.check()
+            .map_err(|invalid| Refusal::config(format!("access[{index}].{}", invalid.field), invalid.message))
     })
 }
 
@@ -74,18 +63,14 @@ fn partition_overrides(partitions: &[PartitionConfig]) -> Result<BTreeMap<i32, O
     let mut checked = BTreeMap::new();
     for PartitionConfig { partition, config } in partitions {
         let field = format!("partitionConfig[{partition}]");
-        let invalid = |message: &str| Refusal::InvalidConfig {
-            field: field.clone(),
-            message: message.to_owned(),
-        };
         if *partition < 0 {
-            return Err(invalid("the partition number is negative"));
+            return Err(Refusal::config(field, "the partition number is negative"));
         }
         if checked
             .insert(*partition, alter::check(config, &field)?)
             .is_some()
         {
-            return Err(invalid("the partition is listed twice"));
+            return Err(Refusal::config(field, "the partition is listed twice"));
         }
     }
     Ok(checked)

@@ -115,6 +115,17 @@ pub struct PendingRecord {
     pub awaits_reader: bool,
 }
 
+impl PendingRecord {
+    pub(super) fn new(target: PendingTarget, request_id: &str, since_ms: i64) -> Self {
+        Self {
+            target,
+            request_id: request_id.to_owned(),
+            since_ms,
+            awaits_reader: false,
+        }
+    }
+}
+
 /// A pending change with the result of its last check.
 #[derive(Debug, Clone)]
 pub struct Pending {
@@ -280,7 +291,18 @@ impl ReaderListener for PendingChanges {
     }
 
     fn moved(&self, topic: TopicRef<'_>, kind: ReaderKind, reader: &str, partition: i32, position: i64) {
-        self.reader_moved(topic, kind, reader, partition, position);
+        let Some(mut state) = self.lock_any() else { return };
+        let Some(pending) = state.by_topic.get_mut(topic.0) else {
+            return;
+        };
+        let outdated = pending.outdated_by(kind, reader, partition, position);
+        pending.outdated = pending.outdated.max(outdated);
+        if pending.watch.moved(kind, reader, partition, position)
+            || pending.any_reader
+            || pending.is_outdated()
+        {
+            self.wake_locked(&mut state, topic.0);
+        }
     }
 
     fn changed(&self, TopicRef(topic): TopicRef<'_>, _kind: ReaderKind, _reader: &str) {
@@ -378,28 +400,6 @@ impl PendingChanges {
             .by_topic
             .get(topic)
             .is_some_and(|pending| pending.is_due(now_ms, partitions))
-        {
-            self.wake_locked(&mut state, topic);
-        }
-    }
-
-    fn reader_moved(
-        &self,
-        TopicRef(topic): TopicRef<'_>,
-        kind: ReaderKind,
-        reader: &str,
-        partition: i32,
-        position: i64,
-    ) {
-        let Some(mut state) = self.lock_any() else { return };
-        let Some(pending) = state.by_topic.get_mut(topic) else {
-            return;
-        };
-        let outdated = pending.outdated_by(kind, reader, partition, position);
-        pending.outdated = pending.outdated.max(outdated);
-        if pending.watch.moved(kind, reader, partition, position)
-            || pending.any_reader
-            || pending.is_outdated()
         {
             self.wake_locked(&mut state, topic);
         }

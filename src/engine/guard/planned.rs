@@ -66,14 +66,11 @@ impl From<SpecRejection> for Refusal {
                 Self::Conflict { name, owner }
             }
             SpecRejection::Collides { name, other } => Self::NameCollision { name, other },
-            SpecRejection::NoSuchPartition { partition, count } => Self::InvalidConfig {
-                field: format!("partitionConfig[{partition}]"),
-                message: format!("the topic has {count} partitions"),
-            },
-            SpecRejection::OutOfBounds { field, message } => Self::InvalidConfig {
-                field: field.to_owned(),
-                message,
-            },
+            SpecRejection::NoSuchPartition { partition, count } => Self::config(
+                format!("partitionConfig[{partition}]"),
+                format!("the topic has {count} partitions"),
+            ),
+            SpecRejection::OutOfBounds { field, message } => Self::config(field, message),
             SpecRejection::Renamed { .. }
             | SpecRejection::EngineOnly { .. }
             | SpecRejection::TooFewBrokers { .. } => Self::InvalidRequest(rejection.to_string()),

@@ -6,13 +6,6 @@ use tidemark_core::trim::record_of_deletion;
 use crate::readers::TopicReaders;
 use crate::topics::catalog::TopicState;
 
-/// The readers that the guard counts.
-fn counted(readers: &TopicReaders, topic: &TopicState) -> Vec<CountedReader> {
-    let policy = &topic.record.readers;
-    let now_ms = readers.clock_guard.now_for_verdict();
-    counted_readers(readers.under(topic, policy, now_ms), policy)
-}
-
 /// The record of a topic that is about to be deleted: by which rule, past which readers, and what it holds.
 pub(super) fn of_deletion(readers: &TopicReaders, topic: &TopicState, is_by_resource: bool) -> String {
     let by = match topic.record.owner.as_ref().or(topic.record.retained_for.as_ref()) {
@@ -27,7 +20,7 @@ pub(super) fn of_deletion(readers: &TopicReaders, topic: &TopicState, is_by_reso
     let logs = topic
         .logs()
         .map(|(partition, log)| (partition, log.log_start()..log.log_end()));
-    record_of_deletion(&topic.record.name, &by, &counted(readers, topic), logs)
+    record_of_deletion(&topic.record.name, &by, &readers.counted(topic), logs)
 }
 
 /// The event of a change that is applied because readers that had `blocked` it are gone.
@@ -39,7 +32,7 @@ pub(super) fn of_release(
     let message = released_by_absence(
         &topic.record.name,
         blocked,
-        &counted(readers, topic),
+        &readers.counted(topic),
         &topic.record.readers,
     )?;
     Some((EventKind::Released, message))

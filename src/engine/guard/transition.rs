@@ -347,12 +347,7 @@ fn pending_update(
         (None, false) => PendingUpdate::Keep,
         (Some(_), false) => PendingUpdate::Drop,
         (Some(before), true) if before.record.target == target => PendingUpdate::Keep,
-        (_, true) => PendingUpdate::Put(PendingRecord {
-            target,
-            request_id: request_id.to_owned(),
-            since_ms: facts.now_ms,
-            awaits_reader: false,
-        }),
+        (_, true) => PendingUpdate::Put(PendingRecord::new(target, request_id, facts.now_ms)),
     }
 }
 
@@ -455,12 +450,7 @@ fn engine_defaults(target: PendingTarget, proposed: &Layers, facts: &ChangeFacts
         verdict, is_pending, ..
     } = apply_allowed(&mut record, proposed, facts);
     let (pending, events) = if is_pending {
-        let pending = PendingRecord {
-            target,
-            request_id: String::new(),
-            since_ms: facts.now_ms,
-            awaits_reader: false,
-        };
+        let pending = PendingRecord::new(target, "", facts.now_ms);
         let message = format!("changed engine default: {}", verdict.message);
         (PendingUpdate::Put(pending), vec![(EventKind::Refused, message)])
     } else {
@@ -553,12 +543,11 @@ fn pending_deletion(request_id: &str, verdict: Verdict, facts: &ChangeFacts<'_>)
     let event = (EventKind::Refused, verdict.message.clone());
     Transition {
         topic: TopicChange::Record(Box::new(record)),
-        pending: PendingUpdate::Put(PendingRecord {
-            target: PendingTarget::Deletion,
-            request_id: request_id.to_owned(),
-            since_ms: facts.now_ms,
-            awaits_reader: false,
-        }),
+        pending: PendingUpdate::Put(PendingRecord::new(
+            PendingTarget::Deletion,
+            request_id,
+            facts.now_ms,
+        )),
         events: vec![event],
         ..Transition::unchanged(verdict)
     }

@@ -115,7 +115,7 @@ impl TopicReaders {
         reader: &Reader,
         now_ms: i64,
     ) -> Option<Headroom> {
-        let under_settings = headroom_under_settings(topic, partition, reader, now_ms)?;
+        let under_settings = left_under_settings(topic, partition, reader, now_ms)?;
         let enough_ms = under_settings.ms.unwrap_or(i64::MAX);
         let is_remembered =
             || reader.kind == ReaderKind::Fetcher && self.consumers.contains(topic.record.id, &reader.name);
@@ -125,7 +125,7 @@ impl TopicReaders {
         });
         Some(Headroom {
             ms: by_trim.or(under_settings.ms),
-            ..under_settings
+            bytes: under_settings.by_size.map(|(bytes, _)| bytes),
         })
     }
 
@@ -207,21 +207,7 @@ fn headroom_under_trim(
     headroom_until_expiry(None, floor_ms, expiry_ms).filter(|ms| *ms < enough_ms)
 }
 
-/// [`TopicReaders::headroom_of`] without trim.
-fn headroom_under_settings(
-    topic: &TopicState,
-    partition: i32,
-    reader: &Reader,
-    now_ms: i64,
-) -> Option<Headroom> {
-    let left = left_under_settings(topic, partition, reader, now_ms)?;
-    Some(Headroom {
-        ms: left.ms,
-        bytes: left.by_size.map(|(bytes, _)| bytes),
-    })
-}
-
-/// The same beside the limits.
+/// [`TopicReaders::headroom_of`] without trim, beside the limits.
 fn left_under_settings(
     topic: &TopicState,
     partition: i32,

@@ -133,11 +133,11 @@ impl Inventory {
     /// Takes out the directories of a topic that was deleted before a newer one of the same name was made.
     fn without_deleted<'a>(
         &mut self,
-        directories: Vec<LiveDirectory<'a>>,
+        mut directories: Vec<LiveDirectory<'a>>,
         deletions: &[DeletionRecord],
         current: Option<Uuid>,
     ) -> Vec<LiveDirectory<'a>> {
-        let (kept, removed): (Vec<_>, Vec<_>) = directories.into_iter().partition(|live| {
+        directories.retain(|live| {
             let id = live.directory.topic_id.as_ref().ok().copied().flatten();
             let topic = PartitionDirectoryName::parse(&live.directory.name).map(|name| name.topic);
             // The id alone is no proof: see `directories`.
@@ -151,8 +151,7 @@ impl Inventory {
             }
             deleted.is_none()
         });
-        drop(removed);
-        kept
+        directories
     }
 }
 

@@ -174,8 +174,7 @@ impl TopicRegistry {
         self.checkpoints.forget(&record.name)?;
         let mut batch = Batch::new();
         self.opener.log_starts.forget(&record.name, &mut batch);
-        batch.put_json(Table::Topics, record.name.as_str(), &record);
-        self.store.write_blocking(batch)?;
+        self.store_record_with(&record, batch)?;
         fail_point("topics::recorded");
         match self.create_directories(record, Vec::new()) {
             Ok(state) => {
@@ -331,7 +330,7 @@ impl TopicRegistry {
         _lock: &TopicLock<'_>,
         topic: &TopicState,
         record: TopicRecord,
-        mut batch: Batch,
+        batch: Batch,
     ) -> Result<Arc<TopicState>, Refusal> {
         let mut settings = Vec::with_capacity(topic.partitions.len());
         for (partition, log) in topic.logs() {
@@ -341,8 +340,7 @@ impl TopicRegistry {
                 Arc::new(own.map_err(|error| Refusal::invalid("config", &error))?),
             ));
         }
-        batch.put_json(Table::Topics, record.name.as_str(), &record);
-        self.store.write_blocking(batch)?;
+        self.store_record_with(&record, batch)?;
         fail_point("guard::persisted");
         for (log, own) in settings {
             if *log.settings() != *own {

@@ -25,6 +25,7 @@ use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::guard::pending::PendingChanges;
 use crate::guard::pending_runner::PendingRunner;
+use crate::guard::slowest::slowest_of;
 use crate::readers::vanished::VanishedReaders;
 use crate::readers::watch::{LowHeadroom, MovedStart, ReaderWatch};
 use crate::readers::{TopicReaders, declared};
@@ -240,14 +241,10 @@ impl RetentionPasses {
         let on = |partition: &i32| {
             let log = topic.log(*partition)?;
             let bounds = log.bounds();
-            let read_to = readers
-                .iter()
-                .filter_map(|counted| counted.counted_position(*partition, bounds.log_end))
-                .map(|counted_position| counted_position.next_offset(bounds.log_start))
-                .min();
+            let slowest = slowest_of(&readers, *partition, bounds.log_start..bounds.log_end);
             let promises = Promises {
                 promises: topic.record.promises_on(*partition, now_ms),
-                read_to: read_to.unwrap_or(i64::MAX),
+                read_to: slowest.map_or(i64::MAX, |(offset, _)| offset),
             };
             Some((*partition, log, promises))
         };

@@ -35,7 +35,7 @@ use crate::resource::bounded::Bounded;
 use crate::resource::hold::{self, Annotations};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::kafka_topic::StrimziTopic;
-use crate::resource::manifest::Key;
+use crate::resource::key;
 use crate::resource::strimzi_spec::KafkaTopicScope;
 use crate::strimzi::live_topics::LiveTopics;
 use crate::strimzi::review::{self, KafkaTopicWrite, Propagation, ReviewOutcome};
@@ -91,13 +91,17 @@ impl Reviewed {
         }
     }
 
-    /// A hold would end by itself only if something changed in Kafka, and this needs an edit.
-    fn invalid(errors: &check::InvalidKafkaTopic, cluster: &KafkaCluster) -> Self {
-        let verdict = check::invalid(errors);
+    /// For what cannot be held, and is denied where the verdict blocks it.
+    fn without_hold(verdict: Verdict, cluster: &KafkaCluster) -> Self {
         Self::with_verdict(
             review::decide_deletion(&verdict, cluster.strimzi_effect()),
             verdict,
         )
+    }
+
+    /// A hold would end by itself only if something changed in Kafka, and this needs an edit.
+    fn invalid(errors: &check::InvalidKafkaTopic, cluster: &KafkaCluster) -> Self {
+        Self::without_hold(check::invalid(errors), cluster)
     }
 
     /// It is not known yet whether a KafkaCluster guards the object, and so whether a hold would ever end.
@@ -266,20 +270,14 @@ impl KafkaTopicWebhook {
                 Err(errors) => return Reviewed::invalid(&errors, cluster),
             };
             if let Some(verdict) = deleted_internal_kafka_topic(&read.topic) {
-                return Reviewed::with_verdict(
-                    review::decide_deletion(&verdict, cluster.strimzi_effect()),
-                    verdict,
-                );
+                return Reviewed::without_hold(verdict, cluster);
             }
             // No answer of a broker could block it.
             if AcceptedLoss::of_deletion().is_on(&read.topic) && read.desired.readers.min_age_ms.is_none() {
                 continue;
             }
             if let Some(verdict) = duplicates::deletion_verdict(object, others.iter().map(AsRef::as_ref)) {
-                return Reviewed::with_verdict(
-                    review::decide_deletion(&verdict, cluster.strimzi_effect()),
-                    verdict,
-                );
+                return Reviewed::without_hold(verdict, cluster);
             }
             all.push(read);
         }
@@ -316,10 +314,7 @@ impl KafkaTopicWebhook {
         let without_reader = read.filter(|_| verdict.reason == Reason::NoReadersKnown);
         Reviewed {
             without_reader: without_reader.map(|read| read.topic.name_any()),
-            ..Reviewed::with_verdict(
-                review::decide_deletion(&verdict, cluster.strimzi_effect()),
-                verdict,
-            )
+            ..Reviewed::without_hold(verdict, cluster)
         }
     }
 
@@ -371,10 +366,7 @@ impl KafkaTopicWebhook {
             Err(_) => "the KafkaTopics of the namespace were not listed in time".to_owned(),
         };
         let verdict = check::unchecked(&NotApplied::new(Reason::ClusterUnreachable, why));
-        Reviewed::with_verdict(
-            review::decide_deletion(&verdict, cluster.strimzi_effect()),
-            verdict,
-        )
+        Reviewed::without_hold(verdict, cluster)
     }
 
     async fn in_time<T>(&self, check: impl Future<Output = Result<T, NotApplied>>) -> Result<T, NotApplied> {
@@ -446,10 +438,6 @@ fn is_stored(name: &str, requested: &[DynamicObject], watched: &[Arc<DynamicObje
     requested
         .zip(watched)
         .is_some_and(|(requested, watched)| requested.uid() == watched.uid())
-}
-
-fn key(cluster: &KafkaCluster) -> Key {
-    (cluster.namespace().unwrap_or_default(), cluster.name_any())
 }
 
 fn with_annotations(response: AdmissionResponse, annotations: &Annotations) -> AdmissionResponse {

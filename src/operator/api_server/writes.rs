@@ -17,7 +17,7 @@ use crate::resource::{MANAGER, conditions, patch_params};
 /// How often a status is sent to a resource that others keep changing.
 const MAX_ATTEMPTS: usize = 5;
 
-/// Applies the whole status of the operator; returns the new version, `None` if the resource no longer
+/// Applies the whole status of the operator; returns the resource after that, `None` if the resource no longer
 /// exists. The API server ignores the uid here, so the write names the version that was read, and is repeated
 /// if the resource is still the same.
 pub async fn status<K>(
@@ -25,15 +25,40 @@ pub async fn status<K>(
     resource: &K,
     status: &impl Serialize,
     metrics: &OperatorMetrics,
-) -> Result<Option<String>, kube::Error>
+) -> Result<Option<K>, kube::Error>
 where
     K: Resource<DynamicType = ()> + Clone + Debug + Readable,
 {
-    let written = apply_status(api, resource, status, metrics).await?;
-    Ok(written.and_then(|written| written.resource_version()))
+    let name = resource.name_any();
+    let parameters = PatchParams::apply(MANAGER).force();
+    let mut version = resource.resource_version();
+    for attempt in 1..=MAX_ATTEMPTS {
+        let body = json!({
+            "apiVersion": K::api_version(&()),
+            "kind": K::kind(&()),
+            "metadata": {"name": name, "resourceVersion": version},
+            "status": status,
+        });
+        let written = api.patch_status(&name, &parameters, &Patch::Apply(&body)).await;
+        metrics.request("status", written.is_ok());
+        match written {
+            Ok(written) => return Ok(Some(written.0)),
+            Err(kube::Error::Api(answer)) if answer.code == 404 => return Ok(None),
+            Err(kube::Error::Api(answer)) if answer.code == 409 && attempt < MAX_ATTEMPTS => {
+                match api.get_opt(&name).await? {
+                    Some(found) if found.uid() == resource.uid() => {
+                        version = found.resource_version();
+                    }
+                    _ => return Ok(None),
+                }
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(None)
 }
 
-/// As [`status`], and removes what another field manager keeps in the status of a Topic although it no longer
+/// As [`status`], but returns the new version, and removes what another field manager keeps in the status of a Topic although it no longer
 /// holds. An apply removes only what is ours alone: a restored `Stalled` would stay for ever, and one of which
 /// another manager owns a part would make every apply invalid (422).
 pub(crate) async fn topic_status(
@@ -42,14 +67,14 @@ pub(crate) async fn topic_status(
     status: &TopicStatus,
     metrics: &OperatorMetrics,
 ) -> Result<Option<String>, kube::Error> {
-    let written = match apply_status(api, topic, status, metrics).await {
+    let written = match self::status(api, topic, status, metrics).await {
         Err(kube::Error::Api(answer)) if answer.code == 422 => {
             let found = api.get_opt(&topic.name_any()).await?;
             let Some(found) = found.filter(|found| found.uid() == topic.uid()) else {
                 return Ok(None);
             };
             let cleaned = remove_outdated(api, found.0, status, metrics).await?;
-            apply_status(api, &cleaned, status, metrics).await?
+            self::status(api, &cleaned, status, metrics).await?
         }
         written => written?,
     };
@@ -107,42 +132,4 @@ pub(crate) fn missing_fields(found: &Value, wanted: &Value, path: &str, paths: &
             None => paths.push(path),
         }
     }
-}
-
-async fn apply_status<K>(
-    api: &Api<Bounded<K>>,
-    resource: &K,
-    status: &impl Serialize,
-    metrics: &OperatorMetrics,
-) -> Result<Option<K>, kube::Error>
-where
-    K: Resource<DynamicType = ()> + Clone + Debug + Readable,
-{
-    let name = resource.name_any();
-    let parameters = PatchParams::apply(MANAGER).force();
-    let mut version = resource.resource_version();
-    for attempt in 1..=MAX_ATTEMPTS {
-        let body = json!({
-            "apiVersion": K::api_version(&()),
-            "kind": K::kind(&()),
-            "metadata": {"name": name, "resourceVersion": version},
-            "status": status,
-        });
-        let written = api.patch_status(&name, &parameters, &Patch::Apply(&body)).await;
-        metrics.request("status", written.is_ok());
-        match written {
-            Ok(written) => return Ok(Some(written.0)),
-            Err(kube::Error::Api(answer)) if answer.code == 404 => return Ok(None),
-            Err(kube::Error::Api(answer)) if answer.code == 409 && attempt < MAX_ATTEMPTS => {
-                match api.get_opt(&name).await? {
-                    Some(found) if found.uid() == resource.uid() => {
-                        version = found.resource_version();
-                    }
-                    _ => return Ok(None),
-                }
-            }
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(None)
 }

@@ -208,10 +208,9 @@ impl ControlClient {
     /// # Errors
     /// As every call, until the body begins.
     pub async fn stream(&self, path: &str, accept: &'static str) -> Result<Incoming, StorageError> {
-        let late = || StorageError::Unreachable(format!("no answer within {} s", self.deadline.as_secs()));
-        let response = tokio::time::timeout(self.deadline, self.send(Method::GET, path, None::<&()>, accept))
-            .await
-            .unwrap_or_else(|_| Err(late()))?;
+        let response = self
+            .in_time(self.send(Method::GET, path, None::<&()>, accept))
+            .await?;
         if response.status().is_success() {
             return Ok(response.into_body());
         }

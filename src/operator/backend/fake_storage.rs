@@ -5,7 +5,7 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 use parking_lot::Mutex;
 use tidemark_core::contract::{
     DeleteTopic, DeletionPolicy, DesiredTopic, EngineEvent, Health, InForce, ObservedPartition,
-    ObservedTopic, OnLoss, Outcome, OwnedTopic, Owner, PartitionInForce, PendingChange, Problem, ProblemCode,
+    ObservedTopic, OnLoss, Outcome, OwnedTopic, Owner, PartitionInForce, PendingChange, ProblemCode,
     ReaderAtRisk, ReaderKind, ReadersSummary, Verdict, Volume,
 };
 use tidemark_core::reason::Reason;
@@ -99,11 +99,6 @@ impl FakeStorage {
         Ok(verdict)
     }
 
-    /// A refusal.
-    pub fn problem(code: ProblemCode, detail: &str) -> StorageError {
-        StorageError::Refused(Box::new(Problem::new(code, detail)))
-    }
-
     /// The reader catches up: the pending change is applied, as in the engine.
     pub fn catch_up(&self) {
         self.behaviour.lock().reader_at = None;
@@ -191,7 +186,10 @@ impl Storage for FakeStorage {
         self.present()?;
         self.calls.lock().push(format!("apply {name}"));
         if self.behaviour.lock().collides {
-            return Err(Self::problem(ProblemCode::NameCollision, "collides with a.b_c"));
+            return Err(StorageError::refused(
+                ProblemCode::NameCollision,
+                "collides with a.b_c",
+            ));
         }
         let mut topics = self.topics.lock();
         let count = topics.len();
@@ -203,7 +201,7 @@ impl Storage for FakeStorage {
             && owner.uid != asks.uid
             && desired.takes_over.as_ref() != Some(&owner.uid)
         {
-            return Err(Self::problem(ProblemCode::Conflict, "somebody else's"));
+            return Err(StorageError::refused(ProblemCode::Conflict, "somebody else's"));
         }
         topic.owner.clone_from(&desired.owner);
         topic.retained_for = None;
@@ -260,7 +258,7 @@ impl Storage for FakeStorage {
             .or(deleting)
             .is_none_or(|owner| owner.uid != request.owner)
         {
-            return Err(Self::problem(ProblemCode::Conflict, "somebody else's"));
+            return Err(StorageError::refused(ProblemCode::Conflict, "somebody else's"));
         }
         if request.policy == Some(DeletionPolicy::Retain) {
             topic.retained_for = topic.owner.take().or(topic.retained_for.take());

@@ -60,12 +60,7 @@ fn with_query(path: &str, query: impl Serialize) -> Result<String, StorageError>
 }
 
 fn get<T: DeserializeOwned>(client: &ControlClient, path: Result<String, StorageError>) -> Inspected<'_, T> {
-    Box::pin(async move {
-        let path = path?;
-        let text = client.text(&path).await?;
-        serde_json::from_slice(text.as_bytes())
-            .map_err(|error| StorageError::InvalidAnswer(error.to_string()))
-    })
+    Box::pin(async move { client.get(&path?).await })
 }
 
 impl InspectStorage for ControlClient {

@@ -14,10 +14,7 @@ const MESSAGE: &str = "spec.clusterRef is missing, and this operator runs withou
 pub struct NoEngine;
 
 fn error() -> StorageError {
-    StorageError::Refused(Box::new(Problem {
-        reason: Some(Reason::Unsupported),
-        ..Problem::new(ProblemCode::Policy, MESSAGE)
-    }))
+    StorageError::refused_for(Reason::Unsupported, MESSAGE)
 }
 
 impl Backend for NoEngine {}

@@ -293,12 +293,7 @@ impl ConnectedCluster {
             let cluster = self.resource();
             topic.topic_name() == name
                 && topic.metadata.deletion_timestamp.is_none()
-                && topic.cluster()
-                    == cluster
-                        .metadata
-                        .namespace
-                        .clone()
-                        .zip(cluster.metadata.name.clone())
+                && topic.cluster() == Some(crate::resource::key(&*cluster))
                 && cluster.check_allowed(&topic).is_ok()
         };
         // An owner from `status.topicOwners` has no uid until it has claimed its topic.

@@ -44,6 +44,7 @@ pub(crate) use self::same_brokers::{Declaration, WatchedResources};
 use self::worker::{Worker, every_topic};
 use crate::backend::inspect::Storages;
 use crate::metrics::OperatorMetrics;
+use crate::resource;
 use crate::resource::kafka_cluster::{ClusterMode, KafkaCluster};
 use crate::resource::manifest::Key;
 use crate::resource::topic::Topic;
@@ -277,12 +278,11 @@ impl KafkaClusters {
         self.assign_guards(&present);
         let mut clusters = self.clusters.lock();
         let clusters = clusters.get_or_insert_default();
-        let key = |cluster: &KafkaCluster| (cluster.namespace().unwrap_or_default(), cluster.name_any());
         let same = |run: &ClusterWorker, cluster: &KafkaCluster| run.uid == cluster.metadata.uid;
         for (known, run) in &*clusters {
             if !present
                 .iter()
-                .any(|cluster| key(cluster) == *known && same(run, cluster))
+                .any(|cluster| resource::key(&**cluster) == *known && same(run, cluster))
                 && !run.stop.is_cancelled()
             {
                 run.stop.cancel();
@@ -293,7 +293,7 @@ impl KafkaClusters {
         }
         clusters.retain(|_, run| !(run.stop.is_cancelled() && run.task.is_finished()));
         for cluster in present {
-            let key = key(&cluster);
+            let key = resource::key(&*cluster);
             if let Some(run) = clusters.get(&key).filter(|run| same(run, &cluster)) {
                 let observes = cluster.spec.mode != Some(ClusterMode::Manage);
                 run.resource.send_if_modified(|known| {

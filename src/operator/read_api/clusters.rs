@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use axum::routing::get;
 use axum::{Json, Router};
-use kube::ResourceExt as _;
 use serde::{Deserialize, Serialize};
 use tidemark_core::contract::ProblemCode;
 use tidemark_core::storage::StorageError;
@@ -109,7 +108,7 @@ pub fn routes(settings: &ClusterSettings, has_engine: bool) -> Router {
 }
 
 fn indexed(lookup: &ClusterLookup, cluster: &KafkaCluster) -> IndexedCluster {
-    let key = (cluster.namespace().unwrap_or_default(), cluster.name_any());
+    let key = crate::resource::key(cluster);
     let (topics, problem) = match lookup.cluster(&key) {
         TopicBackend::Cluster(served) => (
             served

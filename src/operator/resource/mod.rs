@@ -48,6 +48,11 @@ pub(crate) fn patch_params() -> PatchParams {
     }
 }
 
+/// The namespace and name of a resource.
+pub(crate) fn key(resource: &impl Resource) -> manifest::Key {
+    (resource.namespace().unwrap_or_default(), resource.name_any())
+}
+
 /// A resource as the owner of a topic.
 pub(crate) fn owner(resource: &impl Resource) -> Owner {
     Owner {

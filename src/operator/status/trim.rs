@@ -25,7 +25,7 @@ pub(crate) fn trim(found: &ObservedTrim) -> StatusTrim {
         kept_bytes: bytes(found.kept_bytes),
         estimated: !found.exact,
         kept_for: kept_for.collect(),
-        kept_for_omitted: i32::try_from(behind().skip(MAX_LISTED).count()).unwrap_or(i32::MAX),
+        kept_for_omitted: super::omitted(behind().count()),
         kept_for_gone_reader: found.is_kept_for_gone_reader,
     }
 }

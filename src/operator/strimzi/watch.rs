@@ -15,6 +15,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::api::{self, StrimziApi};
 use crate::api_error;
 use crate::metrics::OperatorMetrics;
+use crate::resource::key;
 
 /// After how long the API server ends a watch, seconds. It is then resumed.
 const WATCH_SECONDS: u32 = 60;
@@ -88,10 +89,6 @@ impl KafkaTopicWatches {
     pub(crate) fn retain(&mut self, namespaces: &[Option<String>]) {
         self.watches.retain(|namespace, _| namespaces.contains(namespace));
     }
-}
-
-fn key(object: &DynamicObject) -> (String, String) {
-    (object.namespace().unwrap_or_default(), object.name_any())
 }
 
 fn insert(objects: &Objects, object: DynamicObject) {

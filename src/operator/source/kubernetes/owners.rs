@@ -149,7 +149,7 @@ impl<S: Backend> Context<S> {
     ) -> Successor {
         let mut found = Successor::None;
         for other in others {
-            let name = format!("{}/{}", other.namespace().unwrap_or_default(), other.name_any());
+            let name = crate::resource::owner(&**other).qualified_name();
             let is_deleted = other.metadata.deletion_timestamp.is_some();
             match (
                 self.clusters
@@ -258,11 +258,9 @@ impl<S: Backend> Context<S> {
             .iter()
             .find(|other| id(other).is_some() && id(other) == id(&topic) && is_ready(other));
         if let Some(heir) = heir.filter(|heir| heir.metadata.deletion_timestamp.is_none()) {
-            return Ok(Successor::Declares(format!(
-                "{}/{}",
-                heir.namespace().unwrap_or_default(),
-                heir.name_any()
-            )));
+            return Ok(Successor::Declares(
+                crate::resource::owner(&**heir).qualified_name(),
+            ));
         }
         Ok(self.successor(&others, topic.cluster().as_ref(), owner).await)
     }
