@@ -23,7 +23,7 @@ use tidemark_core::decision::{UnknownFact, decide};
 use tidemark_core::names::collide;
 use tidemark_core::positions::{add_gone, forgotten_by_ignoring, recall_expired};
 use tidemark_core::reason::Reason;
-use tidemark_core::retention::{CheckPeriod, Gaps, PositionState, Reader};
+use tidemark_core::retention::{Activities, CheckPeriod, Gaps, PositionState, Reader};
 use tidemark_core::spec_rules::SpecFacts;
 use tidemark_core::telemetry::clock::{Clock, millis};
 use tidemark_log::error::LogError;
@@ -34,10 +34,10 @@ use tidemark_log::inspect::{Depth, partition};
 use tidemark_log::store::{Store, StoreError, Table};
 use uuid::Uuid;
 
-use self::facts::CheckAtRest;
+use self::facts::LogsAtRest;
 use crate::guard::checker::Proposal;
-use crate::guard::compaction::DataTimes;
 use crate::guard::facts::ProposedChange;
+use crate::guard::logs::ProposedLogs;
 use crate::guard::transition::DeclaredTopic;
 use crate::guard::{declare, layers, planned, trim_spec};
 use crate::readers::consumers::RememberedConsumers;
@@ -275,22 +275,24 @@ impl AtRest {
             let positions = reports.values().map(|report| first_unread(report, since_ms));
             Reader::declared(&declared.name, positions.map(PositionState::At))
         }));
-        let check = CheckAtRest {
-            change: ProposedChange {
+        let change = ProposedChange {
+            logs: ProposedLogs {
                 record,
                 proposal: Proposal::Declared(declared),
-                policy: &desired.readers,
-                readers: &readers,
-                period,
-                // The flags of the next start are not known: without `--kafka-exact` is the default.
-                keeps_tombstones: true,
-                data: &reports,
-                gaps: &|partition| gaps.get(&partition).cloned().unwrap_or_default(),
+                data: &LogsAtRest {
+                    reports: &reports,
+                    gaps: &gaps,
+                },
             },
-            proposed,
-            reports: &reports,
+            policy: &desired.readers,
+            readers: &readers,
+            // No group runs while the engine does not, so all have the safety margin of stopped readers.
+            activities: &Activities::default(),
+            period,
+            // The flags of the next start are not known: without `--kafka-exact` is the default.
+            keeps_tombstones: true,
         };
-        let mut facts = check.facts()?;
+        let mut facts = facts::gather(&change, proposed)?;
         if let Some(why) = self.unreadable.doubt(record.id)
             && layers::might_lower_any(record.baseline(), proposed)
         {
@@ -388,21 +390,6 @@ fn lock(data: &Path) -> Result<Option<fs::File>, OfflineError> {
             path,
             cause: errno.into(),
         }),
-    }
-}
-
-impl DataTimes for BTreeMap<i32, PartitionReport> {
-    fn last_data(&self, partition: i32, range: Range<i64>) -> Option<i64> {
-        last_data(self.get(&partition)?, &range)
-    }
-
-    fn timestamp_from(&self, partition: i32, offset: i64) -> Option<i64> {
-        timestamp_from(self.get(&partition)?, offset)
-    }
-
-    fn first_since(&self, partition: i32, since_ms: i64) -> i64 {
-        self.get(&partition)
-            .map_or(0, |report| first_since(report, since_ms))
     }
 }
 

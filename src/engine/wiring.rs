@@ -338,7 +338,6 @@ impl<'a> Wiring<'a> {
                 readers: self.readers(),
                 clock_guard: Arc::clone(&self.clock_guard),
                 state_check: Arc::clone(&self.state_check),
-                check_interval: self.config.check_interval,
                 keeps_tombstones: !self.config.kafka_exact,
             },
             pending: Arc::clone(&self.listeners.pending),

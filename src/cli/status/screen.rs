@@ -7,6 +7,7 @@ use tidemark_core::units::about_bytes;
 use tidemark_operator::resource::columns;
 use tidemark_operator::resource::columns::Column;
 use tidemark_operator::resource::conditions::{MAX_AGE_OK, STORAGE_HEALTHY, TRIM_ACTIVE};
+use tidemark_operator::resource::contents::key;
 use tidemark_operator::resource::status::{Condition, TopicStatus};
 use tidemark_operator::resource::topic::Topic;
 
@@ -29,13 +30,6 @@ pub type Shown = BTreeMap<(String, String), Topic>;
 
 /// Collects Topics.
 pub fn shown(topics: impl IntoIterator<Item = Topic>) -> Shown {
-    let key = |topic: &Topic| {
-        let metadata = &topic.metadata;
-        (
-            metadata.namespace.clone().unwrap_or_default(),
-            metadata.name.clone().unwrap_or_default(),
-        )
-    };
     topics.into_iter().map(|topic| (key(&topic), topic)).collect()
 }
 

@@ -11,7 +11,7 @@ mod window;
 pub use record::{TrimRecord, TrimSums, list_offsets, record_of_deletion};
 pub use segments::{SegmentTrim, TrimRule};
 pub use stall::TrimStall;
-pub use state::{PartitionFinding, ReaderFinding, is_kept_for_gone_reader, paused, trim_state};
+pub use state::{PartitionFinding, ReaderFinding, paused, trim_state};
 pub use window::PositionWindow;
 
 use crate::contract::{ReadersPolicy, TrimPolicy};

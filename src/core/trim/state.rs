@@ -146,9 +146,6 @@ fn condition(policy: TrimPolicy, readers: &[KeptBytes], partitions: &[PartitionF
     (Reason::Trimming, message)
 }
 
-/// The words of [`note_on_gone`] by which [`is_kept_for_gone_reader`] recognises it.
-const UNDER_IGNORED: &str = "under readers.ignored";
-
 /// The readers that are gone, and for which records are kept.
 fn gone_readers(partitions: &[PartitionFinding]) -> BTreeSet<&str> {
     let readers = partitions.iter().flat_map(|found| &found.readers);
@@ -161,15 +158,10 @@ fn note_on_gone(slowest: &KeptBytes, partitions: &[PartitionFinding]) -> String 
     let gone = gone_readers(partitions);
     match gone.len() {
         _ if !gone.contains(&*slowest.name) => String::new(),
-        1 => format!(", which is gone: if it will not return, list it {UNDER_IGNORED}"),
+        1 => ", which is gone: if it will not return, list it under readers.ignored".to_owned(),
         count => format!(
-            ", one of {count} readers that are gone: list those that will not return {UNDER_IGNORED}, which \
+            ", one of {count} readers that are gone: list those that will not return under readers.ignored, which \
              takes patterns with *"
         ),
     }
-}
-
-/// Whether the message of `TrimActive` is about a reader that is gone. A Topic's status has no field for that.
-pub fn is_kept_for_gone_reader(message: &str) -> bool {
-    message.contains(UNDER_IGNORED)
 }

@@ -1,9 +1,8 @@
-//! What a change does to compaction. Pure: the logs are read through [`DataTimes`].
+//! What a change does to compaction. Pure: the logs are read through [`TopicLogs`].
 //!
 //! A lower `min.compaction.lag.ms`, and `compact` where there was none, are an age limit for superseded records.
 //! Which records are superseded is not looked up: any unread record that is too old counts as one that may go.
 use std::collections::BTreeSet;
-use std::ops::Range;
 
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::decision::{KeyLoss, LogFacts};
@@ -12,6 +11,7 @@ use tidemark_core::retention::{
 };
 use tidemark_core::settings::{CleanupPolicy, TopicSettings};
 
+use super::logs::TopicLogs;
 use crate::topics::record::Layers;
 
 /// What a change of settings does to the compaction of one partition.
@@ -51,16 +51,6 @@ impl CompactionChange {
     }
 }
 
-/// Where the data records of a topic are, and how old. Markers, gaps and empty batches are no data.
-pub(crate) trait DataTimes {
-    /// The offset of the last data record within `range`.
-    fn last_data(&self, partition: i32, range: Range<i64>) -> Option<i64>;
-    /// The largest timestamp of the first batch of data from `offset` on, ms.
-    fn timestamp_from(&self, partition: i32, offset: i64) -> Option<i64>;
-    /// The first offset that may be stamped at or after `since_ms`; the end of the log without one.
-    fn first_since(&self, partition: i32, since_ms: i64) -> i64;
-}
-
 /// The part of a check that is about compaction.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CompactionCheck {
@@ -82,7 +72,7 @@ pub(crate) struct CompactionFacts<'a> {
     pub trims: bool,
     /// Whether it is a table that is no longer compacted.
     pub was_compacted: bool,
-    pub data: &'a dyn DataTimes,
+    pub data: &'a dyn TopicLogs,
 }
 
 impl CompactionFacts<'_> {
@@ -166,7 +156,7 @@ pub(super) fn too_old_to(
     limit_ms: i64,
     positions: &BTreeSet<i64>,
     period: CheckPeriod,
-    data: &dyn DataTimes,
+    data: &dyn TopicLogs,
 ) -> i64 {
     let (partition, log_end) = (projection.partition, projection.log_end);
     // Without a lag the cleaner does not look at timestamps.

@@ -1,55 +1,50 @@
 //! The facts of a change that a running engine and a data directory at rest gather alike. Pure: the logs are read
-//! through [`DataTimes`].
+//! through [`TopicLogs`](super::logs::TopicLogs).
+mod slowest;
 mod stopped;
 
 use std::ops::Range;
 
 use tidemark_core::contract::ReadersPolicy;
 use tidemark_core::decision::{self, Action, Alteration, Facts};
-use tidemark_core::retention::{CheckPeriod, Gaps, ProjectedPartition, Reader, check_size_limit};
+use tidemark_core::retention::{Activities, CheckPeriod, ProjectedPartition, Reader, check_size_limit};
 use tidemark_core::state_topics::restores_table;
 use tidemark_log::fs::checkpoints::format_id;
 
-pub(crate) use self::stopped::StoppedFacts;
 use super::checker::Proposal;
-use super::compaction::{CompactionCheck, CompactionFacts, DataTimes};
+use super::compaction::{CompactionCheck, CompactionFacts};
 use super::layers::{compacts_new_partitions, might_lower_any};
+use super::logs::ProposedLogs;
 use super::min_age::MinAgeFacts;
-use crate::topics::record::TopicRecord;
 
 /// A change, and the topic that it is checked on.
 #[derive(Clone, Copy)]
 pub(crate) struct ProposedChange<'a> {
-    pub record: &'a TopicRecord,
-    pub proposal: Proposal<'a>,
+    pub logs: ProposedLogs<'a>,
     pub policy: &'a ReadersPolicy,
     pub readers: &'a [Reader],
+    /// Which of the readers have stopped.
+    pub activities: &'a Activities,
     pub period: CheckPeriod,
     /// Whether the tombstones of guarded topics stay until they are read.
     pub keeps_tombstones: bool,
-    pub data: &'a dyn DataTimes,
-    pub gaps: &'a dyn Fn(i32) -> Gaps,
 }
 
 impl ProposedChange<'_> {
     /// The facts, given what the change does to each partition that can be read. With them comes
-    /// [`TopicRecord::was_compacted`] once the change is applied.
-    pub fn facts(
-        &self,
-        mut projections: Vec<ProjectedPartition>,
-        stopped: StoppedFacts<'_>,
-    ) -> (Facts, bool) {
-        let (record, policy) = (self.record, self.policy);
+    /// [`was_compacted`](crate::topics::record::TopicRecord::was_compacted) once the change is applied.
+    pub fn facts(&self, mut projections: Vec<ProjectedPartition>) -> (Facts, bool) {
+        let (record, policy) = (self.logs.record, self.policy);
         let mut compaction = CompactionCheck::default();
         if let Some(settings) = self.compaction() {
             compaction = CompactionCheck::widen(&mut projections, &settings);
-            self.add_stopped(&mut projections, &settings, stopped);
+            self.add_stopped(&mut projections, &settings);
         }
-        let mut last_data = |partition: i32, range: Range<i64>| self.data.last_data(partition, range);
+        let mut last_data = |partition: i32, range: Range<i64>| self.logs.data.last_data(partition, range);
         let mut impact =
             check_size_limit(&projections, self.readers, policy, &mut last_data).on(&record.name);
         // Under a clamp, a new partition would be a table until the next check takes that back.
-        let after = self.proposal.layers();
+        let after = self.logs.proposal.layers();
         let compacts_later = after.is_some_and(|after| compacts_new_partitions(record.baseline(), after));
         // No limit by age or size protects a record from the cleaner, or the keys of a table.
         if compaction.logs.cleans_sooner || compaction.logs.key_loss.is_some() || compacts_later {
@@ -71,11 +66,11 @@ impl ProposedChange<'_> {
                 min_age_ms,
                 now_ms: self.period.now_ms,
                 settings: after.map(|after| (record.baseline(), after)),
-                data: self.data,
+                data: self.logs.data,
             };
             young.breach(&projections)
         });
-        self.mark_stopped(&mut facts.readers, stopped.activities);
+        self.mark_stopped(&mut facts.readers);
         facts.readers.restores_table = self.readers.iter().any(|reader| restores_table(&reader.name));
         // What cannot be read may still be a table.
         let was_compacted = compaction.was_compacted || (record.was_compacted && projections.is_empty());
@@ -84,14 +79,18 @@ impl ProposedChange<'_> {
 
     /// The offsets from each log start up to its `end`, without those of gaps.
     fn records_below(&self, projections: &[ProjectedPartition], end: fn(&ProjectedPartition) -> i64) -> i64 {
-        let count =
-            |one: &ProjectedPartition| (self.gaps)(one.partition).count_outside(one.log_start..end(one));
+        let count = |one: &ProjectedPartition| {
+            self.logs
+                .data
+                .gaps(one.partition)
+                .count_outside(one.log_start..end(one))
+        };
         projections.iter().map(count).fold(0, i64::saturating_add)
     }
 
     fn action(&self) -> Action {
-        let before = self.record.baseline();
-        match (self.proposal, self.proposal.layers()) {
+        let before = self.logs.record.baseline();
+        match (self.logs.proposal, self.logs.proposal.layers()) {
             (Proposal::DeleteRecords { .. }, _) => Action::DeleteRecords,
             (_, None) => Action::DeleteTopic,
             (_, Some(after)) if after == before => Action::Alter(Alteration::default()),
@@ -106,8 +105,8 @@ impl ProposedChange<'_> {
 
     /// `None` for a deletion.
     fn compaction(&self) -> Option<CompactionFacts<'_>> {
-        let record = self.record;
-        let (after, gets_owner, trims) = match self.proposal {
+        let record = self.logs.record;
+        let (after, gets_owner, trims) = match self.logs.proposal {
             Proposal::Settings(layers) => (layers, false, record.trim.is_some()),
             Proposal::Declared(declared) => (
                 &declared.layers,
@@ -125,7 +124,7 @@ impl ProposedChange<'_> {
             keeps_tombstones: self.keeps_tombstones && (gets_owner || record.is_guarded()),
             trims,
             was_compacted: record.was_compacted,
-            data: self.data,
+            data: self.logs.data,
         })
     }
 }

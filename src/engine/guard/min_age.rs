@@ -1,9 +1,9 @@
 //! Whether a change would delete a record that is younger than `minAge`. Pure: the logs are read through
-//! [`DataTimes`].
+//! [`TopicLogs`].
 use tidemark_core::min_age::{AgeLimits, MinAgeBreach};
 use tidemark_core::retention::{ProjectedPartition, Proposed, Rules};
 
-use super::compaction::DataTimes;
+use super::logs::TopicLogs;
 use crate::topics::record::Layers;
 
 /// A change of a topic with `minAge`.
@@ -12,7 +12,7 @@ pub(crate) struct MinAgeFacts<'a> {
     pub now_ms: i64,
     /// The settings before and after it; `None` for a deletion.
     pub settings: Option<(&'a Layers, &'a Layers)>,
-    pub data: &'a dyn DataTimes,
+    pub data: &'a dyn TopicLogs,
 }
 
 impl MinAgeFacts<'_> {

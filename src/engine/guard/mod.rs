@@ -25,6 +25,7 @@ pub(crate) mod evaluation;
 pub(crate) mod facts;
 mod history;
 pub(crate) mod layers;
+pub(crate) mod logs;
 mod min_age;
 mod offset_resets;
 pub mod pending;
@@ -32,7 +33,6 @@ pub(crate) mod pending_runner;
 pub(crate) mod planned;
 mod preview;
 mod records;
-pub(crate) mod slowest;
 pub(crate) mod transition;
 pub(crate) mod trim_spec;
 
@@ -251,7 +251,7 @@ impl Guard {
             before,
             pending,
             history,
-            headroom_ms: self.checker.headroom_ms(policy),
+            headroom_ms: self.checker.readers.headroom_ms(policy),
         }
     }
 

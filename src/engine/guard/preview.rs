@@ -3,7 +3,8 @@ use tidemark_core::contract::{DesiredTopic, NotApplied, OnLoss, Outcome, PlanQue
 use tidemark_core::positions::forgotten_by_ignoring;
 use tidemark_core::spec_rules::{self, SpecFacts};
 
-use super::checker::{Proposal, lowest_safe};
+use super::checker::Proposal;
+use super::logs::ProposedLogs;
 use super::{Guard, declare, planned};
 use crate::refusal::Refusal;
 
@@ -59,11 +60,11 @@ impl Guard {
                     on_loss: OnLoss::Clamp,
                     ..desired.readers
                 };
-                let clamp = self
-                    .checker
-                    .check_from(query.at_ms, topic, Proposal::Settings(&layers), &policy);
+                let proposal = Proposal::Settings(&layers);
+                let clamp = self.checker.check_from(query.at_ms, topic, proposal, &policy);
                 if clamp.decision.outcome() == Outcome::Clamped {
-                    verdict.lowest_safe = lowest_safe(topic, &layers, clamp.impact(), clamp.clamped_rules());
+                    verdict.lowest_safe =
+                        ProposedLogs::of(topic, proposal).lowest_safe(clamp.impact(), &clamp.clamped);
                     verdict.note_offsets_retention(self.checker.readers.offsets_retention_ms);
                 }
             }

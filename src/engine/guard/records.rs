@@ -1,6 +1,6 @@
 //! What events say about the readers of a change that has taken effect.
 use tidemark_core::contract::{EventKind, Verdict};
-use tidemark_core::retention::{CountedReader, counted_readers, released_by_absence};
+use tidemark_core::retention::released_by_absence;
 use tidemark_core::trim::record_of_deletion;
 
 use crate::readers::TopicReaders;

@@ -26,10 +26,10 @@ use crate::topics::record::{Layers, TopicRecord};
 /// The field and the bound that it breaks.
 pub(crate) fn check(desired: &DesiredTopic, layers: &Layers) -> Result<(), Refusal> {
     if let Some(ms) = desired.max_age_ms.filter(|ms| *ms < MIN_MAX_AGE_MS) {
-        return Err(Refusal::InvalidConfig {
-            field: "maxAgeMs".to_owned(),
-            message: format!("is {ms}; allowed is at least {MIN_MAX_AGE_MS}"),
-        });
+        return Err(Refusal::config(
+            "maxAgeMs",
+            format!("is {ms}; allowed is at least {MIN_MAX_AGE_MS}"),
+        ));
     }
     let Some(policy) = desired.trim else {
         return Ok(());
@@ -114,7 +114,7 @@ impl Guard {
             let paused = desired.paused.then(trim::paused);
             let survey = TrimSurvey {
                 policy: trim,
-                headroom_ms: checker.headroom_ms(policy),
+                headroom_ms: checker.readers.headroom_ms(policy),
                 readers: &counted_readers(readers.clone(), policy),
                 obstacle: paused
                     .or_else(|| doubt_about(topic.as_deref(), &checker.state_check, &checker.clock_guard)),

@@ -9,6 +9,7 @@ pub(crate) mod trim;
 pub(crate) mod vanished;
 pub(crate) mod watch;
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_broker::groups::{Groups, fetchers};
@@ -227,6 +228,19 @@ fn left_under_settings(
         by_age: headroom.ms.zip(rules.age_limit_ms()),
         by_size: headroom.bytes.zip(rules.size_limit_bytes()),
     })
+}
+
+/// The reader that is furthest behind on a partition with these offsets, after its next offset.
+pub(crate) fn slowest_of(
+    readers: &[CountedReader],
+    partition: i32,
+    offsets: Range<i64>,
+) -> Option<(i64, &Reader)> {
+    let positions = readers.iter().filter_map(|counted| {
+        let position = counted.counted_position(partition, offsets.end)?;
+        Some((position.next_offset(offsets.start), &counted.reader))
+    });
+    positions.min_by_key(|(position, _)| *position)
 }
 
 pub(crate) fn headroom_in(

@@ -25,7 +25,6 @@ use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::guard::pending::PendingChanges;
 use crate::guard::pending_runner::PendingRunner;
-use crate::guard::slowest::slowest_of;
 use crate::readers::vanished::VanishedReaders;
 use crate::readers::watch::{LowHeadroom, MovedStart, ReaderWatch};
 use crate::readers::{TopicReaders, declared};
@@ -241,7 +240,7 @@ impl RetentionPasses {
         let on = |partition: &i32| {
             let log = topic.log(*partition)?;
             let bounds = log.bounds();
-            let slowest = slowest_of(&readers, *partition, bounds.log_start..bounds.log_end);
+            let slowest = crate::readers::slowest_of(&readers, *partition, bounds.log_start..bounds.log_end);
             let promises = Promises {
                 promises: topic.record.promises_on(*partition, now_ms),
                 read_to: slowest.map_or(i64::MAX, |(offset, _)| offset),

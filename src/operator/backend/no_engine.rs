@@ -1,8 +1,6 @@
 //! What stands for the engine in an operator that has none.
 use futures::stream::{self, BoxStream, StreamExt as _};
-use tidemark_core::contract::{
-    DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, Problem, ProblemCode, Verdict,
-};
+use tidemark_core::contract::{DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::{Backend, Storage, StorageError};
 

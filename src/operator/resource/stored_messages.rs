@@ -1,4 +1,5 @@
-//! The only reader of the messages in a stored status, for what a status of an earlier release has no field for.
+//! The only reader of the messages in a stored status, for what that has no field for: most of it only in a status of an
+//! earlier release.
 //!
 //! The words that it looks for are those that releases have stored, so they stay when a sentence changes.
 
@@ -26,7 +27,8 @@ pub(super) fn weakened_min_age(message: &str) -> Option<(&str, bool)> {
     })
 }
 
-/// Whether the message of `TrimActive` advises to ignore a reader, as with `trim.keptForGoneReader`.
+/// Whether the message of `TrimActive` advises to ignore a reader: one that is gone, as `trim.keptForGoneReader` says,
+/// or a mirror whose position is unknown.
 pub(super) fn advises_to_ignore(message: &str) -> bool {
     message.contains("under readers.ignored")
 }

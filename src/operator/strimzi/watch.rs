@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::TryStreamExt as _;
+use kube::Client;
 use kube::api::{DynamicObject, ListParams, WatchEvent, WatchParams};
-use kube::{Client, ResourceExt as _};
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 

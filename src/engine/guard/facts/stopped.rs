@@ -1,25 +1,15 @@
 //! Projects a change of settings a day ahead for the readers that have stopped. Pure: the logs are read through
-//! [`DataTimes`](crate::guard::compaction::DataTimes).
+//! [`TopicLogs`](crate::guard::logs::TopicLogs).
 use std::collections::BTreeSet;
 
 use tidemark_core::contract::ReaderTotal;
 use tidemark_core::decision::ReaderFacts;
 use tidemark_core::retention::{
-    Activities, CheckPeriod, IdleReader, PartitionView, ProjectedPartition, StoppedReaders, counted_readers,
+    CheckPeriod, IdleReader, ProjectedPartition, StoppedReaders, counted_readers,
 };
 
 use super::ProposedChange;
 use crate::guard::compaction::{CompactionFacts, too_old_to};
-
-/// Calls a function with a partition as the guard sees it, unless the partition cannot be read.
-type WithView<'a> = dyn Fn(i32, &mut dyn FnMut(&PartitionView<'_>)) + 'a;
-
-/// Which readers have stopped, and the logs to project for them.
-#[derive(Clone, Copy)]
-pub(crate) struct StoppedFacts<'a> {
-    pub activities: &'a Activities,
-    pub with_view: &'a WithView<'a>,
-}
 
 impl ProposedChange<'_> {
     /// Gives each of `projections` its stopped readers. `compaction` has the settings before and after the change.
@@ -27,31 +17,30 @@ impl ProposedChange<'_> {
         &self,
         projections: &mut [ProjectedPartition],
         compaction: &CompactionFacts<'_>,
-        facts: StoppedFacts<'_>,
     ) {
         let period = self.period.for_stopped(self.policy);
         let Some(period) = period.filter(|_| compaction.before != compaction.after) else {
             return;
         };
         let counted = counted_readers(self.readers.to_vec(), self.policy);
-        let readers = facts.activities.not_running(&counted);
+        let readers = self.activities.not_running(&counted);
         for one in projections {
             let idle = IdleReader::on(&readers, one.partition, one.log_start..one.log_end);
             if !idle.is_empty() {
                 let lag_ms = compaction.age_limit_ms(one.partition);
-                one.stopped = self.stopped_on(one.partition, idle, period, lag_ms, facts.with_view);
+                one.stopped = self.stopped_on(one.partition, idle, period, lag_ms);
             }
         }
     }
 
     /// Says of each listed reader whether it has stopped before the records that it would lose.
-    pub(super) fn mark_stopped(&self, facts: &mut ReaderFacts, activities: &Activities) {
+    pub(super) fn mark_stopped(&self, facts: &mut ReaderFacts) {
         if facts.listed.is_empty() {
             return;
         }
         let counted = counted_readers(self.readers.to_vec(), self.policy);
         for total in &mut facts.listed {
-            let activity = activities.for_name(&counted, total.kind, &total.name);
+            let activity = self.activities.for_name(&counted, total.kind, &total.name);
             let losses = facts
                 .impact
                 .losses
@@ -65,7 +54,7 @@ impl ProposedChange<'_> {
 
     /// The age of the first record from `offset` on, ms.
     pub(crate) fn age_ms(&self, partition: i32, offset: i64) -> Option<i64> {
-        let timestamp = self.data.timestamp_from(partition, offset)?;
+        let timestamp = self.logs.data.timestamp_from(partition, offset)?;
         Some(self.period.now_ms.saturating_sub(timestamp))
     }
 
@@ -76,13 +65,10 @@ impl ProposedChange<'_> {
         mut idle: Vec<IdleReader<'_>>,
         period: CheckPeriod,
         lag_ms: Option<i64>,
-        with_view: &WithView<'_>,
     ) -> Option<Box<StoppedReaders>> {
-        let mut projection = None;
-        with_view(partition, &mut |view| {
-            projection = Some(ProjectedPartition::of(&view.for_stopped(), period));
-        });
-        let mut projection = projection?;
+        let mut projection = self.logs.view(partition, |view| {
+            ProjectedPartition::of(&view.for_stopped(), period)
+        })?;
         let age_ms = |offset: i64| self.age_ms(partition, offset);
         // The age of a record is read from the log, so readers that lose nothing are left out first.
         let taken_to = projection.taken.last().map_or(i64::MIN, |taken| taken.end);
@@ -90,13 +76,19 @@ impl ProposedChange<'_> {
             (lag_ms.is_some() || one.next < taken_to) && one.activity.has_stopped(|| age_ms(one.next))
         });
         let slowest = idle.first()?.next;
-        let mut time_left = None;
-        with_view(partition, &mut |view| {
-            time_left = view.time_left(slowest, period.now_ms)
-        });
+        let mut time_left = self
+            .logs
+            .view(partition, |view| view.time_left(slowest, period.now_ms))
+            .flatten();
         if let Some(lag_ms) = lag_ms {
             let positions = BTreeSet::from_iter(idle.iter().map(|one| one.next));
-            projection.take_to(too_old_to(&projection, lag_ms, &positions, period, self.data));
+            projection.take_to(too_old_to(
+                &projection,
+                lag_ms,
+                &positions,
+                period,
+                self.logs.data,
+            ));
             let until_cleaned = age_ms(slowest).map(|ms| (lag_ms.saturating_sub(ms).max(0), "compaction"));
             time_left = time_left.into_iter().chain(until_cleaned).min();
         }

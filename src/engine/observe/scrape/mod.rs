@@ -183,7 +183,7 @@ impl Collector for ScrapeCollector {
             return Ok(());
         };
         let now_ms = scrape.clock_guard.now_for_verdict();
-        let known = ReadersScraped::read(&scrape.topics.catalog, &scrape.guard.checker, now_ms);
+        let known = ReadersScraped::read(&scrape.topics.catalog, &scrape.guard.checker.readers, now_ms);
         readers::lost(&scrape, &known, &mut encoder)?;
         let mut times = self.times.lookup();
         let mut all: Vec<Series<GaugeValue>> = readers::gauges(&scrape, &known, &mut times, now_ms).into();

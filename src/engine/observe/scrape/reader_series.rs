@@ -8,7 +8,6 @@ use tidemark_core::retention::{CountedReader, PositionState};
 use tidemark_core::telemetry::metrics::MOST_SERIES;
 use tidemark_log::partition::PartitionLog;
 
-use crate::guard::checker::Checker;
 use crate::readers::TopicReaders;
 use crate::readers::positions::position_of;
 use crate::topics::catalog::{Catalog, TopicState};
@@ -105,15 +104,14 @@ impl ReaderSeries {
 
 impl ReadersScraped {
     /// Every reader that counts, as far as there may be series.
-    pub fn read(catalog: &Catalog, checker: &Checker, now_ms: i64) -> Self {
+    pub fn read(catalog: &Catalog, readers: &TopicReaders, now_ms: i64) -> Self {
         let mut all = Self::default();
         for topic in catalog.snapshot().iter() {
             let name: Arc<str> = topic.record.name.as_str().into();
-            let (policy, activities) = (&topic.record.readers, checker.readers.activities(topic));
-            let running_ms = checker.headroom_ms(policy).max(0);
-            for counted in checker.readers.counted(topic) {
-                let on =
-                    |log| ReaderSeries::for_partition(&checker.readers, topic, &name, log, &counted, now_ms);
+            let (policy, activities) = (&topic.record.readers, readers.activities(topic));
+            let running_ms = readers.headroom_ms(policy).max(0);
+            for counted in readers.counted(topic) {
+                let on = |log| ReaderSeries::for_partition(readers, topic, &name, log, &counted, now_ms);
                 let of_reader: Vec<ReaderSeries> = topic.logs().filter_map(|(_, log)| on(log)).collect();
                 let lagging = of_reader.iter().filter(|one| one.lag != Some(0));
                 let safe_ms = lagging.filter_map(|one| {
