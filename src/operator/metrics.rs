@@ -98,46 +98,28 @@ metrics! {
 
 /// A reconciliation that counts as running until this is dropped, as it is midway when the lease is lost.
 #[derive(Debug)]
-pub(crate) struct RunningReconciliation<'a>(Option<&'a OperatorMetrics>);
+pub(crate) struct RunningReconciliation<'a>(&'a OperatorMetrics);
 
 impl<'a> RunningReconciliation<'a> {
     pub fn begin(metrics: &'a OperatorMetrics) -> Self {
-        metrics.reconcile_began();
-        Self(Some(metrics))
+        metrics.running.inc();
+        Self(metrics)
     }
 
-    pub fn end(mut self, result: &'static str, took: Duration) {
-        if let Some(metrics) = self.0.take() {
-            metrics.reconcile_ended(result, took);
-        }
+    pub fn end(self, result: &'static str, took: Duration) {
+        let result = Fixed(result);
+        self.0.reconciles.get_or_create(&ResultLabel { result }).inc();
+        self.0.reconcile_seconds.observe(took.as_secs_f64());
     }
 }
 
 impl Drop for RunningReconciliation<'_> {
     fn drop(&mut self) {
-        if let Some(metrics) = self.0 {
-            metrics.running.dec();
-        }
+        self.0.running.dec();
     }
 }
 
 impl OperatorMetrics {
-    /// A reconciliation begins.
-    pub(crate) fn reconcile_began(&self) {
-        self.running.inc();
-    }
-
-    /// A reconciliation has ended.
-    pub(crate) fn reconcile_ended(&self, result: &'static str, took: Duration) {
-        self.running.dec();
-        self.reconciles
-            .get_or_create(&ResultLabel {
-                result: Fixed(result),
-            })
-            .inc();
-        self.reconcile_seconds.observe(took.as_secs_f64());
-    }
-
     /// An API server was answered about a change.
     pub fn admission(&self, result: &'static str) {
         let label = ResultLabel {

@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use futures::channel::mpsc::UnboundedSender;
 use kube::runtime::reflector::Store;
-use kube::{Client, ResourceExt as _};
+use kube::Client;
 use parking_lot::Mutex;
 use tidemark_core::contract::{EngineEvent, NotApplied, Owner};
 use tidemark_core::reason::Reason;

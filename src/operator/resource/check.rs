@@ -9,6 +9,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
 };
 use kube::CustomResourceExt as _;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value as Json};
 use tidemark_core::suggestions;
 use tidemark_core::telemetry::text::shortened;
@@ -17,6 +18,7 @@ use super::crd;
 use super::desired::{Path, Violation, Violations};
 use super::document::{MapEntry, Node, Value};
 use super::kafka_cluster::KafkaCluster;
+use super::topic::Readers;
 
 /// The schema of `spec`.
 static SPEC: LazyLock<JSONSchemaProps> = LazyLock::new(|| schema_of_spec(crd::definition()));
@@ -49,13 +51,20 @@ pub fn spec(node: &Node, violations: &mut Violations) -> Json {
 }
 
 /// The valid part of a policy for readers that stands alone.
-pub fn readers(node: &Node, violations: &mut Violations) -> Option<Json> {
-    value(
-        node,
-        SPEC.properties.as_ref()?.get("readers")?,
-        &Path::default(),
-        violations,
-    )
+pub fn readers(node: &Node, violations: &mut Violations) -> Readers {
+    let schema = SPEC.properties.as_ref().and_then(|fields| fields.get("readers"));
+    let valid = schema.and_then(|schema| value(node, schema, &Path::default(), violations));
+    parsed(valid.unwrap_or_default(), Path::default(), violations).unwrap_or_default()
+}
+
+/// The `valid` part of what is at `path`, as its type.
+pub(super) fn parsed<T: DeserializeOwned>(valid: Json, path: Path, violations: &mut Violations) -> Option<T> {
+    let parsed = serde_json::from_value(valid);
+    // What is missing has been named.
+    if let (Err(error), 0) = (&parsed, violations.count()) {
+        violations.add(|| Violation::of(path, error.to_string()));
+    }
+    parsed.ok()
 }
 
 /// The valid part of a spec that has only these fields of a Topic's.

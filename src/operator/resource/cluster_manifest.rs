@@ -1,6 +1,6 @@
 //! A KafkaCluster in a file, as far as it decides the verdicts on its topics.
 use super::check;
-use super::desired::{self, Path, Violation, Violations};
+use super::desired::{self, Path, Violations};
 use super::document::{self, MapEntry, Node};
 use super::kafka_cluster::{KafkaCluster, KafkaClusterSpec};
 use super::manifest::{Key, ValidationError};
@@ -81,13 +81,7 @@ impl ClusterManifest {
 fn spec(fields: &[MapEntry], line: usize, violations: &mut Violations) -> KafkaClusterSpec {
     let path = Path::of(&["spec"]);
     let valid = check::cluster_spec(fields, line, violations);
-    let spec: KafkaClusterSpec = serde_json::from_value(valid).unwrap_or_else(|error| {
-        // What is missing has been named.
-        if violations.count() == 0 {
-            violations.add(|| Violation::of(path.clone(), error.to_string()));
-        }
-        KafkaClusterSpec::default()
-    });
+    let spec: KafkaClusterSpec = check::parsed(valid, path.clone(), violations).unwrap_or_default();
     desired::readers(spec.readers.as_ref(), &path.key("readers"), violations);
     for (index, rule) in spec.rules.iter().enumerate() {
         let path = path.key("rules").index(index);

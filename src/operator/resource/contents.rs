@@ -372,15 +372,7 @@ fn spec(node: &Node, violations: &mut Violations) -> Option<TopicSpec> {
         violations.add(|| Violation::of(path(), "is required; `spec: {}` asks for the defaults"));
         return None;
     };
-    match serde_json::from_value(check::spec(&field.node, violations)) {
-        Ok(spec) => Some(spec),
-        // What is missing has been named.
-        Err(_) if violations.count() > 0 => None,
-        Err(error) => {
-            violations.add(|| Violation::of(path(), error.to_string()));
-            None
-        }
-    }
+    check::parsed(check::spec(&field.node, violations), path(), violations)
 }
 
 #[cfg(test)]

@@ -298,14 +298,7 @@ fn readers_of(text: &str) -> Result<(Readers, ReadersPolicy), Vec<String>> {
         )]);
     }
     let mut violations = Violations::default();
-    let valid = check::readers(&node, &mut violations).unwrap_or_default();
-    let readers: Readers = serde_json::from_value(valid).unwrap_or_else(|error| {
-        // What is missing has been named.
-        if violations.count() == 0 {
-            violations.add(|| Violation::of(Path::default(), error.to_string()));
-        }
-        Readers::default()
-    });
+    let readers = check::readers(&node, &mut violations);
     if let Some(on_loss) = readers.on_loss.filter(|on_loss| *on_loss != OnLoss::Refuse) {
         violations.add(|| Violation {
             path: Path::of(&["onLoss"]),

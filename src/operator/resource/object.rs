@@ -97,7 +97,8 @@ impl DocumentMeta {
     }
 }
 
-fn only(node: &Node, path: &Path, known: &[&str], violations: &mut Violations) {
+/// Reports each field that is not `known`.
+pub(super) fn only(node: &Node, path: &Path, known: &[&str], violations: &mut Violations) {
     for field in node
         .fields()
         .iter()

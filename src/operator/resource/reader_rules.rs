@@ -2,7 +2,6 @@
 //! KafkaCluster.
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::Value as Json;
 use tidemark_core::contract::{OnLoss, PolicyRule, PolicyRules, ReadersPolicy};
 use tidemark_core::names;
 use tidemark_core::names::matches;
@@ -237,12 +236,7 @@ impl ReaderRules {
     }
 
     fn add(&mut self, entry: &Node, path: &Path, violations: &mut Violations) {
-        let known = [TOPICS, READERS, MIN_AGE, ACCEPT_LOSS];
-        for field in entry.fields() {
-            if !known.contains(&field.name.as_str()) {
-                violations.add(|| check::not_a_field(path.key(&field.name), &field.name, known.to_vec()));
-            }
-        }
+        object::only(entry, path, &[TOPICS, READERS, MIN_AGE, ACCEPT_LOSS], violations);
         if let Some(second) = entry.repeated() {
             violations.add(|| Violation::of(path.key(&second.name), check::given_twice(second)));
         }
@@ -314,14 +308,7 @@ impl ReaderRules {
 
 fn readers(node: &Node, path: &Path, violations: &mut Violations) -> Readers {
     let mut found = Violations::default();
-    let valid: Json = check::readers(node, &mut found).unwrap_or_default();
-    let readers: Readers = serde_json::from_value(valid).unwrap_or_else(|error| {
-        // What is missing has been named.
-        if found.count() == 0 {
-            found.add(|| Violation::of(Path::default(), error.to_string()));
-        }
-        Readers::default()
-    });
+    let readers = check::readers(node, &mut found);
     if let Some(on_loss) = readers.on_loss.filter(|on_loss| *on_loss != OnLoss::Refuse) {
         found.add(|| Violation {
             path: Path::of(&["onLoss"]),

@@ -90,5 +90,3 @@ impl KafkaCluster {
         declared.unwrap_or_default()
     }
 }
-
-impl KafkaTopicScope {}

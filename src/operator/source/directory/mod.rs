@@ -52,6 +52,7 @@ use self::undeclared::UndeclaredTopics;
 use super::{RESTARTS_WITHIN, SourceReport};
 use crate::backoff::{Backoff, spread};
 use crate::events;
+use crate::metrics::RunningReconciliation;
 use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
 use crate::resource::conditions::STORAGE_HEALTHY;
 use crate::resource::overdue_deletion::OverdueDeletion;
@@ -392,13 +393,15 @@ impl<S: Backend> DirectorySource<S> {
             listed,
             doubt: self.rules.doubt(),
         };
-        let (began, metrics) = (Instant::now(), &self.settings.metrics);
-        metrics.reconcile_began();
+        let (began, running) = (
+            Instant::now(),
+            RunningReconciliation::begin(&self.settings.metrics),
+        );
         let reconciliation = self
             .reconciler
             .reconcile(&entry.topic, &us, &owners, stats_after)
             .await;
-        metrics.reconcile_ended(reconciliation.result, began.elapsed());
+        running.end(reconciliation.result, began.elapsed());
         Some(reconciliation)
     }
 
