@@ -23,8 +23,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::channel::mpsc::UnboundedSender;
-use kube::runtime::reflector::Store;
 use kube::Client;
+use kube::runtime::reflector::Store;
 use parking_lot::Mutex;
 use tidemark_core::contract::{EngineEvent, NotApplied, Owner};
 use tidemark_core::reason::Reason;

@@ -1,5 +1,5 @@
-//! The only reader of the messages in a stored status, for what that has no field for: most of it only in a status of an
-//! earlier release.
+//! The only reader of the messages in a stored status. It finds what earlier releases stored in no field, and where
+//! the notes begin in a message that is carried over.
 //!
 //! The words that it looks for are those that releases have stored, so they stay when a sentence changes.
 

@@ -29,6 +29,29 @@ async fn drift_that_a_reader_blocks_is_reported_as_drift() {
 }
 
 #[tokio::test]
+async fn the_note_on_a_lower_min_age_stays_until_the_next_edit_also_from_an_earlier_release() {
+    let mut scene = Scene::new("{minAge: 12h, config: {retention.ms: 7d}}");
+    scene.settle().await;
+    scene.edit("{minAge: 1h, config: {retention.ms: 7d}}");
+    scene.settle().await;
+    let stored = scene.topic.status.clone().expect("a status");
+    let weakened = stored.weakened_min_age.as_ref().expect("a warning");
+    let message = &stored.condition("RetentionApplied").expect("a condition").message;
+    assert!(
+        message.ends_with(&format!(". Note: {}", weakened.warning)),
+        "{message}"
+    );
+
+    scene.topic.status.as_mut().expect("a status").weakened_min_age = None;
+    scene.settle().await;
+    assert_eq!(scene.topic.status, Some(stored));
+
+    scene.edit("{minAge: 1h, config: {retention.ms: 8d}}");
+    scene.settle().await;
+    assert_eq!(scene.topic.status.expect("a status").min_age_warning(), None);
+}
+
+#[tokio::test]
 async fn a_topic_is_reported_as_taken_over_although_its_limit_is_refused() {
     let mut scene = Scene::new("{config: {retention.ms: 7d}}");
     scene.settle().await;
