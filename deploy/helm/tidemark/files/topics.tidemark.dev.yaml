@@ -2263,6 +2263,9 @@ spec:
                       type: object
                     maxItems: 10
                     type: array
+                  keptForGoneReader:
+                    description: Whether the reader for which most is kept is gone, and so does not catch up by itself.
+                    type: boolean
                   keptForOmitted:
                     description: For how many more readers records are kept.
                     format: int32
@@ -2277,6 +2280,19 @@ spec:
                 additionalProperties:
                   type: string
                 description: On a Kafka cluster, overrides of the topic that this Topic did not set. They stay as they are.
+                type: object
+              weakenedMinAge:
+                description: The warning that minAge was lowered or removed, while the message of RetentionApplied has it.
+                nullable: true
+                properties:
+                  isNote:
+                    description: Whether it is a note, which stays until the next edit or until minAge is raised. Otherwise it ends with the verdict that gave it.
+                    type: boolean
+                  warning:
+                    description: The warning, human-readable.
+                    type: string
+                required:
+                - warning
                 type: object
             type: object
         required:
