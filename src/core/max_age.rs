@@ -11,11 +11,10 @@ use std::fmt;
 use crate::contract::ObservedMaxAge;
 use crate::keys;
 use crate::keys::{
-    CLEANUP_POLICY, FILE_DELETE_DELAY_MS, MESSAGE_TIMESTAMP_AFTER_MAX_MS, MESSAGE_TIMESTAMP_TYPE,
-    REMOTE_STORAGE_ENABLE, RETENTION_MS, SEGMENT_MS,
+    FILE_DELETE_DELAY_MS, MESSAGE_TIMESTAMP_AFTER_MAX_MS, REMOTE_STORAGE_ENABLE, RETENTION_MS, SEGMENT_MS,
 };
 use crate::reason::Reason;
-use crate::settings::{CleanupPolicy, Overrides, TimestampType, TopicSettings};
+use crate::settings::{CleanupPolicy, SettingValues, TimestampType, TopicSettings};
 use crate::units::show_duration_ms;
 
 mod advice;
@@ -73,26 +72,19 @@ impl AgeSettings {
 
     /// From canonical values by Kafka's keys, as a broker describes them. An absent key has Kafka's default;
     /// a value that cannot be read counts as unlimited.
-    pub fn from_values(values: &Overrides, check_interval_ms: i64) -> Self {
-        Self::parse(|key| Some(values.get(key)?.trim()), check_interval_ms)
-    }
-
-    /// The same from the trimmed `value` of each key.
-    pub fn parse<'a>(value: impl Fn(&str) -> Option<&'a str>, check_interval_ms: i64) -> Self {
-        let text = |key: &str| {
-            value(key)
-                .or_else(|| keys::topic_key(key)?.default)
-                .unwrap_or_default()
+    pub fn from_values(values: &impl SettingValues, check_interval_ms: i64) -> Self {
+        let number = |key: &str| {
+            let text = values.value(key).or_else(|| keys::topic_key(key)?.default);
+            text.and_then(|text| text.parse().ok()).unwrap_or(-1)
         };
-        let number = |key: &str| text(key).parse().unwrap_or(-1);
         Self {
-            cleanup_policy: CleanupPolicy::parse(text(CLEANUP_POLICY)),
-            tiered: text(REMOTE_STORAGE_ENABLE).eq_ignore_ascii_case("true"),
+            cleanup_policy: values.cleanup_policy().unwrap_or(CleanupPolicy::DELETE),
+            tiered: values.is_on(REMOTE_STORAGE_ENABLE),
             retention_ms: number(RETENTION_MS),
             segment_ms: number(SEGMENT_MS),
-            ahead_ms: match text(MESSAGE_TIMESTAMP_TYPE).parse() {
-                Ok(TimestampType::LogAppendTime) => 0,
-                _ => number(MESSAGE_TIMESTAMP_AFTER_MAX_MS),
+            ahead_ms: match values.has_log_append_time() {
+                true => 0,
+                false => number(MESSAGE_TIMESTAMP_AFTER_MAX_MS),
             },
             check_interval_ms,
             file_delete_delay_ms: number(FILE_DELETE_DELAY_MS),

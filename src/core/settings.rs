@@ -1,15 +1,17 @@
 //! Settings in layers, and what they resolve to.
 //!
 //! A topic's settings come from Kafka's defaults, the engine's defaults, the topic and the partition; the
-//! later layer wins, key by key. What the engine acts on is typed here once, so that no other place parses a
-//! setting.
+//! later layer wins, key by key. What the engine acts on is typed once, as [`TopicSettings`]. Settings that may lack
+//! keys, such as those of a spec or of a broker, are read through [`SettingValues`].
 pub(crate) mod shared;
+mod values;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::shared::shared;
+pub use self::values::SettingValues;
 pub use super::keys::choices::{CleanupPolicy, CompressionType, TimestampType};
 use super::keys::{self, InvalidValue, TOPIC_KEYS};
 pub use super::keys::{Overrides, TopicSettings};

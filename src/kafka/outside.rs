@@ -9,7 +9,7 @@ use tidemark_core::keys::{
 };
 use tidemark_core::positions::add_gone;
 use tidemark_core::retention::{CountedPosition, Reader, counted_readers};
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{Overrides, SettingValues};
 use tidemark_core::write_intent::NotedLog;
 
 use crate::check::tightening::Tightening;

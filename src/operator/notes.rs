@@ -3,6 +3,7 @@
 use tidemark_core::contract::{DesiredTopic, ObservedTopic, Verdict, WarningKind};
 use tidemark_core::decision::{TrimFacts, decide};
 use tidemark_core::keys::RETENTION_MS;
+use tidemark_core::settings::SettingValues;
 use tidemark_core::spec_rules::{self, StorageKind};
 use tidemark_core::telemetry::text;
 
@@ -34,15 +35,12 @@ fn of_trim(found: &ObservedTopic, desired: &DesiredTopic) -> Vec<String> {
     let Some(trim) = desired.trim else {
         return Vec::new();
     };
-    let retention = found.in_force.config.get(RETENTION_MS);
     let facts = TrimFacts {
         topic: &found.name,
         topic_id: found.id.clone(),
         trim,
         policy: &desired.readers,
-        retention_ms: retention
-            .and_then(|one| one.value.parse().ok())
-            .filter(|ms| *ms >= 0),
+        retention_ms: found.in_force.config.number(RETENTION_MS).filter(|ms| *ms >= 0),
         cuts: Vec::new(),
         readers: &[],
     };

@@ -6,10 +6,9 @@ use super::{
     Audience, ClosestReader, LoweringEffect, ObservedMaxAge, Outcome, PartitionTrim, Remedy, RemedyKind,
     SettingChange, Verdict, Warning, WarningKind, is_policy_field,
 };
-use crate::keys::CLEANUP_POLICY;
 use crate::keys::effects::effect;
 use crate::reason::Reason;
-use crate::settings::CleanupPolicy;
+use crate::settings::SettingValues;
 
 /// The sentences of a verdict beside its warnings, each without a full stop.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -303,8 +302,7 @@ impl Verdict {
         let of_partitions = self.in_force.partition_config.iter().map(|own| &own.config);
         std::iter::once(&self.in_force.config)
             .chain(of_partitions)
-            .filter_map(|config| config.get(CLEANUP_POLICY))
-            .any(|policy| CleanupPolicy::parse(&policy.value).compact)
+            .any(SettingValues::is_compacted)
     }
 
     /// What an allowed lowering deletes, in words that can follow its name.

@@ -1,4 +1,5 @@
 use super::*;
+use crate::settings::Overrides;
 use crate::units::parse_duration_ms;
 
 const NOW: i64 = 1_800_000_000_000;

@@ -1,10 +1,10 @@
 //! `spec.trim` and `spec.maxAge` against the rest of a spec.
 use super::SpecRejection;
 use crate::contract::{DesiredTopic, PartitionConfig, TrimPolicy};
-use crate::keys::{CLEANUP_POLICY, RETENTION_MS};
+use crate::keys::RETENTION_MS;
 use crate::max_age::MIN_MAX_AGE_MS;
 use crate::min_age::below_min_age;
-use crate::settings::{CleanupPolicy, Overrides};
+use crate::settings::{CleanupPolicy, Overrides, SettingValues};
 use crate::trim::{InvalidTrim, check_min_age, validate};
 
 /// The range of `spec.trim.olderThan`, ms.
@@ -31,10 +31,8 @@ pub fn trim_conflict(
     let of_partitions = partitions.iter().map(|own| (Some(own.partition), &own.config));
     let mut layers = std::iter::once((None, config)).chain(of_partitions);
     layers.find_map(|(partition, config)| {
-        let retention_ms = config.get(RETENTION_MS).and_then(|ms| ms.trim().parse().ok());
-        let policy = config.get(CLEANUP_POLICY);
-        let policy = policy.and_then(|policy| policy.replace(' ', "").parse().ok());
-        Some((partition, validate(trim, retention_ms, policy).err()?))
+        let checked = validate(trim, config.number(RETENTION_MS), config.cleanup_policy());
+        Some((partition, checked.err()?))
     })
 }
 
@@ -64,10 +62,12 @@ pub(super) fn check_new(desired: &DesiredTopic) -> Result<(), SpecRejection> {
     let of_partitions = desired.partition_config.iter().map(|own| &own.config);
     let mut layers = std::iter::once(&desired.config).chain(of_partitions);
     let below = layers.find_map(|config| {
-        let value = |key: &str| config.get(key).or(desired.config.get(key));
-        let policy = value(CLEANUP_POLICY).map_or("delete", String::as_str);
-        let limit_ms = CleanupPolicy::parse(policy).limit(value(RETENTION_MS)?.trim().parse().ok()?);
-        below_min_age(desired.readers.min_age_ms, limit_ms)
+        let values = (config, &desired.config);
+        let policy = values.cleanup_policy().unwrap_or(CleanupPolicy::DELETE);
+        below_min_age(
+            desired.readers.min_age_ms,
+            policy.limit(values.number(RETENTION_MS)?),
+        )
     });
     below.map_or(Ok(()), |below| {
         Err(SpecRejection::OutOfBounds {

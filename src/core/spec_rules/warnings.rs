@@ -8,7 +8,7 @@ use crate::keys::effects::keeps_as_long;
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES};
 use crate::min_age::below_min_age_on;
 use crate::reason::Reason;
-use crate::settings::{CleanupPolicy, Overrides};
+use crate::settings::{CleanupPolicy, Overrides, SettingValues};
 use crate::telemetry::short_names::ShortNames;
 use crate::telemetry::text;
 use crate::units::{HOUR_MS, about_bytes, show_duration_ms};
@@ -173,7 +173,7 @@ pub(super) fn brief_min_age(before_ms: Option<i64>, after_ms: Option<i64>) -> Op
 pub(super) fn odd_retention(desired: &DesiredTopic) -> Option<Warning> {
     let of_partitions = desired.partition_config.iter().map(|own| &own.config);
     let all = std::iter::once(&desired.config).chain(of_partitions);
-    let mut limits = all.filter_map(|config| config.get(RETENTION_MS)?.parse::<i64>().ok());
+    let mut limits = all.filter_map(|config| config.number(RETENTION_MS));
     limits.find_map(|ms| match ms {
         ..=0 => None,
         1..1_000 => Some(Warning::BriefRetention { ms }),

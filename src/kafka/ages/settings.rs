@@ -8,7 +8,7 @@ use tidemark_core::keys::{
     SEGMENT_MS,
 };
 use tidemark_core::max_age::AgeSettings;
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{Overrides, SettingValues};
 use tidemark_core::sorted_map::SortedMap;
 use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;
@@ -81,17 +81,9 @@ impl TopicAgeSettings {
     fn add(&mut self, settings: &SettingsOnBroker) -> Result<(), ClusterError> {
         settings.required(CLEANUP_POLICY)?;
         settings.required(RETENTION_MS)?;
-        let ahead_ms = settings
-            .number(MESSAGE_TIMESTAMP_AFTER_MAX_MS)
-            .filter(|ms| *ms != i64::MAX);
-        let ahead_ms = ahead_ms
-            .or(settings.number(MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS))
-            .unwrap_or(i64::MAX)
-            .to_string();
-        let value = |key: &str| match key {
-            MESSAGE_TIMESTAMP_AFTER_MAX_MS => Some(ahead_ms.as_str()),
-            key => settings.value(key),
-        };
+        let after_max_ms = settings.number(MESSAGE_TIMESTAMP_AFTER_MAX_MS);
+        let difference_max_ms = settings.number(MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS);
+        let ahead_ms = after_max_ms.filter(|ms| *ms != i64::MAX).or(difference_max_ms);
         let broker = &settings.broker;
         let offsets_ms = broker.offsets_retention_ms;
         self.offsets_retention_ms = self.offsets_retention_ms.into_iter().chain(offsets_ms).min();
@@ -99,9 +91,12 @@ impl TopicAgeSettings {
         self.assumes_interval |= broker.check_interval_ms.is_none();
         let ages = AgeSettings {
             is_of_broker: true,
-            lacks_ahead_key: settings.number(MESSAGE_TIMESTAMP_AFTER_MAX_MS).is_none()
-                && settings.number(MESSAGE_TIMESTAMP_DIFFERENCE_MAX_MS).is_some(),
-            ..AgeSettings::parse(value, broker.assumed_interval_ms())
+            lacks_ahead_key: after_max_ms.is_none() && difference_max_ms.is_some(),
+            ahead_ms: match settings.has_log_append_time() {
+                true => 0,
+                false => ahead_ms.unwrap_or(i64::MAX),
+            },
+            ..AgeSettings::from_values(settings, broker.assumed_interval_ms())
         };
         if self.brokers.is_empty() {
             let size = |key: &str| Some((key.to_owned(), settings.value(key)?.to_owned()));

@@ -8,7 +8,7 @@ use tidemark_core::contract::{OnLoss, Outcome, Verdict};
 use tidemark_core::decision::{Decision, decide};
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_MS};
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{Overrides, SettingValues};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::defences::Defence;
 use tidemark_core::telemetry::failpoints::fail_point;

@@ -4,11 +4,10 @@
 //! the broker does not report is never taken to have Kafka's default.
 use tidemark_core::keys::{
     CLEANUP_POLICY, DELETE_RETENTION_MS, InvalidValue, LOCAL_RETENTION_MS, MAX_COMPACTION_LAG_MS,
-    MESSAGE_TIMESTAMP_TYPE, MIN_COMPACTION_LAG_MS, REMOTE_STORAGE_ENABLE, RETENTION_BYTES, RETENTION_MS,
-    SEGMENT_BYTES, SEGMENT_MS,
+    MIN_COMPACTION_LAG_MS, REMOTE_STORAGE_ENABLE, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS,
 };
 use tidemark_core::retention::{KeyRetention, Rules, is_lower};
-use tidemark_core::settings::{CleanupPolicy, Overrides};
+use tidemark_core::settings::{CleanupPolicy, SettingValues};
 use tidemark_core::telemetry::text::shortened;
 
 /// What one broker deletes of a topic: defaults differ from broker to broker. A limit that it does not report is
@@ -68,26 +67,17 @@ impl DecidingSettings {
 
     /// # Errors
     /// When one of these settings has a value of another type.
-    pub fn parse(values: &Overrides) -> Result<Self, InvalidValue> {
-        let number = |key: &'static str, unreported: i64| match values.get(key) {
-            Some(text) => text
-                .trim()
-                .parse()
-                .map_err(|_| invalid(key, text, "Not a whole number")),
+    pub fn parse(values: &impl SettingValues) -> Result<Self, InvalidValue> {
+        let number = |key: &'static str, unreported: i64| match values.value(key) {
+            Some(text) => text.parse().map_err(|_| invalid(key, text, "Not a whole number")),
             None => Ok(unreported),
         };
-        let is = |key: &str, word: &str| {
-            values
-                .get(key)
-                .is_some_and(|text| text.trim().eq_ignore_ascii_case(word))
-        };
+        let has = |key: &str| values.value(key).is_some();
         let either = CleanupPolicy {
             delete: true,
             compact: true,
         };
-        let CleanupPolicy { delete, compact } = values
-            .get(CLEANUP_POLICY)
-            .map_or(Ok(either), |text| policy(text))?;
+        let CleanupPolicy { delete, compact } = values.value(CLEANUP_POLICY).map_or(Ok(either), policy)?;
         let mut segment_ms = number(SEGMENT_MS, i64::MAX)?;
         if compact {
             segment_ms = segment_ms.min(number(MAX_COMPACTION_LAG_MS, i64::MAX)?);
@@ -107,23 +97,20 @@ impl DecidingSettings {
             (MIN_COMPACTION_LAG_MS, compact),
             (DELETE_RETENTION_MS, compact),
         ];
-        let unreported = needed
-            .into_iter()
-            .find(|(key, acts)| *acts && !values.contains_key(*key));
+        let unreported = needed.into_iter().find(|(key, acts)| *acts && !has(key));
         // Kafka before 3.6 has no tiered storage, and reports none of its settings.
-        let predates_remote =
-            values.contains_key("message.format.version") && !values.contains_key(LOCAL_RETENTION_MS);
+        let predates_remote = has("message.format.version") && !has(LOCAL_RETENTION_MS);
         Ok(Self {
             rules,
             compact,
-            log_append_time: is(MESSAGE_TIMESTAMP_TYPE, "LogAppendTime"),
-            remote: is(REMOTE_STORAGE_ENABLE, "true"),
+            log_append_time: values.has_log_append_time(),
+            remote: values.is_on(REMOTE_STORAGE_ENABLE),
             compaction_lag_ms: compact.then_some(number(MIN_COMPACTION_LAG_MS, i64::MAX)?),
             tombstones_ms: compact.then_some(number(DELETE_RETENTION_MS, i64::MAX)?),
             jitter_ms: number("segment.jitter.ms", 0)?,
             index_bytes: number("segment.index.bytes", i64::MAX)?,
             index_interval_bytes: number("index.interval.bytes", i64::MAX)?,
-            remote_unreported: !values.contains_key(REMOTE_STORAGE_ENABLE) && !predates_remote,
+            remote_unreported: !has(REMOTE_STORAGE_ENABLE) && !predates_remote,
             unreported: unreported.map(|(key, _)| key),
         })
     }

@@ -10,8 +10,8 @@ use tidemark_core::keys::{
     CLEANUP_POLICY, DELETE_RETENTION_MS, InvalidValue, MIN_COMPACTION_LAG_MS, REMOTE_STORAGE_ENABLE,
     RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS,
 };
-use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{CleanupPolicy, SettingValues};
 use tidemark_kafka_client::{ClusterClient, ClusterError};
 use tidemark_protocol::admin::ConfigEdit;
 use tidemark_protocol::error_code::ErrorCode;

@@ -64,10 +64,7 @@ impl Tightening {
     pub fn between(before: &SettingsByBroker, now: &SettingsByBroker) -> Result<Option<Self>, InvalidValue> {
         let mut pairs = Vec::new();
         for (before, now) in now.paired_with(before) {
-            pairs.push((
-                DecidingSettings::parse(&before.values())?,
-                DecidingSettings::parse(&now.values())?,
-            ));
+            pairs.push((DecidingSettings::parse(before)?, DecidingSettings::parse(now)?));
         }
         Ok(Self::from_brokers(&pairs, false))
     }

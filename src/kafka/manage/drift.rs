@@ -7,7 +7,7 @@ use tidemark_core::contract::{EventKind, OnLoss, Outcome};
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::keys::{CLEANUP_POLICY, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS};
 use tidemark_core::reason::Reason;
-use tidemark_core::settings::{CleanupPolicy, Overrides};
+use tidemark_core::settings::{Overrides, SettingValues};
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::text;
 use tidemark_kafka_client::ClusterClient;
@@ -386,11 +386,7 @@ async fn outside_verdict(
 
 /// Whether a topic with these `settings` is compacted, by other rules than after `undo`.
 fn compacts_otherwise(settings: &SettingsByBroker, undo: &[ConfigEdit]) -> bool {
-    let mut policies = settings
-        .brokers
-        .iter()
-        .filter_map(|broker| broker.value(CLEANUP_POLICY));
-    policies.any(|policy| CleanupPolicy::parse(policy).compact)
+    settings.brokers.iter().any(SettingValues::is_compacted)
         && undo.iter().any(|edit| {
             matches!(
                 edit.name.as_str(),

@@ -12,7 +12,7 @@ use std::sync::Arc;
 pub use cluster::ClusterSettings;
 use futures::future::join_all;
 use tidemark_core::contract::ValueSource;
-use tidemark_core::settings::Overrides;
+use tidemark_core::settings::{Overrides, SettingValues};
 use tidemark_kafka_client::{ClusterClient, ClusterError, DEFAULTS_IN_OTHER_UNITS, Setting};
 use tidemark_protocol::admin::{ConfigEdit, ConfigResource, ConfigSource};
 use tidemark_protocol::error_code::ErrorCode;
@@ -95,24 +95,15 @@ pub struct SettingsOnBroker {
     pub broker: Arc<BrokerSettings>,
 }
 
+impl SettingValues for SettingsOnBroker {
+    fn value(&self, key: &str) -> Option<&str> {
+        self.overrides
+            .value(key)
+            .or_else(|| self.broker.defaults.value(key))
+    }
+}
+
 impl SettingsOnBroker {
-    /// The value in force; `None` where the broker does not report one.
-    pub fn value(&self, key: &str) -> Option<&str> {
-        let value = self.overrides.get(key).or_else(|| self.broker.defaults.get(key));
-        value.map(|value| value.trim())
-    }
-
-    /// The value in force as a number; `None` where it is not reported or is no number.
-    pub fn number(&self, key: &str) -> Option<i64> {
-        self.value(key)?.parse().ok()
-    }
-
-    /// Whether a switch is reported to be on.
-    pub(crate) fn is_on(&self, key: &str) -> bool {
-        self.value(key)
-            .is_some_and(|value| value.eq_ignore_ascii_case("true"))
-    }
-
     /// The value in force of a key without which nothing can be said.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use tidemark_core::keys::{
     CLEANUP_POLICY, FILE_DELETE_DELAY_MS, LOCAL_RETENTION_MS, REMOTE_STORAGE_ENABLE, RETENTION_BYTES,
     RETENTION_MS, SEGMENT_BYTES, SEGMENT_MS,
 };
-use tidemark_core::settings::CleanupPolicy;
+use tidemark_core::settings::{CleanupPolicy, SettingValues};
 use tidemark_core::survey::{DiskSettings, RemoteStorage, RetentionLimits};
 use tidemark_core::units::DAY_MS;
 use tidemark_kafka_client::{Answers, ClusterError};
@@ -80,7 +80,7 @@ pub struct SegmentLimits {
 /// The largest override or default of a setting; `usual` stands in for a default that is not reported.
 fn largest(settings: &SettingsByBroker, key: &str, usual: i64) -> i64 {
     let values = settings.brokers.iter().map(|one| {
-        let default = one.broker.defaults.get(key).and_then(|value| value.parse().ok());
+        let default = one.broker.defaults.number(key);
         one.number(key).unwrap_or(0).max(default.unwrap_or(usual))
     });
     values.max().unwrap_or(usual)

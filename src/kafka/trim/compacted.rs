@@ -51,8 +51,8 @@ impl TableEdit<'_> {
         let settings = settings.map_err(|error| PlanError::Topic(self.topic.to_string(), error))?;
         let mut found = KeyRetentionChange::None;
         for broker in &settings.with_overrides(&Arc::new(self.before.clone())).brokers {
-            let before = DecidingSettings::parse(&broker.values())?;
-            let after = DecidingSettings::parse(&broker.edited(self.edits).values())?.replacing(&before);
+            let before = DecidingSettings::parse(broker)?;
+            let after = DecidingSettings::parse(&broker.edited(self.edits))?.replacing(&before);
             let (before, after) = (before.key_retention(), after.key_retention());
             if KeyRetentionChange::between(before, false, after, false) == KeyRetentionChange::FirstLimit {
                 continue;

@@ -7,6 +7,7 @@ use tidemark_core::contract::NotApplied;
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::remembered::Remembered;
+use tidemark_core::settings::SettingValues;
 
 use crate::backend::kafka::{TrimAndMaxAge, TrimTerms, WatchedTopic};
 use crate::events::TopicEvent;
@@ -58,10 +59,7 @@ pub(crate) fn declare(
         handling.why_not_applied().map(|why| NotApplied::new(reason, why))
     };
     let is_held = Pause::from_annotations(object.annotations()) == Pause::Hold;
-    let retention_ms = desired
-        .config
-        .get(RETENTION_MS)
-        .and_then(|ms| ms.trim().parse().ok());
+    let retention_ms = desired.config.number(RETENTION_MS);
     let topic_id = object.data.pointer("/status/topicId").and_then(|id| id.as_str());
     let is_declared = desired.trim.is_some() || desired.max_age_ms.is_some();
     if is_declared && object.metadata.deletion_timestamp.is_none() {
