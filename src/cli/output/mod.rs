@@ -3,6 +3,7 @@
 //! Colour goes to a terminal only, and never under `NO_COLOR`. A reader that has gone, as `head` does, is no
 //! error: the command goes on without it, so that its exit code stays the answer.
 pub(crate) mod job_log;
+pub(crate) mod list;
 pub(crate) mod progress_line;
 pub(crate) mod table;
 pub(crate) mod terminal_page;
@@ -84,57 +85,6 @@ pub(crate) fn paragraph(lead: &str, sentence: &str) -> String {
     match columns() {
         Some(columns) => wrapped(lead, sentence, columns) + "\n",
         None => format!("{lead}{sentence}\n"),
-    }
-}
-
-/// The first few `entries` under a heading, for below a table; nothing without any. `rest` says where the others
-/// are.
-pub fn list(heading: &str, mut entries: Vec<String>, rest: &str) -> String {
-    const MAX_ENTRIES: usize = 5;
-    if entries.len() > MAX_ENTRIES {
-        let more = entries.split_off(MAX_ENTRIES).len();
-        entries.push(format!("and {more} more; {rest}"));
-    }
-    whole_list(heading, &entries)
-}
-
-/// All `entries` under a heading. The first line of each is wrapped, and so is one that begins with `  next: `.
-pub(crate) fn whole_list(heading: &str, entries: &[String]) -> String {
-    if entries.is_empty() {
-        return String::new();
-    }
-    let mut text = format!("\n{}\n", painted(Style::new().bold(), heading));
-    for entry in entries {
-        let mut lines = entry.lines();
-        text.push_str(&paragraph("  ", lines.next().unwrap_or_default()));
-        text.extend(
-            lines.map(|line| match (line.strip_prefix("  next: "), columns()) {
-                (Some(step), Some(columns)) => next_step(step, columns),
-                // YAML, which has to stay as it is when it is copied.
-                _ => format!("  {line}\n"),
-            }),
-        );
-    }
-    text
-}
-
-/// A next step in a list. Commands stay in one piece, so that they can be copied.
-fn next_step(step: &str, columns: usize) -> String {
-    const LEAD: &str = "    next: ";
-    /// No line breaks at it, and escaped text has none.
-    const FIXED_SPACE: &str = "\u{a0}";
-    let (prose, command) = match step.find(": tidemark ") {
-        Some(colon) if width(LEAD) + width(step) > columns => step.split_at(colon + 1),
-        _ => (step, ""),
-    };
-    let parts = prose.split('`').enumerate().map(|(index, part)| match index % 2 {
-        0 => part.to_owned(),
-        _ => part.replace(' ', FIXED_SPACE),
-    });
-    let lines = wrapped(LEAD, &parts.collect::<Vec<_>>().join("`"), columns).replace(FIXED_SPACE, " ");
-    match command.trim_start() {
-        "" => lines + "\n",
-        command => format!("{lines}\n    {command}\n"),
     }
 }
 
@@ -239,20 +189,5 @@ mod tests {
             "note: see\n com.acme.v2"
         );
         assert_eq!(wrapped("    ", "com.acme.v2 is", 12), " com.acme.v2\n is");
-    }
-
-    #[test]
-    fn a_next_step_wraps_around_its_commands() {
-        assert_eq!(
-            next_step(
-                "check the value: tidemark plan --topic orders --set retention.ms=7d",
-                30
-            ),
-            "    next: check the value:\n    tidemark plan --topic orders --set retention.ms=7d\n"
-        );
-        assert_eq!(
-            next_step("end it with `abort --topic a` or wait", 30),
-            "    next: end it with\n          `abort --topic a` or\n          wait\n"
-        );
     }
 }

@@ -6,8 +6,9 @@ use tidemark_core::telemetry::text;
 use tidemark_core::units::{about_bytes, about_duration_ms, show_duration_ms};
 
 use super::ReaderRow;
+use crate::output::list::{Entry, list};
 use crate::output::table::fitted;
-use crate::output::{BAD, PARTLY, list, painted};
+use crate::output::{BAD, PARTLY, painted};
 
 /// The longest cause in a cell, characters. The notes and JSON have all of it.
 const MAX_CAUSE: usize = 100;
@@ -143,15 +144,16 @@ pub(crate) fn by_reader(rows: &[ReaderRow], below_ms: Option<i64>, columns: usiz
     });
     let transactions = readers.iter().filter_map(|(_, rows)| {
         let (row, open) = rows.iter().find_map(|row| Some((row, row.open_transaction?)))?;
-        Some(format!(
-            "{}: {}\n  next: {}",
-            text::name(&row.topic),
-            open.finding(ReaderKind::Group, &row.reader, row.partition),
-            open.next_step(&row.topic, row.partition)
-        ))
+        let finding = open.finding(ReaderKind::Group, &row.reader, row.partition);
+        let text = format!("{}: {finding}", text::name(&row.topic));
+        Some(Entry::new(text, open.next_step(&row.topic, row.partition)))
     });
     laid_out(&headers, cells.collect(), columns)
-        + &list("Unknown", causes.collect(), "--partitions lists all")
+        + &list(
+            "Unknown",
+            causes.map(Entry::from).collect(),
+            "--partitions lists all",
+        )
         + &list(
             "Open transactions",
             transactions.collect(),

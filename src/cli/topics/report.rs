@@ -140,7 +140,7 @@ impl<'a> TopicEntry<'a> {
             proposed_trim: topic.trim_advice.map(|advice| TrimEntry {
                 older_than_ms: advice.older_than_ms,
                 estimated_saving_bytes: advice.saving_bytes,
-                manifest: format!("spec:\n{}\n", advice.manifest(topic, None).join("\n")),
+                manifest: format!("spec:\n  {}\n", advice.manifest(topic, None).join("\n  ")),
                 segment_ms: advice.segment_ms(topic),
             }),
             unknown: topic.first_unknown(),

@@ -12,8 +12,9 @@ use tidemark_core::telemetry::text;
 use tidemark_core::units::{about_bytes, about_duration_ms, show_duration_ms};
 
 use super::TopicsSort;
+use crate::output::list::{Entry, list, whole_list};
 use crate::output::table::{SHORT_NAME, fitted, table};
-use crate::output::{BAD, PARTLY, columns, list, painted, paragraph, whole_list};
+use crate::output::{BAD, PARTLY, columns, painted, paragraph};
 
 const HEADERS: [&str; 10] = [
     "TOPIC",
@@ -105,20 +106,16 @@ pub(super) fn text(
         .filter(|finding| finding.kind != FindingKind::ReadByAll || !trimmed.contains(&finding.topic))
         .filter(|finding| full.is_none() || !finding.kind.is_stall())
         .map(|finding| {
-            format!(
-                "{}: {}\n  next: {}",
-                text::name(&finding.topic),
-                finding.message,
-                finding.next_step
-            )
+            let text = format!("{}: {}", text::name(&finding.topic), finding.message);
+            Entry::new(text, finding.next_step.clone())
         });
     let lists = [
         (
             "Full volume",
             full.map_or_else(Vec::new, |(problem, flags)| full_volume(topics, problem, flags)),
         ),
-        ("Pending deletions", deletions.collect()),
-        ("Unknown", unknown.collect()),
+        ("Pending deletions", deletions.map(Entry::from).collect()),
+        ("Unknown", unknown.map(Entry::from).collect()),
         ("Findings", findings.collect()),
         ("On disk", on_disk),
         ("Trim", trims),
@@ -244,7 +241,7 @@ fn proposed_trim(topic: &TopicSurvey) -> Option<(i64, TrimAdvice)> {
 
 /// What to add to the Topics on which trim would free something, the most first. Where more than two have
 /// to fit a screen, only the first has its lines.
-fn trims(topics: &[&TopicSurvey], is_fitted: bool) -> Vec<String> {
+fn trims(topics: &[&TopicSurvey], is_fitted: bool) -> Vec<Entry> {
     let saving = topics.iter().filter_map(|topic| {
         let (bytes, advice) = proposed_trim(topic)?;
         Some((bytes, advice, topic))
@@ -255,18 +252,16 @@ fn trims(topics: &[&TopicSurvey], is_fitted: bool) -> Vec<String> {
     let entries = saving.into_iter().enumerate().map(|(place, (bytes, advice, topic))| {
         if is_brief && place > 0 {
             let floor = show_duration_ms(advice.older_than_ms);
-            return format!("{}: at least {} after {floor}", text::name(&topic.name), about_bytes(bytes));
+            return format!("{}: at least {} after {floor}", text::name(&topic.name), about_bytes(bytes)).into();
         }
-        // The list indents each line as far as the fields of `spec` are.
-        let lines = advice.manifest(topic, advice.segment_ms(topic));
-        let lines: Vec<&str> = lines.iter().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
-        format!(
-            "{}: frees at least {} that every known reader has read, and keeps what is unread; {}. Instead of lowering retention.ms, merge this into the spec of its Topic:\n{}",
+        let text = format!(
+            "{}: frees at least {} that every known reader has read, and keeps what is unread; {}. Instead of lowering retention.ms, merge this into the spec of its Topic:",
             text::name(&topic.name),
             about_bytes(bytes),
-            RetentionAdvice::assumption(topic),
-            lines.join("\n")
-        )
+            RetentionAdvice::assumption(topic)
+        );
+        let yaml = advice.manifest(topic, advice.segment_ms(topic));
+        Entry { yaml, ..text.into() }
     });
     entries.collect()
 }
@@ -315,7 +310,7 @@ fn retention(topic: &TopicSurvey) -> String {
 }
 
 /// The way out of a full volume, then the step of each large topic. Those that free most come first, unless they empty the topic.
-fn full_volume(topics: &[&TopicSurvey], problem: &str, flags: &str) -> Vec<String> {
+fn full_volume(topics: &[&TopicSurvey], problem: &str, flags: &str) -> Vec<Entry> {
     let large = topics.iter();
     let mut large = Vec::from_iter(large.filter(|topic| topic.size_bytes() >= Some(MIN_DIAGNOSED_BYTES)));
     large.sort_by_cached_key(|topic| {
@@ -326,20 +321,18 @@ fn full_volume(topics: &[&TopicSurvey], problem: &str, flags: &str) -> Vec<Strin
         ))
     });
     let steps = large.into_iter().filter_map(|topic| {
-        let (size, step) = (
-            about_bytes(topic.size_bytes()?),
-            render::step_on_full_volume(topic, flags)?,
+        let text = format!(
+            "{}: it holds {}",
+            text::name(&topic.name),
+            about_bytes(topic.size_bytes()?)
         );
-        Some(format!(
-            "{}: it holds {size}\n  next: {step}",
-            text::name(&topic.name)
-        ))
+        Some(Entry::new(text, render::step_on_full_volume(topic, flags)?))
     });
-    std::iter::once(problem.to_owned()).chain(steps).collect()
+    std::iter::once(problem.to_owned().into()).chain(steps).collect()
 }
 
 /// What keeps the oldest bytes of the largest topics. The commands that free them are only under `--by broker`.
-fn on_disk(topics: &[&TopicSurvey], findings: &[TopicFinding], now_ms: i64) -> Vec<String> {
+fn on_disk(topics: &[&TopicSurvey], findings: &[TopicFinding], now_ms: i64) -> Vec<Entry> {
     let stalled = findings.iter().filter(|finding| finding.kind.is_stall());
     let stalled = BTreeSet::from_iter(stalled.map(|finding| &finding.topic));
     let large = topics.iter();
@@ -349,7 +342,7 @@ fn on_disk(topics: &[&TopicSurvey], findings: &[TopicFinding], now_ms: i64) -> V
         let clauses = [render::diagnosis(topic, now_ms)?]
             .into_iter()
             .chain(render::ceiling(topic));
-        let mut entry = format!(
+        let text = format!(
             "{}: {}",
             text::name(&topic.name),
             Vec::from_iter(clauses).join("; ")
@@ -363,10 +356,10 @@ fn on_disk(topics: &[&TopicSurvey], findings: &[TopicFinding], now_ms: i64) -> V
                 | KeptBy::Compaction
                 | KeptBy::ForeignTiering
         );
-        if has_cure && !stalled.contains(&topic.name) {
-            entry.push_str(&format!("\n  next: {}", diagnosis.no_step.as_ref()?));
-        }
-        Some(entry)
+        Some(match has_cure && !stalled.contains(&topic.name) {
+            true => Entry::new(text, diagnosis.no_step.clone()?),
+            false => text.into(),
+        })
     };
     large.into_iter().filter_map(entry).collect()
 }

@@ -55,11 +55,11 @@ fn list<'a>(findings: impl Iterator<Item = &'a TopicFinding>, address: &PageAddr
                 }
                 small {
                     "Next: "
-                    @match finding.next_step.split_once(": tidemark ") {
-                        Some((step, arguments)) => {
-                            (widgets::sentence(step)) ": " code { "tidemark " (widgets::sentence(arguments)) }
+                    @match &finding.next_step.command {
+                        Some(command) => {
+                            (widgets::sentence(&finding.next_step.words)) ": " code { (widgets::sentence(command)) }
                         },
-                        None => (widgets::with_code(&finding.next_step)),
+                        None => (widgets::with_code(&finding.next_step.words)),
                     }
                 }
             }

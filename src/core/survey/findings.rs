@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::diagnosis::{FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
 use super::{
-    GoesEarly, KeptBy, PartitionSurvey, ReaderSurvey, RetentionAdvice, RetentionLimits, Survey, TopicSurvey,
-    render,
+    GoesEarly, KeptBy, NextStep, PartitionSurvey, ReaderSurvey, RetentionAdvice, RetentionLimits, Survey,
+    TopicSurvey, render,
 };
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use crate::retention::{is_short_headroom, is_uuid, step_for_reader};
@@ -84,7 +84,7 @@ pub struct TopicFinding {
     /// What is so, without the name of the topic.
     pub message: String,
     /// What to do about it.
-    pub next_step: String,
+    pub next_step: NextStep,
 }
 
 /// See [`Survey::findings`].
@@ -143,14 +143,20 @@ impl Inspection<'_> {
         findings
     }
 
-    fn finding(&self, kind: FindingKind, bytes: i64, message: String, next_step: String) -> TopicFinding {
+    fn finding(
+        &self,
+        kind: FindingKind,
+        bytes: i64,
+        message: String,
+        next_step: impl Into<NextStep>,
+    ) -> TopicFinding {
         TopicFinding {
             kind,
             topic: self.topic.name.clone(),
             group: None,
             bytes,
             message,
-            next_step,
+            next_step: next_step.into(),
         }
     }
 
@@ -184,18 +190,18 @@ impl Inspection<'_> {
             show_duration_ms(advice.outage_ms),
             RetentionAdvice::assumption(self.topic)
         );
-        let command = [
-            "tidemark plan",
-            self.flags,
-            "--topic",
-            &text::shell_word(&self.topic.name),
-        ];
-        let command: Vec<&str> = command.into_iter().filter(|word| !word.is_empty()).collect();
-        let next_step = format!(
-            "check the value: {} --set retention.ms={advised}",
-            command.join(" ")
-        );
+        let command = self.command("plan", &format!("--set retention.ms={advised}"));
+        let next_step = NextStep::with_command("check the value", command);
         (bytes > 0).then(|| self.finding(FindingKind::ReadByAll, bytes, message, next_step))
+    }
+
+    /// `tidemark plan` or `tidemark apply` for this topic.
+    fn command(&self, name: &str, arguments: &str) -> String {
+        let (lead, topic) = (
+            format!("tidemark {name} {}", self.flags),
+            text::shell_word(&self.topic.name),
+        );
+        format!("{} --topic {topic} {arguments}", lead.trim_end())
     }
 
     /// A step that deletes records, or why none is advised.
@@ -588,13 +594,12 @@ impl Inspection<'_> {
             true => format!(
                 "{caution}: set {} and readers.whenNone: Allow in its Topic",
                 settings.join(", ")
-            ),
-            false => format!(
-                "{caution}: {} --topic {} --set {} --when-none allow",
-                format!("tidemark apply {}", self.flags).trim_end(),
-                text::shell_word(&self.topic.name),
-                settings.join(" --set ")
-            ),
+            )
+            .into(),
+            false => {
+                let arguments = format!("--set {} --when-none allow", settings.join(" --set "));
+                NextStep::with_command(caution, self.command("apply", &arguments))
+            }
         };
         Some(self.finding(
             FindingKind::StateAtRisk,

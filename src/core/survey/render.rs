@@ -1,5 +1,5 @@
 //! A surveyed topic in words, for the command line and the console.
-use super::{KeptBy, RetentionLimits, TopicSurvey};
+use super::{KeptBy, NextStep, RetentionLimits, TopicSurvey};
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use crate::units::{about_bytes, about_duration_ms, rounded_up, show_bytes, show_duration_ms};
 
@@ -97,21 +97,18 @@ pub fn diagnosis(topic: &TopicSurvey, now_ms: i64) -> Option<String> {
 
 /// The step of its diagnosis with what it frees and deletes, or why there is none. `flags` is what a command needs to
 /// reach the engine.
-pub fn step_on_full_volume(topic: &TopicSurvey, flags: &str) -> Option<String> {
+pub fn step_on_full_volume(topic: &TopicSurvey, flags: &str) -> Option<NextStep> {
     let diagnosis = topic.diagnosis.as_ref()?;
     let Some(step) = &diagnosis.step else {
-        return diagnosis.no_step.clone();
+        return diagnosis.no_step.clone().map(NextStep::from);
     };
     let effect = format!(
-        "frees {} ({})",
+        "this frees {} ({})",
         about_bytes(step.frees_bytes),
         step.cautions().join("; ")
     );
     Some(match topic.disk.as_ref()?.is_declared {
-        true => format!("this {effect}: {}", step.edit_of_topic()),
-        false => format!(
-            "this {effect}: {}",
-            step.commands(flags, &[&topic.name]).join(" && ")
-        ),
+        true => format!("{effect}: {}", step.edit_of_topic()).into(),
+        false => NextStep::with_command(effect, step.commands(flags, &[&topic.name]).join(" && ")),
     })
 }

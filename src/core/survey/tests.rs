@@ -328,7 +328,10 @@ fn nothing_that_deletes_is_advised_for_state() {
         topic.compacted = policy.contains("compact");
         topic.lowest_safe_ms = Ok(15 * MINUTE);
         topic.partitions[0].newest_ms = Some(NOW - 40 * DAY);
-        let advises_deletion = survey(topic.clone()).findings("")[0].next_step.contains("delete");
+        let advises_deletion = survey(topic.clone()).findings("")[0]
+            .next_step
+            .words
+            .contains("delete");
         let lowers = RetentionAdvice::value_for(&topic, DEFAULT_OUTAGE_MS).is_some();
         [
             lowers,
@@ -393,7 +396,7 @@ fn dead_letters_that_are_about_to_expire_unread_get_the_value_to_raise_to() {
     letters.partitions[0].oldest_ms = Some(NOW - 30 * DAY + 4 * HOUR);
     let finding = survey(letters).findings("").remove(0);
     assert!(finding.message.ends_with("expire in 4h"), "{finding:?}");
-    assert!(finding.next_step.ends_with("(33d)"), "{finding:?}");
+    assert!(finding.next_step.words.ends_with("(33d)"), "{finding:?}");
 }
 
 #[test]
@@ -431,7 +434,7 @@ fn a_group_that_is_gone_needs_its_offsets_restored_unless_the_storage_resumes_th
             resumes_expired_offsets,
             ..topic(vec![stopped])
         };
-        let step = &survey(topic).findings("")[0].next_step;
+        let step = &survey(topic).findings("")[0].next_step.to_string();
         assert!(step.starts_with(first_step), "{step}");
     }
 }
@@ -445,5 +448,5 @@ fn a_proposed_trim_requires_no_group_that_is_gone() {
         saving_bytes: None,
     };
     let lines = advice.manifest(&topic(vec![group("billing", 100, 0), gone]), None);
-    assert_eq!(lines[2..], ["  readers:", "    required:", "    - 'billing'"]);
+    assert_eq!(lines[2..], ["readers:", "  required:", "  - 'billing'"]);
 }

@@ -45,15 +45,16 @@ impl TrimAdvice {
         (topic.disk.as_ref()?.segment_ms > self.older_than_ms.max(segment_ms)).then_some(segment_ms)
     }
 
-    /// The lines that give a Topic this trim, as they stand below `spec:`. The groups that are there to stay are
+    /// The lines that give a Topic this trim, as they stand below `spec:` but for their indentation.
+    /// The groups that are there to stay are
     /// required, so that trim waits for them whatever becomes of their offsets.
     pub fn manifest(self, topic: &TopicSurvey, segment_ms: Option<i64>) -> Vec<String> {
         let floor = show_duration_ms(self.older_than_ms);
-        let mut lines = vec!["  trim:".to_owned(), format!("    olderThan: {floor}")];
+        let mut lines = vec!["trim:".to_owned(), format!("  olderThan: {floor}")];
         if let Some(segment_ms) = segment_ms {
             lines.extend([
-                "  config:".to_owned(),
-                format!("    segment.ms: {}", show_duration_ms(segment_ms)),
+                "config:".to_owned(),
+                format!("  segment.ms: {}", show_duration_ms(segment_ms)),
             ]);
         }
         let quoted = |reader: &ReaderSurvey| {
@@ -63,7 +64,7 @@ impl TrimAdvice {
         let lasting = topic.counted().filter(|reader| can_be_required(topic, reader));
         let required: Vec<String> = lasting
             .filter_map(quoted)
-            .map(|name| format!("    - {name}"))
+            .map(|name| format!("  - {name}"))
             .collect();
         // The saving leaves them out. A name with `*` would ignore others too.
         let left_out = topic
@@ -72,14 +73,14 @@ impl TrimAdvice {
             .filter(|reader| reader.ignored.is_some() && !reader.name.contains('*'));
         let ignored: Vec<String> = left_out
             .filter_map(quoted)
-            .map(|name| format!("    - {{group: {name}, reason: trim does not wait for it}}"))
+            .map(|name| format!("  - {{group: {name}, reason: trim does not wait for it}}"))
             .collect();
         if !required.is_empty() || !ignored.is_empty() {
-            lines.push("  readers:".to_owned());
+            lines.push("readers:".to_owned());
         }
         for (field, entries) in [("required", required), ("ignored", ignored)] {
             if !entries.is_empty() {
-                lines.push(format!("    {field}:"));
+                lines.push(format!("  {field}:"));
                 lines.extend(entries);
             }
         }
