@@ -196,9 +196,9 @@ impl ReadersPolicy {
     #[must_use]
     pub fn with_protection_of(mut self, other: &Self) -> Self {
         for reader in &mut self.declared {
-            let namesake = other.declared.iter().find(|other| other.name == reader.name);
+            let same_name = other.declared.iter().find(|other| other.name == reader.name);
             if let Some(further) =
-                namesake.filter(|other| other.unread_since_ms(i64::MAX) < reader.unread_since_ms(i64::MAX))
+                same_name.filter(|other| other.unread_since_ms(i64::MAX) < reader.unread_since_ms(i64::MAX))
             {
                 reader.clone_from(further);
             }
@@ -283,7 +283,7 @@ pub struct DesiredTopic {
     pub access: Vec<AccessRule>,
     /// Whether `access` is meant although the engine does not enforce it. Otherwise such an engine refuses a plan
     /// that has an owner, with the reason `AccessNotEnforced`. An apply stores the rules in either case.
-    #[serde(skip_serializing_if = "is_false")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub accepts_unenforced_access: bool,
     /// What becomes of the data when the resource is deleted.
     pub deletion_policy: DeletionPolicy,
@@ -291,13 +291,8 @@ pub struct DesiredTopic {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deletion_delay_ms: Option<i64>,
     /// Nothing is applied: changed settings stay pending until an apply without this field.
-    #[serde(skip_serializing_if = "is_false")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "the form that serde asks for")]
-fn is_false(value: &bool) -> bool {
-    !*value
 }
 
 /// Query of `DELETE /v1/topics/{topic}`. The policy is that of the resource as it stood when it was deleted:
@@ -319,7 +314,7 @@ pub struct DeleteTopic {
     pub delay_ms: Option<i64>,
     pub request_id: String,
     /// Only answer what the deletion would do, regardless of who owns the topic; nothing changes.
-    #[serde(skip_serializing_if = "is_false")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
     /// The guard's settings as they are declared now; without them, those of the last apply count. They are the body
     /// of the request.

@@ -45,9 +45,8 @@ impl TrimAdvice {
         (topic.disk.as_ref()?.segment_ms > self.older_than_ms.max(segment_ms)).then_some(segment_ms)
     }
 
-    /// The lines that give a Topic this trim, as they stand below `spec:` but for their indentation.
-    /// The groups that are there to stay are
-    /// required, so that trim waits for them whatever becomes of their offsets.
+    /// The fields of `spec` that give a Topic this trim, as lines. The groups that are there to stay are required, so
+    /// that trim waits for them whatever becomes of their offsets.
     pub fn manifest(self, topic: &TopicSurvey, segment_ms: Option<i64>) -> Vec<String> {
         let floor = show_duration_ms(self.older_than_ms);
         let mut lines = vec!["trim:".to_owned(), format!("  olderThan: {floor}")];
