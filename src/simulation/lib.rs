@@ -194,7 +194,7 @@ impl Simulation {
     pub fn set_observes_only(&self, observes_only: bool) {
         self.world().observes_only = observes_only;
         self.manager()
-            .inspect(|manager| _ = manager.storage.set_manages(!observes_only));
+            .inspect(|manager| manager.storage.set_manages(!observes_only));
     }
 
     pub fn declare(&mut self, spec: Spec) {

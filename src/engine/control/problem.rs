@@ -11,20 +11,20 @@ use crate::refusal::Refusal;
 
 /// An answer that is a problem.
 #[derive(Debug)]
-pub(super) struct Failure(Problem);
+pub(super) struct Failure(Box<Problem>);
 
 impl Failure {
     pub fn new(code: ProblemCode, detail: impl Into<String>) -> Self {
-        Self(Problem::new(code, detail))
+        Self(Box::new(Problem::new(code, detail)))
     }
 
     /// What the framework rejects: it knows the status better than the code does.
     fn rejected(status: StatusCode, code: ProblemCode, detail: String) -> Self {
-        Self(Problem {
+        Self(Box::new(Problem {
             status: status.as_u16(),
             title: status.canonical_reason().unwrap_or("Error").to_owned(),
             ..Problem::new(code, detail)
-        })
+        }))
     }
 
     pub(crate) fn forbidden(why: &str) -> Self {
@@ -64,7 +64,7 @@ impl IntoResponse for Failure {
 
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
-        Self(refusal.problem())
+        Self(Box::new(refusal.problem()))
     }
 }
 

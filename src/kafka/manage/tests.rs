@@ -278,9 +278,10 @@ async fn replicas_that_the_topic_does_not_have_are_not_in_effect() {
 async fn a_watched_topic_has_events_and_is_never_changed() {
     let mut world = world(0).await;
     world.delete(DeletionPolicy::Retain).await.unwrap();
-    let mut declarations = Declarations::default();
-    declarations.watched = [("orders".to_owned(), WatchedTopic::default())].into();
-    world.storage.declare(declarations);
+    world.storage.declare(Declarations {
+        watched: [("orders".to_owned(), WatchedTopic::default())].into(),
+        ..Declarations::default()
+    });
     world.lower_between_polls().await;
     // A repair would fail on this cluster, and be tried again.
     let events = world.storage.events(&Default::default()).await.unwrap().events;
