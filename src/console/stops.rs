@@ -1,8 +1,6 @@
 //! Where a slider stops: once for each number of segments that a limit can delete.
 use tidemark_core::contract::ObservedSegment;
-use tidemark_core::units::{DURATION_UNITS, SIZE_UNITS};
-
-const HOUR_MS: i64 = 3_600_000;
+use tidemark_core::units::{DURATION_UNITS, HOUR_MS, SIZE_UNITS};
 
 /// One outcome of a limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

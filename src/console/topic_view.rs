@@ -5,8 +5,7 @@ use tidemark_core::contract::{
     ObservedPartition, ObservedReader, ObservedSegment, ObservedTopic, PartitionTrim, PartitionVerdict,
     ReaderList, ReaderPosition, SegmentList, Verdict,
 };
-use tidemark_core::keys::CLEANUP_POLICY;
-use tidemark_core::settings::CleanupPolicy;
+use tidemark_core::settings::SettingValues;
 use tidemark_core::storage::inspect::ClusterSurvey;
 use tidemark_core::survey::TopicSurvey;
 
@@ -44,6 +43,14 @@ pub struct TopicView {
     pub now_ms: i64,
 }
 
+/// The settings in force on the partition.
+impl SettingValues for TopicView {
+    fn value(&self, key: &str) -> Option<&str> {
+        let value = self.topic.in_force.value_on(self.partition.partition, key);
+        value.map(str::trim)
+    }
+}
+
 impl TopicView {
     /// The Kafka cluster that the topic is on.
     pub fn cluster(&self) -> Option<&ClusterSurvey> {
@@ -70,20 +77,9 @@ impl TopicView {
         self.cluster()?.survey.topic(&self.topic.name)
     }
 
-    /// The value of a setting in force on the partition.
-    pub fn setting(&self, key: &str) -> Option<&str> {
-        self.topic.in_force.value_on(self.partition.partition, key)
-    }
-
-    pub fn is_compacted(&self) -> bool {
-        self.setting(CLEANUP_POLICY)
-            .is_some_and(|policy| CleanupPolicy::parse(policy).compact)
-    }
-
     /// Whether `retention.ms` and `retention.bytes` apply.
     pub fn deletes(&self) -> bool {
-        self.setting(CLEANUP_POLICY)
-            .is_none_or(|policy| CleanupPolicy::parse(policy).delete)
+        self.cleanup_policy().is_none_or(|policy| policy.delete)
     }
 
     /// Trim on the partition.

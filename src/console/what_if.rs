@@ -1,6 +1,7 @@
 //! The what-if question: other limits, at another time.
 use tidemark_core::contract::{DesiredTopic, ObservedTopic, PartitionConfig};
 use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
+use tidemark_core::settings::SettingValues;
 use tidemark_core::{keys, units};
 use tidemark_operator::preview;
 
@@ -48,13 +49,12 @@ impl LimitField {
     pub fn value(self, desired: &DesiredTopic, topic: &ObservedTopic, partition: i32) -> i64 {
         let mut overrides = desired.partition_config.iter().filter(|_| self.is_override());
         let own = overrides.find(|own| own.partition == partition);
-        let layers = own.map(|own| &own.config).into_iter().chain([&desired.config]);
-        let effective = topic.in_force.config.get(self.key()).map(|value| &value.value);
-        let value = layers
-            .filter_map(|layer| layer.get(self.key()))
-            .chain(effective)
-            .next();
-        value.and_then(|value| value.parse().ok()).unwrap_or(-1)
+        let of_topic = (&desired.config, &topic.in_force.config);
+        let value = match own {
+            Some(own) => (&own.config, &of_topic).number(self.key()),
+            None => of_topic.number(self.key()),
+        };
+        value.unwrap_or(-1)
     }
 }
 

@@ -202,25 +202,14 @@ fn limits(topic: &TopicSurvey, declared: Option<&TopicDeclaration>) -> String {
     let Some(limits) = topic.limits else {
         return "unknown".to_owned();
     };
-    let pending = declared.and_then(|declared| declared.pending.as_ref());
-    let limit = |(key, value): (&str, Option<i64>)| {
-        let effective = value.unwrap_or(-1).to_string();
-        let shown = widgets::setting(key, &effective);
-        match pending
-            .and_then(|(_, config)| config.get(key))
-            .filter(|pending| **pending != effective)
-        {
-            Some(pending) => Some(format!("{shown} → {}", widgets::setting(key, pending))),
-            None => value.map(|_| shown),
-        }
-    };
+    let pending = declared.and_then(|declared| Some(&declared.pending.as_ref()?.1));
     let limits = [
         ("retention.ms", limits.age_ms),
         ("retention.bytes", limits.size_bytes),
     ];
     let both = limits
         .into_iter()
-        .filter_map(limit)
+        .filter_map(|(key, value)| widgets::limit(key, &value.unwrap_or(-1).to_string(), pending))
         .reduce(|age, size| format!("{age} / {size}"));
     both.unwrap_or_else(|| "unlimited".to_owned())
 }

@@ -1,5 +1,6 @@
 //! What the picture of a partition cannot show: how far it is compacted, and what holds readers or the cleaner.
 use maud::{Markup, html};
+use tidemark_core::settings::SettingValues;
 use tidemark_core::units;
 
 use super::widgets::{self, MOMENT};
@@ -11,7 +12,7 @@ const LONG_TRANSACTION_MS: i64 = 60_000;
 /// More entries of the list of facts.
 pub fn facts(view: &TopicView) -> Markup {
     let threshold = view
-        .setting("min.cleanable.dirty.ratio")
+        .value("min.cleanable.dirty.ratio")
         .and_then(|ratio| ratio.parse::<f64>().ok());
     html! {
         @if let Some(offset) = view.partition.last_stable_offset {

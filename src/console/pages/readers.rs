@@ -2,6 +2,7 @@
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedReader, ReaderOverviews, ReaderPosition};
+use tidemark_core::settings::SettingValues;
 use tidemark_core::units;
 
 use super::widgets::{self, MOMENT, Tone, column};

@@ -3,6 +3,7 @@ use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::{EngineEvent, ObservedTopic, ValueSource};
 use tidemark_core::keys;
+use tidemark_core::settings::SettingValues;
 use tidemark_operator::preview;
 use tidemark_operator::resource::desired;
 use tidemark_operator::resource::topic::Topic;
@@ -118,16 +119,11 @@ fn not_in_effect(view: &TopicView, manifest: &Topic) -> Markup {
     let mut link = view.address.topic(&view.topic.name, Some(&"what-if"));
     let mut differences = Vec::new();
     for key in ["retention.ms", "retention.bytes"] {
-        let effective = view
-            .topic
-            .in_force
-            .config
-            .get(key)
-            .map(|effective| &effective.value);
+        let effective = view.topic.in_force.config.value(key);
         if let Some(declared) = desired
             .config
-            .get(key)
-            .filter(|declared| Some(*declared) != effective)
+            .value(key)
+            .filter(|value| Some(*value) != effective)
         {
             link = link.with(key, &keys::shown(key, declared));
             differences.push(format!("{key} {}", widgets::setting(key, declared)));

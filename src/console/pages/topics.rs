@@ -3,7 +3,7 @@ use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, TopicOrder, TopicOverview, TopicOverviews};
 use tidemark_core::reason::Reason;
-use tidemark_core::settings::CleanupPolicy;
+use tidemark_core::settings::{CleanupPolicy, SettingValues};
 use tidemark_core::survey::TopicFinding;
 use tidemark_core::units;
 
@@ -113,8 +113,7 @@ fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
         .as_ref()
         .map(|slowest| slowest.name.as_str());
     let headroom_ms = topic.readers.least_headroom_ms;
-    let retention = topic.in_force.config.get("retention.ms");
-    let retention_ms = retention.and_then(|limit| limit.value.parse::<i64>().ok());
+    let retention_ms = topic.in_force.config.number("retention.ms");
     html! {
         tr {
             th.name scope="row" {
@@ -129,7 +128,7 @@ fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
             }
             td.wide {
                 (limits(topic))
-                @if policy(topic).compact { small { "compacted" } }
+                @if topic.in_force.config.is_compacted() { small { "compacted" } }
                 (trim::floor_note(topic.trim.as_ref()))
                 (max_age::note(topic.max_age.as_ref()))
             }
@@ -139,7 +138,7 @@ fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
                 @match &topic.readers.slowest {
                     Some(slowest) => {
                         (widgets::reader_link(&slowest.name, address))
-                        small { "lag " (widgets::lag(Some(slowest.lag), policy(topic).compact)) }
+                        small { "lag " (widgets::lag(Some(slowest.lag), topic.in_force.config.is_compacted())) }
                     },
                     None if overview.position.is_none() && topic.readers.checked > 0 => "position unknown",
                     None if overview.position.is_none() => span.quiet { "none known" },
@@ -188,25 +187,12 @@ fn strip(overview: &TopicOverview) -> Markup {
     }
 }
 
-fn policy(topic: &ObservedTopic) -> CleanupPolicy {
-    let policy = topic.in_force.config.get("cleanup.policy");
-    policy
-        .and_then(|policy| policy.value.parse().ok())
-        .unwrap_or(CleanupPolicy::DELETE)
-}
-
 /// `30d → 5d / 2Gi`: the limits in effect, and the pending ones. Without `delete`, neither is in effect.
 pub fn limits(topic: &ObservedTopic) -> String {
-    let limit = |key: &str| {
-        let effective = &topic.in_force.config.get(key)?.value;
-        let pending = topic.pending.as_ref().and_then(|pending| pending.config.get(key));
-        let shown = widgets::setting(key, effective);
-        match pending.filter(|pending| *pending != effective) {
-            Some(pending) => Some(format!("{shown} → {}", widgets::setting(key, pending))),
-            None => (effective != "-1").then_some(shown),
-        }
-    };
-    let policy = policy(topic);
+    let config = &topic.in_force.config;
+    let pending = topic.pending.as_ref().map(|pending| &pending.config);
+    let limit = |key: &str| widgets::limit(key, config.value(key)?, pending);
+    let policy = config.cleanup_policy().unwrap_or(CleanupPolicy::DELETE);
     let keys: &[&str] = if policy.delete {
         &["retention.ms", "retention.bytes"]
     } else {

@@ -2,6 +2,7 @@
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, ObservedTrim};
 use tidemark_core::reason::Reason;
+use tidemark_core::settings::SettingValues;
 
 use super::widgets::{self, MOMENT, SHORT_NAME, Tone, column, plural};
 use crate::address::PageAddress;
@@ -16,10 +17,7 @@ pub(crate) fn section(view: &TopicView) -> Markup {
     let Some(trim) = &view.topic.trim else {
         return html! {};
     };
-    let limit = |key: &str| {
-        let value = view.setting(key)?;
-        (value != "-1").then(|| widgets::setting(key, value))
-    };
+    let limit = |key: &str| widgets::limit(key, view.value(key)?, None);
     let (age, size) = (limit("retention.ms"), limit("retention.bytes"));
     let floor = widgets::floor(trim);
     html! {

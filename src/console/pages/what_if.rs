@@ -84,7 +84,7 @@ fn limit(view: &TopicView, field: LimitField) -> Slider<'static> {
 }
 
 fn seen_at(view: &TopicView) -> Slider<'static> {
-    let stops = LATER_HOURS.map(|hours| hours * 3_600_000);
+    let stops = LATER_HOURS.map(|hours| hours * units::HOUR_MS);
     let shown = |ms| {
         if ms == 0 {
             "now".to_owned()

@@ -2,6 +2,7 @@
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, ObservedTrim};
 use tidemark_core::reason::{Progress, Reason};
+use tidemark_core::settings::Overrides;
 use tidemark_core::telemetry::short_names::ShortNames;
 pub use tidemark_core::telemetry::text::plural;
 use tidemark_core::telemetry::text::{self, escaped, truncated, without_topic};
@@ -231,6 +232,15 @@ pub fn ready(topic: &ObservedTopic) -> (Tone, Reason, String) {
         Progress::Settled | Progress::Stalled => Tone::Bad,
     };
     (tone, reason, message)
+}
+
+/// `30d → 5d`: a limit in effect, and its value in a pending change. `None` where there is no limit in either.
+pub(crate) fn limit(key: &str, effective: &str, pending: Option<&Overrides>) -> Option<String> {
+    let shown = setting(key, effective);
+    match pending.and_then(|config| config.get(key)) {
+        Some(pending) if pending != effective => Some(format!("{shown} → {}", setting(key, pending))),
+        _ => (effective != "-1").then_some(shown),
+    }
 }
 
 /// The mark of a topic that its deleted Topic is to take with it: after `deletionDelay`, or once its readers allow that.
