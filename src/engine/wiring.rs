@@ -192,7 +192,10 @@ impl<'a> Wiring<'a> {
         Ok(Engine {
             transactions: self.transactions()?,
             control_backend: Arc::new(self.control_backend(&guard, &passes, &observer)),
-            scrape: Arc::new(self.scrape(&guard, &passes, &cleaner)),
+            scrape: Arc::new(Scrape {
+                observer: Arc::clone(&observer),
+                guard: Arc::clone(&guard),
+            }),
             observer,
             housekeeping: Arc::new(self.housekeeping(&topics, &passes, reports)),
             flushes: Arc::new(self.flushes()),
@@ -263,21 +266,6 @@ impl<'a> Wiring<'a> {
             health: Arc::clone(&self.health),
             directory: Arc::clone(&self.directory),
             events: Arc::clone(&self.events),
-        }
-    }
-
-    fn scrape(&self, guard: &Arc<Guard>, passes: &Arc<RetentionPasses>, cleaner: &Arc<Cleaner>) -> Scrape {
-        Scrape {
-            cleaner: Arc::clone(cleaner),
-            topics: Arc::clone(&guard.topics),
-            guard: Arc::clone(guard),
-            passes: Arc::clone(passes),
-            clock_guard: Arc::clone(&self.clock_guard),
-            state_check: Arc::clone(&self.state_check),
-            health: Arc::clone(&self.health),
-            groups: Arc::clone(&self.groups),
-            watch: Arc::clone(&passes.watch),
-            metrics: self.control.metrics().clone(),
         }
     }
 

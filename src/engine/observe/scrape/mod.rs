@@ -16,34 +16,19 @@ use std::sync::{Arc, Weak};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
-use tidemark_broker::groups::Groups;
-use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_core::telemetry::series::{GaugeValue, Labels, Series};
 
 use crate::guard::Guard;
+use crate::observe::observer::Observer;
 use crate::observe::scrape::reader_series::ReadersScraped;
 use crate::readers::record_times::RecordTimes;
-use crate::readers::watch::{Danger, ReaderWatch};
-use crate::state::clock_guard::ClockGuard;
-use crate::state::state_check::StateCheck;
-use crate::topics::registry::TopicRegistry;
-use crate::upkeep::cleaner::Cleaner;
-use crate::upkeep::health::StorageHealth;
-use crate::upkeep::retention_passes::RetentionPasses;
+use crate::readers::watch::Danger;
 
 /// The components that are read at each scrape.
 #[derive(Debug)]
 pub(crate) struct Scrape {
-    pub topics: Arc<TopicRegistry>,
-    pub groups: Arc<Groups>,
+    pub observer: Arc<Observer>,
     pub guard: Arc<Guard>,
-    pub watch: Arc<ReaderWatch>,
-    pub passes: Arc<RetentionPasses>,
-    pub cleaner: Arc<Cleaner>,
-    pub clock_guard: Arc<ClockGuard>,
-    pub state_check: Arc<StateCheck>,
-    pub health: Arc<StorageHealth>,
-    pub metrics: Metrics,
 }
 
 /// A [`Scrape`] in the metrics registry.
@@ -71,7 +56,7 @@ fn figure(count: usize) -> i64 {
 fn groups(scrape: &Scrape) -> [Series<GaugeValue>; 2] {
     let mut count = Series::new("tidemark_groups", "Groups by protocol and state");
     let mut members = Series::new("tidemark_group_members", "Members of a group");
-    let groups = scrape.groups.groups();
+    let groups = scrape.guard.groups.groups();
     for (protocol, states) in GROUP_STATES {
         for state in *states {
             let in_it = groups
@@ -123,7 +108,7 @@ fn pending(scrape: &Scrape) -> [Series<GaugeValue>; 3] {
 
 /// Figures of the engine as a whole.
 fn whole(scrape: &Scrape) -> Vec<Series<GaugeValue>> {
-    let volume = scrape.health.volume();
+    let (volume, watch) = (scrape.observer.health.volume(), &scrape.observer.passes.watch);
     [
         (
             "tidemark_volume_size_bytes",
@@ -138,30 +123,22 @@ fn whole(scrape: &Scrape) -> Vec<Series<GaugeValue>> {
         (
             "tidemark_open_segment_files",
             "Segment files open",
-            figure(scrape.topics.opener.handles.len()),
+            figure(scrape.guard.topics.opener.handles.len()),
         ),
         (
             "tidemark_group_memory_bytes",
             "Memory that groups and their positions use",
-            figure(scrape.groups.held_bytes()),
+            figure(scrape.guard.groups.held_bytes()),
         ),
         (
             "tidemark_readers_expiring",
             "Stopped groups with unread records whose offsets will expire",
-            figure(
-                scrape
-                    .watch
-                    .count_dangers(|one| matches!(one, Danger::Expiry { .. })),
-            ),
+            figure(watch.count_dangers(|one| matches!(one, Danger::Expiry { .. }))),
         ),
         (
             "tidemark_readers_low_headroom",
             "Readers about to lose records",
-            figure(
-                scrape
-                    .watch
-                    .count_dangers(|one| matches!(one, Danger::Loss { .. })),
-            ),
+            figure(watch.count_dangers(|one| matches!(one, Danger::Loss { .. }))),
         ),
     ]
     .map(|(name, help, value)| Series::single(name, help, value))
@@ -182,8 +159,8 @@ impl Collector for ScrapeCollector {
         let Some(scrape) = self.scrape.upgrade() else {
             return Ok(());
         };
-        let now_ms = scrape.clock_guard.now_for_verdict();
-        let known = ReadersScraped::read(&scrape.topics.catalog, &scrape.guard.checker.readers, now_ms);
+        let now_ms = scrape.observer.clock_guard.now_for_verdict();
+        let known = ReadersScraped::read(&scrape.observer.catalog, &scrape.observer.readers, now_ms);
         readers::lost(&scrape, &known, &mut encoder)?;
         let mut times = self.times.lookup();
         let mut all: Vec<Series<GaugeValue>> = readers::gauges(&scrape, &known, &mut times, now_ms).into();

@@ -15,7 +15,7 @@ type OnlinePartition<'a> = (&'a TopicState, i32, &'a Arc<PartitionLog>);
 
 /// Offsets, sizes and limits of each partition.
 pub(super) fn gauges(scrape: &Scrape, times: &mut Lookup<'_>, now_ms: i64) -> Vec<Series<GaugeValue>> {
-    let topics = scrape.topics.catalog.snapshot();
+    let topics = scrape.observer.catalog.snapshot();
     let mut online = Vec::new();
     for topic in topics.iter() {
         let topic: &TopicState = topic;
@@ -24,7 +24,7 @@ pub(super) fn gauges(scrape: &Scrape, times: &mut Lookup<'_>, now_ms: i64) -> Ve
     let mut all = Vec::from(contents(&online, times));
     all.extend(limits(&online));
     let [mut blocked, blocked_bytes] = blocked_retention(scrape, &online, now_ms);
-    all.extend(compaction::gauges(&scrape.cleaner, &mut blocked, now_ms));
+    all.extend(compaction::gauges(&scrape.observer.cleaner, &mut blocked, now_ms));
     all.extend([blocked, blocked_bytes]);
     all
 }
@@ -109,7 +109,7 @@ fn blocked_retention(
         "tidemark_retention_blocked_bytes",
         "Bytes past the retention limit that are kept because of a future timestamp",
     );
-    let future_timestamps = scrape.passes.state.blocked();
+    let future_timestamps = scrape.observer.passes.state.blocked();
     for &(topic, partition, log) in online {
         let labels = || labels_of(topic, partition);
         let rules = Rules::from(&*log.settings());
@@ -136,8 +136,8 @@ fn blocked_everywhere(scrape: &Scrape) -> Series<GaugeValue> {
         "1 if segments past the retention limit are kept, with the reason",
     );
     for (reason, holds) in [
-        ("clock_jump", scrape.passes.state.is_blocked_by_clock()),
-        ("state_missing", scrape.state_check.is_in_doubt()),
+        ("clock_jump", scrape.observer.passes.state.is_blocked_by_clock()),
+        ("state_missing", scrape.observer.state_check.is_in_doubt()),
     ] {
         if holds {
             blocked.push(vec![("reason", reason.to_owned())], GaugeValue::Whole(1));

@@ -90,7 +90,7 @@ fn behind_ms(scrape: &Scrape, one: &ReaderSeries, times: &mut Lookup<'_>, now_ms
     if one.lag? == 0 {
         return Some(0);
     }
-    let topic = scrape.topics.catalog.by_name(&one.topic)?;
+    let topic = scrape.observer.catalog.by_name(&one.topic)?;
     let next_ms = times.at(&topic, one.partition, one.next)?;
     Some(now_ms.saturating_sub(next_ms).max(0))
 }
@@ -111,7 +111,7 @@ pub(super) fn lost(
         (
             "tidemark_reader_lost_records",
             "Records that retention deleted before a reader had read them; for the reader (all), those lost with a machine",
-            scrape.metrics.lost_records(),
+            scrape.guard.metrics.lost_records(),
         ),
         (
             "tidemark_loss_accepted_records",

@@ -38,8 +38,8 @@ pub(super) fn series(scrape: &Scrape) -> ([Series<GaugeValue>; 7], Series<u64>) 
         "1 if the limits in force delete records that are younger than minAge, else 0; absent without minAge",
     );
     let mut deletion = Series::new(DUE_METRIC.0, DUE_METRIC.1);
-    let passes = &scrape.passes;
-    for topic in scrape.topics.catalog.snapshot().iter() {
+    let passes = &scrape.observer.passes;
+    for topic in scrape.observer.catalog.snapshot().iter() {
         let record = &topic.record;
         let labels = || vec![("topic", record.name.clone())];
         if let Some(trim) = record.trim {
