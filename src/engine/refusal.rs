@@ -141,9 +141,7 @@ impl Refusal {
             ..Problem::new(code, self.to_string())
         }
     }
-}
 
-impl Refusal {
     pub fn out_of_range(offset: i64, high_watermark: i64) -> Self {
         DeleteRecordsError::OffsetOutOfRange {
             offset,

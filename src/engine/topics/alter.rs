@@ -14,10 +14,7 @@ use crate::refusal::Refusal;
 /// # Errors
 /// Unknown keys, values out of range, null values, list operations on what is no list.
 pub fn apply(current: &Overrides, change: &ConfigChange) -> Result<Overrides, Refusal> {
-    let mut overrides = match change {
-        ConfigChange::Replace(_) => Overrides::new(),
-        ConfigChange::Edit(_) => current.clone(),
-    };
+    let mut overrides = Overrides::new();
     match change {
         ConfigChange::Replace(values) => {
             for (name, value) in values {
@@ -25,6 +22,7 @@ pub fn apply(current: &Overrides, change: &ConfigChange) -> Result<Overrides, Re
             }
         }
         ConfigChange::Edit(edits) => {
+            overrides.clone_from(current);
             for edit in edits {
                 match edit.operation {
                     ConfigOperation::Delete => {
@@ -71,10 +69,8 @@ fn edit_list(
             ConfigOperation::Append => "APPEND",
             _ => "SUBTRACT",
         };
-        return Err(Refusal::InvalidConfig {
-            field: format!("config.{name}"),
-            message: format!("Can't {word} to key {name} because its type is not LIST."),
-        });
+        let message = format!("Can't {word} to key {name} because its type is not LIST.");
+        return Err(Refusal::config(format!("config.{name}"), message));
     }
     let current = overrides
         .get(name)

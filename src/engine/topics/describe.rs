@@ -13,23 +13,18 @@ pub fn topic(layers: &Layers) -> Vec<ConfigEntry> {
     TOPIC_KEYS
         .iter()
         .filter_map(|key| {
-            let mut synonyms = broker_synonyms(key, layers.engine_defaults.get(key.name));
-            if let Some(value) = layers.config.get(key.name) {
+            let (own, inherited) = (layers.config.get(key.name), layers.engine_defaults.get(key.name));
+            let value = own.or(inherited).map(String::as_str).or(key.default)?;
+            let mut synonyms = broker_synonyms(key, inherited);
+            if own.is_some() {
                 synonyms.insert(0, synonym(key.name, value, ConfigSource::DynamicTopic));
             }
-            let inherited = layers
-                .engine_defaults
-                .get(key.name)
-                .map(String::as_str)
-                .or(key.default);
-            let (value, source) = match (layers.config.get(key.name), synonyms.first()) {
-                (Some(value), _) => (value.clone(), ConfigSource::DynamicTopic),
-                (None, Some(first)) => (inherited?.to_owned(), first.source),
-                (None, None) => (inherited?.to_owned(), ConfigSource::Default),
-            };
+            let source = synonyms
+                .first()
+                .map_or(ConfigSource::Default, |first| first.source);
             Some(ConfigEntry {
                 name: key.name.to_owned(),
-                value: Some(value),
+                value: Some(value.to_owned()),
                 source,
                 read_only: false,
                 kind: key.kind,
