@@ -246,7 +246,7 @@ fn step_for_stopped_group(survey: &Survey) -> String {
     let mut findings = survey.findings("").into_iter();
     let of_group =
         findings.find(|one| matches!(one.kind, FindingKind::StoppedGroup | FindingKind::AbandonedGroup));
-    of_group.unwrap().next_step
+    of_group.unwrap().next_step.to_string()
 }
 
 #[tokio::test(flavor = "multi_thread")]
