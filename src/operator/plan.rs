@@ -169,7 +169,7 @@ pub(crate) fn in_doubt(input: &PlanInput<'_>, doubt: NotApplied) -> ReconcilePla
 
 /// A topic that existed is reported as missing once, before it is created again.
 fn newly_missing(topic: &Topic) -> Option<NotApplied> {
-    let id = topic.status.as_ref()?.topic_id.as_deref()?;
+    let id = topic.topic_id()?;
     let is_reported = topic
         .condition("Ready")
         .is_some_and(|ready| ready.reason == Reason::TopicMissing);

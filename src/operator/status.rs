@@ -377,8 +377,7 @@ fn ready(facts: &Facts<'_>, retention: &Retention, storage: &Finding) -> Finding
         if !blocked.reason.is_unreachable() {
             return Finding::new(READY, ConditionStatus::False, blocked.reason, message);
         }
-        let status = facts.topic.status.as_ref();
-        if status.is_some_and(|status| status.topic_id.is_some()) {
+        if facts.topic.topic_id().is_some() {
             message.push_str("; the other fields of the status date from before lastTransitionTime");
         }
         return Finding::new(READY, ConditionStatus::Unknown, blocked.reason, message);

@@ -11,6 +11,7 @@ use tidemark_core::contract::Owner;
 use crate::api_error;
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
+use crate::resource::MANAGER;
 use crate::resource::topic::{Topic, TopicSpec};
 
 /// How long an event that is repeated is counted on the first one, as `kubectl` and the API server's own
@@ -26,6 +27,7 @@ const MAX_SERIES: usize = 256;
 pub(crate) struct EventPublisher {
     client: Client,
     reporter: Reporter,
+    metrics: OperatorMetrics,
     /// By the resource's uid and the reason.
     published: Mutex<HashMap<(String, &'static str), Published>>,
 }
@@ -37,29 +39,29 @@ struct Published {
 }
 
 impl EventPublisher {
-    pub fn new(client: Client, reporter: Reporter) -> Self {
+    /// `instance` names this process in its events.
+    pub fn new(client: Client, instance: Option<String>, metrics: OperatorMetrics) -> Self {
+        let controller = MANAGER.to_owned();
         Self {
             client,
-            reporter,
+            reporter: Reporter { controller, instance },
+            metrics,
             published: Mutex::default(),
         }
     }
 
     /// Publishes an event. In a namespace that is being deleted that is forbidden, and nothing depends on it.
-    pub async fn publish(&self, topic: &Topic, event: &TopicEvent, metrics: &OperatorMetrics) {
+    pub async fn publish(&self, topic: &Topic, event: &TopicEvent) {
         let note = topic.without_name(event.brief.as_ref().unwrap_or(&event.note));
-        self.publish_about(&topic.object_ref(&()), event, note, metrics)
-            .await;
+        self.send(&topic.object_ref(&()), event, note).await;
     }
 
-    /// Publishes an event about any resource, with this note.
-    pub(crate) async fn publish_about(
-        &self,
-        resource: &ObjectReference,
-        event: &TopicEvent,
-        note: &str,
-        metrics: &OperatorMetrics,
-    ) {
+    /// Publishes an event about any resource, with its whole note.
+    pub(crate) async fn publish_about(&self, resource: &ObjectReference, event: &TopicEvent) {
+        self.send(resource, event, &event.note).await;
+    }
+
+    async fn send(&self, resource: &ObjectReference, event: &TopicEvent, note: &str) {
         let body = Event {
             type_: if event.warning {
                 EventType::Warning
@@ -73,7 +75,7 @@ impl EventPublisher {
         };
         let recorder = self.recorder(resource, event.reason, note);
         let published = recorder.publish(&body, resource).await;
-        metrics.request("event", published.is_ok());
+        self.metrics.request("event", published.is_ok());
         if let Err(error) = published {
             tracing::debug!(
                 error = api_error::describe(&error),
@@ -162,7 +164,7 @@ mod tests {
     #[tokio::test]
     async fn an_event_that_says_something_else_is_not_counted_on_the_first() {
         let heard = Arc::new(Mutex::default());
-        let events = EventPublisher::new(server(Arc::clone(&heard)).await, "tests".into());
+        let events = EventPublisher::new(server(Arc::clone(&heard)).await, None, OperatorMetrics::new());
         let topic: Topic = serde_json::from_value(serde_json::json!({
             "apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic",
             "metadata": {"name": "orders", "namespace": "shop", "uid": "u1"}, "spec": {},
@@ -170,7 +172,7 @@ mod tests {
         .expect("a Topic");
         for note in ["35 records", "25 records", "25 records"] {
             let event = TopicEvent::warning("Refused", "Apply", note);
-            events.publish(&topic, &event, &OperatorMetrics::new()).await;
+            events.publish(&topic, &event).await;
         }
         let wanted = ["POST 35 records", "POST 25 records", "PATCH 25 records x2"];
         assert_eq!(*heard.lock(), wanted);

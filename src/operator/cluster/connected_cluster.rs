@@ -67,6 +67,10 @@ impl ConnectedCluster {
         }
     }
 
+    pub(crate) fn storage(&self) -> &Arc<ClusterStorage<KafkaClient>> {
+        self.reconciler.storage()
+    }
+
     /// The KafkaCluster as it is now.
     pub fn resource(&self) -> Arc<KafkaCluster> {
         Arc::clone(&self.resource.borrow())
@@ -74,7 +78,7 @@ impl ConnectedCluster {
 
     /// The other KafkaClusters of the same brokers whose rules hold here too.
     pub(super) fn ruling_clusters(&self) -> Vec<Arc<KafkaCluster>> {
-        let id = self.reconciler.storage().topics().cluster_id();
+        let id = self.storage().topics().cluster_id();
         id.map(|id| {
             self.watched
                 .ruling(&self.resource(), &id, &self.trusted_namespaces)
@@ -103,7 +107,7 @@ impl ConnectedCluster {
     /// Gives each topic its owner after a start: the `recorded` one, else the oldest of its `topics`.
     pub(super) fn restore(&self, recorded: &KafkaClusterStatus, topics: Vec<Arc<Topic>>) {
         for (topic, kept) in stored::all_of_cluster(recorded) {
-            self.reconciler.storage().topics().restore(&topic, kept);
+            self.storage().topics().restore(&topic, kept);
         }
         for topic in by_precedence(recorded, topics) {
             self.claim(&self.with_defaults(&topic), &owner(&*topic), |_| true);
@@ -114,7 +118,7 @@ impl ConnectedCluster {
     /// began under the former ones.
     pub(super) async fn renew_defaults(&self, topics: impl FnOnce() -> Vec<Arc<Topic>>) {
         let _alone = self.reconciling.write().await;
-        let storage = self.reconciler.storage();
+        let storage = self.storage();
         for topic in topics() {
             let us = owner(&*topic);
             storage.set_readers(
@@ -140,7 +144,7 @@ impl ConnectedCluster {
                 *known = succeeding(known, &self.with_defaults(&topic), &us);
             }
         }
-        let records = self.reconciler.storage().topics();
+        let records = self.storage().topics();
         for name in records
             .all()
             .keys()
@@ -156,7 +160,7 @@ impl ConnectedCluster {
     /// What a review of `topic` asks. A standby is up to a poll behind, so its copy follows the Topic as the request
     /// says that it is `stored`. Any pod can send a request, so nothing of it enters the memory.
     pub fn copy_for_review(&self, topic: &Topic, stored: Option<&Topic>) -> TopicCopy<KafkaClient> {
-        let storage = self.reconciler.storage();
+        let storage = self.storage();
         let mut known = Arc::unwrap_or_clone(storage.topics().get(topic.topic_name()));
         if let Some(stored) = stored.filter(|_| self.role == WorkerRole::Standby) {
             let us = owner(stored);
@@ -210,7 +214,7 @@ impl ConnectedCluster {
         value: fn(&TopicRecord) -> Option<T>,
         size: fn(&T) -> usize,
     ) -> BTreeMap<String, T> {
-        let storage = self.reconciler.storage();
+        let storage = self.storage();
         let topics = storage.topics().all().into_iter();
         let mut entries = Vec::from_iter(topics.filter_map(|(topic, record)| {
             Some((
@@ -244,7 +248,7 @@ impl ConnectedCluster {
     /// that come together the oldest has it, then the least uid. A topic that was kept for another Topic
     /// takes `spec.adopt`.
     pub fn claim(&self, topic: &Topic, us: &Owner, exists: impl Fn(&Owner) -> bool) {
-        let (name, topics) = (topic.topic_name(), self.reconciler.storage().topics());
+        let (name, topics) = (topic.topic_name(), self.storage().topics());
         let mut first_owners = self.first_owners.lock();
         if self.awaited_owner(name, us).is_some() {
             return;
@@ -284,7 +288,7 @@ impl ConnectedCluster {
     /// Returns the former owner of a topic if that Topic may still claim it: its namespace cannot be listed, or has only
     /// just been listed. `spec.adopt` takes nothing from it.
     pub(super) fn awaited_owner(&self, name: &str, us: &Owner) -> Option<Owner> {
-        let known = self.reconciler.storage().topics().get(name);
+        let known = self.storage().topics().get(name);
         let former = known
             .former_owner()
             .filter(|former| !former.has_name_of(us))?
@@ -309,7 +313,7 @@ impl ConnectedCluster {
     /// Forgets that `former` has had a topic which belongs to a Topic of another KafkaCluster. A change that is in force
     /// in part, or not verified, is still ended.
     pub(super) fn give_up(&self, topic: &str, former: &Owner) {
-        let storage = self.reconciler.storage();
+        let storage = self.storage();
         let known = storage.topics().get(topic);
         if known.last_owner().is_none_or(|owner| owner.uid != former.uid) {
             return;
@@ -322,7 +326,7 @@ impl ConnectedCluster {
     }
 
     pub(super) fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
-        let topics = self.reconciler.storage().topics();
+        let topics = self.storage().topics();
         let mut first_owners = self.first_owners.lock();
         for (name, record) in topics.all() {
             if record.owner().is_some_and(|owner| !exists(owner)) {

@@ -112,7 +112,8 @@ pub struct KafkaClusters {
 struct ClusterWorker {
     uid: Option<String>,
     resource: watch::Sender<Arc<KafkaCluster>>,
-    connection: Arc<Mutex<ConnectionState>>,
+    /// How far the worker has come; never [`TopicBackend::Engine`].
+    connection: Arc<Mutex<TopicBackend>>,
     index: Arc<KafkaTopicIndex>,
     writer: Arc<KafkaTopicWriter>,
     stop: CancellationToken,
@@ -123,28 +124,18 @@ struct ClusterWorker {
 impl ClusterWorker {
     fn connected(&self) -> Option<Arc<ConnectedCluster>> {
         match &*self.connection.lock() {
-            ConnectionState::Connected(connected) => Some(Arc::clone(connected)),
-            ConnectionState::Starting | ConnectionState::Blocked(_) => None,
+            TopicBackend::Cluster(connected) => Some(Arc::clone(connected)),
+            TopicBackend::Engine | TopicBackend::Unavailable(_) | TopicBackend::Unknown => None,
         }
     }
 }
 
-/// How far a worker has come.
-#[derive(Clone)]
-enum ConnectionState {
-    /// It connects for the first time.
-    Starting,
-    /// It cannot.
-    Blocked(NotApplied),
-    /// Its Topics are reconciled, which does not mean that the cluster answers now.
-    Connected(Arc<ConnectedCluster>),
-}
-
 /// Where the topic of a Topic is.
+#[derive(Clone)]
 pub enum TopicBackend {
     /// In the engine.
     Engine,
-    /// On this cluster.
+    /// On this cluster, which does not mean that it answers now.
     Cluster(Arc<ConnectedCluster>),
     /// On a cluster that cannot be reached for this reason.
     Unavailable(NotApplied),
@@ -157,12 +148,8 @@ impl TopicBackend {
     pub(crate) fn access(&self) -> ClusterAccess {
         match self {
             Self::Cluster(connected) => Ok(GuardedCluster {
-                storage: Arc::clone(connected.reconciler.storage()),
-                recorded_id: connected
-                    .resource()
-                    .status
-                    .as_ref()
-                    .and_then(|status| status.cluster_id.clone()),
+                storage: Arc::clone(connected.storage()),
+                recorded_id: connected.resource().recorded_id(),
             }),
             Self::Unavailable(blocked) => Err(blocked.clone()),
             Self::Engine | Self::Unknown => {
@@ -196,18 +183,14 @@ impl KafkaClusters {
         if let Some(Err(refused)) = topic.map(|topic| run.resource.borrow().check_allowed(topic)) {
             return TopicBackend::Unavailable(refused);
         }
-        match &*run.connection.lock() {
-            ConnectionState::Starting => TopicBackend::Unknown,
-            ConnectionState::Blocked(blocked) => TopicBackend::Unavailable(blocked.clone()),
-            ConnectionState::Connected(connected) => TopicBackend::Cluster(Arc::clone(connected)),
-        }
+        run.connection.lock().clone()
     }
 
     /// The clusters whose Topics are reconciled.
     pub(crate) fn connected(&self) -> Vec<(Key, Arc<ConnectedCluster>)> {
-        let routes = self.routes().into_iter();
-        routes
-            .filter_map(|route| Some((route.key, route.connected?)))
+        let handles = self.handles().into_iter();
+        handles
+            .filter_map(|handle| Some((handle.key, handle.connected?)))
             .collect()
     }
 
@@ -251,7 +234,7 @@ impl KafkaClusters {
             for (resource, event) in events {
                 // A namespace that is being deleted takes no events.
                 tracing::warn!(kind = resource.kind, name = resource.name, "{}", event.note);
-                writer.publish_about(&resource, &event).await;
+                writer.events.publish_about(&resource, &event).await;
             }
         });
     }
@@ -264,7 +247,7 @@ impl KafkaClusters {
     /// Whether every worker has connected, or knows why it cannot.
     fn has_started(&self) -> bool {
         let is_starting = |run: &ClusterWorker| {
-            !run.stop.is_cancelled() && matches!(*run.connection.lock(), ConnectionState::Starting)
+            !run.stop.is_cancelled() && matches!(*run.connection.lock(), TopicBackend::Unknown)
         };
         let clusters = self.clusters.lock();
         clusters
@@ -305,8 +288,8 @@ impl KafkaClusters {
                     edited
                 });
                 // Observe is the emergency stop: it does not wait for the end of a slow poll.
-                if let (true, ConnectionState::Connected(connected)) = (observes, &*run.connection.lock()) {
-                    connected.reconciler.storage().set_manages(false);
+                if let (true, TopicBackend::Cluster(connected)) = (observes, &*run.connection.lock()) {
+                    connected.storage().set_manages(false);
                 }
                 continue;
             }
@@ -325,7 +308,7 @@ impl KafkaClusters {
     ) -> ClusterWorker {
         let uid = cluster.metadata.uid.clone();
         let (resource, edits) = watch::channel(cluster);
-        let connection = Arc::new(Mutex::new(ConnectionState::Starting));
+        let connection = Arc::new(Mutex::new(TopicBackend::Unknown));
         let stop = CancellationToken::new();
         let writer = self.new_writer();
         let strimzi = StrimziGuard::new(&writer, &self.shared.clock);
@@ -363,7 +346,7 @@ impl KafkaClusters {
     /// Forgets what clusters know of Topics that are gone: their pending changes are not applied any more.
     pub(crate) fn forget_missing(&self, exists: impl Fn(&Owner) -> bool) {
         for run in self.clusters.lock().iter().flat_map(BTreeMap::values) {
-            if let ConnectionState::Connected(connected) = &*run.connection.lock() {
+            if let TopicBackend::Cluster(connected) = &*run.connection.lock() {
                 connected.forget_missing(&exists);
             }
         }

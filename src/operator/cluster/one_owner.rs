@@ -10,7 +10,7 @@ use tidemark_core::storage::Storage as _;
 use tidemark_kafka::TopicRecord;
 
 use super::connected_cluster::ConnectedCluster;
-use super::same_brokers::{ANSWERS_WITHIN, Route};
+use super::same_brokers::{ANSWERS_WITHIN, ClusterHandle};
 use super::{KafkaClusters, stored};
 use crate::api_server::unlisted::Unlisted;
 use crate::plan::may_succeed;
@@ -20,7 +20,7 @@ use crate::resource::topic::Topic;
 
 /// What another KafkaCluster of the same id knows of a topic that a Topic owns or has owned through it.
 struct Claimant<'a> {
-    route: &'a Route,
+    handle: &'a ClusterHandle,
     owner: Owner,
     /// The Topic, unless it is gone.
     topic: Option<Arc<Topic>>,
@@ -42,12 +42,12 @@ struct Precedence {
 }
 
 impl Precedence {
-    fn new(topic: &Topic, route: &Route) -> Self {
-        let claimed = known(route, topic.topic_name()).owner().cloned();
+    fn new(topic: &Topic, handle: &ClusterHandle) -> Self {
+        let claimed = known(handle, topic.topic_name()).owner().cloned();
         Self {
-            has_never_owned: topic_id(topic).is_none(),
-            is_untrusted: !route.is_trusted,
-            is_unclaimed: route.connected.is_some()
+            has_never_owned: topic.topic_id().is_none(),
+            is_untrusted: !handle.is_trusted,
+            is_unclaimed: handle.connected.is_some()
                 && claimed.is_none_or(|claimed| Some(claimed.uid) != topic.uid()),
             created: topic.metadata.creation_timestamp.as_ref().map(|time| time.0),
             uid: topic.uid(),
@@ -55,13 +55,9 @@ impl Precedence {
     }
 }
 
-fn topic_id(topic: &Topic) -> Option<&str> {
-    topic.status.as_ref()?.topic_id.as_deref()
-}
-
-fn known(route: &Route, topic: &str) -> Arc<TopicRecord> {
-    match (&route.connected, &route.resource.status) {
-        (Some(connected), _) => connected.reconciler.storage().topics().get(topic),
+fn known(handle: &ClusterHandle, topic: &str) -> Arc<TopicRecord> {
+    match (&handle.connected, &handle.resource.status) {
+        (Some(connected), _) => connected.storage().topics().get(topic),
         (None, Some(status)) => stored::of_cluster(status, topic).into(),
         (None, None) => Arc::default(),
     }
@@ -95,17 +91,17 @@ impl KafkaClusters {
                 owned(name.to_owned(), owner, is_forbidden),
             ));
         }
-        let routes = self.routes();
-        let ours = routes
+        let handles = self.handles();
+        let ours = handles
             .iter()
-            .find(|route| topic.cluster().as_ref() == Some(&route.key));
-        let Some(ours) = ours.filter(|_| routes.len() > 1) else {
+            .find(|handle| topic.cluster().as_ref() == Some(&handle.key));
+        let Some(ours) = ours.filter(|_| handles.len() > 1) else {
             cluster.claim(topic, &us, exists);
             return Claim::Free;
         };
         let mut our_id = None;
-        if ours.cluster_id().is_none() || !self.claimants(&routes, ours, name).is_empty() {
-            match Box::pin(cluster.reconciler.storage().observe(name)).await {
+        if ours.cluster_id().is_none() || !self.claimants(&handles, ours, name).is_empty() {
+            match Box::pin(cluster.storage().observe(name)).await {
                 Err(error) => return Claim::Refused(error.not_applied()),
                 Ok(_) if ours.cluster_id().is_none() => return Claim::Undecided,
                 Ok(found) => our_id = found.map(|found| found.id),
@@ -113,8 +109,8 @@ impl KafkaClusters {
         }
         let claimants = {
             let _alone = self.claims.lock();
-            let claimants = self.claimants(&routes, ours, name);
-            if let Some(refused) = conflict(topic, (ours, our_id.as_deref()), &claimants) {
+            let claimants = self.claimants(&handles, ours, name);
+            if let Some(refused) = conflict(topic, ours, our_id.as_deref(), &claimants) {
                 cluster.give_up(name, &us);
                 return Claim::Refused(refused);
             }
@@ -124,18 +120,17 @@ impl KafkaClusters {
         let mut former_owners = Vec::new();
         for claimant in claimants {
             let ids = (our_id.as_deref(), claimant.topic_id.as_deref());
-            if !ours.shares_topic_with(claimant.route, ids) {
+            if !ours.shares_topic_with(claimant.handle, ids) {
                 continue;
             }
             match &claimant.topic {
-                Some(theirs) if Precedence::new(topic, ours) < Precedence::new(theirs, claimant.route) => {
+                Some(theirs) if Precedence::new(topic, ours) < Precedence::new(theirs, claimant.handle) => {
                     former_owners.push(claimant.owner);
                 }
                 Some(_) => {}
                 None => {
-                    if topic_id(topic).is_none() {
+                    if topic.topic_id().is_none() {
                         cluster
-                            .reconciler
                             .storage()
                             .topics()
                             .inherit_min_age(name, claimant.min_age_ms);
@@ -152,38 +147,43 @@ impl KafkaClusters {
 
     /// Why [`Self::claim`] would refuse a Topic. Nothing is changed.
     pub(crate) async fn conflict(&self, topic: &Topic) -> Option<NotApplied> {
-        let (routes, name) = (self.routes(), topic.topic_name());
-        let ours = routes
+        let (handles, name) = (self.handles(), topic.topic_name());
+        let ours = handles
             .iter()
-            .find(|route| topic.cluster().as_ref() == Some(&route.key))?;
-        let claimants = self.claimants(&routes, ours, name);
+            .find(|handle| topic.cluster().as_ref() == Some(&handle.key))?;
+        let claimants = self.claimants(&handles, ours, name);
         claimants.first()?;
-        conflict(topic, (ours, ours.topic_id(name).await.as_deref()), &claimants)
+        conflict(topic, ours, ours.topic_id(name).await.as_deref(), &claimants)
     }
 
     /// The Topic, as `namespace/name`, that has had a topic of `cluster` through another KafkaCluster, and has left it there.
     pub(crate) fn kept_elsewhere(&self, cluster: &Key, topic: &str) -> Option<String> {
-        let routes = self.routes();
-        let ours = routes.iter().find(|route| route.key == *cluster)?;
+        let handles = self.handles();
+        let ours = handles.iter().find(|handle| handle.key == *cluster)?;
         let our_id = known(ours, topic).remembered().declared_topic_id.clone();
         let claimant = self
-            .claimants(&routes, ours, topic)
+            .claimants(&handles, ours, topic)
             .into_iter()
             .find(|claimant| {
                 let ids = (claimant.topic_id.as_deref(), our_id.as_deref());
-                claimant.topic.is_none() && claimant.route.shares_topic_with(ours, ids)
+                claimant.topic.is_none() && claimant.handle.shares_topic_with(ours, ids)
             })?;
         Some(claimant.owner.qualified_name())
     }
 
-    fn claimants<'a>(&self, routes: &'a [Route], ours: &Route, name: &str) -> Vec<Claimant<'a>> {
+    fn claimants<'a>(
+        &self,
+        handles: &'a [ClusterHandle],
+        ours: &ClusterHandle,
+        name: &str,
+    ) -> Vec<Claimant<'a>> {
         let id = ours.cluster_id();
-        let others = routes
+        let others = handles
             .iter()
-            .filter(|route| route.key != ours.key && id.is_some() && route.cluster_id() == id);
-        let claimant = |route: &'a Route| {
-            let known = known(route, name);
-            let is_released = route.connected.is_some() && known.owner().is_none();
+            .filter(|handle| handle.key != ours.key && id.is_some() && handle.cluster_id() == id);
+        let claimant = |handle: &'a ClusterHandle| {
+            let known = known(handle, name);
+            let is_released = handle.connected.is_some() && known.owner().is_none();
             let min_age_ms = known.last_min_age_ms();
             let owner = known.last_owner()?.clone();
             let topic = self
@@ -192,13 +192,13 @@ impl KafkaClusters {
                 .topic(&owner.namespace, &owner.name)
                 .filter(|topic| {
                     !is_released
-                        && topic.cluster().as_ref() == Some(&route.key)
+                        && topic.cluster().as_ref() == Some(&handle.key)
                         && topic.topic_name() == name
-                        && route.resource.check_allowed(topic).is_ok()
+                        && handle.resource.check_allowed(topic).is_ok()
                 });
-            let in_status = topic.as_deref().and_then(topic_id).map(str::to_owned);
+            let in_status = topic.as_deref().and_then(Topic::topic_id).map(str::to_owned);
             Some(Claimant {
-                route,
+                handle,
                 is_forbidden: self.shared.watched.is_forbidden(&owner),
                 owner,
                 topic,
@@ -211,33 +211,34 @@ impl KafkaClusters {
     }
 }
 
-/// Why `topic` does not get the topic that has this id on its own route.
+/// Why `topic` does not get the topic that has this id on its own KafkaCluster.
 fn conflict(
     topic: &Topic,
-    (ours, our_id): (&Route, Option<&str>),
+    ours: &ClusterHandle,
+    our_id: Option<&str>,
     claimants: &[Claimant<'_>],
 ) -> Option<NotApplied> {
     let (us, name) = (owner(topic), topic.topic_name().to_owned());
     let claimant = claimants.iter().find(|claimant| {
         let has_right = match &claimant.topic {
-            Some(theirs) => Precedence::new(theirs, claimant.route) < Precedence::new(topic, ours),
+            Some(theirs) => Precedence::new(theirs, claimant.handle) < Precedence::new(topic, ours),
             None if claimant.is_forbidden => true,
             None => {
-                our_id.is_some() && !may_succeed(topic, &us, &claimant.owner) && topic_id(topic).is_none()
+                our_id.is_some() && !may_succeed(topic, &us, &claimant.owner) && topic.topic_id().is_none()
             }
         };
         has_right
             && claimant
-                .route
+                .handle
                 .shares_topic_with(ours, (claimant.topic_id.as_deref(), our_id))
     })?;
     let owner = claimant.owner.clone();
     // Who only claims an id learns no names by it.
-    let may_know = ours.is_trusted || ours.key.0 == claimant.route.key.0;
+    let may_know = ours.is_trusted || ours.key.0 == claimant.handle.key.0;
     let message = match (claimant.topic.is_some() || claimant.is_forbidden, may_know) {
         (true, true) => format!(
             "KafkaCluster {} leads to the same brokers, and {}",
-            claimant.route.resource.qualified_name(),
+            claimant.handle.resource.qualified_name(),
             owned(name, owner, claimant.is_forbidden)
         ),
         (false, true) => SpecRejection::Retained { name, owner }.to_string(),
@@ -267,7 +268,7 @@ fn owned(name: String, owner: Owner, is_forbidden: bool) -> String {
 impl Claimant<'_> {
     /// Ends what is left of a Topic that is gone. A pending deletion that cannot be ended now is ended when it is due.
     async fn forget(&self, topic: &str) {
-        let Some(connected) = &self.route.connected else {
+        let Some(connected) = &self.handle.connected else {
             return;
         };
         if self.is_deletion_pending {
@@ -276,7 +277,7 @@ impl Claimant<'_> {
                 policy: Some(DeletionPolicy::Retain),
                 ..DeleteTopic::default()
             };
-            let released = Box::pin(connected.reconciler.storage().delete(topic, &request));
+            let released = Box::pin(connected.storage().delete(topic, &request));
             if !matches!(tokio::time::timeout(ANSWERS_WITHIN, released).await, Ok(Ok(_))) {
                 return tracing::warn!(topic, "cannot end the pending deletion of another KafkaCluster");
             }

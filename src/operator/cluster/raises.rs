@@ -13,27 +13,25 @@ use super::{Shared, discovery, stored};
 use crate::backend::kafka::KafkaStorage;
 use crate::resource::conditions::READY;
 use crate::resource::kafka_cluster::KafkaCluster;
-use crate::resource::owner;
 use crate::resource::topic::Topic;
+use crate::resource::{key, owner};
 use crate::strimzi::guards::Guards;
 
 /// Returns whether `cluster` is managed, and the statuses show that `topic` owns its topic there.
 pub(crate) fn is_managed_on(topic: &Topic, cluster: &KafkaCluster) -> bool {
-    let ours = owner(cluster);
     let status = cluster.status.as_ref();
     manages(cluster)
-        && topic.cluster() == Some((ours.namespace, ours.name))
+        && topic.cluster() == Some(key(cluster))
         && cluster.check_allowed(topic).is_ok()
         && topic
             .condition(READY)
             .is_some_and(|ready| ready.reason != Reason::Conflict)
-        && status
-            .and_then(|status| {
-                stored::of_cluster(status, topic.topic_name())
-                    .former_owner()
-                    .cloned()
-            })
-            .is_some_and(|recorded| recorded.has_name_of(&owner(topic)))
+        && status.is_some_and(|status| {
+            let recorded = stored::of_cluster(status, topic.topic_name());
+            recorded
+                .former_owner()
+                .is_some_and(|former| former.has_name_of(&owner(topic)))
+        })
 }
 
 /// Returns a storage in which these `topics` own their topics. It stores nothing, and nothing polls it.
@@ -49,7 +47,7 @@ pub(crate) async fn connect(
     let kafka = discovery::read_kafka(shared, guards, cluster).await;
     let found = discovery::resolve(shared, cluster, kafka.as_ref()).await?;
     let client = KafkaClient::new(connector(&found.cluster.spec, &found.secrets)?);
-    let records = TopicRecords::in_memory(found.cluster.status.and_then(|status| status.cluster_id));
+    let records = TopicRecords::in_memory(found.cluster.recorded_id());
     for topic in topics {
         records.restore(topic.topic_name(), stored::for_raises(topic, owner(*topic)));
     }

@@ -7,19 +7,17 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use kube::Resource;
 use kube::api::{Api, ObjectMeta, Patch};
-use kube::{Client, Resource};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tidemark_core::contract::Owner;
-use tidemark_kafka::Leadership;
 use tidemark_kafka::{DurableTopics, NotDurable, TopicRecord};
 use tokio::sync::Semaphore;
 
 use super::status_writer::StatusWriter;
-use super::{pending_deletions, stored};
+use super::{Shared, pending_deletions, stored};
 use crate::api_error;
-use crate::metrics::OperatorMetrics;
 use crate::resource::bounded::{Bounded, Readable};
 use crate::resource::kafka_cluster::KafkaCluster;
 use crate::resource::patch_params;
@@ -68,26 +66,16 @@ fn version(metadata: &ObjectMeta) -> Option<u128> {
 
 /// The statuses of one KafkaCluster and its Topics.
 pub(super) struct StatusRecords {
-    /// A client of the API server.
-    pub client: Client,
+    pub shared: Shared,
     /// The KafkaCluster.
     pub cluster: Owner,
-    /// Where requests are counted.
-    pub metrics: OperatorMetrics,
-    /// A former leader must not overwrite what its successor has stored.
-    pub leadership: Leadership,
     /// It has the pending deletions, whose Topics are gone.
     pub status: Arc<StatusWriter>,
-    pub writes: Arc<RecordWrites>,
 }
 
 impl std::fmt::Debug for StatusRecords {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(
-            formatter,
-            "StatusRecords({}/{})",
-            self.cluster.namespace, self.cluster.name
-        )
+        write!(formatter, "StatusRecords({})", self.cluster.qualified_name())
     }
 }
 
@@ -100,8 +88,9 @@ impl StatusRecords {
             + std::fmt::Debug
             + Readable,
     {
-        let _permit = self.writes.permits.acquire().await;
-        if self.leadership.held_until().is_none() {
+        let _permit = self.shared.record_writes.permits.acquire().await;
+        // A former leader must not overwrite what its successor has stored.
+        if self.shared.leadership.held_until().is_none() {
             return Err(NotDurable("this process no longer holds the lease".to_owned()));
         }
         let mut patch = vec![json!({"op": "test", "path": "/metadata/uid", "value": resource.uid})];
@@ -111,16 +100,16 @@ impl StatusRecords {
             ),
         );
         let patch = serde_json::from_value(patch.into()).map_err(|error| NotDurable(error.to_string()))?;
-        let api: Api<Bounded<K>> = Api::namespaced(self.client.clone(), &resource.namespace);
+        let api: Api<Bounded<K>> = Api::namespaced(self.shared.client.clone(), &resource.namespace);
         let parameters = patch_params();
         let patched = api
             .patch_status(&resource.name, &parameters, &Patch::Json::<()>(patch))
             .await;
-        self.metrics.request("record", patched.is_ok());
+        self.shared.metrics.request("record", patched.is_ok());
         match patched {
             Ok(patched) => {
                 let written = version(patched.meta()).map(|version| (resource.uid.clone(), version));
-                self.writes.versions.lock().extend(written);
+                self.shared.record_writes.versions.lock().extend(written);
                 Ok(true)
             }
             Err(kube::Error::Api(answer)) if answer.code == 404 => Ok(false),

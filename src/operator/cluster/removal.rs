@@ -210,17 +210,16 @@ impl Remaining {
     fn why_it_stays(self, cluster: &KafkaCluster) -> Option<NotApplied> {
         let mut causes: Vec<(Reason, String)> = Vec::new();
         if let Some((_, reason)) = self.denied.first() {
-            let names: Vec<_> = self
+            let names = self
                 .denied
                 .iter()
-                .map(|(name, reason)| format!("{name} ({reason})"))
-                .collect();
+                .map(|(name, reason)| format!("{name} ({reason})"));
             causes.push((
                 *reason,
                 format!(
                     "the deletion of KafkaTopic {} is denied: wait if a reader is behind, or annotate it with \
                  {MANAGED_ANNOTATION}: \"false\" to keep its topic, or with {ACCEPT_LOSS_ANNOTATION}: \"{}\"",
-                    first_of(names.iter().cloned(), MAX_NAMED),
+                    first_of(names, MAX_NAMED),
                     AcceptedLoss::of_deletion()
                 ),
             ));

@@ -55,7 +55,7 @@ impl WatchedResources {
         let mut others = self.clusters.lock().clone();
         others.retain(|other| {
             other.metadata.uid != cluster.metadata.uid
-                && recorded_id(other).as_deref() == Some(id)
+                && other.recorded_id().as_deref() == Some(id)
                 && (other.metadata.namespace == cluster.metadata.namespace || is_trusted(other, trusted))
         });
         others.sort_by_cached_key(|other| other.qualified_name());
@@ -63,29 +63,25 @@ impl WatchedResources {
     }
 }
 
-fn recorded_id(cluster: &KafkaCluster) -> Option<String> {
-    cluster.status.as_ref()?.cluster_id.clone()
-}
-
 fn is_trusted(cluster: &KafkaCluster, trusted: &[String]) -> bool {
     let namespace = cluster.metadata.namespace.as_ref();
     namespace.is_some_and(|namespace| trusted.contains(namespace))
 }
 
-/// A KafkaCluster as one way to some brokers.
-pub(super) struct Route {
+/// A KafkaCluster with its connection. Several may lead to the same brokers.
+pub(super) struct ClusterHandle {
     pub key: Key,
     pub resource: Arc<KafkaCluster>,
     pub connected: Option<Arc<ConnectedCluster>>,
     pub is_trusted: bool,
 }
 
-impl Route {
+impl ClusterHandle {
     /// `None` until its brokers have answered once.
     pub fn cluster_id(&self) -> Option<String> {
         let connected = self.connected.as_ref();
-        let id = connected.and_then(|connected| connected.reconciler.storage().topics().cluster_id());
-        id.or_else(|| recorded_id(&self.resource))
+        let id = connected.and_then(|connected| connected.storage().topics().cluster_id());
+        id.or_else(|| self.resource.recorded_id())
     }
 
     /// Whether its topic is the one of the same name on `other`, whose brokers have the same id. `topic_ids` are
@@ -100,7 +96,7 @@ impl Route {
 
     /// The id of a topic, if it exists and the brokers answer.
     pub async fn topic_id(&self, topic: &str) -> Option<String> {
-        let observed = self.connected.as_ref()?.reconciler.storage().observe(topic);
+        let observed = self.connected.as_ref()?.storage().observe(topic);
         let found = tokio::time::timeout(ANSWERS_WITHIN, Box::pin(observed)).await;
         Some(found.ok()?.ok()??.id)
     }
@@ -118,22 +114,22 @@ pub enum Declaration {
 
 impl KafkaClusters {
     /// Every KafkaCluster that is not gone.
-    pub(super) fn routes(&self) -> Vec<Route> {
+    pub(super) fn handles(&self) -> Vec<ClusterHandle> {
         let clusters = self.clusters.lock();
         let present = clusters
             .iter()
             .flatten()
             .filter(|(_, run)| !run.stop.is_cancelled());
-        let routes = present.map(|(key, run)| {
+        let handles = present.map(|(key, run)| {
             let resource = Arc::clone(&run.resource.borrow());
-            Route {
+            ClusterHandle {
                 key: key.clone(),
                 is_trusted: is_trusted(&resource, &self.shared.trusted_namespaces),
                 connected: run.connected(),
                 resource,
             }
         });
-        routes.collect()
+        handles.collect()
     }
 
     /// Whether `topic` declares the topic of its name on `cluster`, or on the engine, which a Topic of `namespace` deletes.
@@ -149,17 +145,17 @@ impl KafkaClusters {
             true => Declaration::Possible(why),
             false => Declaration::Other,
         };
-        let routes = self.routes();
-        let route = |key: &Key| routes.iter().find(|route| route.key == *key);
-        let with_id = |key: &Key| route(key).and_then(|route| Some((route, route.cluster_id()?)));
-        if let Some(Err(refused)) = route(&theirs).map(|route| route.resource.check_allowed(topic)) {
+        let handles = self.handles();
+        let handle = |key: &Key| handles.iter().find(|handle| handle.key == *key);
+        let with_id = |key: &Key| handle(key).and_then(|handle| Some((handle, handle.cluster_id()?)));
+        if let Some(Err(refused)) = handle(&theirs).map(|handle| handle.resource.check_allowed(topic)) {
             // It may be the revert of the deleted one, with a mistake.
             return possible(is_neighbour && theirs == *ours, refused.message);
         }
         if theirs == *ours {
             return Declaration::Same;
         }
-        let (Some((our_route, our_id)), Some((their_route, their_id))) = (with_id(ours), with_id(&theirs))
+        let (Some((our_handle, our_id)), Some((their_handle, their_id))) = (with_id(ours), with_id(&theirs))
         else {
             let (namespace, name) = &theirs;
             return possible(
@@ -173,8 +169,8 @@ impl KafkaClusters {
             return Declaration::Other;
         }
         let name = topic.topic_name();
-        let (their_topic, our_topic) = tokio::join!(their_route.topic_id(name), our_route.topic_id(name));
-        match their_route.shares_topic_with(our_route, (their_topic.as_deref(), our_topic.as_deref())) {
+        let (their_topic, our_topic) = tokio::join!(their_handle.topic_id(name), our_handle.topic_id(name));
+        match their_handle.shares_topic_with(our_handle, (their_topic.as_deref(), our_topic.as_deref())) {
             true => Declaration::Same,
             false => possible(
                 is_neighbour && their_topic.is_none(),

@@ -29,7 +29,7 @@ use super::records::StatusRecords;
 use super::removal::{self, ClusterFinalizer};
 use super::status::{Guarding, status};
 use super::status_writer::StatusWriter;
-use super::{ConnectionState, Shared, TopicBackend, WorkerRole, guarding};
+use super::{Shared, TopicBackend, WorkerRole, guarding};
 use crate::api_error;
 use crate::api_server::unlisted::Unlisted;
 use crate::backend::kafka::KafkaStorage;
@@ -56,7 +56,7 @@ pub struct Worker {
     key: Key,
     resource: watch::Receiver<Arc<KafkaCluster>>,
     guards: watch::Receiver<Option<Arc<Guards>>>,
-    connection: Arc<Mutex<ConnectionState>>,
+    connection: Arc<Mutex<TopicBackend>>,
     /// The Topics of all clusters.
     topics: Vec<Store<Topic>>,
     secrets: SecretData,
@@ -92,7 +92,7 @@ impl Worker {
         key: Key,
         resource: watch::Receiver<Arc<KafkaCluster>>,
         guards: watch::Receiver<Option<Arc<Guards>>>,
-        connection: Arc<Mutex<ConnectionState>>,
+        connection: Arc<Mutex<TopicBackend>>,
         strimzi: StrimziGuard,
         topics: Vec<Store<Topic>>,
     ) -> Self {
@@ -213,10 +213,10 @@ impl Worker {
             self.strimzi.unapplied.hold_unsafe(guarded, &access).await;
         }
         let connected = connected?;
-        let storage = connected.reconciler.storage();
+        let storage = connected.storage();
         self.configure(cluster, guarded, storage).await;
         let polled = storage.poll().await.map_err(|error| error.not_applied());
-        self.set_connection(ConnectionState::Connected(connected));
+        self.set_connection(TopicBackend::Cluster(connected));
         attempt.and(polled)
     }
 
@@ -235,14 +235,14 @@ impl Worker {
             &cluster.status.clone().unwrap_or_default(),
             self.own_topics(cluster),
         );
-        let storage = connected.reconciler.storage();
+        let storage = connected.storage();
         // Never in the place of the leader's, which begins before this worker ends.
         if self.shared.storages.get(&self.name()).is_none() {
             self.shared.storages.insert(&self.name(), storage, stop);
         }
         // A cluster that does not answer must not keep the process from being ready.
         storage.set_manages(manages(cluster));
-        self.set_connection(ConnectionState::Connected(Arc::clone(&connected)));
+        self.set_connection(TopicBackend::Cluster(Arc::clone(&connected)));
         self.configure(cluster, guarded, storage).await;
         if let Err(error) = storage.refresh().await {
             tracing::debug!(cluster = self.name(), %error, "a standby cannot poll the cluster");
@@ -257,7 +257,7 @@ impl Worker {
         self.connected.clone().ok_or_else(|| {
             let blocked = attempt.clone().err();
             let blocked = blocked.unwrap_or_else(|| NotApplied::new(Reason::Progressing, ""));
-            self.set_connection(ConnectionState::Blocked(blocked.clone()));
+            self.set_connection(TopicBackend::Unavailable(blocked.clone()));
             blocked
         })
     }
@@ -391,11 +391,11 @@ impl Worker {
     }
 
     /// Has every Topic of the cluster reconciled if this is another state than before.
-    fn set_connection(&self, connection: ConnectionState) {
+    fn set_connection(&self, connection: TopicBackend) {
         let before = std::mem::replace(&mut *self.connection.lock(), connection.clone());
         let same = match (before, connection) {
-            (ConnectionState::Blocked(before), ConnectionState::Blocked(now)) => before == now,
-            (ConnectionState::Connected(_), ConnectionState::Connected(_)) => true,
+            (TopicBackend::Unavailable(before), TopicBackend::Unavailable(now)) => before == now,
+            (TopicBackend::Cluster(_), TopicBackend::Cluster(_)) => true,
             _ => false,
         };
         if !same {
@@ -429,17 +429,11 @@ impl Worker {
                     cluster = self.name(),
                     "connection settings or credentials changed"
                 );
-                connected.reconciler.storage().client().reconnect(connector);
+                connected.storage().client().reconnect(connector);
             }
             None => {
-                let id = resolved
-                    .status
-                    .as_ref()
-                    .and_then(|status| status.cluster_id.clone());
-                self.connected = Some(
-                    self.start_storage(cluster, id, KafkaClient::new(connector), stop)
-                        .await,
-                );
+                let (id, client) = (resolved.recorded_id(), KafkaClient::new(connector));
+                self.connected = Some(self.start_storage(cluster, id, client, stop).await);
             }
         }
         self.secrets = secrets;
@@ -462,12 +456,9 @@ impl Worker {
             return Arc::new(ConnectedCluster::new(storage, resource, &self.shared));
         }
         let records = StatusRecords {
-            client: self.shared.client.clone(),
+            shared: self.shared.clone(),
             cluster: owner(cluster),
-            metrics: self.shared.metrics.clone(),
-            leadership: self.shared.leadership.clone(),
             status: Arc::clone(&self.status),
-            writes: Arc::clone(&self.shared.record_writes),
         };
         let topics = TopicRecords::new(Box::new(records), known);
         let metrics = ClusterMetrics::new(&self.name(), client.traffic());
@@ -480,11 +471,11 @@ impl Worker {
         connected.restore(&self.status.get().await, self.own_topics(cluster));
         self.shared
             .storages
-            .insert(&self.name(), connected.reconciler.storage(), stop);
-        let (lowering, until) = (Arc::clone(connected.reconciler.storage()), stop.clone());
+            .insert(&self.name(), connected.storage(), stop);
+        let (lowering, until) = (Arc::clone(connected.storage()), stop.clone());
         let lowering = tokio::spawn(async move { lowering.run_lowerings(until).await });
         self.lowering = Some(AbortOnDropHandle::new(lowering));
-        if let Ok(mut events) = connected.reconciler.storage().watch().await {
+        if let Ok(mut events) = connected.storage().watch().await {
             let (key, sender, stop) = (self.key.clone(), self.shared.events.clone(), stop.clone());
             let index = Arc::clone(&self.strimzi.index);
             tokio::spawn(async move {
@@ -518,9 +509,10 @@ impl Worker {
         guarding: Option<Guarding>,
         stays: Option<NotApplied>,
     ) {
-        let interval = self.connected.as_ref().map_or(Ok(0), |connected| {
-            connected.reconciler.storage().check_interval_ms()
-        });
+        let interval = self
+            .connected
+            .as_ref()
+            .map_or(Ok(0), |connected| connected.storage().check_interval_ms());
         let interval = interval.map_err(|error| {
             format!("the check interval of the brokers cannot be read, and 5 minutes are assumed: {error}")
         });

@@ -94,7 +94,7 @@ pub fn routes(settings: &ClusterSettings, has_engine: bool) -> Router {
     let find = move |parameters: &HashMap<String, String>| {
         let parameter = |name| parameters.get(name).cloned().unwrap_or_default();
         match lookup.cluster(&(parameter("namespace"), parameter("name"))) {
-            TopicBackend::Cluster(cluster) => Ok(Arc::clone(cluster.reconciler.storage())),
+            TopicBackend::Cluster(cluster) => Ok(Arc::clone(cluster.storage())),
             TopicBackend::Unavailable(blocked) => Err(StorageError::ClusterUnreachable(blocked.message)),
             TopicBackend::Engine | TopicBackend::Unknown => {
                 Err(StorageError::ClusterUnreachable(CONNECTING.to_owned()))
@@ -110,15 +110,7 @@ pub fn routes(settings: &ClusterSettings, has_engine: bool) -> Router {
 fn indexed(lookup: &ClusterLookup, cluster: &KafkaCluster) -> IndexedCluster {
     let key = crate::resource::key(cluster);
     let (topics, problem) = match lookup.cluster(&key) {
-        TopicBackend::Cluster(served) => (
-            served
-                .reconciler
-                .storage()
-                .declared_topics()
-                .into_keys()
-                .collect(),
-            None,
-        ),
+        TopicBackend::Cluster(served) => (served.storage().declared_topics().into_keys().collect(), None),
         TopicBackend::Unavailable(blocked) => (Vec::new(), Some(blocked.message)),
         TopicBackend::Engine | TopicBackend::Unknown => (Vec::new(), Some(CONNECTING.to_owned())),
     };

@@ -43,10 +43,7 @@ impl Effects {
                 .topic()
                 .is_some_and(|found| found.pending.is_none())
             && topic.is_edited()
-            && topic
-                .status
-                .as_ref()
-                .is_some_and(|status| status.topic_id.is_some())
+            && topic.topic_id().is_some()
     }
 
     /// Returns whether the source can let a deleted Topic go, which then needs no status.

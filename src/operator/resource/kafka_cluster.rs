@@ -357,6 +357,11 @@ pub struct PendingDeletion {
 }
 
 impl KafkaCluster {
+    /// The id of its brokers, according to the status.
+    pub(crate) fn recorded_id(&self) -> Option<String> {
+        self.status.as_ref()?.cluster_id.clone()
+    }
+
     /// What `spec.rules` and `spec.readers` give a topic.
     pub fn defaults_for(&self, topic: &str) -> TopicDefaults {
         TopicDefaults::for_topic(&self.spec.rules, self.spec.readers.as_ref(), topic)

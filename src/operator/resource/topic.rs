@@ -345,6 +345,11 @@ impl Topic {
         self
     }
 
+    /// The id of the topic that it has had, according to the status.
+    pub(crate) fn topic_id(&self) -> Option<&str> {
+        self.status.as_ref()?.topic_id.as_deref()
+    }
+
     /// The condition of this type, if the status has it.
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.status.as_ref()?.condition(kind)

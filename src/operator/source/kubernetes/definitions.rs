@@ -7,7 +7,6 @@ use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
-use kube::runtime::events::Reporter;
 use kube::{Client, CustomResourceExt as _, Resource as _};
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -230,21 +229,15 @@ fn describe(missing: &[String]) -> String {
 
 /// Counts every Topic as not ready, which raises the alert, and says why in events.
 async fn report(client: &Client, settings: &ClusterSettings, message: &str) {
-    let reporter = Reporter {
-        controller: crate::resource::MANAGER.to_owned(),
-        instance: Some(settings.identity.clone()),
-    };
-    let publisher = EventPublisher::new(client.clone(), reporter);
+    let instance = Some(settings.identity.clone());
+    let publisher = EventPublisher::new(client.clone(), instance, settings.metrics.clone());
     let event = TopicEvent::warning(Reason::OutdatedCrds.as_str(), "Reconcile", message);
     let mut names = Vec::new();
     for api in settings.apis::<Topic>(client) {
         let listed = api.list_metadata(&settings.listed()).await;
         let topics = listed.map(|listed| listed.items).unwrap_or_default();
         for topic in topics.iter().take(MAX_REPORTED_TOPICS) {
-            let reference = topic.object_ref(&());
-            publisher
-                .publish_about(&reference, &event, &event.note, &settings.metrics)
-                .await;
+            publisher.publish_about(&topic.object_ref(&()), &event).await;
         }
         names.extend(topics.into_iter().map(|topic| topic.metadata));
     }

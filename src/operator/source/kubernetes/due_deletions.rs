@@ -28,7 +28,7 @@ pub(super) async fn keep_deleting<S: Backend>(context: &Context<S>) {
         let clusters = context.clusters.connected();
         let mut of_clusters = Vec::new();
         for (key, cluster) in &clusters {
-            let storage = &**cluster.reconciler.storage();
+            let storage = &**cluster.storage();
             of_clusters.push(delete_on(
                 context,
                 storage,
@@ -58,10 +58,7 @@ async fn delete_on<S: Backend, T: Backend>(
         }
         let cluster = cluster.map(|(_, cluster)| cluster.resource().object_ref(&()));
         for resource in [deleted_topic(owner)].into_iter().chain(cluster) {
-            context
-                .events
-                .publish_about(&resource, &event, &event.note, &context.metrics)
-                .await;
+            context.events.publish_about(&resource, &event).await;
         }
     }
 }

@@ -25,17 +25,19 @@ pub(super) fn wake_blocked<S>(context: &Context<S>, store: &Store<Topic>) {
 }
 
 /// Reconciles the Topics that events of the engine name; all of them after a reconnection, and while the
-/// engine does not answer. The `stores` must be ready, or the events of the engine's start would find no Topic.
-pub(super) async fn listen<S: Backend>(context: Arc<Context<S>>, stores: Vec<Store<Topic>>) {
+/// engine does not answer. The stores must be ready, or the events of the engine's start would find no Topic.
+pub(super) async fn listen<S: Backend>(context: &Context<S>) {
     let mut lost = Instant::now();
     let mut wake_at = lost + RESTARTS_WITHIN;
     loop {
         match context.reconciler.storage().watch_unreported().await {
             Ok(mut events) => {
-                wake(&context, all(&stores), |topic| topic.spec.cluster_ref.is_none());
+                wake(context, all(context.stores()), |topic| {
+                    topic.spec.cluster_ref.is_none()
+                });
                 while let Some(Ok(event)) = events.next().await {
                     context.metrics.engine_events.inc();
-                    handle(&context, &stores, None, &event).await;
+                    handle(context, None, &event).await;
                 }
                 lost = Instant::now();
                 wake_at = lost + RESTARTS_WITHIN;
@@ -44,7 +46,9 @@ pub(super) async fn listen<S: Backend>(context: Arc<Context<S>>, stores: Vec<Sto
             // until the next resync.
             Err(error) if Instant::now() >= wake_at => {
                 tracing::warn!(%error, "engine is unreachable");
-                wake(&context, all(&stores), |topic| topic.spec.cluster_ref.is_none());
+                wake(context, all(context.stores()), |topic| {
+                    topic.spec.cluster_ref.is_none()
+                });
                 wake_at = Instant::now() + Duration::from_secs(30);
             }
             Err(_) => {}
@@ -56,22 +60,17 @@ pub(super) async fn listen<S: Backend>(context: Arc<Context<S>>, stores: Vec<Sto
 
 /// Reconciles the Topics that events of Kafka clusters name.
 pub(super) async fn listen_to_clusters<S: Backend>(
-    context: Arc<Context<S>>,
-    stores: Vec<Store<Topic>>,
+    context: &Context<S>,
     mut events: UnboundedReceiver<ClusterEvent>,
 ) {
     while let Some((cluster, event)) = events.next().await {
-        handle(&context, &stores, Some(&cluster), &event).await;
+        handle(context, Some(&cluster), &event).await;
     }
 }
 
 /// Handles an event of the engine, or of this cluster.
-async fn handle<S: Backend>(
-    context: &Context<S>,
-    stores: &[Store<Topic>],
-    cluster: Option<&Key>,
-    event: &EngineEvent,
-) {
+async fn handle<S: Backend>(context: &Context<S>, cluster: Option<&Key>, event: &EngineEvent) {
+    let stores = context.stores();
     let is_there = |topic: &Topic| topic.cluster().as_ref() == cluster;
     let named = match event.topic.as_str() {
         "" => all(stores),
@@ -92,7 +91,7 @@ async fn handle<S: Backend>(
         }
     };
     if let Some(topic) = owned {
-        context.events.publish(&topic, &reported, &context.metrics).await;
+        context.events.publish(&topic, &reported).await;
     }
 }
 

@@ -31,7 +31,6 @@ use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _, future, stream};
 use kube::Client;
 use kube::api::Api;
-use kube::runtime::events::Reporter;
 use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::runtime::utils::{Predicate, PredicateConfig};
 use kube::runtime::{WatchStreamExt as _, predicates, watcher};
@@ -65,9 +64,9 @@ use crate::events::TopicEvent;
 use crate::metrics::{OperatorMetrics, RunningReconciliation};
 use crate::reconcile::{Finalizer, Next, Reconciler, Reconciliation};
 use crate::resource::bounded::Bounded;
+use crate::resource::owner;
 use crate::resource::status::TopicStatus;
 use crate::resource::topic::{DeletionPolicy, FINALIZER, Topic};
-use crate::resource::{MANAGER, owner};
 use crate::status::throttle::{STATS_INTERVAL, StatsWrites};
 
 /// What every reconciliation shares.
@@ -105,12 +104,9 @@ impl<S: Backend> Context<S> {
         stop: CancellationToken,
     ) -> Self {
         let (client, clock) = (shared.client.clone(), Arc::clone(&shared.clock));
-        let reporter = Reporter {
-            controller: MANAGER.to_owned(),
-            instance: Some(settings.identity.clone()),
-        };
+        let instance = Some(settings.identity.clone());
         Self {
-            events: EventPublisher::new(client.clone(), reporter),
+            events: EventPublisher::new(client.clone(), instance, settings.metrics.clone()),
             reconciler: Reconciler::new(storage, Arc::clone(&clock)),
             clock,
             queue: Mutex::new(WorkQueue::new(settings.concurrency.into())),
@@ -158,7 +154,7 @@ impl<S> Context<S> {
         let Some(status) = &reconciliation.status else {
             return;
         };
-        let topics = self.topics.get().into_iter().flatten().map(Store::len).sum();
+        let topics = self.stores().iter().map(Store::len).sum();
         let before = topic.status.as_ref();
         if let Some(wait) = self
             .stats_writes
@@ -179,7 +175,11 @@ impl<S> Context<S> {
     }
 
     fn watched(&self, reference: &ObjectRef<Topic>) -> Option<Arc<Topic>> {
-        topic_index::find(reference, self.topics.get()?)
+        topic_index::find(reference, self.stores())
+    }
+
+    fn stores(&self) -> &[Store<Topic>] {
+        self.topics.get().map(Vec::as_slice).unwrap_or_default()
     }
 }
 
@@ -198,7 +198,7 @@ async fn lead<S: Backend>(
         events,
         ..settings.shared(&client, clock, WorkerRole::Leader)
     };
-    let context = Arc::new(Context::new(storage, shared, &settings, wake, stop.clone()));
+    let context = Arc::new(Context::new(storage, shared, &settings, wake, stop));
     let watches = Watches {
         client: &client,
         settings: &settings,
@@ -214,15 +214,15 @@ async fn lead<S: Backend>(
         future::join_all(stores.iter().map(Store::wait_until_ready)).await;
         settings.readiness.set_ready(true);
         future::join5(
-            listen(Arc::clone(&context), stores.clone()),
+            listen(&context),
             orphans::release_after_deletions(&context),
             due_deletions::keep_deleting(&context),
-            count(&stores, &context, stop.clone()),
+            count(&context),
             watches.keep_clusters(&context.clusters, &stores),
         )
         .await;
     };
-    let listening = listen_to_clusters(Arc::clone(&context), stores.clone(), cluster_events);
+    let listening = listen_to_clusters(&context, cluster_events);
     let helpers = future::join(listed, listening);
     let reconciliations = scheduler::run(stream::select(stream::select_all(edits), woken), &context);
     tokio::pin!(helpers);
@@ -480,24 +480,25 @@ async fn write_status<S: Backend>(
 
 async fn publish<S: Backend>(context: &Context<S>, topic: &Topic, events: &[TopicEvent]) {
     for event in events {
-        context.events.publish(topic, event, &context.metrics).await;
+        context.events.publish(topic, event).await;
         fail_point("reconcile::event-published");
     }
 }
 
 /// Counts Topics by state and drops what is kept of deleted ones: a watch that was interrupted may have
 /// missed their deletion.
-async fn count<S: Backend>(stores: &[Store<Topic>], context: &Context<S>, stop: CancellationToken) {
+async fn count<S: Backend>(context: &Context<S>) {
     loop {
-        count_once(stores, context);
+        count_once(context);
         tokio::select! {
-            () = stop.cancelled() => return,
+            () = context.stop.cancelled() => return,
             () = tokio::time::sleep(Duration::from_secs(15)) => {}
         }
     }
 }
 
-fn count_once<S>(stores: &[Store<Topic>], context: &Context<S>) {
+fn count_once<S>(context: &Context<S>) {
+    let stores = context.stores();
     let topics: Vec<Arc<Topic>> = stores.iter().flat_map(Store::state).collect();
     context.metrics.topics(topics.iter().map(AsRef::as_ref));
     let uids: HashSet<&str> = topics

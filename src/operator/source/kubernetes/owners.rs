@@ -252,11 +252,10 @@ impl<S: Backend> Context<S> {
             other.metadata.uid != topic.metadata.uid && other.topic_name() == topic.topic_name()
         });
         // It has taken the topic over already, as when the former KafkaCluster is gone.
-        let id = |topic: &Topic| topic.status.as_ref()?.topic_id.clone();
         let is_ready = |other: &Topic| other.condition(READY).is_some_and(|ready| ready.status == "True");
-        let heir = others
-            .iter()
-            .find(|other| id(other).is_some() && id(other) == id(&topic) && is_ready(other));
+        let heir = others.iter().find(|other| {
+            other.topic_id().is_some() && other.topic_id() == topic.topic_id() && is_ready(other)
+        });
         if let Some(heir) = heir.filter(|heir| heir.metadata.deletion_timestamp.is_none()) {
             return Ok(Successor::Declares(
                 crate::resource::owner(&**heir).qualified_name(),

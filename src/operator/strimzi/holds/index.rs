@@ -83,6 +83,6 @@ impl KafkaTopicIndex {
         if event.kind == EventKind::HeadroomLow {
             reported.reason = "HeadroomLow";
         }
-        self.writer.publish_about(&resource, &reported).await;
+        self.writer.events.publish_about(&resource, &reported).await;
     }
 }

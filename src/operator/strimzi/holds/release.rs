@@ -55,7 +55,7 @@ impl HoldReleaser {
         effect: StrimziEffect,
         access: &ClusterAccess,
     ) {
-        self.writer.forget_old_events();
+        self.writer.events.forget_old();
         let uids: HashSet<_> = listed.held.iter().filter_map(|hold| hold.object.uid()).collect();
         self.reported.lock().retain(|uid, _| uids.contains(uid));
         if effect == StrimziEffect::Warn {

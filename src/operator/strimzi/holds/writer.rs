@@ -2,7 +2,6 @@
 use futures::{Stream, StreamExt as _};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::api::{DynamicObject, Patch};
-use kube::runtime::events::Reporter;
 use kube::{Client, ResourceExt as _};
 use serde_json::{Value, json};
 
@@ -11,7 +10,7 @@ use crate::api_server::publisher::EventPublisher;
 use crate::events::TopicEvent;
 use crate::metrics::OperatorMetrics;
 use crate::resource::hold::{Annotations, HOLD_ANNOTATIONS};
-use crate::resource::{MANAGER, patch_params};
+use crate::resource::patch_params;
 use crate::strimzi::api;
 use crate::strimzi::reports::StatusEdit;
 
@@ -20,17 +19,14 @@ const MAX_CONCURRENT_KAFKA_TOPICS: usize = 8;
 pub(crate) struct KafkaTopicWriter {
     client: Client,
     metrics: OperatorMetrics,
-    events: EventPublisher,
+    pub events: EventPublisher,
 }
 
 impl KafkaTopicWriter {
     pub(crate) fn new(client: Client, metrics: OperatorMetrics) -> Self {
-        let reporter = Reporter {
-            controller: MANAGER.to_owned(),
-            instance: std::env::var("HOSTNAME").ok().filter(|name| !name.is_empty()),
-        };
+        let instance = std::env::var("HOSTNAME").ok().filter(|name| !name.is_empty());
         Self {
-            events: EventPublisher::new(client.clone(), reporter),
+            events: EventPublisher::new(client.clone(), instance, metrics.clone()),
             client,
             metrics,
         }
@@ -83,18 +79,8 @@ impl KafkaTopicWriter {
         None
     }
 
-    pub(super) fn forget_old_events(&self) {
-        self.events.forget_old();
-    }
-
     pub(super) async fn publish(&self, object: &DynamicObject, event: &TopicEvent) {
-        self.publish_about(&reference(object), event).await;
-    }
-
-    pub(crate) async fn publish_about(&self, resource: &ObjectReference, event: &TopicEvent) {
-        self.events
-            .publish_about(resource, event, &event.note, &self.metrics)
-            .await;
+        self.events.publish_about(&reference(object), event).await;
     }
 }
 
