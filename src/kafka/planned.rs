@@ -172,18 +172,18 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
     ) -> Result<Verdict, PlanError> {
         let planned = Box::pin(self.plan_readable(topic, known, desired)).await;
         let action = Action::Alter(Alteration::default());
-        planned.or_else(|error| self.in_doubt(topic, action, &desired.readers, error))
+        planned.or_else(|error| self.blocked_as_unknown(topic, action, &desired.readers, error))
     }
 
     /// The verdict that blocks an action whose topic cannot be checked now. It hides no other topic's, as an error would.
-    fn in_doubt(
+    fn blocked_as_unknown(
         &self,
         topic: &str,
         action: Action,
         policy: &ReadersPolicy,
         error: PlanError,
     ) -> Result<Verdict, PlanError> {
-        let doubt = error.doubt().ok_or(error)?;
+        let doubt = error.unknown_fact().ok_or(error)?;
         let id = self.state.metadata(topic).map(|found| format_id(found.id));
         let mut facts = Facts::without_readers(topic, action, policy);
         facts.topic_id = id.unwrap_or_default();
@@ -278,7 +278,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
                 lowers: true,
                 ..Alteration::default()
             });
-            self.in_doubt(topic, action, &policy, error)
+            self.blocked_as_unknown(topic, action, &policy, error)
         });
         let mut verdict = self.validated((topic, &edits), (&policy, known), checked).await?;
         let count = self.state.partition_count(topic);
@@ -353,7 +353,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         }
         match self.facts(topic, CheckedChange::Deletion, policy).await {
             Ok(facts) => Ok(verdict_on(&decide(facts), self.state)),
-            Err(error) => self.in_doubt(topic, Action::DeleteTopic, policy, error),
+            Err(error) => self.blocked_as_unknown(topic, Action::DeleteTopic, policy, error),
         }
     }
 

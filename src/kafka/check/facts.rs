@@ -237,7 +237,7 @@ impl ObservedChange<'_> {
         }
         found.offsets_retention_ms = self.settings.offsets_retention_ms;
         found.remarks.remedies.extend(
-            self.doubt_about_mirror(&found.impact)
+            self.mirror_remedy(&found.impact)
                 .or(self.cure_of_epoch(&found.impact)),
         );
         facts
@@ -348,14 +348,14 @@ impl ObservedChange<'_> {
         })
     }
 
-    fn doubt_about_mirror(&self, impact: &Impact) -> Option<Remedy> {
+    fn mirror_remedy(&self, impact: &Impact) -> Option<Remedy> {
         let mut mirrors = impact
             .at_risk
             .iter()
             .filter(|reader| reader.kind == ReaderKind::Mirror);
         let doubts = &self.state.mirrors;
         mirrors
-            .find_map(|mirror| doubts.doubt_about(&mirror.name, self.topic, mirror.partition))
+            .find_map(|mirror| doubts.why_unreliable(&mirror.name, self.topic, mirror.partition))
             .map(Remedy::Other)
     }
 

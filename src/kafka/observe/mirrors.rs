@@ -269,7 +269,7 @@ impl ClusterMirrors {
     }
 
     /// Why the syncs of a mirror that blocks a change may not show where it is, with the cure.
-    pub(crate) fn doubt_about(&self, alias: &str, topic: &str, partition: i32) -> Option<String> {
+    pub(crate) fn why_unreliable(&self, alias: &str, topic: &str, partition: i32) -> Option<String> {
         let mirror = self.mirrors.iter().find(|mirror| *mirror.alias == *alias)?;
         let (syncs, name) = (mirror.syncs.get(topic)?, text::name(alias));
         let progress = syncs.get(&partition);
