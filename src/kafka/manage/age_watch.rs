@@ -6,60 +6,46 @@ use parking_lot::MappedMutexGuard;
 use tidemark_core::contract::ObservedMaxAge;
 use tidemark_core::max_age::LongestStay;
 use tidemark_core::reason::Reason;
-use tidemark_core::telemetry::clock::{Clock, millis};
-use tidemark_kafka_client::{Answers, ClusterClient};
+use tidemark_core::telemetry::clock::millis;
+use tidemark_kafka_client::Answers;
 
+use super::cluster::Cluster;
 use crate::ages::{DeclaredMaxAge, TopicAgeSettings, TopicAges, read_timestamps};
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
-use crate::topic::state::TopicStates;
 
 /// The last reading of each topic.
-#[derive(Debug, Default)]
-pub struct AgeWatch(pub(crate) TopicStates);
+pub(super) struct AgeWatch<'a>(pub &'a Cluster);
 
-impl AgeWatch {
+impl AgeWatch<'_> {
     /// Reads those of `topics` that are due, and forgets all others. The value is whether it has `maxAge`.
-    pub async fn poll(
-        &self,
-        client: &impl ClusterClient,
-        now: &Snapshot,
-        topics: &BTreeMap<Arc<str>, bool>,
-        clock: &dyn Clock,
-    ) {
-        self.0
-            .update_all(|topic, state| _ = state.observed.ages.take_if(|_| !topics.contains_key(topic)));
+    pub async fn poll(&self, now: &Snapshot, topics: &BTreeMap<Arc<str>, bool>) {
+        let states = self.0.states();
+        states.update_all(|topic, state| _ = state.observed.ages.take_if(|_| !topics.contains_key(topic)));
         let mut due = topics.clone();
-        due.retain(|topic, has_max_age| self.is_due(&now.state, topic, *has_max_age, clock));
+        due.retain(|topic, has_max_age| self.is_due(&now.state, topic, *has_max_age));
         let settings = due
             .keys()
             .map(|topic| (Arc::clone(topic), TopicAgeSettings::polled(&now.settings, topic)));
-        self.read(client, &now.state, &due, settings.collect(), clock)
-            .await;
+        self.read(&now.state, &due, settings.collect()).await;
     }
 
     /// Reads one topic with `maxAge` if it is due, between two polls.
-    pub(crate) async fn read_if_due(
-        &self,
-        client: &impl ClusterClient,
-        state: &ClusterState,
-        topic: &Arc<str>,
-        clock: &dyn Clock,
-    ) {
-        if self.is_due(state, topic, true, clock) {
-            let settings = TopicAgeSettings::read(client, state, topic, &[]).await;
+    pub(crate) async fn read_if_due(&self, state: &ClusterState, topic: &Arc<str>) {
+        if self.is_due(state, topic, true) {
+            let settings = TopicAgeSettings::read(self.0.client(), state, topic, &[]).await;
             let settings = Answers::from([(Arc::clone(topic), settings)]);
             let due = BTreeMap::from([(Arc::clone(topic), true)]);
-            self.read(client, state, &due, settings, clock).await;
+            self.read(state, &due, settings).await;
         }
     }
 
-    fn is_due(&self, state: &ClusterState, topic: &str, has_max_age: bool, clock: &dyn Clock) -> bool {
+    fn is_due(&self, state: &ClusterState, topic: &str, has_max_age: bool) -> bool {
         let Some(metadata) = state.metadata(topic) else {
             return false;
         };
-        let now_ms = millis(clock.monotonic());
-        self.0.update(topic, |state| {
+        let now_ms = millis(self.0.clock().monotonic());
+        self.0.states().update(topic, |state| {
             let known = state.follow_id(metadata.id).ages.as_ref();
             known.is_none_or(|known| known.has_max_age != has_max_age || known.due_ms <= now_ms)
         })
@@ -67,18 +53,16 @@ impl AgeWatch {
 
     async fn read(
         &self,
-        client: &impl ClusterClient,
         state: &ClusterState,
         due: &BTreeMap<Arc<str>, bool>,
         settings: Answers<Arc<str>, TopicAgeSettings>,
-        clock: &dyn Clock,
     ) {
         if due.is_empty() {
             return;
         }
-        let read_ms = clock.wall_ms();
-        let now_ms = millis(clock.monotonic());
-        let timestamps = read_timestamps(client, state, due).await;
+        let read_ms = self.0.now_ms();
+        let now_ms = millis(self.0.clock().monotonic());
+        let timestamps = read_timestamps(self.0.client(), state, due).await;
         for (topic, settings) in settings {
             let Some(metadata) = state.metadata(&topic) else {
                 continue;
@@ -101,14 +85,16 @@ impl AgeWatch {
             ages.due_ms = now_ms.saturating_add(ages.interval_ms());
             // No age depends on them, and they would be kept for every topic.
             ages.settings.iter_mut().for_each(|known| known.sizes.clear());
-            self.0.update(&topic, |state| {
+            self.0.states().update(&topic, |state| {
                 state.follow_id(metadata.id).ages = Some(ages.into())
             });
         }
     }
 
     fn reading(&self, topic: &str) -> Option<MappedMutexGuard<'_, TopicAges>> {
-        self.0.part(topic, |state| state.observed.ages.as_deref_mut())
+        self.0
+            .states()
+            .part(topic, |state| state.observed.ages.as_deref_mut())
     }
 
     /// Each partition that has a record with a timestamp, with that of its first one, ms.

@@ -56,7 +56,7 @@ pub(super) struct Cluster {
     pub mode: ManagingMode,
     pub confirmed: Confirmations,
     /// Notices jumps of the wall clock, which stop trim, lowerings and deletions.
-    pub clock_watch: Arc<Mutex<ClockWatch>>,
+    pub clock_watch: Mutex<ClockWatch>,
     /// What has gone since the last survey.
     pub unsurveyed: Mutex<UnsurveyedLosses>,
     pub events: ClusterEvents,
@@ -76,7 +76,7 @@ impl Cluster {
             surveyor: Surveyor::default(),
             mode: ManagingMode::default(),
             confirmed: Confirmations::default(),
-            clock_watch: Arc::default(),
+            clock_watch: Mutex::default(),
             unsurveyed: Mutex::default(),
             events: ClusterEvents::new(EventHistory::default()),
             listener: None,

@@ -25,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 use super::changes::{Changes, LoweringRun};
 use super::decide::DeclaredSettings;
 use super::queue::MAX_CONCURRENT_CHANGES;
+use super::trimmer::Trimmer;
 use super::{ClusterStorage, TrimTerms, WatchedTopic, describe_edited, known_topic};
 use crate::ages::TopicAgeSettings;
 pub use crate::write::retry::RetriedRollbacks;
@@ -291,7 +292,7 @@ impl<C: ClusterClient> OnceManager<C> {
                     brokers.map(|one| one.check_interval_ms.saturating_add(one.file_delete_delay_ms));
                 delays.max()
             });
-        let counters = self.storage.manager.trim.trimmer.counters(topic);
+        let counters = Trimmer(self.storage.cluster()).counters(topic);
         TrimEnd {
             topic: topic.to_owned(),
             records: counters.map_or(0, |counters| counters.records),

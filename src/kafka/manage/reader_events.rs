@@ -13,6 +13,7 @@ use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
 
+use super::age_watch::AgeWatch;
 use super::declarations::PolledTopics;
 use super::history;
 use super::trimming::TrimController;
@@ -102,7 +103,7 @@ impl ReaderEvents {
             self.losses.forget(topic);
         }
         let after_losses = after_losses(&survey, &self.losses);
-        let cuts = self.new_cuts(trim, &mut survey);
+        let cuts = self.new_cuts(&AgeWatch(cluster), &mut survey);
         // A stale position would hide a loss for good, or invent one.
         let mut purges = Vec::new();
         if !now.state.groups.is_unconfirmed() {
@@ -155,14 +156,14 @@ impl ReaderEvents {
     }
 
     /// Gives the topics with `minAge` the ages of their logs, and returns those whose limits have begun to cut into it.
-    fn new_cuts(&mut self, trim: &TrimController<'_>, survey: &mut Survey) -> Vec<(String, MinAgeCut)> {
+    fn new_cuts(&mut self, ages: &AgeWatch<'_>, survey: &mut Survey) -> Vec<(String, MinAgeCut)> {
         let mut cuts = BTreeMap::new();
         for topic in survey
             .topics
             .iter_mut()
             .filter(|topic| topic.min_age_ms.is_some())
         {
-            let first = BTreeMap::from_iter(trim.memory.ages.first_records(&topic.name));
+            let first = BTreeMap::from_iter(ages.first_records(&topic.name));
             for one in &mut topic.partitions {
                 one.oldest_ms = first.get(&one.partition).copied();
             }

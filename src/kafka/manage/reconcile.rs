@@ -50,7 +50,7 @@ impl Manager {
         cluster.confirm_clock();
         Self {
             queue: LoweringQueue::default(),
-            trim: TrimState::new(&cluster),
+            trim: TrimState::default(),
             polls: PollState::default(),
             last_survey: LastSurvey::default(),
             cluster,

@@ -25,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 use super::cluster::Cluster;
 use super::declarations::{Declarations, Undeclared};
 use super::events::ClusterEvents;
+use super::trimmer::Trimmer;
 use super::{Manager, history, inspect};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::snapshot::{POLL_INTERVAL, until_next_poll};
@@ -265,7 +266,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// The records that trim has deleted of the topics that it trims now.
     pub fn trimmed_records(&self) -> u64 {
-        self.manager.trim.trimmer.deleted_records()
+        Trimmer(self.cluster()).deleted_records()
     }
 
     /// Whether the last poll was answered.

@@ -3,26 +3,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use parking_lot::{MappedMutexGuard, Mutex};
+use parking_lot::MappedMutexGuard;
 use tidemark_core::contract::{NotApplied, ObservedTrim, ReaderKind};
 use tidemark_core::keys::{CLEANUP_POLICY, RETENTION_MS};
 use tidemark_core::reason::Reason;
 use tidemark_core::survey::{Survey, TopicSurvey};
-use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::trim::{TrimRecord, trim_state};
 use tidemark_kafka_client::{Answers, ClusterClient, ClusterError, TopicPartition};
 
+use super::cluster::Cluster;
 use crate::ages::TopicAgeSettings;
 use crate::observe::agreement::confirm_overrides;
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::ClusterState;
 use crate::observe::truncation::is_unsupported;
-use crate::topic::state::TopicStates;
 use crate::trim::decide::TrimStep;
 use crate::trim::examine::{ExaminedPartition, TrimCandidate, examine};
 use crate::trim::memory::{TrimMemory, TrimTime, not_begun};
 use crate::trim::topic::TrimReaders;
-use crate::trim::{ClockWatch, TrimCounters, TrimmedTopic, TrimmedTopics};
+use crate::trim::{TrimCounters, TrimmedTopic, TrimmedTopics};
 use crate::write::error::ChangeError;
 use crate::write::{Trimmed, WriteError};
 
@@ -98,44 +97,32 @@ impl TopicRound {
 }
 
 /// Trims the topics of one cluster.
-#[derive(Debug)]
-pub struct Trimmer {
-    topics: TopicStates,
-    clock: Arc<Mutex<ClockWatch>>,
-}
+pub(super) struct Trimmer<'a>(pub &'a Cluster);
 
-impl Trimmer {
-    pub(crate) fn new(topics: TopicStates, clock: Arc<Mutex<ClockWatch>>) -> Self {
-        Self { topics, clock }
-    }
-
+impl Trimmer<'_> {
     fn memory(&self, topic: &str) -> Option<MappedMutexGuard<'_, TrimMemory>> {
-        self.topics
+        self.0
+            .states()
             .part(topic, |state| state.observed.trim.as_deref_mut())
     }
 
     /// The same, unless `state` has another topic of this name.
     fn memory_in(&self, state: &ClusterState, topic: &str) -> Option<MappedMutexGuard<'_, TrimMemory>> {
         let id = state.metadata(topic)?.id;
-        self.topics
+        self.0
+            .states()
             .part(topic, |state| state.observed_with(id)?.trim.as_deref_mut())
     }
 
     /// Notes the positions of a poll that was just made, and decides on the topics that are due. It deletes
     /// nothing, and forgets every topic that is not in `trimmed`.
-    pub async fn prepare(
-        &self,
-        client: &impl ClusterClient,
-        snapshot: &Snapshot,
-        trimmed: &TrimmedTopics,
-        clock: &dyn Clock,
-    ) -> TrimRound {
-        let state = &*snapshot.state;
-        let now = TrimTime::now(clock);
-        self.clock.lock().observe(now);
+    pub async fn prepare(&self, snapshot: &Snapshot, trimmed: &TrimmedTopics) -> TrimRound {
+        let (client, state) = (self.0.client(), &*snapshot.state);
+        let now = TrimTime::now(self.0.clock());
+        self.0.clock_watch.lock().observe(now);
         // The doubt may end during this round, whose time is still the wrong one.
-        let is_time_doubted = self.clock.lock().trusted_period().is_none();
-        self.topics.update_all(|topic, state| {
+        let is_time_doubted = self.0.clock_watch.lock().trusted_period().is_none();
+        self.0.states().update_all(|topic, state| {
             if !trimmed.contains_key(topic) {
                 (state.observed.trim, state.trim_counters) = (None, None);
             }
@@ -225,7 +212,7 @@ impl Trimmer {
             return false;
         };
         let is_obstructed = self.obstacle(readers).is_some();
-        self.topics.update(readers.topic, |state| {
+        self.0.states().update(readers.topic, |state| {
             state.trim_counters.get_or_insert(TrimCounters {
                 records: 0,
                 healthy_at_ms: now.wall_ms,
@@ -239,19 +226,10 @@ impl Trimmer {
 
     /// What stands in the way, as far as a poll shows.
     fn obstacle(&self, readers: &TrimReaders<'_>) -> Option<NotApplied> {
-        let clock = || {
-            let cause =
-                "the wall clock jumped ahead; trim goes on when it is back or confirmed, or after an hour";
-            self.clock
-                .lock()
-                .doubted_until_ms()
-                .map(|_| NotApplied::new(Reason::ClockInDoubt, cause))
-        };
-        let of_manager = readers.trimmed.terms.obstacle.clone();
-        of_manager
-            .or_else(|| readers.identity_obstacle())
-            .or_else(clock)
-            .or_else(|| readers.incomplete())
+        let cause =
+            "the wall clock jumped ahead; trim goes on when it is back or confirmed, or after an hour";
+        let doubted_until_ms = self.0.clock_watch.lock().doubted_until_ms();
+        readers.obstacle(doubted_until_ms.map(|_| NotApplied::new(Reason::ClockInDoubt, cause)))
     }
 
     fn note_examined(
@@ -318,7 +296,7 @@ impl Trimmer {
         }
         let mut records = Vec::new();
         for (topic, round) in round {
-            if let Some(mut counters) = self.topics.part(&topic, |state| state.trim_counters.as_mut()) {
+            if let Some(mut counters) = self.0.states().part(&topic, |state| state.trim_counters.as_mut()) {
                 let offsets = round.trimmed.values();
                 counters.records += offsets.map(|one| one.end.abs_diff(one.start)).sum::<u64>();
                 if round.is_active && round.failure.is_none() {
@@ -343,13 +321,13 @@ impl Trimmer {
 
     /// The offsets that it has deleted of the topics that it trims.
     pub(crate) fn deleted_records(&self) -> u64 {
-        let topics = self.topics.lock();
+        let topics = self.0.states().lock();
         let trimmed = topics.values().flat_map(|state| state.trim_counters);
         trimmed.map(|counters| counters.records).sum()
     }
 
-    /// The topic has a round with the next poll, for example because its settings have changed.
-    pub(crate) fn outdate(&self, topic: &str) {
+    /// The topic has a round with the next poll.
+    fn outdate(&self, topic: &str) {
         if let Some(mut memory) = self.memory(topic) {
             memory.make_due();
         }
@@ -379,7 +357,9 @@ impl Trimmer {
             let Some((name, trimmed)) = trimmed.get_key_value(topic.name.as_str()) else {
                 continue;
             };
-            topic.trim_older_than_ms = Some(trimmed.policy.older_than_ms);
+            let floor_ms = trimmed.policy.older_than_ms;
+            (topic.trim_older_than_ms, topic.trim_advice) = (Some(floor_ms), None);
+            topic.advice = topic.advice.filter(|advice| advice.retention_ms > floor_ms);
             if let Some(memory) = of_topic(name).filter(|memory| !memory.lacks_sizes()) {
                 add_kept_bytes(topic, &TrimReaders::new(state, name, trimmed), &memory);
             }
@@ -388,7 +368,7 @@ impl Trimmer {
 
     /// `None` for a topic that was not polled with `trim`.
     pub fn counters(&self, topic: &str) -> Option<TrimCounters> {
-        self.topics.read(topic, |state| state.trim_counters)
+        self.0.states().read(topic, |state| state.trim_counters)
     }
 }
 

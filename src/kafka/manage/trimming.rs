@@ -35,24 +35,11 @@ use crate::write::{Authority, Trimmed};
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What is kept of trim and `maxAge` from poll to poll.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct TrimState {
-    pub trimmer: Trimmer,
     pub sums: Mutex<TrimSums>,
-    pub ages: AgeWatch,
     /// The settings that the last poll read.
     settings: Mutex<Arc<ClusterSettings>>,
-}
-
-impl TrimState {
-    pub fn new(cluster: &Cluster) -> Self {
-        Self {
-            trimmer: Trimmer::new(cluster.states().clone(), Arc::clone(&cluster.clock_watch)),
-            sums: Mutex::default(),
-            ages: AgeWatch(cluster.states().clone()),
-            settings: Mutex::default(),
-        }
-    }
 }
 
 /// What was so when a poll began.
@@ -83,15 +70,7 @@ impl TrimController<'_> {
 
     /// Adds to a survey of `state` what trim changes in it.
     pub fn complete(&self, survey: &mut Survey, state: &ClusterState, topics: &PolledTopics) {
-        self.memory
-            .trimmer
-            .complete(survey, state, &self.trimmed_topics(topics));
-        for topic in &mut survey.topics {
-            if let Some(floor_ms) = topic.trim_older_than_ms {
-                topic.trim_advice = None;
-                topic.advice = topic.advice.filter(|advice| advice.retention_ms > floor_ms);
-            }
-        }
+        Trimmer(self.cluster).complete(survey, state, &self.trimmed_topics(topics));
     }
 
     pub(crate) fn declared_trim(&self, topic: &str, record: &TopicRecord) -> Option<TrimmedTopic> {
@@ -161,28 +140,24 @@ impl TrimController<'_> {
                 aged.insert(Arc::clone(topic), has_max_age);
             }
         }
-        let (client, clock) = (self.cluster.client(), self.cluster.clock());
-        Box::pin(self.memory.ages.poll(client, now, &aged, clock)).await;
-        Box::pin(self.memory.trimmer.prepare(client, now, trimmed, clock)).await
+        Box::pin(AgeWatch(self.cluster).poll(now, &aged)).await;
+        Box::pin(Trimmer(self.cluster).prepare(now, trimmed)).await
     }
 
     fn report_of(&self, topic: &Arc<str>, record: &TopicRecord, state: &ClusterState) -> TrimAndMaxAge {
         let trim = self.declared_trim(topic, record);
-        let max_age = self
-            .cluster
-            .declared()
-            .max_age_ms(topic, record)
-            .map(|max_age_ms| {
-                let pending = record.change.pending().filter(|pending| !pending.deletion);
-                self.memory.ages.max_age(DeclaredMaxAge {
-                    topic,
-                    max_age_ms,
-                    trim_older_than_ms: trim.as_ref().map(|trim| trim.policy.older_than_ms),
-                    blocked: pending.map(|pending| (&pending.config, &pending.verdict)),
-                })
-            });
+        let max_age_ms = self.cluster.declared().max_age_ms(topic, record);
+        let max_age = max_age_ms.map(|max_age_ms| {
+            let pending = record.change.pending().filter(|pending| !pending.deletion);
+            AgeWatch(self.cluster).max_age(DeclaredMaxAge {
+                topic,
+                max_age_ms,
+                trim_older_than_ms: trim.as_ref().map(|trim| trim.policy.older_than_ms),
+                blocked: pending.map(|pending| (&pending.config, &pending.verdict)),
+            })
+        });
         TrimAndMaxAge {
-            trim: trim.map(|trim| self.memory.trimmer.report(state, topic, &trim)),
+            trim: trim.map(|trim| Trimmer(self.cluster).report(state, topic, &trim)),
             max_age,
         }
     }
@@ -191,8 +166,7 @@ impl TrimController<'_> {
     pub async fn add_to(&self, observed: &mut ObservedTopic, record: &TopicRecord, state: &ClusterState) {
         let topic: Arc<str> = Arc::from(observed.name.as_str());
         if self.cluster.declared().max_age_ms(&topic, record).is_some() {
-            let (client, clock) = (self.cluster.client(), self.cluster.clock());
-            Box::pin(self.memory.ages.read_if_due(client, state, &topic, clock)).await;
+            Box::pin(AgeWatch(self.cluster).read_if_due(state, &topic)).await;
         }
         let report = self.report_of(&topic, record, state);
         let states = self.cluster.states();
@@ -222,10 +196,10 @@ impl TrimController<'_> {
                 max_age_ms: report.max_age.as_ref().map(|age| age.max_age_ms),
                 is_overdue: report.max_age.as_ref().map(|age| age.reason == Reason::Overdue),
                 older_than_ms: report.trim.as_ref().map(|trim| trim.older_than_ms),
-                trim: self.memory.trimmer.counters(topic),
+                trim: Trimmer(self.cluster).counters(topic),
                 deletion_due_ms: record.deletion_due_ms(),
-                first_records: self.memory.ages.first_records(topic),
-                worst_case: self.memory.ages.worst_case(topic),
+                first_records: AgeWatch(self.cluster).first_records(topic),
+                worst_case: AgeWatch(self.cluster).worst_case(topic),
                 topic: Arc::clone(topic),
             });
             if report != TrimAndMaxAge::default() {
@@ -307,10 +281,7 @@ impl TrimController<'_> {
             Err(_) => Trimmed::new(),
         };
         drop(locks);
-        let rounds = self
-            .memory
-            .trimmer
-            .conclude(round, trimmed, self.cluster.now_ms());
+        let rounds = Trimmer(self.cluster).conclude(round, trimmed, self.cluster.now_ms());
         let mut sums = self.memory.sums.lock();
         let mut due = Vec::new();
         for (topic, round) in rounds {

@@ -169,12 +169,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         memory.failure = failure;
         // One failure is reported here: no second round follows.
         memory.failed_rounds = u32::MAX;
-        let obstacle = trimmed
-            .terms
-            .obstacle
-            .clone()
-            .or_else(|| readers.identity_obstacle());
-        let obstacle = obstacle.or_else(|| readers.incomplete());
+        let obstacle = readers.obstacle(None);
         let is_ruled_out = obstacle
             .as_ref()
             .is_some_and(|obstacle| obstacle.reason == Reason::Unsupported);

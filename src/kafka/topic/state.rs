@@ -124,8 +124,8 @@ impl TopicState {
 }
 
 /// The topics of one cluster by name. Code that runs under its lock takes no other lock and emits no event.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct TopicStates(Arc<Mutex<BTreeMap<Arc<str>, TopicState>>>);
+#[derive(Debug, Default)]
+pub(crate) struct TopicStates(Mutex<BTreeMap<Arc<str>, TopicState>>);
 
 impl TopicStates {
     pub fn lock(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, TopicState>> {

@@ -239,8 +239,15 @@ impl<'a> TrimReaders<'a> {
         if is_started { least } else { 0 }
     }
 
+    /// What stands in the way, as far as a poll shows. `of_clock` is why the wall clock is not trusted.
+    pub(crate) fn obstacle(&self, of_clock: Option<NotApplied>) -> Option<NotApplied> {
+        let of_manager = self.trimmed.terms.obstacle.clone();
+        let obstacle = of_manager.or_else(|| self.identity_obstacle());
+        obstacle.or(of_clock).or_else(|| self.incomplete())
+    }
+
     /// Why the topic may be another one than the resource means.
-    pub(crate) fn identity_obstacle(&self) -> Option<NotApplied> {
+    fn identity_obstacle(&self) -> Option<NotApplied> {
         let (reason, cause) = match self.state.topics.get(self.topic) {
             None => (
                 Reason::Progressing,
