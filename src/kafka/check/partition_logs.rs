@@ -20,7 +20,7 @@ use crate::observe::deleted_bytes::{SizedLog, deleted_bytes};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::growth::{Growth, Stamped};
 use crate::observe::sizes::{PartitionSizes, Replicas};
-use crate::observe::state::{leader_changed, log_offsets};
+use crate::observe::state::{leader_changed, log_offsets, partition_keys};
 
 /// Partitions that are fetched from at once, with 1 MiB each at most.
 pub(crate) const MAX_CONCURRENT_FETCHES: usize = 8;
@@ -139,11 +139,7 @@ impl<C: ClusterClient> TopicCheck<'_, C> {
     }
 
     fn keys(&self) -> Vec<TopicPartition> {
-        self.metadata
-            .partitions
-            .keys()
-            .map(|partition| self.key(*partition))
-            .collect()
+        partition_keys(self.observed.topic, self.metadata).collect()
     }
 
     /// The logs as the poll found them, with the first records that the new limits by time keep.

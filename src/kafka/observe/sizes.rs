@@ -3,7 +3,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use thiserror::Error;
 use tidemark_core::survey::PartitionSurvey;
 use tidemark_core::units::scaled;
 
@@ -33,22 +32,6 @@ pub enum Replicas {
     Leaders,
     /// All that are not offline.
     Online,
-}
-
-/// Why the size of a log is unknown.
-#[derive(Debug, Error)]
-pub enum UnknownSize {
-    #[error("the brokers are not Apache Kafka, and may keep part of the log elsewhere")]
-    ForeignBrokers,
-    #[error("a replica is offline, or not reported")]
-    NotReported,
-    #[error("all its records are in remote storage")]
-    AllRemote,
-    /// The survey has this text in place of the offsets of the partition.
-    #[error("{0}")]
-    Offsets(String),
-    #[error(transparent)]
-    Cluster(ClusterError),
 }
 
 /// The sizes of partitions, and the first error of a broker.
@@ -134,15 +117,17 @@ impl PartitionSizes {
 
     /// Bytes of the log that `retention.bytes` limits, or why they are unknown. Records in remote storage are
     /// taken to be as large as the local ones.
-    pub fn of_log(&self, key: &TopicPartition, partition: &PartitionSurvey) -> Result<i64, UnknownSize> {
+    pub fn of_log(&self, key: &TopicPartition, partition: &PartitionSurvey) -> Result<i64, String> {
         if self.is_foreign {
-            return Err(UnknownSize::ForeignBrokers);
+            return Err(
+                "the brokers are not Apache Kafka, and may keep part of the log elsewhere".to_owned(),
+            );
         }
         let size = partition.size_bytes.ok_or_else(|| match &self.failure {
-            Some(error) => UnknownSize::Cluster(error.clone()),
-            None => UnknownSize::NotReported,
+            Some(error) => error.to_string(),
+            None => "a replica is offline, or not reported".to_owned(),
         })?;
-        let offsets = partition.offsets.clone().map_err(UnknownSize::Offsets)?;
+        let offsets = partition.offsets.clone()?;
         match self.local_starts.get(key) {
             None => Ok(size),
             Some(Ok(Some(local))) if local.offset < offsets.high_watermark => Ok(scaled(
@@ -150,8 +135,8 @@ impl PartitionSizes {
                 offsets.count(),
                 offsets.high_watermark - local.offset,
             )),
-            Some(Ok(_)) => Err(UnknownSize::AllRemote),
-            Some(Err(error)) => Err(UnknownSize::Cluster(error.clone())),
+            Some(Ok(_)) => Err("all its records are in remote storage".to_owned()),
+            Some(Err(error)) => Err(error.to_string()),
         }
     }
 }

@@ -244,10 +244,8 @@ fn saving(
         // The old records are in remote storage, whose size no broker reports.
         return None;
     }
-    let name: Arc<str> = Arc::from(topic.name.as_str());
-    let mut filled = topic.partitions.iter().filter(|partition| !partition.is_empty());
-    filled.try_fold(0_i64, |sum, partition| {
-        let key = TopicPartition::new(&name, partition.partition);
+    let mut filled = with_keys(topic).filter(|(_, partition)| !partition.is_empty());
+    filled.try_fold(0_i64, |sum, (key, partition)| {
         let first_kept = self::first_kept(partition, cut_off_ms, first_kept.get(&key))?;
         let Some((first_kept, bound)) = first_kept.zip(bound(partition)) else {
             return Some(sum);
@@ -305,20 +303,21 @@ pub(super) async fn listed(
     let mut asked = BTreeMap::new();
     for topic in &survey.topics {
         let Some(at) = at(topic) else { continue };
-        let name: Arc<str> = Arc::from(topic.name.as_str());
-        for partition in topic
-            .partitions
-            .iter()
-            .filter(|one| one.offsets.is_ok() && !one.is_empty())
-            .filter(|one| !matches!(at, OffsetAt::Time(time_ms) if !is_cut_by(one, time_ms)))
-        {
-            asked.insert(TopicPartition::new(&name, partition.partition), at);
-        }
+        let logs = with_keys(topic)
+            .filter(|(_, one)| one.offsets.is_ok() && !one.is_empty())
+            .filter(|(_, one)| !matches!(at, OffsetAt::Time(time_ms) if !is_cut_by(one, time_ms)));
+        asked.extend(logs.map(|(key, _)| (key, at)));
     }
     if asked.is_empty() {
         return Answers::new();
     }
     client.list_offsets(&asked).await
+}
+
+pub(super) fn with_keys(topic: &TopicSurvey) -> impl Iterator<Item = (TopicPartition, &PartitionSurvey)> {
+    let name: Arc<str> = Arc::from(topic.name.as_str());
+    let partitions = topic.partitions.iter();
+    partitions.map(move |one| (TopicPartition::new(&name, one.partition), one))
 }
 
 pub(super) fn each_partition(

@@ -8,7 +8,7 @@ use tidemark_kafka_client::{ClusterClient, OffsetAt, TopicPartition};
 use tidemark_log::record::batch::batches;
 use tidemark_log::record::records::OpenBatch;
 
-use super::advice::{each_partition, first_kept, listed, listed_by_age};
+use super::advice::{each_partition, first_kept, listed, listed_by_age, with_keys};
 use super::cut_off;
 use crate::observe::fetch_limit::FetchLimit;
 
@@ -41,13 +41,7 @@ pub(crate) async fn add_details(
     add_keyless_records(client, survey).await;
     let read = survey.topics.iter();
     let read = read.filter(|topic| ages.contains_key(&topic.name) && topic.has_known_reader());
-    let read = BTreeSet::from_iter(read.flat_map(|topic| {
-        let name: Arc<str> = Arc::from(topic.name.as_str());
-        topic
-            .partitions
-            .iter()
-            .map(move |one| TopicPartition::new(&name, one.partition))
-    }));
+    let read = BTreeSet::from_iter(read.flat_map(with_keys).map(|(key, _)| key));
     let mut stable = match read.is_empty() {
         true => BTreeMap::new(),
         false => client.last_stable_offsets(&read).await,

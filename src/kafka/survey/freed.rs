@@ -8,7 +8,7 @@ use tidemark_core::survey::{MIN_DIAGNOSED_BYTES, PartitionSurvey, Survey, TopicS
 use tidemark_kafka_client::{ClusterClient, TopicPartition};
 
 use super::limits::TopicLimits;
-use super::{SurveyDepth, Surveyor, advice, cut_off, deleted, segments};
+use super::{SurveyDepth, add_sizes, advice, cut_off, deleted, segments};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::positions;
 use crate::observe::settings::ClusterSettings;
@@ -101,9 +101,7 @@ async fn logs_with_segments(
         ..Survey::default()
     };
     let (limit, depth) = (FetchLimit::brief(client), SurveyDepth::Full);
-    Surveyor::default()
-        .add_sizes(client, state, depth, &mut survey)
-        .await;
+    add_sizes(client, state, depth, &mut survey).await;
     deleted::add_deleted_bytes(&limit, state, &limits, depth, &mut survey).await;
     advice::add_timestamps(client, &mut survey).await;
     let limit = FetchLimit::brief(client);

@@ -46,7 +46,7 @@ use crate::observe::positions::{self, find};
 use crate::observe::progress::SurveyProgress;
 use crate::observe::settings::fallback::FALLBACK_WARNING;
 use crate::observe::settings::{ClusterSettings, SettingsOnBroker};
-use crate::observe::sizes::{PartitionSizes, Replicas, UnknownSize};
+use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::{ClusterState, Polled, partition_keys};
 
@@ -249,7 +249,8 @@ impl Surveyor {
         // A poll reads positions before logs, so a group that commits and then deletes what it has read, as Kafka
         // Streams does, may only seem to have lost records.
         positions::read_again(client, &mut survey, &policies, |_, position| position.lost > 0).await;
-        let mut sizes = self.add_sizes(client, state, depth, &mut survey).await;
+        self.progress.set("reading sizes");
+        let mut sizes = add_sizes(client, state, depth, &mut survey).await;
         let limit = self.fetch_limit(client, request.pace);
         let unfetched = self
             .add_ages(&limit, state, request, &mut survey, &policies)
@@ -385,33 +386,6 @@ impl Surveyor {
         self.assumptions.get().map_or(&[], Vec::as_slice)
     }
 
-    async fn add_sizes(
-        &self,
-        client: &impl ClusterClient,
-        state: &ClusterState,
-        depth: SurveyDepth,
-        survey: &mut Survey,
-    ) -> PartitionSizes {
-        let needed = described(state, survey, |topic| {
-            depth >= SurveyDepth::Topics || is_filling(topic)
-        });
-        self.progress.set("reading sizes");
-        let sizes = PartitionSizes::read(client, &needed, Replicas::Online).await;
-        for topic in &mut survey.topics {
-            let Some((name, Ok(metadata))) = state.topics.get_key_value(topic.name.as_str()) else {
-                continue;
-            };
-            for (partition, metadata) in topic.partitions.iter_mut().zip(metadata.partitions.values()) {
-                if let Some(size) = sizes.known.get(&TopicPartition::new(name, partition.partition)) {
-                    partition.size_bytes = Some(size.largest_bytes);
-                    partition.total_bytes =
-                        (size.count >= metadata.replicas.len()).then_some(size.total_bytes);
-                }
-            }
-        }
-        sizes
-    }
-
     async fn add_headroom(
         &self,
         client: &impl ClusterClient,
@@ -512,6 +486,30 @@ pub enum SurveyError {
     Topic(String, ClusterError),
 }
 
+async fn add_sizes(
+    client: &impl ClusterClient,
+    state: &ClusterState,
+    depth: SurveyDepth,
+    survey: &mut Survey,
+) -> PartitionSizes {
+    let needed = described(state, survey, |topic| {
+        depth >= SurveyDepth::Topics || is_filling(topic)
+    });
+    let sizes = PartitionSizes::read(client, &needed, Replicas::Online).await;
+    for topic in &mut survey.topics {
+        let Some((name, Ok(metadata))) = state.topics.get_key_value(topic.name.as_str()) else {
+            continue;
+        };
+        for (partition, metadata) in topic.partitions.iter_mut().zip(metadata.partitions.values()) {
+            if let Some(size) = sizes.known.get(&TopicPartition::new(name, partition.partition)) {
+                partition.size_bytes = Some(size.largest_bytes);
+                partition.total_bytes = (size.count >= metadata.replicas.len()).then_some(size.total_bytes);
+            }
+        }
+    }
+    sizes
+}
+
 /// The metadata of the surveyed topics that are `wanted`.
 fn described<'a>(
     state: &'a ClusterState,
@@ -560,14 +558,14 @@ fn add_limits(
     partition: &PartitionSurvey,
     limits: RetentionLimits,
     records_per_second: f64,
-    log_bytes: impl FnOnce() -> Result<i64, UnknownSize>,
+    log_bytes: impl FnOnce() -> Result<i64, String>,
 ) {
     let by_age = limits.age_ms.zip(position.expiring_age_ms());
     position.headroom_ms = by_age.map(|(limit_ms, age_ms)| limit_ms.saturating_sub(age_ms).max(0));
     let Some(limit) = limits.size_bytes else { return };
     let size = match log_bytes() {
         Ok(size) => size,
-        Err(why) => return position.unknown.push(UnknownCause::Size(why.to_string())),
+        Err(why) => return position.unknown.push(UnknownCause::Size(why)),
     };
     let records = partition.offsets.as_ref().map_or(1, |offsets| offsets.count());
     let unread = partition.share_of(size, position.unread);
