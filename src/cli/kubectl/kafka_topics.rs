@@ -83,7 +83,7 @@ pub(super) async fn show_status(view: &StatusView, cluster: &ClusterFlags) -> an
             return Ok(());
         }
     }
-    view.show_beside(&named, cluster.all_namespaces, async || cluster.topics().await)
+    view.show(&named, cluster.all_namespaces, async || cluster.topics().await)
         .await
 }
 

@@ -16,7 +16,7 @@ use tidemark_operator::source::directory::status_files::{
     CONTROL, StatusFiles, VALIDATION_ERRORS, is_outdated, unreadable_record,
 };
 
-use super::screen::{Screen, Shown, changed, shown};
+use super::screen::{Screen, Shown, shown};
 use super::{StatusView, selects};
 use crate::flags::backend::announce;
 use crate::flags::shared::runtime;
@@ -108,8 +108,8 @@ impl<'a> StatusDirectory<'a> {
             );
             return Ok(());
         }
-        let mut screen = view.screen();
-        let mut text = screen.first(&shown)?;
+        let mut screen = Screen::new(view, false);
+        let mut text = screen.text(&shown)?;
         if for_people {
             text.push_str(&self.errors()?);
         }
@@ -142,8 +142,7 @@ impl<'a> StatusDirectory<'a> {
         loop {
             // Changes between the first read and the watch are found by this one.
             let now = self.read()?;
-            let changed = changed(&shown, &now);
-            if !changed.is_empty() && !show(&screen.next(&changed)?)? {
+            if !screen.show_changes(&shown, &now)? {
                 return Ok(());
             }
             shown = now;

@@ -105,9 +105,8 @@ impl Status {
                     if self.view.show_overdue(engine::overdue_deletions(&client).await)? {
                         return Ok(());
                     }
-                    self.view
-                        .show(async || live_topics::from_engine(&client).await)
-                        .await
+                    let read = async || live_topics::from_engine(&client).await;
+                    self.view.show(&[], false, read).await
                 };
                 runtime()?.block_on(show).map_err(|error| engine.helped(error))?;
             }
@@ -117,16 +116,12 @@ impl Status {
 }
 
 impl StatusView {
-    /// Prints the Topics that `read` returns; while watching, those that change.
+    /// Prints the Topics that `read` returns; while watching, those that change. A name may also be that of one of the
+    /// `others`, which are shown already.
     ///
     /// # Errors
     /// When `read` fails, or a name matches no Topic.
-    pub async fn show(&self, read: impl AsyncFn() -> anyhow::Result<Vec<Topic>>) -> anyhow::Result<()> {
-        self.show_beside(&[], false, read).await
-    }
-
-    /// The same where a name may also be that of one of the `others`, which are shown already.
-    pub(crate) async fn show_beside(
+    pub(crate) async fn show(
         &self,
         others: &[ObjectMeta],
         has_namespaces: bool,
@@ -142,22 +137,15 @@ impl StatusView {
             output::note("there is no Topic");
             return Ok(());
         }
-        let mut screen = self.screen().with_namespaces(has_namespaces);
-        let mut read_on = output::show(&screen.first(&shown)?)?;
+        let mut screen = Screen::new(self, has_namespaces);
+        let mut read_on = output::show(&screen.text(&shown)?)?;
         while self.watch && read_on {
             tokio::time::sleep(POLL).await;
             let now = read().await?;
-            let changed = screen::changed(&shown, &now);
-            if !changed.is_empty() {
-                read_on = output::show(&screen.next(&changed)?)?;
-            }
+            read_on = screen.show_changes(&shown, &now)?;
             shown = now;
         }
         Ok(())
-    }
-
-    fn screen(&self) -> Screen {
-        Screen::new(self.output, self.is_of_one() || self.watch)
     }
 
     pub(crate) fn is_for_people(&self) -> bool {

@@ -8,10 +8,10 @@ use tidemark_operator::resource::columns;
 use tidemark_operator::resource::columns::Column;
 use tidemark_operator::resource::conditions::{MAX_AGE_OK, STORAGE_HEALTHY, TRIM_ACTIVE};
 use tidemark_operator::resource::contents::key;
-use tidemark_operator::resource::status::{Condition, TopicStatus};
+use tidemark_operator::resource::status::TopicStatus;
 use tidemark_operator::resource::topic::Topic;
 
-use super::StatusFormat;
+use super::{StatusFormat, StatusView};
 use crate::output;
 use crate::output::table::{SHORT_NAME, continued, shortened};
 use crate::output::{BAD, GOOD, PARTLY, painted, paragraph};
@@ -39,116 +39,78 @@ pub(crate) fn json_list<'a>(topics: impl Iterator<Item = &'a Topic>) -> serde_js
     json!({"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": ""}, "items": topics})
 }
 
-/// The Topics that are new or differ from what was shown `before`.
-pub(crate) fn changed(before: &Shown, now: &Shown) -> Shown {
-    let changed = now.iter().filter(|(key, topic)| before.get(*key) != Some(*topic));
-    changed.map(|(key, topic)| (key.clone(), topic.clone())).collect()
-}
-
 /// Puts Topics into text: all of them first, then, while watching, those that change.
 #[derive(Debug)]
-pub enum Screen {
-    /// The usual columns, and why a Topic is not ready.
-    Table(StatusTable),
-    /// All columns.
-    Wide(StatusTable),
-    /// A document a Topic.
-    Yaml,
-    /// One `List`.
-    Json,
-    /// An object a Topic, as for a name or while watching.
-    JsonObjects,
-}
-
-/// The columns that `kubectl` prints, and how wide they are once rows have been shown.
-#[derive(Debug)]
-pub struct StatusTable {
+pub struct Screen {
+    format: StatusFormat,
+    /// Whether Topics are shown one by one, as for a name or while watching.
+    is_one_by_one: bool,
+    /// Whether a table names the namespace of each Topic.
+    has_namespaces: bool,
+    /// Of the columns that `kubectl` prints, those of the table.
     columns: Vec<Column>,
     /// The headers and the first rows, with whole names; empty until they are shown.
     first: Vec<Vec<String>>,
     /// The most characters of a name.
     name_room: usize,
-    /// Whether a block is shown by its first sentence only.
-    is_brief: bool,
-    has_namespaces: bool,
 }
 
 impl Screen {
-    /// `each` shows Topics one by one, where a format differs by that.
-    pub fn new(format: StatusFormat, each: bool) -> Self {
-        match format {
-            StatusFormat::Table => Self::Table(StatusTable {
-                is_brief: !each && output::columns().is_some(),
-                ..StatusTable::with_columns(|column| !column.wide)
-            }),
-            StatusFormat::Wide => Self::Wide(StatusTable::with_columns(|_| true)),
-            StatusFormat::Yaml => Self::Yaml,
-            StatusFormat::Json if each => Self::JsonObjects,
-            StatusFormat::Json => Self::Json,
+    pub fn new(view: &StatusView, has_namespaces: bool) -> Self {
+        let mut columns = columns::printed();
+        columns.retain(|column| !column.wide || view.output == StatusFormat::Wide);
+        Self {
+            format: view.output,
+            is_one_by_one: view.is_of_one() || view.watch,
+            has_namespaces,
+            columns,
+            first: Vec::new(),
+            name_room: usize::MAX,
         }
     }
 
-    /// Has a table name the namespace of each Topic.
-    #[must_use]
-    pub(crate) fn with_namespaces(mut self, has_namespaces: bool) -> Self {
-        if let Self::Table(table) | Self::Wide(table) = &mut self {
-            table.has_namespaces = has_namespaces;
-        }
-        self
-    }
-
-    /// The first text.
+    /// The text for these Topics. A table has its headers the first time only.
     ///
     /// # Errors
     /// A Topic cannot be written, which no known one is.
-    pub fn first(&mut self, topics: &Shown) -> anyhow::Result<String> {
-        Ok(match self {
-            Self::Table(table) => {
-                table.fitted_rows(topics)? + &reasons(topics, table) + &notes(topics, table)
-            }
-            Self::Wide(table) => table.used_rows(topics)?,
-            Self::Yaml => topics
+    pub fn text(&mut self, topics: &Shown) -> anyhow::Result<String> {
+        Ok(match self.format {
+            StatusFormat::Table => self.fitted_rows(topics)? + &reasons(topics, self) + &notes(topics, self),
+            StatusFormat::Wide => self.used_rows(topics)?,
+            StatusFormat::Yaml => topics
                 .values()
                 .map(serde_saphyr::to_string)
                 .collect::<Result<Vec<_>, _>>()
                 .context("write the Topics as YAML")?
                 .join("---\n"),
-            Self::Json => {
-                let list = json_list(topics.values());
-                serde_json::to_string_pretty(&list).context("write the Topics as JSON")? + "\n"
-            }
-            Self::JsonObjects => {
+            StatusFormat::Json if self.is_one_by_one => {
                 let objects = topics.values().map(serde_json::to_string_pretty);
                 let objects = objects.collect::<Result<Vec<_>, _>>();
                 objects.context("write the Topics as JSON")?.join("\n") + "\n"
             }
+            StatusFormat::Json => {
+                let list = json_list(topics.values());
+                serde_json::to_string_pretty(&list).context("write the Topics as JSON")? + "\n"
+            }
         })
     }
 
-    /// The text for Topics that have changed: rows under the same headers, or further documents of the same
-    /// stream.
+    /// Prints the Topics that are new or differ from what was shown `before`: rows under the same headers, or further
+    /// documents of the same stream. Returns `false` once the reader is known to have gone.
     ///
     /// # Errors
-    /// As [`Self::first`].
-    pub fn next(&mut self, topics: &Shown) -> anyhow::Result<String> {
-        let text = self.first(topics)?;
-        Ok(match self {
-            Self::Yaml => format!("---\n{text}"),
+    /// As [`Self::text`] and [`output::show`].
+    pub fn show_changes(&mut self, before: &Shown, now: &Shown) -> anyhow::Result<bool> {
+        let changed = now.iter().filter(|(key, topic)| before.get(*key) != Some(*topic));
+        let changed: Shown = changed.map(|(key, topic)| (key.clone(), topic.clone())).collect();
+        if changed.is_empty() {
+            return Ok(true);
+        }
+        let text = self.text(&changed)?;
+        output::show(&match self.format {
+            StatusFormat::Yaml => format!("---\n{text}"),
             _ => text,
         })
-    }
-}
-
-impl StatusTable {
-    fn with_columns(shown: impl Fn(&Column) -> bool) -> Self {
-        let columns = columns::printed().into_iter().filter(shown).collect();
-        Self {
-            columns,
-            first: Vec::new(),
-            name_room: usize::MAX,
-            is_brief: false,
-            has_namespaces: false,
-        }
     }
 
     /// [`Self::rows`] with the columns that fit the terminal the first time.
@@ -243,24 +205,23 @@ impl StatusTable {
 }
 
 /// The messages of Topics that are not ready, each in a paragraph below the table.
-fn reasons(topics: &Shown, table: &StatusTable) -> String {
+fn reasons(topics: &Shown, screen: &Screen) -> String {
+    // A terminal shows a block by its first sentence only.
+    let is_brief = !screen.is_one_by_one && output::columns().is_some();
     let (mut text, mut is_cut) = (String::new(), false);
     for (key, topic) in topics {
-        let Some(ready) = topic.status.as_ref().and_then(|status| status.condition("Ready")) else {
+        let Some(status) = &topic.status else { continue };
+        let Some(ready) = status.condition("Ready") else {
             continue;
         };
         if ready.status == "True" || ready.message.is_empty() {
             continue;
         }
         text.push('\n');
-        let whole = topic
-            .status
-            .as_ref()
-            .and_then(TopicStatus::whole_message)
-            .unwrap_or_default();
-        let message = if table.is_brief { &ready.message } else { &whole };
+        let whole = status.whole_message().unwrap_or_default();
+        let message = if is_brief { &ready.message } else { &whole };
         is_cut |= *message != whole;
-        text.push_str(&paragraph(&table.lead(key), message));
+        text.push_str(&paragraph(&screen.lead(key), message));
     }
     if is_cut {
         text.push_str("\nName a Topic for its whole verdict.\n");
@@ -269,7 +230,7 @@ fn reasons(topics: &Shown, table: &StatusTable) -> String {
 }
 
 /// Floor, ceiling and kept bytes of each trimmed Topic, what is amiss with a `maxAge`, and the warnings of its storage.
-fn notes(topics: &Shown, table: &StatusTable) -> String {
+fn notes(topics: &Shown, screen: &Screen) -> String {
     let mut text = String::new();
     // A warning on the volume is the same for every Topic.
     let mut warned = BTreeSet::new();
@@ -280,16 +241,7 @@ fn notes(topics: &Shown, table: &StatusTable) -> String {
             .filter_map(|kind| status.condition(kind));
         let failed = failed
             .filter(|condition| condition.status != "True")
-            .map(|condition| {
-                let Condition {
-                    kind,
-                    status,
-                    reason,
-                    message,
-                    ..
-                } = condition;
-                format!("{kind} is {status} ({reason}): {message}")
-            });
+            .map(|one| format!("{} is {} ({}): {}", one.kind, one.status, one.reason, one.message));
         let warnings = status
             .condition(STORAGE_HEALTHY)
             .filter(|storage| storage.status == "True" && !storage.message.is_empty())
@@ -301,7 +253,7 @@ fn notes(topics: &Shown, table: &StatusTable) -> String {
             .chain(warnings)
             .chain(status.min_age_warning().map(|weakened| weakened.warning))
         {
-            text.push_str(&paragraph(&table.lead(key), &sentence));
+            text.push_str(&paragraph(&screen.lead(key), &sentence));
         }
     }
     if text.is_empty() {
