@@ -9,7 +9,7 @@ use tidemark_operator::resource::kafka_topic::StrimziHandling;
 use tidemark_operator::strimzi::api;
 
 use crate::flags::kubernetes::ClusterFlags;
-use crate::output::table::fitted;
+use crate::output::table::{fitted, headed};
 use crate::output::{self, paragraph};
 use crate::status::{StatusView, json_list, shown};
 
@@ -99,7 +99,6 @@ fn screen(rows: &[KafkaTopicRow]) -> String {
             reason,
         ]
         .map(text::escaped)
-        .to_vec()
     });
     let verdicts = rows.iter().filter_map(|row| {
         let verdict = text::escaped(row.verdict.as_ref()?);
@@ -111,12 +110,6 @@ fn screen(rows: &[KafkaTopicRow]) -> String {
         Some(format!("\n{}", paragraph(&lead, &verdict)))
     });
     let headers = ["NAMESPACE", "KAFKATOPIC", "KAFKA", "TOPIC", "STATE", "REASON"];
-    let lines = std::iter::once(headers.map(str::to_owned).to_vec()).chain(cells);
-    let columns = output::columns().unwrap_or(usize::MAX);
-    fitted(
-        lines.collect(),
-        &["KAFKATOPIC", "TOPIC"],
-        &["KAFKA", "TOPIC"],
-        columns,
-    ) + &verdicts.collect::<String>()
+    let (lines, columns) = (headed(headers, cells), output::columns().unwrap_or(usize::MAX));
+    fitted(lines, &["KAFKATOPIC", "TOPIC"], &["KAFKA", "TOPIC"], columns) + &verdicts.collect::<String>()
 }

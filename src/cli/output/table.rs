@@ -14,6 +14,15 @@ pub fn table<const COLUMNS: usize>(headers: [&str; COLUMNS], rows: &[[String; CO
     continued(&[], &[&[headers.map(str::to_owned)], rows].concat())
 }
 
+/// The `headers`, and below them the `rows`, as [`fitted`] takes them.
+pub(crate) fn headed<const COLUMNS: usize>(
+    headers: [&str; COLUMNS],
+    rows: impl Iterator<Item = [String; COLUMNS]>,
+) -> Vec<Vec<String>> {
+    let lines = std::iter::once(headers.map(str::to_owned)).chain(rows);
+    lines.map(Vec::from).collect()
+}
+
 /// Lays `rows` out in columns that are at least as wide as those of the rows that were `printed` before.
 pub(crate) fn continued<R: AsRef<[String]>>(printed: &[R], rows: &[R]) -> String {
     let lines = text::aligned(printed.iter().chain(rows), 3).into_iter();
@@ -65,8 +74,18 @@ pub fn shortened(rows: &[Vec<String>], names: &[&str], room: usize) -> Vec<Vec<S
     rows
 }
 
-/// A table below a heading, moved to the right.
-pub(crate) fn indented(table: &str) -> String {
+/// A [`fitted`] table below a heading, moved to the right.
+pub(crate) fn indented(
+    rows: Vec<Vec<String>>,
+    names: &[&str],
+    dispensable: &[&str],
+    columns: usize,
+) -> String {
+    let room = match columns {
+        usize::MAX => columns,
+        _ => columns.saturating_sub(2),
+    };
+    let table = fitted(rows, names, dispensable, room);
     table.lines().map(|line| format!("  {line}\n")).collect()
 }
 

@@ -2,23 +2,15 @@
 use tidemark_core::telemetry::text;
 use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
 
-use crate::output::table::fitted;
+use crate::output::table::{fitted, headed};
 use crate::output::{self, paragraph};
 
 pub(super) fn screen(deletions: &[OverdueDeletion]) -> String {
     let headers = ["OVERDUE DELETION", "DELETED TOPIC RESOURCE", "REASON"];
-    let rows = deletions.iter().map(|one| {
-        [&one.topic, &one.owner, &one.reason]
-            .map(|cell| text::escaped(cell))
-            .to_vec()
-    });
-    let lines = std::iter::once(headers.map(str::to_owned).to_vec()).chain(rows);
-    let table = fitted(
-        lines.collect(),
-        &headers[..2],
-        &headers[1..2],
-        output::columns().unwrap_or(usize::MAX),
-    );
+    let cells = |one: &OverdueDeletion| [&one.topic, &one.owner, &one.reason].map(|cell| text::escaped(cell));
+    let rows = headed(headers, deletions.iter().map(cells));
+    let columns = output::columns().unwrap_or(usize::MAX);
+    let table = fitted(rows, &headers[..2], &headers[1..2], columns);
     let messages = deletions
         .iter()
         .map(|one| format!("\n{}", paragraph("", &text::escaped(&one.message))));

@@ -13,7 +13,7 @@ use super::{TopicsCommand, TopicsFormat};
 use crate::flags::backend::Backend;
 use crate::flags::rules::{note_unmatched, topics_of};
 use crate::output::progress_line::ProgressLine;
-use crate::output::table::{fitted, indented};
+use crate::output::table::{fitted, headed, indented};
 use crate::output::{columns, show, wrapped};
 use crate::plan::listed_topics;
 use crate::surveying::{has_pattern, keep_matching};
@@ -62,16 +62,11 @@ pub(super) async fn run(command: &TopicsCommand, backend: Backend<'_>) -> anyhow
     Ok(survey)
 }
 
-/// What its topics have read and would free. The first is unknown where it is so of all that have bytes.
-fn totals(directory: &DirectorySurvey) -> (Option<i64>, i64) {
-    let topics = || directory.topics.iter();
-    let read = topics()
-        .filter_map(|topic| topic.read_bytes)
-        .reduce(i64::saturating_add);
-    (
-        read.or(directory.topics.is_empty().then_some(0)),
-        directory.freed_bytes,
-    )
+/// What has been read of its topics; unknown where it is so of all that have bytes.
+fn read_bytes(directory: &DirectorySurvey) -> Option<i64> {
+    let read = directory.topics.iter().filter_map(|topic| topic.read_bytes);
+    let sum = read.reduce(i64::saturating_add);
+    sum.or(directory.topics.is_empty().then_some(0))
 }
 
 /// A figure that is unknown is `null`.
@@ -89,7 +84,7 @@ fn entry(directory: &DirectorySurvey) -> serde_json::Value {
             "noAdvice": topic.no_advice,
         })
     });
-    let known = Some(totals(directory)).filter(|_| directory.unknown.is_none());
+    let known = directory.unknown.is_none().then_some(directory);
     json!({
         "broker": directory.broker,
         "path": directory.path,
@@ -97,8 +92,8 @@ fn entry(directory: &DirectorySurvey) -> serde_json::Value {
         "totalBytes": directory.volume.map(|(total, _)| total),
         "freeBytes": directory.volume.map(|(_, free)| free),
         "logBytes": known.map(|_| directory.log_bytes),
-        "estimatedReadBytes": known.and_then(|(read, _)| read),
-        "estimatedSavingBytes": known.map(|(_, freed)| freed),
+        "estimatedReadBytes": known.and_then(read_bytes),
+        "estimatedSavingBytes": known.map(|known| known.freed_bytes),
         "topics": Vec::from_iter(topics),
     })
 }
@@ -209,7 +204,7 @@ fn screen(directories: &[DirectorySurvey], typed: &str, columns: Option<usize>, 
 fn directory_table(directories: &[DirectorySurvey], room: usize) -> String {
     let unknown = || "?".to_owned();
     let rows = directories.iter().map(|one| {
-        let known = Some(totals(one)).filter(|_| one.unknown.is_none());
+        let known = one.unknown.is_none().then_some(one);
         [
             one.broker.to_string(),
             one.path.as_deref().map_or_else(unknown, text::escaped),
@@ -217,18 +212,12 @@ fn directory_table(directories: &[DirectorySurvey], room: usize) -> String {
                 .map_or_else(unknown, |percent| format!("{percent}%")),
             one.volume.map_or_else(unknown, |(_, free)| about_bytes(free)),
             known.map_or_else(unknown, |_| about_bytes(one.log_bytes)),
-            figure('~', known.and_then(|(read, _)| read)),
-            figure('≥', known.map(|(_, freed)| freed)),
+            figure('~', known.and_then(read_bytes)),
+            figure('≥', known.map(|known| known.freed_bytes)),
         ]
     });
     let headers = ["BROKER", "DIRECTORY", "FULL", "FREE", "LOGS", "READ", "CAN FREE"];
-    let rows = std::iter::once(headers.map(str::to_owned)).chain(rows);
-    fitted(
-        rows.map(Vec::from).collect(),
-        &["DIRECTORY"],
-        &["FREE", "LOGS"],
-        room,
-    )
+    fitted(headed(headers, rows), &["DIRECTORY"], &["FREE", "LOGS"], room)
 }
 
 fn topic_table(topics: &[&TopicOnDisk], room: usize) -> String {
@@ -249,18 +238,8 @@ fn topic_table(topics: &[&TopicOnDisk], room: usize) -> String {
         ]
     });
     let headers = ["TOPIC", "SIZE", "LIMIT", "KEPT BY", "READ", "CAN FREE"];
-    let rows = std::iter::once(headers.map(str::to_owned)).chain(rows);
-    let room = if room == usize::MAX {
-        room
-    } else {
-        room.saturating_sub(2)
-    };
-    indented(&fitted(
-        rows.map(Vec::from).collect(),
-        &["TOPIC", "KEPT BY"],
-        &["READ", "LIMIT"],
-        room,
-    ))
+    let (names, dispensable) = (["TOPIC", "KEPT BY"], ["READ", "LIMIT"]);
+    indented(headed(headers, rows), &names, &dispensable, room)
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Lines and tables of a plan, within the width of a terminal.
 use tidemark_core::contract::Attention;
 
-use crate::output::table::{fitted, indented};
+use crate::output::table::{headed, indented};
 use crate::output::{self, BAD, GOOD, PARTLY, painted};
 
 /// How verdicts are laid out.
@@ -41,11 +41,7 @@ impl Layout {
         rows: impl Iterator<Item = [String; COLUMNS]>,
         dispensable: &[&str],
     ) -> String {
-        let rows: Vec<Vec<String>> = std::iter::once(headers.map(str::to_owned))
-            .chain(rows)
-            .map(Vec::from)
-            .collect();
-        self.rows(rows, dispensable)
+        self.rows(headed(headers, rows), dispensable)
     }
 
     /// A table whose rows begin with a [`mark`] in the place of the indent. The first row has the headers.
@@ -61,19 +57,10 @@ impl Layout {
     }
 
     fn rows(self, rows: Vec<Vec<String>>, dispensable: &[&str]) -> String {
-        let room = if self.columns == usize::MAX {
-            usize::MAX
-        } else {
-            self.columns.saturating_sub(2)
-        };
+        let names = ["READER", "COUNTED READER", "TOPIC"];
         match rows.len() {
             1 => String::new(),
-            _ => indented(&fitted(
-                rows,
-                &["READER", "COUNTED READER", "TOPIC"],
-                dispensable,
-                room,
-            )),
+            _ => indented(rows, &names, dispensable, self.columns),
         }
     }
 }
