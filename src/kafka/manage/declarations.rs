@@ -6,14 +6,12 @@ use parking_lot::Mutex;
 use tidemark_core::contract::{DeclaredReader, FollowedRules, ReadersPolicy, TopicPolicy};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
-use tidemark_core::storage::StorageError;
 
 use crate::observe::declared::DeclaredByTopic;
 use crate::observe::state::ClusterState;
 use crate::topic::record::TopicRecord;
 use crate::topic::store::TopicRecords;
 use crate::trim::topic::TrimTerms;
-use crate::write::error::confirm_cluster;
 
 /// What holds for a cluster beside the Topics that are applied to it. It is replaced as a whole.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -202,14 +200,5 @@ impl DeclaredTopics {
 
     pub(super) fn declared_readers(&self, topic: &str) -> Vec<DeclaredReader> {
         self.get(topic).policy.readers.declared.clone()
-    }
-
-    /// Checks that this is the id of the cluster that is meant.
-    pub(super) async fn confirm_cluster(&self, id: &str) -> Result<(), StorageError> {
-        // Who declares nothing has no topics that could be mistaken for those of another cluster.
-        if self.is_wide() {
-            return Ok(());
-        }
-        Ok(confirm_cluster(&self.records, id).await?)
     }
 }

@@ -1,6 +1,6 @@
 //! The events of a cluster: kept for a while, and sent to listeners.
 use parking_lot::Mutex;
-use tidemark_core::contract::{EngineEvent, EventList, EventQuery};
+use tidemark_core::contract::EngineEvent;
 use tidemark_core::event_history::EventHistory;
 use tokio::sync::broadcast;
 
@@ -40,11 +40,6 @@ impl ClusterEvents {
 
     pub fn subscribe(&self) -> broadcast::Receiver<EngineEvent> {
         self.sender.subscribe()
-    }
-
-    /// The kept events that match.
-    pub fn history(&self, query: &EventQuery) -> EventList {
-        self.read(|history| query.select(history.after(0)))
     }
 
     pub fn read<T>(&self, read: impl FnOnce(&EventHistory) -> T) -> T {

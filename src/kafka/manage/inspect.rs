@@ -18,6 +18,7 @@ use tokio::sync::Mutex;
 
 use super::Manager;
 use super::blockers::held_back;
+use super::cluster::Cluster;
 use super::declarations::PolledTopics;
 use super::observed::{Sizes, observed};
 use crate::ClusterState;
@@ -83,24 +84,16 @@ impl TopicFigures for InspectedTopic<'_> {
     }
 }
 
-/// The last poll that has the topics that are shown.
-async fn shown(manager: &Manager) -> Result<Snapshot, StorageError> {
-    if manager.cluster.declared().shows_all() {
-        return manager.cluster.observer.recent_of_all().await;
-    }
-    manager.cluster.observer.recent().await
-}
-
-fn shown_names<'a>(manager: &'a Manager, state: &'a ClusterState) -> impl Iterator<Item = &'a Arc<str>> {
+fn shown_names<'a>(cluster: &'a Cluster, state: &'a ClusterState) -> impl Iterator<Item = &'a Arc<str>> {
     let names = state.topics.keys();
-    names.filter(|topic| !state.lacks(topic) && manager.cluster.declared().is_shown(topic))
+    names.filter(|topic| !state.lacks(topic) && cluster.declared().is_shown(topic))
 }
 
 /// The topics that a Topic owns, and the watched ones.
-pub fn declared_topics(manager: &Manager) -> BTreeMap<String, TopicDeclaration> {
+pub fn declared_topics(cluster: &Cluster) -> BTreeMap<String, TopicDeclaration> {
     let undeclared = |topic: &String| (topic.clone(), TopicDeclaration::default());
-    let mut declared = BTreeMap::from_iter(manager.cluster.declared().watched.lock().keys().map(undeclared));
-    for (topic, record) in manager.cluster.topics().all() {
+    let mut declared = BTreeMap::from_iter(cluster.declared().watched.lock().keys().map(undeclared));
+    for (topic, record) in cluster.topics().all() {
         if let Some(owner) = record.owner() {
             let (pending, deletion) = (record.change.pending(), record.deletion.pending.as_ref());
             let declaration = declared.entry(topic.to_string()).or_default();
@@ -110,7 +103,7 @@ pub fn declared_topics(manager: &Manager) -> BTreeMap<String, TopicDeclaration> 
         }
     }
     for (topic, declaration) in &mut declared {
-        let report = manager.cluster.trim_and_max_age(topic);
+        let report = cluster.trim_and_max_age(topic);
         (declaration.trim, declaration.max_age) = (report.trim, report.max_age);
     }
     declared
@@ -123,7 +116,8 @@ async fn survey_topics(
     topics: BTreeSet<Arc<str>>,
     query: &SurveyQuery,
 ) -> Survey {
-    let declared = manager.cluster.declared();
+    let cluster = &manager.cluster;
+    let declared = cluster.declared();
     let depth = if query.advice {
         SurveyDepth::Full
     } else {
@@ -135,13 +129,10 @@ async fn survey_topics(
         pace: SurveyPace::Request,
         trim_floor_ms: query.trim_older_than_ms,
         outage_ms: query.outage_ms(),
-        ..SurveyRequest::new(depth, manager.cluster.now_ms())
+        ..SurveyRequest::new(depth, cluster.now_ms())
     };
     let policy = |topic: &str| query.policy(topic, declared.get(topic).policy.readers.clone());
-    let surveyed = manager
-        .cluster
-        .surveyor
-        .survey(manager.cluster.client(), now, &request, policy);
+    let surveyed = cluster.surveyor.survey(cluster.client(), now, &request, policy);
     let mut survey = Box::pin(surveyed).await;
     let records = declared.all();
     manager
@@ -155,7 +146,7 @@ async fn survey_topics(
             disk.is_declared = record.owner().is_some();
         }
         topic.deletion_due_ms = record.deletion_due_ms();
-        let Some(pending) = shown_pending(manager, &topic.name, &record, record.change.pending().cloned())
+        let Some(pending) = shown_pending(cluster, &topic.name, &record, record.change.pending().cloned())
         else {
             continue;
         };
@@ -170,12 +161,12 @@ async fn survey_topics(
 
 /// The pending deletion of a topic, or else this `pending` change as it stands now.
 fn shown_pending(
-    manager: &Manager,
+    cluster: &Cluster,
     topic: &str,
     record: &TopicRecord,
     pending: Option<PendingChange>,
 ) -> Option<PendingChange> {
-    let is_withdrawn = |owner| manager.cluster.confirmed.is_withdrawn(owner);
+    let is_withdrawn = |owner| cluster.confirmed.is_withdrawn(owner);
     let is_held_back = record.owner().is_some_and(is_withdrawn) && !record.paused;
     match &record.deletion.pending {
         Some(deletion) => Some(PendingChange::clone(deletion)),
@@ -185,10 +176,11 @@ fn shown_pending(
 }
 
 async fn surveyed_poll(manager: &Manager) -> Result<Arc<SurveyedPoll>, StorageError> {
-    let now = shown(manager).await?;
+    let cluster = &manager.cluster;
+    let now = cluster.observer.shown().await?;
     let mut last = manager.last_survey.0.lock().await;
     let state = Arc::downgrade(&now.state);
-    let records = manager.cluster.declared().all();
+    let records = cluster.declared().all();
     if let Some(last) = last
         .as_ref()
         .filter(|last| last.state.ptr_eq(&state) && last.records == records)
@@ -199,17 +191,11 @@ async fn surveyed_poll(manager: &Manager) -> Result<Arc<SurveyedPoll>, StorageEr
         advice: true,
         ..SurveyQuery::default()
     };
-    let topics = shown_names(manager, &now.state).cloned().collect();
+    let topics = shown_names(cluster, &now.state).cloned().collect();
     let survey = survey_topics(manager, &now, topics, &query).await;
     // An operator shows no topic that its viewer has not been shown otherwise.
-    let lists_all = manager.cluster.declared().shows_all();
-    let mut directories = Box::pin(directories(
-        manager.cluster.client(),
-        &now.state,
-        &survey,
-        lists_all,
-    ))
-    .await;
+    let lists_all = cluster.declared().shows_all();
+    let mut directories = Box::pin(directories(cluster.client(), &now.state, &survey, lists_all)).await;
     for directory in &mut directories {
         directory.topics = directory
             .leading_topics(MAX_TOPICS_ON_DISK)
@@ -219,32 +205,33 @@ async fn surveyed_poll(manager: &Manager) -> Result<Arc<SurveyedPoll>, StorageEr
     }
     let brokers = &now.state.cluster.brokers;
     let address = brokers.first().map(|one| format!("{}:{}", one.host, one.port));
-    let cluster = Arc::new(ClusterSurvey {
+    let survey = Arc::new(ClusterSurvey {
         cluster_id: now.state.cluster.id.clone(),
         brokers: brokers.len(),
         address: address.unwrap_or_default(),
         survey,
         directories,
-        declared: declared_topics(manager),
+        declared: declared_topics(cluster),
     });
     Ok(Arc::clone(last.insert(Arc::new(SurveyedPoll {
         state,
         records,
-        cluster,
+        cluster: survey,
     }))))
 }
 
 async fn page(manager: &Manager, query: &SurveyQuery) -> Result<SurveyPage, StorageError> {
-    let now = shown(manager).await?;
+    let cluster = &manager.cluster;
+    let now = cluster.observer.shown().await?;
     let state = &*now.state;
-    let is_missing = |topic: &&String| state.lacks(topic) || !manager.cluster.declared().is_shown(topic);
+    let is_missing = |topic: &&String| state.lacks(topic) || !cluster.declared().is_shown(topic);
     if let Some(topic) = query.topics.iter().find(is_missing) {
         return Err(not_polled(topic));
     }
     let mut topics = BTreeSet::new();
     let mut entries = 0;
     let mut more = false;
-    for topic in shown_names(manager, state).filter(|topic| query.selects(topic)) {
+    for topic in shown_names(cluster, state).filter(|topic| query.selects(topic)) {
         if entries >= SurveyPage::MAX_ENTRIES {
             more = true;
             break;
@@ -310,7 +297,7 @@ impl InspectStorage for Manager {
     fn topic<'a>(&'a self, topic: &'a str) -> Inspected<'a, Option<ObservedTopic>> {
         Box::pin(async move {
             // Observing a name that the last poll does not have would start another poll.
-            let state = shown(self).await?.state;
+            let state = self.cluster.observer.shown().await?.state;
             let record = self.cluster.declared().get(topic);
             let metadata = match super::known_topic(&state, topic)? {
                 Some(metadata) if self.cluster.declared().is_shown(topic) => metadata,
@@ -321,7 +308,7 @@ impl InspectStorage for Manager {
                     record.deletion.pending.is_none() && self.cluster.confirmed.is_withdrawn(owner);
                 let observed = self.observe(topic).await?;
                 return Ok(observed.map(|observed| ObservedTopic {
-                    pending: shown_pending(self, topic, &record, observed.pending),
+                    pending: shown_pending(&self.cluster, topic, &record, observed.pending),
                     paused: observed.paused || is_withdrawn,
                     ..observed
                 }));
@@ -358,8 +345,10 @@ impl InspectStorage for Manager {
 
     fn all_topics(&self) -> Inspected<'_, TopicList> {
         Box::pin(async move {
-            let state = shown(self).await?.state;
-            let names = shown_names(self, &state).map(ToString::to_string).collect();
+            let state = self.cluster.observer.shown().await?.state;
+            let names = shown_names(&self.cluster, &state)
+                .map(ToString::to_string)
+                .collect();
             let observed = shown_topics(self, names).await.into_iter();
             let topics = observed.filter_map(Result::transpose).collect::<Result<_, _>>()?;
             Ok(TopicList { topics })
@@ -390,7 +379,7 @@ impl InspectStorage for Manager {
     }
 
     fn events<'a>(&'a self, query: &'a EventQuery) -> Inspected<'a, EventList> {
-        Box::pin(async { Ok(self.cluster.events.history(query)) })
+        Box::pin(async { Ok(self.cluster.events.read(|history| query.select(history.after(0)))) })
     }
 
     fn what_if<'a>(
@@ -402,7 +391,7 @@ impl InspectStorage for Manager {
         Box::pin(async move {
             let (topic, now_ms) = (&Arc::from(topic), self.cluster.now_ms().max(query.at_ms));
             let client = self.cluster.client();
-            let state = &*shown(self).await?.state;
+            let state = &*self.cluster.observer.shown().await?.state;
             let planner = TopicPlanner {
                 client,
                 state,

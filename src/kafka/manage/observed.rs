@@ -16,6 +16,7 @@ use crate::observe::positions;
 use crate::observe::settings::{describe_topic, overrides, source};
 use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::state::ClusterState;
+use crate::planned;
 use crate::survey::add_next_records;
 use crate::topic::record::TopicRecord;
 
@@ -66,10 +67,7 @@ pub async fn observed(
             high_watermark,
             log_end: high_watermark,
             size_bytes: sizes.largest(&key).unwrap_or(0),
-            segments: 0,
             oldest_segment_ms: -1,
-            retention_blocked: None,
-            held_back_bytes: 0,
             warnings: Vec::from_iter(unknown.map(|error| format!("its offsets are unknown: {error}"))),
             unhealthy: replicas.leader.is_err().then(|| Health {
                 reason: Reason::ReplicaOffline,
@@ -78,15 +76,9 @@ pub async fn observed(
                     replicas.replicas
                 ),
             }),
-            last_stable_offset: None,
-            compaction: None,
+            ..ObservedPartition::default()
         }
     });
-    let fewest_replicas = metadata
-        .partitions
-        .values()
-        .map(|partition| partition.replicas.len())
-        .min();
     Ok(ObservedTopic {
         name: topic.to_string(),
         id: format_id(metadata.id),
@@ -107,8 +99,8 @@ pub async fn observed(
         unmanaged: unmanaged(&settings, record),
         pending: record.change.pending().cloned(),
         partitions: partitions.collect(),
-        replicas: fewest_replicas.and_then(|count| i16::try_from(count).ok()),
-        readers: surveyed_readers(LogMemory::of(client), state, topic, &record.policy.readers),
+        replicas: planned::replicas(metadata),
+        readers: surveyed_readers(client, state, topic, &record.policy.readers),
         health: Health::healthy(),
         exposed_listeners: Vec::new(),
         volume: Volume::default(),
@@ -140,9 +132,9 @@ fn unmanaged(settings: &[Setting], record: &TopicRecord) -> Overrides {
     overrides
 }
 
-/// The same with what the last survey has left in `memory` of the records that they read next.
+/// The readers of a topic, with what the last survey has found of the records that they read next.
 pub(crate) fn surveyed_readers(
-    memory: Option<&LogMemory>,
+    client: &impl ClusterClient,
     state: &ClusterState,
     topic: &Arc<str>,
     policy: &ReadersPolicy,
@@ -153,7 +145,7 @@ pub(crate) fn surveyed_readers(
     let counted = counted_readers(state.readers(topic), policy);
     let logs = state.logs_of(topic);
     let mut surveyed = positions::topic(state, topic, policy);
-    if let Some(memory) = memory {
+    if let Some(memory) = LogMemory::of(client) {
         let known = Arc::clone(&memory.next_records.lock());
         // Only the order of the ages matters.
         add_next_records(&mut surveyed, &known, i64::MAX);

@@ -16,6 +16,7 @@ use crate::observe::settings::ClusterSettings;
 use crate::observe::snapshot::{POLL_INTERVAL, Snapshot};
 use crate::observe::state::{ClusterState, Polled};
 use crate::observe::verdict_counts::VerdictCounts;
+use crate::write::error::confirm_cluster;
 
 /// How long a failed poll answers for those that come after it: a cluster that is away costs its deadline
 /// once, not once a topic.
@@ -97,22 +98,17 @@ impl Observer {
         self.replace(&mut *self.last.lock().await, Also::Nothing).await
     }
 
-    /// The last poll, or a new one if that is older than [`POLL_INTERVAL`].
-    pub(crate) async fn recent(&self) -> Result<Snapshot, StorageError> {
-        let mut last = self.last.lock().await;
-        match last.as_ref().filter(|poll| poll.is_recent()) {
-            Some(poll) => poll.snapshot.clone(),
-            None => self.replace(&mut last, Also::Nothing).await,
+    /// The last poll, or a new one if that is older than [`POLL_INTERVAL`] or lacks topics that the console shows.
+    pub(crate) async fn shown(&self) -> Result<Snapshot, StorageError> {
+        let shows_all = self.scope.shows_all();
+        if shows_all {
+            self.between.lock().wide_until = Some(Instant::now() + WIDE_FOR);
         }
-    }
-
-    /// The same with every topic but the internal ones.
-    pub(crate) async fn recent_of_all(&self) -> Result<Snapshot, StorageError> {
-        self.between.lock().wide_until = Some(Instant::now() + WIDE_FOR);
         let mut last = self.last.lock().await;
+        let also = if shows_all { Also::AllTopics } else { Also::Nothing };
         match last.as_ref().filter(|poll| poll.is_recent()) {
-            Some(poll) if poll.is_wide || poll.snapshot.is_err() => poll.snapshot.clone(),
-            _ => self.replace(&mut last, Also::AllTopics).await,
+            Some(poll) if !shows_all || poll.is_wide || poll.snapshot.is_err() => poll.snapshot.clone(),
+            _ => self.replace(&mut last, also).await,
         }
     }
 
@@ -219,7 +215,10 @@ impl Observer {
         };
         let states = &self.scope.records.states;
         let mut state = Box::pin(ClusterState::read(&self.client, polled, Some(states))).await?;
-        self.scope.confirm_cluster(&state.cluster.id).await?;
+        // Who declares nothing has no topics that could be mistaken for those of another cluster.
+        if !self.scope.is_wide() {
+            confirm_cluster(&self.scope.records, &state.cluster.id).await?;
+        }
         state.verdicts = Arc::clone(&self.verdicts);
         let now_ms = self.clock.wall_ms();
         state.groups.located_ms = now_ms;

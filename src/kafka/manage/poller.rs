@@ -17,7 +17,6 @@ use super::reader_events::ReaderEvents;
 use super::trimming::TrimController;
 use super::{clamp, deletion, drift, history, side_by_side};
 use crate::ClusterState;
-use crate::observe::memory::LogMemory;
 use crate::observe::snapshot::Snapshot;
 use crate::topic::record::TopicRecord;
 use crate::topic::reported::{PollSummary, PolledReaders};
@@ -254,12 +253,8 @@ impl Poller<'_> {
             let period = self.cluster.now_ms() / RECHECK_INTERVAL_MS;
             PolledReaders::Checked(state.readers(topic), state.logs_of(topic), period)
         } else {
-            let ReadersSummary { checked, slowest, .. } = surveyed_readers(
-                LogMemory::of(self.cluster.client()),
-                state,
-                topic,
-                &record.policy.readers,
-            );
+            let ReadersSummary { checked, slowest, .. } =
+                surveyed_readers(self.cluster.client(), state, topic, &record.policy.readers);
             PolledReaders::Reported(checked, slowest.map(|slowest| slowest.name))
         };
         let settings = now.settings.for_topic(topic).ok();

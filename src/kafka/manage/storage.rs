@@ -208,14 +208,11 @@ impl<C: ClusterClient> ClusterStorage<C> {
         policy: &ReadersPolicy,
         stored: &Remembered,
     ) {
-        let stored = stored
-            .clone()
-            .and_positions_of(self.topics().record(topic).remembered);
-        let cached = self.topics().states.read(topic, |known| {
-            known.with_readers(&stored, policy, |readers| {
-                readers.cached(&Arc::new(policy.clone().into()))
-            })
-        });
+        let mut record = self.topics().record(topic);
+        record.remembered = stored.clone().and_positions_of(record.remembered);
+        record.policy = Arc::new(policy.clone().into());
+        let states = self.cluster().states();
+        let cached = states.read(topic, |known| known.cached_with(&record));
         cached.add_to(state, &Arc::from(topic), self.cluster().now_ms());
     }
 
@@ -276,7 +273,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
 
     /// The topics that a Topic owns, and the watched ones.
     pub fn declared_topics(&self) -> BTreeMap<String, TopicDeclaration> {
-        inspect::declared_topics(&self.manager)
+        inspect::declared_topics(self.cluster())
     }
 
     /// Checks, applies and verifies lowerings side by side until `stop`; those that have begun are finished.
