@@ -254,32 +254,26 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let can_limit = table.was_compacted || table.trims;
         let is_table = can_limit
             && Box::pin(table.effect(self.client, self.state)).await? == KeyRetentionChange::FirstLimit;
-        let checked = self.facts(topic, CheckedChange::Proposed(&edits), &policy).await;
-        let offsets_retention_ms = checked
-            .as_ref()
-            .ok()
-            .and_then(|facts| facts.readers.offsets_retention_ms);
-        let checked = checked.map(|mut facts| {
-            facts.former_min_age_ms = known
-                .record
-                .policy
-                .readers
-                .min_age_ms
-                .filter(|_| known.has_policies);
-            if is_table {
-                facts.logs.key_loss.get_or_insert(KeyLoss::AfterCompaction);
+        let mut offsets_retention_ms = None;
+        let checked = match self.facts(topic, CheckedChange::Proposed(&edits), &policy).await {
+            Ok(mut facts) => {
+                offsets_retention_ms = facts.readers.offsets_retention_ms;
+                let former = &known.record.policy.readers;
+                facts.former_min_age_ms = former.min_age_ms.filter(|_| known.has_policies);
+                if is_table {
+                    facts.logs.key_loss.get_or_insert(KeyLoss::AfterCompaction);
+                }
+                Ok(verdict_on(&decide(facts), self.state))
             }
-            verdict_on(&decide(facts), self.state)
-        });
-        let checked = checked.or_else(|error| {
-            let changes = changes(&settings, &edits);
-            let action = Action::Alter(Alteration {
-                changes,
-                lowers: true,
-                ..Alteration::default()
-            });
-            self.blocked_as_unknown(topic, action, &policy, error)
-        });
+            Err(error) => {
+                let action = Action::Alter(Alteration {
+                    changes: changes(&settings, &edits),
+                    lowers: true,
+                    ..Alteration::default()
+                });
+                self.blocked_as_unknown(topic, action, &policy, error)
+            }
+        };
         let mut verdict = self.validated((topic, &edits), (&policy, known), checked).await?;
         let count = self.state.partition_count(topic);
         if known.applier != Applier::Other

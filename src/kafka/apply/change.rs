@@ -279,8 +279,7 @@ impl<C: ClusterClient> Changing<'_, C> {
         Ok(limits.map(|limits| limits.into_iter().filter(|limit| *limit >= 0).min().unwrap_or(-1)))
     }
 
-    /// The permit for that part of a change which keeps records longer on the brokers that are up, with the
-    /// overrides after it.
+    /// The permit for that part of a change which keeps records longer on the brokers that are up, and that part.
     ///
     /// # Errors
     /// When one of these does not answer.
@@ -288,12 +287,17 @@ impl<C: ClusterClient> Changing<'_, C> {
         &self,
         change: &WriteIntent,
         read_at: Instant,
-    ) -> Result<Option<(Permit, Overrides)>, PlanError> {
+    ) -> Result<Option<(Permit, WriteIntent)>, PlanError> {
         let edits = edits(&change.before, &change.after);
         if !edits.iter().any(|edit| is_deciding(&edit.name)) {
             return Ok(None);
         }
-        Permit::raise_part(self.topic, change, &self.settings().await?, read_at)
+        let permitted = Permit::raise_part(self.topic, change, &self.settings().await?, read_at)?;
+        let part = |after| WriteIntent {
+            after,
+            ..change.clone()
+        };
+        Ok(permitted.map(|(permit, after)| (permit, part(after))))
     }
 
     /// The settings of the topic on the brokers with a replica that are up.

@@ -18,8 +18,7 @@ use super::blockers::LoweringBasis;
 use super::clamp::clamp;
 use super::cluster::Cluster;
 use super::decide::{
-    ChangeAction, DeclaredChange, DeclaredSettings, decide_change, history, is_clamped, recognise_clamp,
-    record_outcome,
+    ChangeAction, DeclaredChange, DeclaredSettings, decide_change, history, recognise_clamp, record_outcome,
 };
 use super::queue::LoweringQueue;
 use super::{describe, drift, history};
@@ -36,7 +35,7 @@ use crate::topic::state::TopicState;
 use crate::trim::compacted::{TableEdit, is_empty};
 use crate::write::Sender;
 use crate::write::permit::Permit;
-use crate::{CheckedChange, ClusterState, PlanError, check};
+use crate::{CheckedChange, ClusterState, PlanError, can_clamp, check};
 
 /// How a change is run if it is a lowering.
 #[derive(Debug, Clone, Copy)]
@@ -293,16 +292,8 @@ impl Changes<'_> {
             }
             (ChangeAction::Yield(competitor), _) => Ok(competitor.verdict(topic)),
             (ChangeAction::RaiseOnly(competitor), _) => {
-                if let Some((permit, after)) = self
-                    .cluster
-                    .changing(topic)
-                    .permit_raises(intent, read_at)
-                    .await?
-                {
-                    let raised = WriteIntent {
-                        after,
-                        ..intent.clone()
-                    };
+                let changing = self.cluster.changing(topic);
+                if let Some((permit, raised)) = changing.permit_raises(intent, read_at).await? {
                     self.send_raise(record, &raised, permit).await?;
                     // A declared value that has replaced a clamp stays when the clamp ends.
                     if let Some(clamped) = &mut record.change.clamp {
@@ -366,16 +357,10 @@ impl Changes<'_> {
         record: &TopicRecord,
         intent: &WriteIntent,
     ) -> Option<Facts> {
-        let before = Arc::new(intent.before.clone());
+        let (before, changing) = (Arc::new(intent.before.clone()), self.cluster.changing(topic));
         let settings = match self.cluster.observer.settings().for_topic(topic) {
             Ok(polled) => polled.with_overrides(&before),
-            Err(_) => self
-                .cluster
-                .changing(topic)
-                .settings()
-                .await
-                .ok()?
-                .with_overrides(&before),
+            Err(_) => changing.settings().await.ok()?.with_overrides(&before),
         };
         let edits = decision::edits(&intent.before, &intent.after);
         let change = SettingsChange::from_edits(&settings, &config_edits(&edits)).ok()?;
@@ -390,7 +375,7 @@ impl Changes<'_> {
         state: Option<&ClusterState>,
     ) -> Result<Verdict, StorageError> {
         let verdict = self.lower(topic, record, intent, state).await?;
-        if !is_clamped(&verdict, &record.readers_for_check(), self.cluster.mode.manages()) {
+        if !self.cluster.mode.manages() || !can_clamp(&verdict, &record.readers_for_check()) {
             return Ok(verdict);
         }
         if state.is_none() {

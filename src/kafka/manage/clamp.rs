@@ -92,10 +92,10 @@ pub(super) async fn unclamp(
     let change = intent(before, after);
     if let Some((permit, raised)) = changing.permit_raises(&change, read_at).await? {
         cluster.alter(permit).await?;
-        cluster.expect_overrides(topic, &raised);
+        cluster.expect_overrides(topic, &raised.after);
         let message = format!(
             "{topic}: {} applied: the limits set by onLoss: Clamp no longer apply",
-            describe(&change.before, &raised)
+            describe(&raised.before, &raised.after)
         );
         cluster.emit(EventKind::TopicChanged, topic, record, message);
     }

@@ -351,10 +351,9 @@ impl Manager {
         let before = cluster.newest_overrides(topic).await?;
         let after = record.overrides_after(&before, &desired.config);
         let declared = intent(before, after);
-        let Some((permit, after)) = cluster.changing(topic).permit_raises(&declared, read_at).await? else {
+        let Some((permit, raised)) = cluster.changing(topic).permit_raises(&declared, read_at).await? else {
             return Ok(was_clamped);
         };
-        let raised = intent(declared.before, after);
         let verdict = self.changes().send_raise(&mut record, &raised, permit).await?;
         for edit in edits(&raised.before, &raised.after) {
             restore(

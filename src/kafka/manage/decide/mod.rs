@@ -3,14 +3,13 @@
 //! Nothing here asks the cluster, reads a clock or stores anything.
 mod clamp;
 
-use tidemark_core::contract::{ChangeHistory, EventKind, Outcome, PendingChange, ReadersPolicy, Verdict};
+use tidemark_core::contract::{ChangeHistory, EventKind, Outcome, PendingChange, Verdict};
 use tidemark_core::keys::effects::is_deciding;
 use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 
 pub(crate) use self::clamp::{ClampFacts, FormerLimits, decide_clamp, recognise_clamp};
-use crate::can_clamp;
 use crate::topic::change::Phase;
 use crate::topic::record::TopicRecord;
 use crate::topic::settings::CompetingWriter;
@@ -58,12 +57,6 @@ pub(crate) fn decide_change(facts: DeclaredChange<'_>) -> ChangeAction<'_> {
         None if facts.queues => ChangeAction::Queue,
         None => ChangeAction::Lower,
     }
-}
-
-/// Whether a blocked change is applied as far as readers allow. No limit by age protects from compaction, so
-/// there `Clamp` acts as `Refuse`.
-pub(crate) fn is_clamped(blocked: &Verdict, policy: &ReadersPolicy, manages: bool) -> bool {
-    manages && can_clamp(blocked, policy)
 }
 
 /// The settings that a Topic declares, and the request that they came with.
