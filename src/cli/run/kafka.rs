@@ -12,28 +12,26 @@ use tidemark_console::serve::ConsoleContent;
 use tidemark_core::contract::WhenNone;
 use tidemark_core::telemetry::clock::SystemClock;
 use tidemark_core::telemetry::text;
-use tidemark_engine::config::EngineConfig;
 use tidemark_engine::events::event_file::EventFile;
 use tidemark_kafka::TopicRecords;
 use tidemark_kafka::exporter::metrics::{ClusterMetrics, ClustersCollector};
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
 use tidemark_kafka::{ChangeError, confirm_cluster};
-use tidemark_kafka_client::{ClusterClient, KafkaClient};
+use tidemark_kafka_client::ClusterClient;
 use tidemark_log::fs::private;
 use tidemark_operator::backend::control_token::ControlToken;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::kafka::KafkaStorage;
 use tidemark_operator::read_api;
-use tidemark_operator::resource::reader_rules::ReaderRules;
 use tidemark_operator::source::directory::status_files::StatusFiles;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
 use tokio_util::sync::CancellationToken;
 
 use super::kafka_api::ApiListener;
 use super::screen::{self, KafkaOpening};
-use super::{reachable, reporter};
+use super::{Run, SHARED_FLAGS, USUAL_CONTROL, reachable, reporter};
 use crate::ExitStatus;
-use crate::console::BoundConsole;
+use crate::flags::engine_flags::EngineFlags;
 use crate::flags::kafka::with_progress;
 use crate::flags::rules::{note_unmatched, topics_in, topics_of};
 use crate::flags::shared::StopSignals;
@@ -75,61 +73,37 @@ impl ManagingFlags {
     }
 }
 
-/// A run that is ready to start.
-#[derive(Debug)]
-pub(super) struct KafkaRun<'a> {
-    pub bootstrap: &'a str,
-    pub flags: &'a ManagingFlags,
-    /// The directory of manifests.
-    pub topics: &'a Path,
-    pub rules: ReaderRules,
-    /// The file of the rules, if its edits are followed.
-    pub rules_file: Option<PathBuf>,
-    /// The engine's configuration, of which the data directory and the headroom alert are used.
-    pub config: &'a EngineConfig,
-    pub api: ApiListener,
-    pub console: Option<BoundConsole>,
-}
-
-impl KafkaRun<'_> {
+impl Run {
     /// Keeps the topics of a cluster as the manifests declare them, until it is stopped.
     ///
     /// # Errors
     /// When the cluster does not answer at the start or may not be managed, or the data directory cannot be used.
-    pub async fn serve(self, client: KafkaClient) -> anyhow::Result<ExitStatus> {
-        let data = &self.config.data;
+    pub(super) async fn serve_kafka(&self, bootstrap: &str) -> anyhow::Result<ExitStatus> {
+        self.given
+            .note_ignored::<EngineFlags>(SHARED_FLAGS, "with --kafka");
+        let client = self.connection.client(bootstrap)?;
+        let config = self.engine.config()?;
+        let (rules, rules_file) = (self.rules.read()?.unwrap_or_default(), self.rules.to_follow());
+        // Several processes on one machine, each for a cluster, need not all be given an address.
+        let is_chosen = self.given.has("control") || self.engine.control != USUAL_CONTROL;
+        let api = ApiListener::bind(self.engine.control, is_chosen, &config).await?;
+        let console = self.console.bind().await?;
+        let data = &config.data;
         let mut signals = StopSignals::watch()?;
-        let described = with_progress(self.bootstrap, client.describe_cluster());
+        let described = with_progress(bootstrap, client.describe_cluster());
         let cluster = signals.exit_during(described).await?;
         private::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
         let _in_use = lock(data).with_context(|| format!("--data {}", data.display()))?;
-        let store = data.join("cluster.store");
-        if !store.exists() {
-            tracing::warn!(
-                "the data directory {} is new, so no group whose offsets have expired is known or blocks a change; if \
-                 Tidemark has run for this cluster before, give its directory with --data",
-                std::path::absolute(data)?.display()
-            );
-        }
-        let managed = TopicRecords::open(&store)?;
-        let confirmed = confirm_cluster(&managed, &cluster.id).await;
-        let is_other = matches!(confirmed, Err(ChangeError::OtherCluster(_)));
-        match confirmed.with_context(|| format!("--data {}", data.display())) {
-            Err(error) if is_other => {
-                let tip = "correct --kafka or --data; if Kafka was installed anew, move that directory away";
-                return Err(error.context(Tip(tip.to_owned())));
-            }
-            confirmed => confirmed?,
-        }
+        let managed = open_records(data, &cluster.id).await?;
         private::close_data_directory(data);
 
-        let mut settings = DirectorySettings::new(self.topics.to_owned(), data.join("status"));
+        let mut settings = DirectorySettings::new(self.topics.clone(), data.join("status"));
         // Readers of a cluster can be invisible, so there may be some although none is known.
         settings.when_none = Some(WhenNone::Refuse);
-        (settings.rules, settings.rules_file) = (self.rules.clone(), self.rules_file.clone());
-        let topics = async { Some([topics_of(&client).await?, topics_in(self.topics).await].concat()) };
-        note_unmatched(self.rules.policies(), topics).await;
-        let metrics = ClusterMetrics::new(self.bootstrap, client.traffic());
+        (settings.rules, settings.rules_file) = (rules.clone(), rules_file);
+        let topics = async { Some([topics_of(&client).await?, topics_in(&self.topics).await].concat()) };
+        note_unmatched(rules.policies(), topics).await;
+        let metrics = ClusterMetrics::new(bootstrap, client.traffic());
         let collector = ClustersCollector::default();
         collector.add(&metrics);
         collector.register(&mut settings.metrics.registry().lock());
@@ -137,20 +111,20 @@ impl KafkaRun<'_> {
         let (event_file, history) = EventFile::load(data);
         let storage = ClusterStorage::new(client, managed, clock.clone())
             .with_metrics(metrics)
-            .with_headroom_alert(self.config.headroom_alert)
+            .with_headroom_alert(config.headroom_alert)
             .with_event_history(history)
-            .with_rules(self.rules.policies().clone())
+            .with_rules(rules.policies().clone())
             .showing_all_topics(Default::default());
         let storage = Arc::new(storage);
-        signals.exit_during(self.first_poll(&storage)).await?;
+        signals.exit_during(self.first_poll(bootstrap, &storage)).await?;
 
         let opening = KafkaOpening {
-            cluster: format!("{} at {}", text::escaped(&cluster.id), self.bootstrap),
+            cluster: format!("{} at {}", text::escaped(&cluster.id), bootstrap),
             brokers: cluster.brokers.len(),
-            observes: self.flags.observes(),
-            control: self.api.server.address,
-            console: self.console.as_ref().map(|console| console.address),
-            topics: self.topics,
+            observes: self.managing.observes(),
+            control: api.server.address,
+            console: console.as_ref().map(|console| console.address),
+            topics: &self.topics,
             data,
         };
         announce(&opening);
@@ -158,16 +132,15 @@ impl KafkaRun<'_> {
             tracing::warn!(%error, "cannot write the control address; `tidemark status` will not detect that this process hangs");
         }
         let stop = CancellationToken::new();
-        if let Some(console) = self.console {
+        if let Some(console) = console {
             let content = ConsoleContent::default();
             content.storages.insert("", &storage, &stop);
             let console = console.with_api(read_api::routes_of(Arc::clone(&storage)));
-            let token = self.config.control_token.clone().map(ControlToken::Fixed);
-            let console = console.with_manifests(self.topics).with_control_token(token);
+            let token = config.control_token.clone().map(ControlToken::Fixed);
+            let console = console.with_manifests(&self.topics).with_control_token(token);
             console.spawn(content, &stop);
         }
-        self.api
-            .spawn(Arc::clone(&storage), settings.metrics.clone(), &stop);
+        api.spawn(Arc::clone(&storage), settings.metrics.clone(), &stop);
         let ended = CancellationToken::new();
         let storing = tokio::spawn(store_events(Arc::clone(&storage), event_file, ended.clone()));
         let source = DirectorySource::new(settings, Arc::clone(&storage), clock, reporter());
@@ -189,17 +162,17 @@ impl KafkaRun<'_> {
     }
 
     /// Finds out whether the cluster may be managed, and what its readers lost while nothing was running.
-    async fn first_poll(&self, storage: &KafkaStorage) -> anyhow::Result<()> {
+    async fn first_poll(&self, bootstrap: &str, storage: &KafkaStorage) -> anyhow::Result<()> {
         storage.declare(Declarations {
-            observes_only: self.flags.observes(),
-            assumes_apache_kafka: self.flags.assume_apache_kafka,
+            observes_only: self.managing.observes(),
+            assumes_apache_kafka: self.managing.assume_apache_kafka,
             ..Declarations::default()
         });
         let known = storage.read_event_history(|history| history.last());
-        if let Err(error) = with_progress(self.bootstrap, storage.first_poll()).await {
+        if let Err(error) = with_progress(bootstrap, storage.first_poll()).await {
             tracing::warn!(%error, "cannot poll the cluster");
         }
-        if let Some(why) = storage.why_unchanged().filter(|_| !self.flags.observes()) {
+        if let Some(why) = storage.why_unchanged().filter(|_| !self.managing.observes()) {
             let tip = Tip("--mode observe changes nothing, and works on any cluster".to_owned());
             return Err(anyhow!("{why}").context(tip));
         }
@@ -210,6 +183,28 @@ impl KafkaRun<'_> {
             }
         });
         Ok(())
+    }
+}
+
+/// The records in a data directory, unless they are of another cluster.
+async fn open_records(data: &Path, cluster_id: &str) -> anyhow::Result<TopicRecords> {
+    let store = data.join("cluster.store");
+    if !store.exists() {
+        tracing::warn!(
+            "the data directory {} is new, so no group whose offsets have expired is known or blocks a change; if \
+                 Tidemark has run for this cluster before, give its directory with --data",
+            std::path::absolute(data)?.display()
+        );
+    }
+    let managed = TopicRecords::open(&store)?;
+    let confirmed = confirm_cluster(&managed, cluster_id).await;
+    let is_other = matches!(confirmed, Err(ChangeError::OtherCluster(_)));
+    match confirmed.with_context(|| format!("--data {}", data.display())) {
+        Err(error) if is_other => {
+            let tip = "correct --kafka or --data; if Kafka was installed anew, move that directory away";
+            Err(error.context(Tip(tip.to_owned())))
+        }
+        confirmed => confirmed.map(|()| managed),
     }
 }
 

@@ -21,8 +21,7 @@ use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use self::kafka::{KafkaRun, ManagingFlags};
-use self::kafka_api::ApiListener;
+use self::kafka::ManagingFlags;
 use self::reports::reporter;
 use super::ExitStatus;
 use super::console::ConsoleFlags;
@@ -129,26 +128,6 @@ impl Run {
             .note_ignored::<ManagingFlags>(&["mode"], "without --kafka");
         self.given.note_ignored::<KafkaConnection>(&[], "without --kafka");
         self.serve_engine().await
-    }
-
-    async fn serve_kafka(&self, bootstrap: &str) -> anyhow::Result<ExitStatus> {
-        self.given
-            .note_ignored::<EngineFlags>(SHARED_FLAGS, "with --kafka");
-        let client = self.connection.client(bootstrap)?;
-        let config = self.engine.config()?;
-        // Several processes on one machine, each for a cluster, need not all be given an address.
-        let is_chosen = self.given.has("control") || self.engine.control != USUAL_CONTROL;
-        let run = KafkaRun {
-            bootstrap,
-            flags: &self.managing,
-            topics: &self.topics,
-            config: &config,
-            rules: self.rules.read()?.unwrap_or_default(),
-            rules_file: self.rules.to_follow(),
-            api: ApiListener::bind(self.engine.control, is_chosen, &config).await?,
-            console: self.console.bind().await?,
-        };
-        run.serve(client).await
     }
 
     async fn serve_engine(self) -> anyhow::Result<ExitStatus> {
