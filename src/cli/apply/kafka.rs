@@ -43,7 +43,7 @@ impl Applier for ClusterApplier<'_> {
 
     async fn plan(&self, asking: &Asking<'_>, topics: &[String]) -> anyhow::Result<Vec<Candidate>> {
         let client = self.manager.client();
-        let polling = ClusterPlanner::poll_topics(client, topics.iter().map(String::as_str));
+        let polling = ClusterPlanner::poll(client, topics.iter().map(String::as_str));
         let planner = with_progress(self.bootstrap, polling).await?;
         let state = planner.state();
         self.manager.bind_to(&state.cluster.id).await?;

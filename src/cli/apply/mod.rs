@@ -232,7 +232,7 @@ impl ApplyCommand {
             let tip = Tip("add --yes to apply this plan".to_owned());
             return Err(anyhow!("nothing was applied: there is no terminal to ask on").context(tip));
         }
-        if A::TARGET == Target::Kafka && !asking.readers.has_file() {
+        if A::TARGET == Target::Kafka && asking.readers.rules().is_none() {
             note(
                 "apply reads no manifest, so it ignores the minAge and the readers of a Topic or KafkaTopic; \
                  give them with --readers FILE",

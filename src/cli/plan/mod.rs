@@ -10,7 +10,6 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
 use tidemark_kafka_client::BatchingClient;
 use tidemark_operator::backend::engine_survey;
-use tidemark_operator::resource::target::Target;
 
 use super::ExitStatus;
 use super::output::Tip;
@@ -241,7 +240,8 @@ impl PlanCommand {
         }
         let client = BatchingClient::new(std::sync::Arc::new(cluster.client()?));
         let named = self.topics(&input, listed_topics(&client)).await?;
-        let polling = ClusterPlanner::poll(&client, &input, &named);
+        let planned = input.items.iter().flat_map(PlanItem::topics);
+        let polling = ClusterPlanner::poll(&client, planned.chain(named.iter().map(String::as_str)));
         let planner = with_progress(cluster.bootstrap, polling).await?;
         self.evaluate(&planner, &asked, input, &named, readers, topics_of(&client))
             .await
@@ -289,19 +289,14 @@ impl PlanCommand {
         report.planned.extend(defaults.planned);
         readers.note_unmatched_groups(&report.planned);
         report.remarks.extend(defaults.remarks);
-        report.pinning = defaults
-            .pins
-            .iter()
-            .map(|(pins, topics)| self.pinning(P::TARGET, pins, topics))
-            .collect();
+        for (pins, topics) in &defaults.pins {
+            let topics: Vec<&str> = topics.iter().map(String::as_str).collect();
+            let settings = assignments(P::TARGET, &Overrides::new(), pins);
+            report
+                .pinning
+                .push(self.repeated.command(P::TARGET, &topics, &settings));
+        }
         Ok(report)
-    }
-
-    /// The command that gives these topics these overrides.
-    fn pinning(&self, target: Target, pins: &Overrides, topics: &[String]) -> String {
-        let topics: Vec<&str> = topics.iter().map(String::as_str).collect();
-        self.repeated
-            .command(target, &topics, &assignments(target, &Overrides::new(), pins))
     }
 }
 

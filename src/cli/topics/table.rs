@@ -227,16 +227,10 @@ fn saving(bytes: Option<i64>) -> String {
 
 /// The trim of a topic with what it frees, unless the advised `retention.ms` frees more.
 fn proposed_trim(topic: &TopicSurvey) -> Option<(i64, TrimAdvice)> {
-    let (advice, by_retention) = (
-        topic.trim_advice?,
-        topic.advice.and_then(|advice| advice.saving_bytes),
-    );
-    Some((
-        advice
-            .saving_bytes
-            .filter(|bytes| *bytes > 0 && Some(*bytes) >= by_retention)?,
-        advice,
-    ))
+    let advice = topic.trim_advice?;
+    let by_retention = topic.advice.and_then(|advice| advice.saving_bytes);
+    let bytes = advice.saving_bytes?;
+    (bytes > 0 && Some(bytes) >= by_retention).then_some((bytes, advice))
 }
 
 /// What to add to the Topics on which trim would free something, the most first. Where more than two have
@@ -271,14 +265,10 @@ fn trim(topic: &TopicSurvey) -> String {
         let declared = topic.trim_older_than_ms.map(show_duration_ms);
         return declared.map_or_else(none, |floor| format!("on, after {floor}"));
     };
+    let freed = saving(advice.saving_bytes);
     match advice.saving_bytes {
-        None => unknown(),
-        Some(0) => none(),
-        Some(bytes) => format!(
-            "≥{} after {}",
-            about_bytes(bytes),
-            show_duration_ms(advice.older_than_ms)
-        ),
+        None | Some(0) => freed,
+        Some(_) => format!("{freed} after {}", show_duration_ms(advice.older_than_ms)),
     }
 }
 

@@ -23,7 +23,7 @@ use super::defaults::BrokerDefaults;
 use super::planner::Planner;
 use super::settings::SettingsPlanner;
 use crate::plan::declared::{Declared, EarlierVersion, Origin, Resets, TopicPresence};
-use crate::plan::input::{PlanInput, PlanItem};
+use crate::plan::input::PlanItem;
 
 /// The check itself does not say this, because it counts such groups where a process remembers them.
 pub(crate) const EXPIRED_GROUPS: &str = "With --kafka, groups whose offsets have expired are not checked";
@@ -35,23 +35,11 @@ pub struct ClusterPlanner<'a, C> {
 }
 
 impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
-    /// Polls the cluster for the topics of `input`, and for the `named` ones.
-    ///
-    /// # Errors
-    /// The cluster does not answer.
-    pub async fn poll(client: &'a C, input: &PlanInput, named: &[String]) -> anyhow::Result<Self> {
-        let names = input.items.iter().flat_map(PlanItem::topics);
-        Self::poll_topics(client, names.chain(named.iter().map(String::as_str))).await
-    }
-
     /// Polls the cluster for these topics.
     ///
     /// # Errors
     /// The cluster does not answer.
-    pub(crate) async fn poll_topics(
-        client: &'a C,
-        topics: impl Iterator<Item = &str>,
-    ) -> anyhow::Result<Self> {
+    pub(crate) async fn poll(client: &'a C, topics: impl Iterator<Item = &str>) -> anyhow::Result<Self> {
         let topics: BTreeSet<Arc<str>> = topics.map(Arc::from).collect();
         let state = ClusterState::settled(|| ClusterState::observe(client, Some(&topics))).await?;
         Ok(Self { client, state })

@@ -72,10 +72,6 @@ impl<'a> GivenReaders<'a> {
         self.rules.as_ref()
     }
 
-    pub(crate) fn has_file(&self) -> bool {
-        self.rules.is_some()
-    }
-
     /// `policy` with the groups added, and with the single values replaced by those that are given. `change`
     /// is what the file may accept a loss for.
     pub fn over(
