@@ -178,12 +178,7 @@ fn shown(message: &clap::Error) -> ExitStatus {
 }
 
 fn dispatch(cli: Cli) -> anyhow::Result<ExitStatus> {
-    let filter = cli
-        .logging
-        .log
-        .as_deref()
-        .unwrap_or_else(|| cli.command.usual_log());
-    tidemark_core::telemetry::logging::init(filter, cli.logging.log_format == shared::LogFormat::Json)?;
+    cli.logging.init(cli.command.usual_log())?;
     match cli.command {
         Command::Demo(command) => command.run(),
         Command::Engine(command) => command.run(),

@@ -6,6 +6,7 @@ use clap::Args;
 use kube::api::{Api, DynamicObject, ListParams};
 use kube::config::Kubeconfig;
 use kube::{Client, Config};
+use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::bounded::Bounded;
 use tidemark_operator::resource::kafka_cluster::KafkaCluster;
 use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
@@ -46,11 +47,8 @@ pub struct ClusterFlags {
         global = true,
         value_name = "FILE"
     )]
-    pub(crate) token_file: Option<PathBuf>,
+    token_file: Option<PathBuf>,
 }
-
-/// The flag with the token file, for messages.
-pub(crate) const TOKEN_FLAG: &str = "--token-file";
 
 /// The cluster that is named in the words that kubectl wants completed; `None` where it is not kubectl who
 /// asks.
@@ -91,6 +89,11 @@ impl ClusterFlags {
             config.default_namespace.clone_from(namespace);
         }
         Ok(config)
+    }
+
+    /// A client of the read-only API at this URL.
+    pub(crate) fn read_api(&self, url: &str) -> anyhow::Result<ControlClient> {
+        Ok(ControlClient::new(url, self.token_file.clone())?.with_token_flag("--token-file"))
     }
 
     /// Strimzi's KafkaTopics in the same namespaces; none for a user who may not list them.

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow};
 use clap::{Args, ValueEnum};
 use tidemark_core::storage::StorageError;
+use tidemark_core::telemetry::logging::{self, InvalidFilter};
 use tidemark_net::secret::{self, read_small};
 use tidemark_operator::backend::engine::{ControlClient, base_url};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -101,10 +102,7 @@ impl EngineAddress {
     /// Names the Kafka cluster with this id, for which the control API at this address answers.
     pub(crate) fn cluster_behind(&self, id: &str) -> String {
         let id = tidemark_core::telemetry::text::escaped(id);
-        format!(
-            "the Kafka cluster {id} behind {}",
-            super::backend::without_user(&self.control)
-        )
+        format!("the Kafka cluster {id} behind {}", without_user(&self.control))
     }
 }
 
@@ -138,7 +136,7 @@ pub struct LoggingFlags {
         value_name = "FILTER",
         help_heading = "Logging"
     )]
-    pub log: Option<String>,
+    log: Option<String>,
     /// How to write log lines
     #[arg(
         long,
@@ -149,7 +147,17 @@ pub struct LoggingFlags {
         value_name = "FORMAT",
         help_heading = "Logging"
     )]
-    pub log_format: LogFormat,
+    log_format: LogFormat,
+}
+
+impl LoggingFlags {
+    /// Starts the log, with the `usual` filter unless `--log` names one.
+    pub(crate) fn init(&self, usual: &str) -> Result<(), InvalidFilter> {
+        logging::init(
+            self.log.as_deref().unwrap_or(usual),
+            self.log_format == LogFormat::Json,
+        )
+    }
 }
 
 /// The bearer token in `file`, without the line end.

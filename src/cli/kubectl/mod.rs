@@ -81,7 +81,10 @@ pub fn run(arguments: &[OsString]) -> Option<anyhow::Result<ExitStatus>> {
         return Some(complete(arguments));
     }
     (name == PLUGIN).then(|| match crate::help::parse::<Plugin>(arguments) {
-        Ok(plugin) => plugin.run(),
+        Ok(plugin) => {
+            plugin.logging.init("error")?;
+            runtime()?.block_on(plugin.command.run(&plugin.cluster))
+        }
         Err(message) => Ok(super::shown(&message)),
     })
 }
@@ -100,59 +103,42 @@ fn complete(arguments: &[OsString]) -> anyhow::Result<ExitStatus> {
     Ok(ExitStatus::Done)
 }
 
-impl Plugin {
-    fn run(self) -> anyhow::Result<ExitStatus> {
-        let logging = &self.logging;
-        let json = logging.log_format == shared::LogFormat::Json;
-        tidemark_core::telemetry::logging::init(logging.log.as_deref().unwrap_or("error"), json)?;
-        let cluster = self.cluster;
-        match self.command {
-            PluginCommand::Explain(command) => command.run(),
-            PluginCommand::Status(view) => {
-                runtime()?.block_on(async {
-                    let server = cluster.config().await?.cluster_url;
-                    announce(&format!(
-                        "asking the API server at {}",
-                        server.host().unwrap_or_default()
-                    ));
-                    if view.is_for_people() && view.show_overdue(cluster.overdue_deletions().await)? {
-                        return Ok(());
-                    }
-                    kafka_topics::show_status(&view, &cluster).await
-                })?;
+impl PluginCommand {
+    async fn run(self, cluster: &ClusterFlags) -> anyhow::Result<ExitStatus> {
+        match self {
+            Self::Explain(command) => command.run(),
+            Self::Status(view) => {
+                let server = cluster.config().await?.cluster_url;
+                let host = server.host().unwrap_or_default();
+                announce(&format!("asking the API server at {host}"));
+                if !(view.is_for_people() && view.show_overdue(cluster.overdue_deletions().await)?) {
+                    kafka_topics::show_status(&view, cluster).await?;
+                }
                 Ok(ExitStatus::Done)
             }
-            PluginCommand::Readers(view) => runtime()?.block_on(async {
-                let installation = Installation::find(&cluster).await?.announced();
+            Self::Readers(view) => {
+                let installation = Installation::find(cluster).await?.announced();
                 view.show(async || readers::poll(&installation, &view.topics).await)
                     .await
-            }),
-            PluginCommand::Events(view) => runtime()?.block_on(async {
-                events(
-                    &view,
-                    &Installation::find(&cluster).await?.announced().storages().await?,
-                )
-                .await
-            }),
-            PluginCommand::Console(console) => runtime()?.block_on(async {
-                console
-                    .serve(Installation::find(&cluster).await?.storages().await?)
-                    .await
-            }),
-            PluginCommand::Plan(mut view) => runtime()?.block_on(async {
-                let installation = Installation::find(&cluster).await?;
+            }
+            Self::Events(view) => {
+                let installation = Installation::find(cluster).await?.announced();
+                events(&view, &installation.storages().await?).await
+            }
+            Self::Console(console) => {
+                let installation = Installation::find(cluster).await?;
+                console.serve(installation.storages().await?).await
+            }
+            Self::Plan(mut view) => {
+                let installation = Installation::find(cluster).await?;
                 if view.selector.is_none() {
                     view.selector = Some(forward::selector(&installation.pod).parse()?);
                 }
-                let (storages, config) = (installation.storages().await?, cluster.config().await?);
-                view.evaluate(
-                    &storages,
-                    &storages.described(),
-                    &config.default_namespace,
-                    storages.topics(),
-                )
-                .await
-            }),
+                let storages = installation.storages().await?;
+                let namespace = cluster.config().await?.default_namespace;
+                view.evaluate(&storages, &storages.described(), &namespace, storages.topics())
+                    .await
+            }
         }
     }
 }

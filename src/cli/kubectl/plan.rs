@@ -43,12 +43,12 @@ impl SelectedStorages {
 
     /// The API of the storage of a Topic, and the defaults for its readers; `None` where it needs an engine and
     /// there is none.
-    fn storage_of(
-        &self,
-        declared: &Declared,
-    ) -> Result<Option<(&ControlClient, Option<TopicDefaults>)>, String> {
+    fn storage_of(&self, declared: &Declared) -> Result<Option<(&ControlClient, TopicDefaults)>, String> {
         let Some((namespace, name)) = declared.topic.cluster() else {
-            return Ok(self.engine.as_ref().map(|engine| (engine, None)));
+            return Ok(self
+                .engine
+                .as_ref()
+                .map(|engine| (engine, TopicDefaults::default())));
         };
         let mut clusters = self.clusters.iter();
         let found = clusters.find(|(cluster, _)| cluster.namespace == namespace && cluster.name == name);
@@ -61,20 +61,12 @@ impl SelectedStorages {
                 "KafkaCluster {namespace}/{name} does not accept Topics from namespace {from}; add it to its spec.topicsFrom"
             ));
         }
-        match &cluster.problem {
-            Some(problem) => Err(format!("KafkaCluster {namespace}/{name}: {problem}")),
-            None => {
-                let defaults = TopicDefaults::for_topic(
-                    &cluster.rules,
-                    cluster.readers.as_ref(),
-                    declared.topic.topic_name(),
-                );
-                Ok(Some((
-                    api,
-                    Some(defaults).filter(|defaults| *defaults != TopicDefaults::default()),
-                )))
-            }
+        if let Some(problem) = &cluster.problem {
+            return Err(format!("KafkaCluster {namespace}/{name}: {problem}"));
         }
+        let topic = declared.topic.topic_name();
+        let defaults = TopicDefaults::for_topic(&cluster.rules, cluster.readers.as_ref(), topic);
+        Ok(Some((api, defaults)))
     }
 }
 
@@ -84,8 +76,7 @@ impl Planner for SelectedStorages {
             None => Ok(NoEngine
                 .plan(declared.topic.topic_name(), &declared.desired)
                 .await?),
-            Some((api, None)) => RunningEngine(api).declared(declared).await,
-            Some((api, Some(defaults))) => {
+            Some((api, defaults)) => {
                 RunningEngine(api)
                     .declared(&with_defaults(declared, &defaults)?)
                     .await
@@ -108,6 +99,9 @@ impl Planner for SelectedStorages {
 /// The Topic as the operator reconciles it.
 fn with_defaults(declared: &Declared, defaults: &TopicDefaults) -> anyhow::Result<Declared> {
     let mut merged = declared.clone();
+    if *defaults == TopicDefaults::default() {
+        return Ok(merged);
+    }
     merged.topic = defaults.under(merged.topic);
     let spec = merged.topic.spec.readers.clone().unwrap_or_default();
     merged.desired.readers = merged_policy(&spec, &declared.desired.readers)?;

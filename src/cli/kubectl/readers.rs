@@ -48,13 +48,7 @@ async fn poll_named(installation: &Installation, topics: &[String]) -> anyhow::R
         missing.retain(|topic| !cluster.topics.contains(topic));
         let surveyed = match &cluster.problem {
             Some(problem) => Err(problem.clone()),
-            None if !cluster
-                .topics
-                .iter()
-                .any(|topic| topics.is_empty() || topics.contains(topic)) =>
-            {
-                continue;
-            }
+            None if !cluster.topics.iter().any(is_wanted) => continue,
             None => api
                 .get::<ClusterSurvey>("/v1/survey")
                 .await

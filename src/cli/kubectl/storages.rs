@@ -11,7 +11,7 @@ use tidemark_operator::read_api::clusters::{IndexedCluster, StorageIndex};
 
 use super::forward;
 use crate::flags::backend::announce;
-use crate::flags::kubernetes::{ClusterFlags, TOKEN_FLAG};
+use crate::flags::kubernetes::ClusterFlags;
 
 /// The longest that an answer about a Kafka cluster may take: the first one surveys it.
 const CLUSTER_DEADLINE: Duration = Duration::from_secs(60);
@@ -22,9 +22,7 @@ pub(super) struct Installation {
     pub pod: Pod,
     /// Its `/api`.
     pub api: ControlClient,
-    pub token_file: Option<std::path::PathBuf>,
-    /// The value of `--kafka-cluster`.
-    pub only_cluster: Option<String>,
+    flags: ClusterFlags,
 }
 
 /// Where the topics are that a command is about.
@@ -51,10 +49,8 @@ impl Installation {
             let address = forward::to_pod(&client, &pod).await?;
             let installation = Self {
                 pod,
-                api: ControlClient::new(&format!("http://{address}/api"), flags.token_file.clone())?
-                    .with_token_flag(TOKEN_FLAG),
-                token_file: flags.token_file.clone(),
-                only_cluster: flags.kafka_cluster.clone(),
+                api: flags.read_api(&format!("http://{address}/api"))?,
+                flags: flags.clone(),
             };
             if is_alone {
                 return Ok(installation);
@@ -90,15 +86,12 @@ impl Installation {
             .index()
             .await
             .context("ask the operator for its KafkaClusters")?;
-        if let Some(wanted) = &self.only_cluster {
+        if let Some(wanted) = &self.flags.kafka_cluster {
             index = only(index, wanted)?;
         }
         let client = |cluster: IndexedCluster| {
-            let client = ControlClient::new(
-                &format!("{}{}", self.api.url(), cluster.path()),
-                self.token_file.clone(),
-            )?
-            .with_token_flag(TOKEN_FLAG);
+            let url = format!("{}{}", self.api.url(), cluster.path());
+            let client = self.flags.read_api(&url)?;
             anyhow::Ok((cluster, client.with_deadline(CLUSTER_DEADLINE)))
         };
         Ok(SelectedStorages {
