@@ -119,7 +119,7 @@ impl Run {
         signals.exit_during(self.first_poll(bootstrap, &storage)).await?;
 
         let opening = KafkaOpening {
-            cluster: format!("{} at {}", text::escaped(&cluster.id), bootstrap),
+            cluster: format!("{} at {bootstrap}", text::escaped(&cluster.id)),
             brokers: cluster.brokers.len(),
             observes: self.managing.observes(),
             control: api.server.address,
