@@ -192,7 +192,7 @@ async fn open_records(data: &Path, cluster_id: &str) -> anyhow::Result<TopicReco
     if !store.exists() {
         tracing::warn!(
             "the data directory {} is new, so no group whose offsets have expired is known or blocks a change; if \
-                 Tidemark has run for this cluster before, give its directory with --data",
+             Tidemark has run for this cluster before, give its directory with --data",
             std::path::absolute(data)?.display()
         );
     }
