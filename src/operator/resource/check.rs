@@ -84,13 +84,7 @@ pub(crate) fn string_map(node: &Node, path: &Path, violations: &mut Violations) 
         ..JSONSchemaProps::default()
     };
     let Value::Map(fields) = &node.value else {
-        if !node.is_null() {
-            violations.add(|| Violation {
-                path: path.clone(),
-                value: displayed(node),
-                message: "must be a map of fields".to_owned(),
-            });
-        }
+        violations.add(|| wrong_value(node, path, "must be a map of fields".to_owned()));
         return Json::Null;
     };
     let mut texts = Map::new();
@@ -103,71 +97,44 @@ pub(crate) fn string_map(node: &Node, path: &Path, violations: &mut Violations) 
 }
 
 fn value(node: &Node, schema: &JSONSchemaProps, path: &Path, violations: &mut Violations) -> Option<Json> {
-    let refuse = |message: String| Violation {
-        path: path.clone(),
-        value: displayed(node),
-        message,
-    };
-    if node.is_null() && schema.nullable != Some(true) {
-        violations.add(|| refuse("has no value: write one, or remove the line".to_owned()));
-        return None;
-    }
-    if node.is_null() {
-        return None;
-    }
-    if schema.type_.as_deref() != Some("string") && is_octal(node, path, violations) {
-        return None;
-    }
-    match (schema.type_.as_deref(), &node.value) {
+    let message = match (schema.type_.as_deref(), &node.value) {
+        _ if node.is_null() && schema.nullable == Some(true) => return None,
+        _ if node.is_null() => "has no value: write one, or remove the line".to_owned(),
+        (kind, _) if kind != Some("string") && is_octal(node, path, violations) => return None,
         (Some("object"), Value::Map(fields)) => {
-            Some(object(fields, node.line, schema, None, path, violations))
+            return Some(object(fields, node.line, schema, None, path, violations));
         }
         (Some("object"), Value::Scalar { .. }) if schema.required.is_some() => {
-            let fields = schema
-                .required
-                .iter()
-                .flatten()
-                .map(|field| format!("{field}: …"));
-            let example = fields.collect::<Vec<_>>().join(", ");
-            violations.add(|| refuse(format!("must be a map of fields, such as {{{example}}}")));
-            None
+            let fields = schema.required.iter().flatten();
+            let example = Vec::from_iter(fields.map(|field| format!("{field}: …"))).join(", ");
+            format!("must be a map of fields, such as {{{example}}}")
         }
-        (Some("array"), Value::List(items)) => list(items, schema, path, violations),
+        (Some("array"), Value::List(items)) => return list(items, schema, path, violations),
         (Some("string"), Value::Scalar { text, .. }) if node.as_text().is_some() => {
             match wrong_text(text, schema) {
-                None => Some(text.clone().into()),
-                Some(message) => {
-                    violations.add(|| refuse(message));
-                    None
-                }
+                None => return Some(text.clone().into()),
+                Some(message) => message,
             }
         }
         (Some("integer"), Value::Scalar { .. }) => {
-            let (least, most) = (
-                schema.minimum.unwrap_or(f64::MIN),
-                schema.maximum.unwrap_or(f64::MAX),
-            );
+            let least = schema.minimum.unwrap_or(f64::MIN);
+            let most = schema.maximum.unwrap_or(f64::MAX);
             let number = node.json();
-            if number.as_i64().is_some()
-                && number
-                    .as_f64()
-                    .is_some_and(|number| (least..=most).contains(&number))
-            {
+            let is_in_range = |number: f64| (least..=most).contains(&number);
+            if number.is_i64() && number.as_f64().is_some_and(is_in_range) {
                 return Some(number);
             }
-            violations.add(|| refuse(format!("must be a whole number from {least} to {most}")));
-            None
+            format!("must be a whole number from {least} to {most}")
         }
         (Some("boolean"), Value::Scalar { quoted: false, .. }) if node.json().is_boolean() => {
-            Some(node.json())
+            return Some(node.json());
         }
-        (Some(kind), _) => {
-            violations.add(|| refuse(format!("must be {}", kind_in_words(kind))));
-            None
-        }
+        (Some(kind), _) => format!("must be {}", kind_in_words(kind)),
         // A setting, whose value is read with its unit.
-        (None, _) => Some(node.json()),
-    }
+        (None, _) => return Some(node.json()),
+    };
+    violations.add(|| wrong_value(node, path, message));
+    None
 }
 
 /// Nobody who pads a number with a zero means the smaller one that `kubectl` sends.
@@ -349,11 +316,11 @@ fn list(items: &[Node], schema: &JSONSchemaProps, path: &Path, violations: &mut 
     (read.len() == items.len()).then_some(Json::Array(read))
 }
 
-/// A value in a message; empty for a map or a list.
-fn displayed(node: &Node) -> String {
-    match &node.value {
-        _ if node.is_null() => String::new(),
-        Value::Scalar { .. } => shortened(&node.json().to_string()),
-        _ => String::new(),
+/// A violation by a value, which it shows unless that is null, a map or a list.
+fn wrong_value(node: &Node, path: &Path, message: String) -> Violation {
+    let mut violation = Violation::of(path.clone(), message);
+    if matches!(node.value, Value::Scalar { .. }) && !node.is_null() {
+        violation.value = shortened(&node.json().to_string());
     }
+    violation
 }

@@ -40,7 +40,7 @@ impl ClusterManifest {
         }
         let mut violations = Violations::default();
         let meta = DocumentMeta::read(node, "", &mut violations);
-        let written = node.at(&["spec"]).map(Node::fields).unwrap_or_default();
+        let written = node.fields_at(&["spec"]);
         let without = |left_out: &[&str]| -> Vec<MapEntry> {
             let kept = written
                 .iter()
@@ -58,9 +58,7 @@ impl ClusterManifest {
         };
         let unchecked = without(&OF_GUARD).into_iter();
         let unchecked = unchecked.map(|field| (field.name, field.node.fingerprint()));
-        let servers = node
-            .at(&["spec", "bootstrapServers"])
-            .map_or(&[][..], Node::items);
+        let servers = node.items_at(&["spec", "bootstrapServers"]);
         Some(Self {
             bootstrap_servers: servers
                 .iter()

@@ -135,22 +135,12 @@ pub(crate) fn has_only_resources(text: &str) -> bool {
         .all(|document| document.as_ref().is_ok_and(is_resource))
 }
 
-fn malformed(
-    InvalidDocument {
-        line,
-        mut message,
-        fingerprint,
-    }: InvalidDocument,
-    is_template: bool,
-) -> ManifestEntry {
+fn malformed(invalid: InvalidDocument, is_template: bool) -> ManifestEntry {
+    let mut error = ValidationError::at(invalid.line, invalid.message);
     if is_template {
-        message.push_str("; if it is a template ({{ … }}) of Helm or another tool, render it first");
+        error.message += "; if it is a template ({{ … }}) of Helm or another tool, render it first";
     }
-    let error = ValidationError {
-        line,
-        ..ValidationError::of_file(message)
-    };
-    ManifestEntry::new(line, fingerprint, Meaning::unreadable(error))
+    ManifestEntry::new(invalid.line, invalid.fingerprint, Meaning::unreadable(error))
 }
 
 fn add(node: &Node, options: ReadOptions<'_>, entries: &mut Vec<ManifestEntry>) {
@@ -175,7 +165,7 @@ fn add(node: &Node, options: ReadOptions<'_>, entries: &mut Vec<ManifestEntry>) 
     }
     if declares.is_none() && is_list(node) {
         // The nesting of a document is bounded, and so is this.
-        for item in node.at(&["items"]).into_iter().flat_map(Node::items) {
+        for item in node.items_at(&["items"]) {
             add(&typed(item, api_version, kind), options, entries);
         }
         return;
@@ -214,13 +204,9 @@ fn typed<'a>(item: &'a Node, api_version: &str, list: &str) -> Cow<'a, Node> {
     }
     let mut fields = item.fields().to_vec();
     for (name, text) in [("apiVersion", api_version), ("kind", kind)] {
-        fields.push(MapEntry::new(
-            name,
-            Node {
-                line: item.line,
-                ..Node::from_json(&text.into())
-            },
-        ));
+        let mut node = Node::from_json(&text.into());
+        node.line = item.line;
+        fields.push(MapEntry::new(name, node));
     }
     Cow::Owned(Node {
         line: item.line,
@@ -232,9 +218,8 @@ fn typed<'a>(item: &'a Node, api_version: &str, list: &str) -> Cow<'a, Node> {
 fn misshapen(node: &Node, declares: bool) -> Option<ValidationError> {
     let error = |line, field: String, message: String| {
         Some(ValidationError {
-            line,
             field,
-            ..ValidationError::of_file(message)
+            ..ValidationError::at(line, message)
         })
     };
     if !matches!(node.value, Value::Map(_)) {
@@ -246,7 +231,7 @@ fn misshapen(node: &Node, declares: bool) -> Option<ValidationError> {
             return None;
         }
         let message = "is not a Kubernetes manifest: it has no apiVersion and no kind";
-        return error(node.line, String::new(), message.to_owned());
+        return Some(ValidationError::at(node.line, message));
     }
     if let Some(second) = node.repeated() {
         let first = node.field(&second.name).map_or(0, |first| first.line);
@@ -294,24 +279,14 @@ fn near_miss(node: &Node, group: &str, kind: &str) -> Option<ValidationError> {
         _ if is_near("tidemark") => ("apiVersion", API_VERSION),
         _ if is_near("strimzi") && (is_topic || kind.is_empty()) => ("apiVersion", strimzi_version.as_str()),
         // The group of a custom resource has a dot.
-        _ if is_topic && !group.contains('.') => {
-            let is_strimzi = kind.to_lowercase().contains("kafka");
-            (
-                "apiVersion",
-                if is_strimzi {
-                    strimzi_version.as_str()
-                } else {
-                    API_VERSION
-                },
-            )
-        }
+        _ if is_topic && !group.contains('.') => match kind.to_lowercase().contains("kafka") {
+            true => ("apiVersion", strimzi_version.as_str()),
+            false => ("apiVersion", API_VERSION),
+        },
         // The second half of a manifest that a stray `---` has cut in two.
         "" if kind.is_empty() && node.field("spec").or(node.field("metadata")).is_some() => {
             let message = "has no apiVersion and no kind: is there a `---` too many above it?";
-            return Some(ValidationError {
-                line: node.line,
-                ..ValidationError::of_file(message)
-            });
+            return Some(ValidationError::at(node.line, message));
         }
         _ => return None,
     };

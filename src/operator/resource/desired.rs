@@ -120,6 +120,11 @@ impl Violations {
         self.listed.len().saturating_add(self.omitted)
     }
 
+    /// What was read, unless anything is invalid.
+    fn into_result<T>(self, read: T) -> Result<T, Self> {
+        if self.count() > 0 { Err(self) } else { Ok(read) }
+    }
+
     /// All in one list, whose end counts those that are not listed.
     pub fn into_list(mut self) -> Vec<Violation> {
         if self.omitted > 0 {
@@ -194,15 +199,12 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
             });
         }
     }
-    if errors.count() > 0 {
-        return Err(errors);
-    }
     if topic.spec.cluster_ref.is_some() {
         // Readers of a cluster can be invisible, so there may be some although none is known.
         let declared = topic.spec.readers.as_ref().and_then(|readers| readers.when_none);
         readers.when_none = declared.unwrap_or(WhenNone::Refuse);
     }
-    Ok(DesiredTopic {
+    errors.into_result(DesiredTopic {
         owner: Some(owner),
         partitions: topic.spec.partitions,
         replicas: topic.spec.replicas.and_then(|count| i16::try_from(count).ok()),
@@ -263,12 +265,7 @@ fn partition_overrides(topic: &Topic, path: &Path, errors: &mut Violations) -> V
         };
         if entry.partition < 0 {
             errors.add(|| refuse("must be at least 0".to_owned()));
-        } else if topic
-            .spec
-            .partitions
-            .is_some_and(|count| entry.partition >= count)
-        {
-            let count = topic.spec.partitions.unwrap_or_default();
+        } else if let Some(count) = topic.spec.partitions.filter(|count| entry.partition >= *count) {
             errors.add(|| {
                 refuse(format!(
                     "must be below spec.partitions, which is {count}; partitions are counted from 0"
@@ -347,10 +344,7 @@ pub(crate) fn deletion_delay_ms(topic: &Topic) -> Result<Option<i64>, Violations
     }
     let mut errors = Violations::default();
     let delay_ms = declared_delay_ms(&topic.spec, &mut errors);
-    if errors.count() > 0 {
-        return Err(errors);
-    }
-    Ok(delay_ms)
+    errors.into_result(delay_ms)
 }
 
 fn duration_ms(value: &ConfigValue, range: (i64, i64), path: Path, errors: &mut Violations) -> Option<i64> {
@@ -408,10 +402,7 @@ pub(super) fn readers(readers: Option<&Readers>, path: &Path, errors: &mut Viola
 pub fn readers_policy(spec: &Readers) -> Result<ReadersPolicy, Vec<Violation>> {
     let mut errors = Violations::default();
     let policy = readers(Some(spec), &Path::of(&["spec", "readers"]), &mut errors);
-    if errors.count() > 0 {
-        return Err(errors.into_list());
-    }
-    Ok(policy)
+    errors.into_result(policy).map_err(Violations::into_list)
 }
 
 /// The same with `spec.minAge`.
@@ -430,10 +421,7 @@ fn checked_policy(spec: &TopicSpec) -> Result<ReadersPolicy, Violations> {
         &Path::of(&["spec", "readers"]),
         &mut errors,
     );
-    if errors.count() > 0 {
-        return Err(errors);
-    }
-    Ok(ReadersPolicy { min_age_ms, ..policy })
+    errors.into_result(ReadersPolicy { min_age_ms, ..policy })
 }
 
 /// The guard's settings by which the topic of a deleted Topic goes: those that it declares now. Of an invalid spec and

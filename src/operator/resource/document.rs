@@ -10,7 +10,6 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use serde_json::{Map, Value as Json};
 use serde_saphyr::granit_parser::{self, Event, Parser, ScalarStyle, Span, StrInput, Tag};
-use thiserror::Error;
 use tidemark_core::telemetry::text;
 
 use self::pieces::Piece;
@@ -133,6 +132,16 @@ impl Node {
         found.filter(|node| !node.is_null())
     }
 
+    /// The fields of the map at the end of these fields; none without one.
+    pub(crate) fn fields_at(&self, path: &[&str]) -> &[MapEntry] {
+        self.at(path).map(Self::fields).unwrap_or_default()
+    }
+
+    /// The entries of the list at the end of these fields; none without one.
+    pub(crate) fn items_at(&self, path: &[&str]) -> &[Self] {
+        self.at(path).map(Self::items).unwrap_or_default()
+    }
+
     /// The text of a field that holds text.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.field(name)?.node.as_text()
@@ -223,17 +232,21 @@ pub fn fingerprint(of: impl std::hash::Hash) -> u64 {
     hasher.finish()
 }
 
+fn parser(text: &str) -> Parser<'_, StrInput<'_>> {
+    let options = granit_parser::options! {
+        emit_comments: false,
+        flow_nesting_limit: DEEPEST,
+        block_nesting_limit: DEEPEST,
+    };
+    Parser::new_from_str_with_options(text, options)
+}
+
 /// Every document of a stream; one that is malformed does not hide those after it.
 pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
     let (mut documents, mut nodes) = (Vec::new(), 0);
     for piece in pieces::split(text) {
-        let options = granit_parser::options! {
-            emit_comments: false,
-            flow_nesting_limit: DEEPEST,
-            block_nesting_limit: DEEPEST,
-        };
         let mut reader = DocumentReader {
-            parser: Parser::new_from_str_with_options(piece.text, options),
+            parser: parser(piece.text),
             piece: &piece,
             lines_before: piece.line - 1,
             nodes,
@@ -262,12 +275,7 @@ pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
 
 /// Whether the text is YAML at all, also with tags, keys and documents that `kubectl` does not take.
 pub fn is_well_formed(text: &str) -> bool {
-    let options = granit_parser::options! {
-        emit_comments: false,
-        flow_nesting_limit: DEEPEST,
-        block_nesting_limit: DEEPEST,
-    };
-    let mut parser = Parser::new_from_str_with_options(text, options);
+    let mut parser = parser(text);
     loop {
         match parser.next_event() {
             Some(Err(_)) => return false,
@@ -374,10 +382,7 @@ impl<'a> DocumentReader<'a> {
                     return Err(InvalidDocument::new(line, message));
                 }
                 let value = scalar_value(text.into_owned(), style, tag.as_deref());
-                (
-                    value.map_err(|error| InvalidDocument::new(line, error.to_string()))?,
-                    anchor,
-                )
+                (value.map_err(|why| InvalidDocument::new(line, why))?, anchor)
             }
             Event::SequenceStart { anchor_id, .. } => (self.list()?, anchor_id),
             Event::MappingStart { anchor_id, .. } => (self.map()?, anchor_id),
@@ -453,16 +458,7 @@ impl<'a> DocumentReader<'a> {
     }
 }
 
-/// Why a scalar is invalid.
-#[derive(Debug, Error)]
-enum ScalarError {
-    #[error("has the tag !!{0}; write the value without it")]
-    Tagged(String),
-    #[error("{0} is a number that kubectl cannot send; -1 is no limit")]
-    NotFinite(String),
-}
-
-fn scalar_value(text: String, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, ScalarError> {
+fn scalar_value(text: String, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, String> {
     let quoted = match tag.map(|tag| tag.suffix_in_namespace("tag:yaml.org,2002:")) {
         None => !matches!(style, ScalarStyle::Plain { .. }),
         Some(None) => true,
@@ -472,11 +468,16 @@ fn scalar_value(text: String, style: ScalarStyle, tag: Option<&Tag>) -> Result<V
                 false
             }
             ("int", Some(Json::Number(_))) if text.parse::<i64>().is_ok() => false,
-            (kind, _) => return Err(ScalarError::Tagged(text::shortened(kind))),
+            (kind, _) => {
+                let kind = text::shortened(kind);
+                return Err(format!("has the tag !!{kind}; write the value without it"));
+            }
         },
     };
     if !quoted && scalar::is_not_finite(&text) {
-        return Err(ScalarError::NotFinite(text));
+        return Err(format!(
+            "{text} is a number that kubectl cannot send; -1 is no limit"
+        ));
     }
     Ok(Value::Scalar { text, quoted })
 }

@@ -248,11 +248,7 @@ fn joined(value: &ConfigValue) -> Result<String, String> {
 fn readers(node: &Node, violations: &mut Violations) -> (Option<Readers>, ReadersPolicy) {
     let path = Path::of(&["metadata", "annotations"]);
     let (mut readers, mut policy) = (None, ReadersPolicy::default());
-    for annotation in node
-        .at(&["metadata", "annotations"])
-        .into_iter()
-        .flat_map(Node::fields)
-    {
+    for annotation in node.fields_at(&["metadata", "annotations"]) {
         let path = || path.key(&annotation.name);
         if annotation.name != READERS_ANNOTATION {
             // Passed by, it would leave a required reader unprotected.

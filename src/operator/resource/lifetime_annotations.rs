@@ -50,11 +50,7 @@ pub(super) fn read(
     violations: &mut Violations,
 ) -> (Option<TrimPolicy>, Option<i64>) {
     let path = Path::of(&["metadata", "annotations"]);
-    for annotation in node
-        .at(&["metadata", "annotations"])
-        .into_iter()
-        .flat_map(Node::fields)
-    {
+    for annotation in node.fields_at(&["metadata", "annotations"]) {
         let Some(meant) = meant(&annotation.name) else {
             continue;
         };

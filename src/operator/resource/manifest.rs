@@ -27,8 +27,12 @@ pub struct ValidationError {
 
 impl ValidationError {
     pub fn of_file(message: impl Into<String>) -> Self {
+        Self::at(0, message)
+    }
+
+    pub(crate) fn at(line: usize, message: impl Into<String>) -> Self {
         Self {
-            line: 0,
+            line,
             field: String::new(),
             value: String::new(),
             message: message.into(),

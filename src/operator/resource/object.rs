@@ -5,7 +5,7 @@ use tidemark_core::telemetry::text::shortened;
 
 use super::check;
 use super::desired::{Path, PathStep, Violation, Violations};
-use super::document::{Node, Value};
+use super::document::Node;
 use super::manifest::{Key, ValidationError};
 use super::topic::{Topic, TopicSpec};
 
@@ -86,14 +86,20 @@ impl DocumentMeta {
             .key
             .as_ref()
             .map(|(namespace, name)| format!("{namespace}/{name}"));
-        let located = |violation: Violation| ValidationError {
-            line: line(node, &violation.path),
-            field: violation.path.to_string(),
-            value: violation.value,
-            message: violation.message,
+        let error = |violation| ValidationError {
             topic: topic.clone(),
+            ..located(node, violation)
         };
-        violations.into_list().into_iter().map(located).collect()
+        violations.into_list().into_iter().map(error).collect()
+    }
+}
+
+/// A violation of a document with its line.
+pub(super) fn located(node: &Node, violation: Violation) -> ValidationError {
+    ValidationError {
+        field: violation.path.to_string(),
+        value: violation.value,
+        ..ValidationError::at(line(node, &violation.path), violation.message)
     }
 }
 
@@ -144,17 +150,12 @@ fn checked_name<'a>(field: &str, written: Option<&'a Node>, violations: &mut Vio
 pub fn line(node: &Node, path: &Path) -> usize {
     let (mut node, mut line) = (node, node.line);
     for step in &path.0 {
-        match (step, &node.value) {
-            (PathStep::Key(key), _) => match node.field(key) {
-                Some(field) => (node, line) = (&field.node, field.line),
-                None => break,
-            },
-            (PathStep::Index(index), Value::List(items)) => match items.get(*index) {
-                Some(item) => (node, line) = (item, item.line),
-                None => break,
-            },
-            (PathStep::Index(_), _) => break,
-        }
+        let next = match step {
+            PathStep::Key(key) => node.field(key).map(|field| (&field.node, field.line)),
+            PathStep::Index(index) => node.items().get(*index).map(|item| (item, item.line)),
+        };
+        let Some(next) = next else { break };
+        (node, line) = next;
     }
     line
 }
@@ -162,16 +163,10 @@ pub fn line(node: &Node, path: &Path) -> usize {
 /// The line of each setting: in `spec.config`, else of the first partition that has it. Also those of
 /// `trim.olderThan`, `maxAge` and `minAge`.
 pub(crate) fn setting_lines(node: &Node) -> BTreeMap<String, usize> {
-    let partitions = node
-        .at(&["spec", "partitionConfig"])
-        .into_iter()
-        .flat_map(Node::items);
-    let configs = node
-        .at(&["spec", "config"])
-        .into_iter()
-        .chain(partitions.filter_map(|entry| entry.at(&["config"])));
+    let partitions = node.items_at(&["spec", "partitionConfig"]).iter();
+    let of_partitions = partitions.flat_map(|entry| entry.fields_at(&["config"]));
     let mut lines = BTreeMap::new();
-    for setting in configs.flat_map(Node::fields) {
+    for setting in node.fields_at(&["spec", "config"]).iter().chain(of_partitions) {
         lines.entry(setting.name.clone()).or_insert(setting.line);
     }
     for (field, key) in [

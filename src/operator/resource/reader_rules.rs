@@ -9,7 +9,7 @@ use tidemark_core::telemetry::text::shortened;
 
 use super::accepted_loss::AcceptedLoss;
 use super::cluster_manifest::ClusterManifest;
-use super::desired::{self, Path, PathStep, Violation, Violations};
+use super::desired::{self, Path, Violation, Violations};
 use super::document::{self, Node, Value};
 use super::kafka_cluster::KafkaCluster;
 use super::manifest::ValidationError;
@@ -147,29 +147,23 @@ impl ReaderRules {
     }
 
     fn parse(text: &str) -> Result<Self, Vec<ValidationError>> {
-        let at = |line, message: &str| ValidationError {
-            line,
-            ..ValidationError::of_file(message)
-        };
+        let at = |line, message: &str| Err(vec![ValidationError::at(line, message)]);
         let documents = document::documents(text);
         let mut clusters = documents.iter().flatten().filter_map(ClusterManifest::read);
         if let Some(first) = clusters.next().filter(|_| documents.iter().all(Result::is_ok)) {
             return match clusters.next() {
-                Some(second) => Err(vec![at(
-                    second.line,
-                    "is a second KafkaCluster; give a file with one",
-                )]),
+                Some(second) => at(second.line, "is a second KafkaCluster; give a file with one"),
                 None => first.cluster.map(Self::of_cluster),
             };
         }
         if let Some(Err(invalid)) = documents.iter().find(|document| document.is_err()) {
-            return Err(vec![at(invalid.line, &invalid.message)]);
+            return at(invalid.line, &invalid.message);
         }
         let node = match documents.as_slice() {
             [Ok(node)] if matches!(node.value, Value::List(_)) => node,
             _ => {
                 let message = "must be one list, such as `- {topics: [orders], readers: {required: [billing]}}`, or a KafkaCluster";
-                return Err(vec![at(1, message)]);
+                return at(1, message);
             }
         };
         let mut violations = Violations::default();
@@ -180,12 +174,7 @@ impl ReaderRules {
         if violations.count() == 0 {
             return Ok(rules);
         }
-        let located = |violation: Violation| ValidationError {
-            line: object::line(node, &violation.path),
-            field: violation.path.to_string(),
-            value: violation.value,
-            ..ValidationError::of_file(violation.message)
-        };
+        let located = |violation| object::located(node, violation);
         Err(violations.listed.into_iter().map(located).collect())
     }
 
@@ -240,7 +229,7 @@ impl ReaderRules {
         if let Some(second) = entry.repeated() {
             violations.add(|| Violation::of(path.key(&second.name), check::given_twice(second)));
         }
-        let patterns = entry.at(&[TOPICS]).map_or(&[][..], Node::items);
+        let patterns = entry.items_at(&[TOPICS]);
         let topics: Vec<String> = patterns
             .iter()
             .filter_map(Node::as_text)
@@ -316,12 +305,9 @@ fn readers(node: &Node, path: &Path, violations: &mut Violations) -> Readers {
             message: format!("would outlast the change; remove it, or accept one loss with {ACCEPT_LOSS}"),
         });
     }
-    for violation in found.listed {
-        let steps: Vec<PathStep> = [path.0.clone(), violation.path.0.clone()].concat();
-        violations.add(|| Violation {
-            path: Path(steps),
-            ..violation
-        });
+    for mut violation in found.listed {
+        violation.path = Path([path.0.clone(), violation.path.0].concat());
+        violations.add(|| violation);
     }
     readers
 }

@@ -115,9 +115,7 @@ pub(crate) fn partition_config(_: &mut SchemaGenerator) -> Schema {
 
 /// `spec.readers.headroom`.
 pub fn headroom(_: &mut SchemaGenerator) -> Schema {
-    let mut schema = whole_number(Unit::Ms, (0, i64::MAX));
-    schema.remove("description");
-    Schema::from(schema)
+    Schema::from(whole_number(Unit::Ms, (0, i64::MAX)))
 }
 
 /// `spec.trim.olderThan`.
@@ -157,9 +155,7 @@ pub(crate) fn any_object(_: &mut SchemaGenerator) -> Schema {
 
 /// `spec.poll` of a KafkaCluster.
 pub fn poll(_: &mut SchemaGenerator) -> Schema {
-    let mut schema = whole_number(Unit::Ms, POLL_MS);
-    schema.remove("description");
-    Schema::from(schema)
+    Schema::from(whole_number(Unit::Ms, POLL_MS))
 }
 
 /// `spec.bootstrapServers`.
