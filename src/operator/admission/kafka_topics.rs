@@ -14,7 +14,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
 use futures::StreamExt as _;
 use kube::api::DynamicObject;
-use kube::core::admission::{AdmissionRequest, AdmissionResponse, AdmissionReview};
+use kube::core::admission::{AdmissionRequest, AdmissionResponse};
 use kube::{Client, ResourceExt as _};
 use serde_json::json;
 use tidemark_core::contract::{NotApplied, Verdict};
@@ -25,6 +25,7 @@ use tidemark_core::telemetry::clock::Clock;
 use tidemark_core::telemetry::text;
 use tokio::sync::Semaphore;
 
+use super::Surroundings;
 use super::answer::Answer;
 use crate::api_error;
 use crate::backend::kafka::manifests::deleted_internal_kafka_topic;
@@ -115,17 +116,12 @@ impl Reviewed {
 }
 
 impl KafkaTopicWebhook {
-    pub(crate) fn routes(
-        client: Client,
-        clusters: ClusterLookup,
-        clock: Arc<dyn Clock>,
-        metrics: OperatorMetrics,
-    ) -> Router {
+    pub(crate) fn routes<S>(client: Client, around: &Surroundings<S>) -> Router {
         let webhook = Self {
             client,
-            clusters,
-            clock,
-            metrics,
+            clusters: around.clusters.clone(),
+            clock: Arc::clone(&around.clock),
+            metrics: around.metrics.clone(),
             receiving: Semaphore::new(MAX_RECEIVING),
             checks: Semaphore::new(MAX_CHECKS),
         };
@@ -453,10 +449,7 @@ async fn handle(State(webhook): State<Arc<KafkaTopicWebhook>>, body: Body) -> Re
         let _permit = webhook.receiving.acquire().await;
         let body = to_bytes(body, MAX_BODY_BYTES).await;
         let body = body.map_err(|error| (StatusCode::PAYLOAD_TOO_LARGE, error.to_string()))?;
-        let review = serde_json::from_slice::<AdmissionReview<Bounded<DynamicObject>>>(&body);
-        let review = review.map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()))?;
-        let request: Result<AdmissionRequest<Bounded<DynamicObject>>, _> = review.try_into();
-        request.map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()))
+        super::webhook::request::<DynamicObject>(&body).map_err(|error| (StatusCode::BAD_REQUEST, error))
     };
     // Without the uid of a request there is no review to answer with; `failurePolicy` decides then.
     let request = match tokio::time::timeout(RECEIVE_TIMEOUT, received).await {

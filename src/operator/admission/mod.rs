@@ -84,17 +84,13 @@ pub fn start<S: Storage>(
     secret: Option<CertificateSecret>,
     around: Surroundings<S>,
 ) -> Result<impl Future<Output = ()>, CertificateError> {
-    let kafka_topics = KafkaTopicWebhook::routes(
-        client.clone(),
-        around.clusters.clone(),
-        Arc::clone(&around.clock),
-        around.metrics.clone(),
-    );
+    let kafka_topics = KafkaTopicWebhook::routes(client.clone(), &around);
+    let webhook = Webhook::new(&settings, &around);
     let registration = WebhookRegistration {
         api: Api::all(client.clone()),
         name: settings.configuration,
-        scope: settings.scope.clone(),
-        metrics: around.metrics.clone(),
+        scope: settings.scope,
+        metrics: around.metrics,
     };
     let (leading, stop) = (around.leading, around.stop);
     let shown = ShownCertificate::default();
@@ -131,17 +127,8 @@ pub fn start<S: Storage>(
             rotation.keep(registration, leading, stop.clone()).boxed()
         }
     };
-    let webhook = Webhook::new(
-        around.storage,
-        around.clusters,
-        settings.scope.namespaces,
-        settings.deny,
-        around.metrics,
-    );
     let serving = webhook.serve(listener, kafka_topics, shown.tls()?, stop);
-    Ok(async move {
-        future::join(serving, keeping).await;
-    })
+    Ok(future::join(serving, keeping).map(drop))
 }
 
 async fn load(shown: ShownCertificate, directory: PathBuf, stop: CancellationToken) {

@@ -14,6 +14,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube::ResourceExt as _;
 use kube::api::{Api, Patch, PatchParams};
 use kube::core::{Expression, Selector};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -127,18 +128,7 @@ impl WebhookRegistration {
         if let Some(authorities) = authorities {
             webhook["clientConfig"] = json!({"caBundle": STANDARD.encode(authorities)});
         }
-        let body: Value = json!({
-            "apiVersion": "admissionregistration.k8s.io/v1",
-            "kind": "ValidatingWebhookConfiguration",
-            "metadata": {"name": self.name},
-            "webhooks": [webhook],
-        });
-        let parameters = PatchParams::apply(MANAGER).force();
-        let written = self
-            .api
-            .patch(&self.name, &parameters, &Patch::Apply(&body))
-            .await;
-        self.metrics.request("webhook", written.is_ok());
+        let written = self.apply(&self.api, webhook).await;
         if let Err(error) = &written {
             let configuration = &self.name;
             tracing::warn!(
@@ -158,16 +148,10 @@ impl WebhookRegistration {
     }
 
     async fn write_for_kafka_topics(&self, authorities: &str) -> bool {
-        let body = json!({
-            "apiVersion": "admissionregistration.k8s.io/v1",
-            "kind": "MutatingWebhookConfiguration",
-            "metadata": {"name": self.name},
-            "webhooks": [{"name": KAFKA_TOPICS_WEBHOOK, "clientConfig": {"caBundle": STANDARD.encode(authorities)}}],
-        });
+        let webhook =
+            json!({"name": KAFKA_TOPICS_WEBHOOK, "clientConfig": {"caBundle": STANDARD.encode(authorities)}});
         let api: Api<MutatingWebhookConfiguration> = Api::all(self.api.clone().into_client());
-        let parameters = PatchParams::apply(MANAGER).force();
-        let written = api.patch(&self.name, &parameters, &Patch::Apply(&body)).await;
-        self.metrics.request("webhook", written.is_ok());
+        let written = self.apply(&api, webhook).await;
         if let Err(error) = &written {
             tracing::warn!(
                 configuration = self.name,
@@ -176,6 +160,19 @@ impl WebhookRegistration {
             );
         }
         written.is_ok()
+    }
+
+    /// Applies these fields of one webhook to our configuration of the kind `K`.
+    async fn apply<K>(&self, api: &Api<K>, webhook: Value) -> Result<K, kube::Error>
+    where
+        K: k8s_openapi::Resource + Clone + DeserializeOwned + std::fmt::Debug,
+    {
+        let metadata = json!({"name": self.name});
+        let body = json!({"apiVersion": K::API_VERSION, "kind": K::KIND, "metadata": metadata, "webhooks": [webhook]});
+        let parameters = PatchParams::apply(MANAGER).force();
+        let written = api.patch(&self.name, &parameters, &Patch::Apply(&body)).await;
+        self.metrics.request("webhook", written.is_ok());
+        written
     }
 
     /// Registers a webhook whose certificate another program makes and renews, while `leading`.

@@ -28,6 +28,7 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_util::sync::CancellationToken;
 
 use super::answer::{Answer, Check, take_unenforced_access};
+use super::{AdmissionSettings, Surroundings};
 use crate::cluster::{ClusterLookup, TopicBackend};
 use crate::metrics::OperatorMetrics;
 use crate::plan::has_finalizer;
@@ -66,19 +67,13 @@ pub(super) struct Webhook<S> {
 }
 
 impl<S: Storage> Webhook<S> {
-    pub(super) fn new(
-        storage: Arc<S>,
-        clusters: ClusterLookup,
-        namespaces: Vec<String>,
-        deny: bool,
-        metrics: OperatorMetrics,
-    ) -> Self {
+    pub(super) fn new(settings: &AdmissionSettings, around: &Surroundings<S>) -> Self {
         Self {
-            storage,
-            clusters,
-            namespaces,
-            deny,
-            metrics,
+            storage: Arc::clone(&around.storage),
+            clusters: around.clusters.clone(),
+            namespaces: settings.scope.namespaces.clone(),
+            deny: settings.deny,
+            metrics: around.metrics.clone(),
             places: Semaphore::new(MAX_REQUESTS),
         }
     }
@@ -286,7 +281,7 @@ struct KindOfRequest {
     kind: GroupVersionKind,
 }
 
-fn request<K: Readable>(body: &[u8]) -> Result<AdmissionRequest<Bounded<K>>, String> {
+pub(super) fn request<K: Readable>(body: &[u8]) -> Result<AdmissionRequest<Bounded<K>>, String> {
     let review: AdmissionReview<Bounded<K>> =
         serde_json::from_slice(body).map_err(|error| error.to_string())?;
     AdmissionReview::try_into(review).map_err(|error: ConvertAdmissionReviewError| error.to_string())
