@@ -9,6 +9,7 @@ use tidemark_core::keys::effects::only_raises;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 
+use super::listed::is_held;
 use super::{api, check, duplicates};
 use crate::resource::accepted_loss::ACCEPT_LOSS_ANNOTATION;
 use crate::resource::bounded::UNREADABLE;
@@ -201,9 +202,7 @@ impl<'a> KafkaTopicWrite<'a> {
     /// Whether it is the leader's hold on a spec that is stored already. That keeps a spec from Strimzi, and needs
     /// no second check.
     fn only_holds(self, old: &DynamicObject) -> bool {
-        if Pause::from_annotations(old.annotations()) != Pause::None
-            || Pause::from_annotations(self.new.annotations()) != Pause::Hold
-        {
+        if Pause::from_annotations(old.annotations()) != Pause::None || !is_held(self.new) {
             return false;
         }
         let mut new = self.new.clone();
@@ -260,7 +259,6 @@ impl<'a> KafkaTopicWrite<'a> {
 
     /// Whether the spec is stored already and only a hold keeps it from Strimzi. It is too late to deny that.
     fn is_of_stored_hold(self) -> bool {
-        let is_held = |object: &DynamicObject| Pause::from_annotations(object.annotations()) == Pause::Hold;
         self.old
             .is_some_and(|old| self.keeps_spec_of(old) && (is_held(old) || is_held(self.new)))
     }
@@ -268,9 +266,7 @@ impl<'a> KafkaTopicWrite<'a> {
     /// The same spec keeps the text of its hold: figures that move would show as a diff at every apply.
     fn held(self, verdict: &Verdict) -> Annotations {
         let mut annotations = hold::held(self.new.annotations(), verdict);
-        let before = self.old.filter(|old| {
-            self.keeps_spec_of(old) && Pause::from_annotations(old.annotations()) == Pause::Hold
-        });
+        let before = self.old.filter(|old| self.keeps_spec_of(old) && is_held(old));
         if let Some(before) = before.map(DynamicObject::annotations)
             && before.get(HELD) == annotations.get(HELD)
             && let Some(text) = before.get(VERDICT)

@@ -16,6 +16,7 @@ use super::api::{self, StrimziApi};
 use crate::api_error;
 use crate::metrics::OperatorMetrics;
 use crate::resource::key;
+use crate::resource::manifest::Key;
 
 /// After how long the API server ends a watch, seconds. It is then resumed.
 const WATCH_SECONDS: u32 = 60;
@@ -24,16 +25,17 @@ const WATCH_DEADLINE: Duration = Duration::from_secs(WATCH_SECONDS as u64 + 10);
 /// Before a watch is resumed, so that one which ends at once does not spin.
 const RESUME_INTERVAL: Duration = Duration::from_millis(200);
 
-/// By namespace and name.
-type Objects = Arc<Mutex<BTreeMap<(String, String), Arc<DynamicObject>>>>;
-
 /// KafkaTopics as a watch keeps them, or as they were listed.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct KafkaTopics(Objects);
+pub(crate) struct KafkaTopics(Arc<Mutex<BTreeMap<Key, Arc<DynamicObject>>>>);
 
 impl KafkaTopics {
     pub(crate) fn all(&self) -> Vec<Arc<DynamicObject>> {
         self.0.lock().values().cloned().collect()
+    }
+
+    fn insert(&self, object: DynamicObject) {
+        self.0.lock().insert(key(&object), Arc::new(object));
     }
 }
 
@@ -46,7 +48,7 @@ pub(crate) struct KafkaTopicWatches {
 }
 
 struct Watch {
-    objects: Objects,
+    objects: KafkaTopics,
     task: AbortOnDropHandle<()>,
 }
 
@@ -66,20 +68,17 @@ impl KafkaTopicWatches {
     pub(crate) async fn get(&mut self, namespace: Option<&str>) -> Result<KafkaTopics, kube::Error> {
         let key = namespace.map(str::to_owned);
         if let Some(watch) = self.watches.get(&key).filter(|watch| !watch.task.is_finished()) {
-            return Ok(KafkaTopics(Arc::clone(&watch.objects)));
+            return Ok(watch.objects.clone());
         }
         self.watches.remove(&key);
         let listed = api::list(&self.client, namespace, ListParams::default()).await;
         self.metrics.request("kafkatopics", listed.is_ok());
         let listed = listed?;
-        let objects = Objects::default();
-        listed
-            .objects
-            .into_iter()
-            .for_each(|object| insert(&objects, object));
-        let found = KafkaTopics(Arc::clone(&objects));
+        let found = KafkaTopics::default();
+        listed.objects.into_iter().for_each(|object| found.insert(object));
         if let Some((api, version)) = listed.changes {
-            let task = AbortOnDropHandle::new(tokio::spawn(follow(api, version, Arc::clone(&objects))));
+            let task = AbortOnDropHandle::new(tokio::spawn(follow(api, version, found.clone())));
+            let objects = found.clone();
             self.watches.insert(key, Watch { objects, task });
         }
         Ok(found)
@@ -91,12 +90,8 @@ impl KafkaTopicWatches {
     }
 }
 
-fn insert(objects: &Objects, object: DynamicObject) {
-    objects.lock().insert(key(&object), Arc::new(object));
-}
-
 /// Keeps `objects` up to date, and ends when it cannot.
-async fn follow(api: StrimziApi, mut version: String, objects: Objects) {
+async fn follow(api: StrimziApi, mut version: String, objects: KafkaTopics) {
     loop {
         match tokio::time::timeout(WATCH_DEADLINE, watch(&api, &mut version, &objects)).await {
             Ok(Ok(())) => tokio::time::sleep(RESUME_INTERVAL).await,
@@ -112,7 +107,7 @@ async fn follow(api: StrimziApi, mut version: String, objects: Objects) {
 }
 
 /// One request, from `version` on.
-async fn watch(api: &StrimziApi, version: &mut String, objects: &Objects) -> Result<(), kube::Error> {
+async fn watch(api: &StrimziApi, version: &mut String, objects: &KafkaTopics) -> Result<(), kube::Error> {
     let parameters = WatchParams::default().timeout(WATCH_SECONDS);
     let from = version.clone();
     let mut events = std::pin::pin!(api.watch(&parameters, &from).await?);
@@ -120,11 +115,11 @@ async fn watch(api: &StrimziApi, version: &mut String, objects: &Objects) -> Res
         match event {
             WatchEvent::Added(object) | WatchEvent::Modified(object) => {
                 version.clone_from(object.metadata.resource_version.as_ref().unwrap_or(&from));
-                insert(objects, object.0);
+                objects.insert(object.0);
             }
             WatchEvent::Deleted(object) => {
                 version.clone_from(object.metadata.resource_version.as_ref().unwrap_or(&from));
-                objects.lock().remove(&key(&object));
+                objects.0.lock().remove(&key(&object));
             }
             WatchEvent::Bookmark(bookmark) => *version = bookmark.metadata.resource_version,
             WatchEvent::Error(status) => return Err(kube::Error::Api(status)),

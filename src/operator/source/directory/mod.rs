@@ -413,16 +413,9 @@ impl<S: Backend> DirectorySource<S> {
         match reconciliation.finalizer {
             Some(Finalizer::Add) => entry.topic.metadata.finalizers = Some(vec![FINALIZER.to_owned()]),
             Some(Finalizer::Remove) => {
-                entry
-                    .topic
-                    .finalizers_mut()
-                    .retain(|finalizer| finalizer != FINALIZER);
-                entry.topic.metadata.finalizers = entry
-                    .topic
-                    .metadata
-                    .finalizers
-                    .take()
-                    .filter(|all| !all.is_empty());
+                let mut others = entry.topic.metadata.finalizers.take().unwrap_or_default();
+                others.retain(|finalizer| finalizer != FINALIZER);
+                entry.topic.metadata.finalizers = (!others.is_empty()).then_some(others);
             }
             None => {}
         }
@@ -436,15 +429,12 @@ impl<S: Backend> DirectorySource<S> {
             self.forget(key);
             return;
         }
+        if !matches!(reconciliation.next, Next::Retry) {
+            self.backoff.succeeded(key);
+        }
         let wait = match reconciliation.next {
-            Next::Settled => {
-                self.backoff.succeeded(key);
-                spread(self.settings.resync)
-            }
-            Next::After(wait) => {
-                self.backoff.succeeded(key);
-                wait
-            }
+            Next::Settled => spread(self.settings.resync),
+            Next::After(wait) => wait,
             Next::Retry => self.backoff.failed(key),
         };
         self.queue.due_by(key, Instant::now() + wait);

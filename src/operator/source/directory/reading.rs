@@ -50,15 +50,10 @@ impl Unapplied {
     }
 
     fn add(&mut self, file: &str, entry: &ManifestEntry) {
-        let Some(Skipped {
-            subject,
-            reason,
-            mentions,
-            ..
-        }) = skipped(&entry.meaning)
-        else {
+        let Some(skipped) = skipped(&entry.meaning) else {
             return;
         };
+        let Skipped { subject, reason, .. } = &skipped;
         let index = self.notes.len();
         let line = if entry.line == 0 {
             String::new()
@@ -67,7 +62,7 @@ impl Unapplied {
         };
         self.notes
             .push(format!("{file}{line}: {subject} is not applied: {reason}"));
-        match mentions {
+        match skipped.mentions {
             Mentions::Any => _ = self.about_any.get_or_insert(index),
             Mentions::Names(names) => names
                 .into_iter()

@@ -173,12 +173,8 @@ pub fn read(path: &Path) -> io::Result<Option<String>> {
         kind if kind.is_fifo() => Err(io::Error::other("it is a pipe, not a regular file")),
         _ => Err(io::Error::other("it is not a regular file")),
     };
-    match fs::metadata(path) {
-        Ok(metadata) => regular(&metadata)?,
-        Err(error) if gone(&error) => return Ok(None),
-        Err(error) => return Err(error),
-    }
-    let file = match open(path) {
+    let checked = fs::metadata(path).and_then(|metadata| regular(&metadata));
+    let file = match checked.and_then(|()| open(path)) {
         Ok(file) => file,
         Err(error) if gone(&error) => return Ok(None),
         Err(error) => return Err(error),
