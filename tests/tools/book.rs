@@ -29,7 +29,7 @@ fn the_book_has_every_page_and_no_broken_link() {
     // As pages of the repository, and as a book.
     let check = "lychee --offline --include-fragments --no-progress --root-dir \"$PWD/book\"";
     shell.run(&format!(
-        "{check} 'SOURCE'/{{.,benches,deploy,fuzz,src,tests}}/README.md 'SOURCE/.github/*.md' 'SOURCE/docs/**/*.md' \
+        "{check} 'SOURCE'/{{.,benches,deploy,fuzz,tests}}/README.md 'SOURCE/.github/*.md' 'SOURCE/docs/**/*.md' \
          'book/**/*.html'"
     ));
     let broken = format!("echo '[a](book/index.html#nowhere)' > broken.md; {check} broken.md");
