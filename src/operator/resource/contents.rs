@@ -285,8 +285,7 @@ fn near_miss(node: &Node, group: &str, kind: &str) -> Option<ValidationError> {
         },
         // The second half of a manifest that a stray `---` has cut in two.
         "" if kind.is_empty() && node.field("spec").or(node.field("metadata")).is_some() => {
-            let message = "has no apiVersion and no kind: is there a `---` too many above it?";
-            return Some(ValidationError::at(node.line, message));
+            return Some(ValidationError::at(node.line, document::CUT_IN_TWO));
         }
         _ => return None,
     };

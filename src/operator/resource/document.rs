@@ -52,6 +52,9 @@ pub struct MapEntry {
     pub is_merged: bool,
 }
 
+/// The error of the second half of a manifest.
+pub(super) const CUT_IN_TWO: &str = "has no apiVersion and no kind: is there a `---` too many above it?";
+
 /// A document that cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InvalidDocument {
@@ -241,7 +244,8 @@ fn parser(text: &str) -> Parser<'_, StrInput<'_>> {
     Parser::new_from_str_with_options(text, options)
 }
 
-/// Every document of a stream; one that is malformed does not hide those after it.
+/// Every document of a stream; one that is malformed does not hide those after it. A manifest that a stray `---` has cut
+/// in two is one malformed document, because its first half alone would reset what the second half sets.
 pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
     let (mut documents, mut nodes) = (Vec::new(), 0);
     for piece in pieces::split(text) {
@@ -265,12 +269,39 @@ pub fn documents(text: &str) -> Vec<Result<Node, InvalidDocument>> {
             ..invalid
         });
         nodes = reader.nodes;
-        documents.extend(document.transpose());
+        match (documents.last_mut(), document.transpose()) {
+            (Some(last), Some(next)) if is_cut_off(last, &next, &piece) => {
+                *last = Err(InvalidDocument {
+                    fingerprint: fingerprint((last.as_ref().ok().map(Node::fingerprint), piece.text)),
+                    ..InvalidDocument::new(next.map_or(piece.line, |node| node.line), CUT_IN_TWO)
+                });
+            }
+            (_, next) => documents.extend(next),
+        }
         if nodes > MAX_NODES {
             break;
         }
     }
     documents
+}
+
+/// Whether `next`, which is read from `piece`, is the rest of a manifest that bears on topics.
+fn is_cut_off(
+    last: &Result<Node, InvalidDocument>,
+    next: &Result<Node, InvalidDocument>,
+    piece: &Piece<'_>,
+) -> bool {
+    let kind = last.as_ref().ok().and_then(|last| last.text("kind"));
+    let has_head = match next {
+        Ok(node) => node.is_null() || node.field("kind").or(node.field("apiVersion")).is_some(),
+        Err(_) => !piece.is_indented(),
+    };
+    !has_head
+        && kind.is_some_and(|kind| {
+            ["Topic", "KafkaCluster", "List"]
+                .iter()
+                .any(|end| kind.ends_with(end))
+        })
 }
 
 /// Whether the text is YAML at all, also with tags, keys and documents that `kubectl` does not take.

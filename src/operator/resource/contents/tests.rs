@@ -152,3 +152,47 @@ fn settings_have_the_lines_of_their_own_document() {
         [("retention.ms".to_owned(), 7), ("segment.ms".to_owned(), 9)]
     );
 }
+
+#[test]
+fn no_half_of_a_manifest_is_valid_wherever_a_separator_cuts_it() {
+    let spec = "spec:\n  partitions: 2\n  config:\n    cleanup.policy: compact\n    retention.ms: -1\n  replicas: 1\n";
+    let whole = |head: &str| format!("{head}\nmetadata:\n  name: orders\n{spec}");
+    let topic = whole("apiVersion: tidemark.dev/v1alpha1\nkind: Topic");
+    let list = format!(
+        "kind: List\nitems:\n- {}\n",
+        topic.trim_end().replace('\n', "\n  ")
+    );
+    let kafka_topic = whole("apiVersion: kafka.strimzi.io/v1\nkind: KafkaTopic");
+    let valid = |text: &str| {
+        let entries = read(text, OPTIONS).into_iter();
+        entries
+            .filter(|entry| matches!(entry.meaning, Meaning::Topic(_) | Meaning::KafkaTopic(_)))
+            .count()
+    };
+    for text in [topic, kafka_topic, list] {
+        assert_eq!(valid(&text), 1, "{text}");
+        for (end, _) in text.trim_end().match_indices('\n') {
+            let (first, second) = text.split_at(end + 1);
+            for separator in ["---\n", "---\n# more\n---\n\n"] {
+                let cut = format!("{first}{separator}{second}");
+                assert_eq!(valid(&cut), 0, "{cut}");
+                assert_eq!(valid(&format!("{ORDERS}---\n{cut}---\n{ORDERS}")), 2, "{cut}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_whole_manifest_stays_valid_before_other_documents() {
+    let indented = format!("  {}", ORDERS.replace('\n', "\n  "));
+    for next in [
+        "",
+        "# nothing\n",
+        "kind: ConfigMap\n",
+        "apiVersion: v1\nkind: [\n",
+        &indented,
+    ] {
+        let entries = read(&format!("{ORDERS}---\n{next}"), OPTIONS);
+        assert!(matches!(entries[0].meaning, Meaning::Topic(_)), "{next}");
+    }
+}

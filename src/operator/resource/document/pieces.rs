@@ -75,6 +75,13 @@ fn yaml_documents(text: &str) -> Vec<Piece<'_>> {
 }
 
 impl Piece<'_> {
+    /// Whether its first line that is more than a comment is indented.
+    pub(super) fn is_indented(&self) -> bool {
+        let mut lines = self.text.lines();
+        let first = lines.find(|line| !matches!(line.trim_start().chars().next(), None | Some('#')));
+        first.is_some_and(|line| line.starts_with(' '))
+    }
+
     /// Whether the text in double quotes at `span` has the one escape that YAML 1.1 lacks.
     pub(crate) fn escapes_a_slash(&self, span: &Span) -> bool {
         let written = span.slice(self.text).unwrap_or_default();

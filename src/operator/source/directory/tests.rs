@@ -191,6 +191,25 @@ async fn manifests_become_topics_and_edits_are_followed() {
 }
 
 #[tokio::test]
+async fn a_stray_separator_resets_no_setting() {
+    let whole = ORDERS.replace(
+        " {config: {retention.ms: 7d}}",
+        "\n  partitions: 1\n  config: {retention.ms: 90d}",
+    );
+    let mut scene = Scene::start(&[("a.yaml", &whole)]);
+    scene.ready("default/orders", "Applied").await;
+    scene.write("a.yaml", &whole.replace("  config", "---\n  config"));
+    let error = scene.error("a.yaml").await;
+    assert!(
+        error.starts_with("line 7: ") && error.contains("a `---` too many"),
+        "{error}"
+    );
+    scene.outlast_the_grace().await;
+    assert_eq!(scene.record("orders.yaml").metadata.generation, Some(1));
+    scene.stop().await;
+}
+
+#[tokio::test]
 async fn a_validation_error_is_reported_with_its_place_and_the_rest_goes_on() {
     let bad = format!(
         "{}---\n{ORDERS}",
