@@ -106,6 +106,7 @@ async fn a_setting_of_a_newer_release_is_not_called_corrupt() {
     let mut batch = Batch::new();
     batch.put_json(Table::Topics, key, &record);
     store.write(batch).await.unwrap();
+    store.close();
     drop(store);
     let engine = Tidemark::engine_unready(home.path(), &[]);
     eventually("the reason", TIMEOUT, || {
