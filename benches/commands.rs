@@ -45,7 +45,7 @@ fn main() {
 
 fn on_the_engine(names: &[String]) {
     let (home, console) = (TempDir::new("commands"), local_address());
-    let engine = Tidemark::engine(home.path(), &["--console", &console]);
+    let engine = Tidemark::run(home.path(), &["--console", &console]);
     fill(engine.bootstrap(), names);
     println!("{} topics on the engine", names.len());
     time_commands(home.path(), &["--control", engine.control()], names);
