@@ -8,6 +8,7 @@ pub mod logging;
 #[cfg(any(test, feature = "test-support"))]
 pub mod manual_clock;
 pub mod metrics;
+pub mod new_losses;
 pub mod process;
 pub mod series;
 pub mod short_names;
