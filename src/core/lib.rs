@@ -9,6 +9,7 @@ pub mod contract;
 pub mod decision;
 pub mod deletion;
 pub mod event_history;
+pub mod filling;
 pub mod keys;
 pub mod max_age;
 pub mod min_age;

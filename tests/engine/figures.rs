@@ -102,3 +102,19 @@ async fn every_metric_has_the_prefix() {
         "{metrics}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_volume_has_an_id_of_its_own_that_outlasts_a_restart() {
+    async fn filling(scene: &Scene) -> String {
+        let metrics = scene.metrics().await;
+        assert!((0.0..=1.0).contains(&figure(&metrics, "tidemark_volume_free_ratio ")));
+        let mut lines = metrics.lines();
+        let line = lines.find(|line| line.starts_with("tidemark_volume_filling{id="));
+        line.unwrap().to_owned()
+    }
+    let mut scene = Scene::new().await;
+    let first = filling(&scene).await;
+    scene.restart(|_| {}).await;
+    assert_eq!(filling(&scene).await, first);
+    assert_ne!(filling(&Scene::new().await).await, first);
+}

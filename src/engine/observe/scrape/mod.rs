@@ -10,6 +10,7 @@ mod partitions;
 mod reader_series;
 mod readers;
 mod topics;
+mod volume;
 
 use std::fmt;
 use std::sync::{Arc, Weak};
@@ -21,6 +22,7 @@ use tidemark_core::telemetry::series::{GaugeValue, Labels, Series};
 use crate::guard::Guard;
 use crate::observe::observer::Observer;
 use crate::observe::scrape::reader_series::ReadersScraped;
+use crate::observe::scrape::volume::VolumeSeries;
 use crate::readers::record_times::RecordTimes;
 use crate::readers::watch::Danger;
 
@@ -37,6 +39,7 @@ pub(crate) struct ScrapeCollector {
     /// Weak, because its components own the registry: a cycle would keep the logs and the store open.
     scrape: Weak<Scrape>,
     times: RecordTimes,
+    volume: VolumeSeries,
 }
 
 /// Every state a group can be in, by the protocol its members speak.
@@ -146,10 +149,11 @@ fn whole(scrape: &Scrape) -> Vec<Series<GaugeValue>> {
 }
 
 impl ScrapeCollector {
-    pub fn new(scrape: Weak<Scrape>) -> Self {
+    pub fn new(scrape: Weak<Scrape>, directory_id: String) -> Self {
         Self {
             scrape,
             times: RecordTimes::default(),
+            volume: VolumeSeries::new(directory_id),
         }
     }
 }
@@ -171,6 +175,7 @@ impl Collector for ScrapeCollector {
         let (of_topics, trimmed) = topics::series(&scrape);
         all.extend(of_topics);
         trimmed.write_counters(&mut encoder)?;
+        self.volume.write(&scrape.observer, now_ms, &mut encoder)?;
         let mut left_out = Series::new(
             "tidemark_series_left_out",
             "Series omitted by the cardinality limit, by metric; for tidemark_reader, reader-partition pairs",
