@@ -90,18 +90,11 @@ spec:
             summary: "Records past their limit are not deleted: {{ $labels.reason }}"
             description: "The volume may fill up. The condition StorageHealthy of the Topic names the partition and what to do."
             runbook_url: docs/how-to/monitoring.md#tidemarkretentionblocked
-        # Retention frees whole segments, so free space falls and rises. While a fifth is free, a trend counts only if it is fast, and not if
-        # the volume was about as full in the last week, or if the partitions that grow reach their size limits before it is full.
+        # The second line is for a volume that fills fast. It excepts one that has filled as far in the last week, as under a weekly batch.
         - alert: TidemarkVolumeFilling
           expr: >-
-            min by (namespace) (tidemark_volume_free_bytes / tidemark_volume_size_bytes < 0.1
-            or (tidemark_volume_free_bytes / tidemark_volume_size_bytes < 0.2 and predict_linear(tidemark_volume_free_bytes[6h], 24 * 3600) < 0)
-            or (tidemark_volume_free_bytes / tidemark_volume_size_bytes < 0.5 and predict_linear(tidemark_volume_free_bytes[30m], 4 * 3600) < 0
-            unless on (namespace, job) (min by (namespace, job) (tidemark_volume_free_bytes + tidemark_volume_size_bytes / 20)
-            > min by (namespace, job) (min_over_time(tidemark_volume_free_bytes[6d20h] offset 6h)))
-            unless (predict_linear(tidemark_volume_free_bytes[30m], 4 * 3600) + sum without (topic, partition) (
-            predict_linear(tidemark_log_size_bytes[30m], 4 * 3600) - (tidemark_log_size_bytes > tidemark_retention_limit_bytes or tidemark_retention_limit_bytes)) > 0
-            unless on (namespace) tidemark_operator_topics_over_capacity > 0)))
+            min by (namespace) (tidemark_volume_free_ratio < 0.1 or tidemark_volume_free_ratio < 0.2 and predict_linear(tidemark_volume_free_ratio[6h], 86400) < 0 or
+            tidemark_volume_filling < 0.5 unless tidemark_volume_filling + 0.05 > on (id) group_left min by (id) (min_over_time(tidemark_volume_filling[1w] offset 6h)))
           for: 5m
           keep_firing_for: 10m
           labels: {severity: warning}
@@ -136,16 +129,9 @@ spec:
             summary: "The offsets of {{ $value }} stopped groups with unread records will expire (offsets.retention.minutes)"
             description: "The events of the Topics say which. Start their consumers, or list them under spec.readers.required."
             runbook_url: docs/how-to/monitoring.md#tidemarkoffsetsexpiring
-        # A process counts what a machine failure has lost before its first scrape, so Prometheus sees no increase. The second part therefore
-        # takes each count that the same process did not have 15 minutes ago, unless that process is old and only Prometheus is new.
-        # The last samples are searched for a day, so that a gap in the scrapes does not look like a new Prometheus.
+        # The process says which losses are new, because a counter shows no increase across a restart or a gap in the scrapes.
         - alert: TidemarkRecordsLost
-          expr: >-
-            sum by (namespace, topic, reader) (increase(tidemark_reader_lost_records_total[15m]) > 0 or (tidemark_reader_lost_records_total > 0
-            unless (tidemark_reader_lost_records_total == last_over_time(tidemark_reader_lost_records_total[1d] offset 15m)
-            unless on (namespace, job, instance) process_start_time_seconds != last_over_time(process_start_time_seconds[1d] offset 15m))
-            unless on (namespace, job, instance) (time() - process_start_time_seconds > 3600
-            unless last_over_time(process_start_time_seconds[1d] offset 15m)))) > 0
+          expr: max by (namespace, topic, reader) (tidemark_new_loss{cause="lost"})
           keep_firing_for: 10m
           labels: {severity: warning}
           annotations:
@@ -153,7 +139,7 @@ spec:
             description: "Retention deleted them unread, or a machine failure took them. The events of the Topic say which, and how many."
             runbook_url: docs/how-to/monitoring.md#tidemarkrecordslost
         - alert: TidemarkRecordsPossiblyLost
-          expr: sum by (namespace, cluster, topic, reader) (increase(tidemark_reader_possibly_lost_records_total[15m])) > 0
+          expr: max by (namespace, cluster, topic, reader) (tidemark_new_loss{cause="possibly_lost"})
           keep_firing_for: 10m
           labels: {severity: warning}
           annotations:
@@ -161,7 +147,7 @@ spec:
             description: "The events of the Topic name the offsets."
             runbook_url: docs/how-to/monitoring.md#tidemarkrecordslost
         - alert: TidemarkTopicDeletedOutside
-          expr: sum by (namespace, cluster) (increase(tidemark_topics_deleted_outside_total[15m])) > 0
+          expr: max by (namespace, cluster) (tidemark_new_loss{cause="topic_deleted"})
           keep_firing_for: 10m
           labels: {severity: critical}
           annotations:
@@ -205,9 +191,7 @@ spec:
             description: "`tidemark readers --kafka` names the permission that is missing, or the coordinator that does not answer."
             runbook_url: docs/reasons/ReadersIncomplete.md
         - alert: TidemarkLoweredFromOutside
-          expr: >-
-            sum by (namespace, cluster, topic) (increase((tidemark_retention_lowered_outside_total
-            - (tidemark_retention_lowered_safely_total or tidemark_retention_lowered_outside_total * 0))[15m:1m])) > 0
+          expr: max by (namespace, cluster, topic) (tidemark_new_loss{cause="lowered"})
           keep_firing_for: 10m
           labels: {severity: warning}
           annotations:
@@ -224,10 +208,7 @@ spec:
             runbook_url: docs/how-to/monitoring.md#tidemarkkafkatopicheld
         # The engine's rule: less than an hour, and less than a quarter of retention.ms or of retention.bytes.
         - alert: TidemarkClusterReaderInDanger
-          expr: >-
-            min by (namespace, cluster, topic, reader) (tidemark_reader_headroom_seconds{cluster!=""} < 3600 and (
-            tidemark_reader_behind_seconds > on (namespace, cluster, topic) group_left () min by (namespace, cluster, topic) (tidemark_retention_limit_seconds) * 0.75
-            or tidemark_reader_headroom_bytes <= on (namespace, cluster, topic) group_left () min by (namespace, cluster, topic) (tidemark_retention_limit_bytes) / 4))
+          expr: min by (namespace, cluster, topic, reader) (tidemark_reader_headroom_seconds < 3600 and tidemark_reader_near_limit)
           for: 5m
           keep_firing_for: 10m
           labels: {severity: warning}
@@ -236,11 +217,10 @@ spec:
             description: "Start its consumers, or raise the retention until it has caught up."
             runbook_url: docs/how-to/monitoring.md#tidemarkreaderindanger
         - alert: TidemarkDataKeptForReader
-          # A consumer without a commit may only tail the topic, and counts after six hours.
+          # A consumer without a position may only tail the topic, and counts after six hours.
           expr: >-
-            sum by (namespace, cluster, topic, reader) (tidemark_reader_kept_bytes unless ignoring (cause) (
-            (tidemark_reader_unknown{cause="no_commit"} or tidemark_reader_position_unknown == 1) unless on (namespace, cluster, topic, reader)
-            (tidemark_reader_unknown{cause="no_commit"} offset 5h or tidemark_reader_position_unknown offset 5h == 1))) > 0
+            sum by (namespace, cluster, topic, reader) (tidemark_reader_kept_bytes unless (tidemark_reader_position_unknown == 1
+            unless on (namespace, cluster, topic, reader) tidemark_reader_position_unknown offset 5h == 1)) > 0
           for: 1h
           keep_firing_for: 10m
           labels: {severity: warning}
@@ -265,8 +245,7 @@ spec:
             runbook_url: docs/how-to/monitoring.md#tidemarkdeletionoverdue
         - alert: TidemarkRecordsOverdue
           expr: >-
-            time() - min by (namespace, cluster, topic) (tidemark_oldest_record_timestamp_seconds)
-            > min by (namespace, cluster, topic) (tidemark_max_age_seconds)
+            time() - min by (namespace, cluster, topic) (tidemark_oldest_record_timestamp_seconds) > min by (namespace, cluster, topic) (tidemark_max_age_seconds)
             or max by (namespace, cluster, topic) (tidemark_max_age_overdue) == 1
           for: 5m
           keep_firing_for: 10m

@@ -1,6 +1,7 @@
 //! The rules and the dashboard of `deploy/monitoring`, as far as they need no scrape.
 use std::collections::BTreeSet;
 
+use regex::Regex;
 use serde_json::Value;
 use tidemark_core::reason::Reason;
 
@@ -127,6 +128,56 @@ fn each_alert_fires_when_it_should_and_only_then() {
             assert!(seen, "{name} is never seen to {what}");
         }
     }
+}
+
+/// The names in an expression that select series, and an empty one for a selector without a name.
+fn selected(expression: &str) -> Vec<String> {
+    const OPERATORS: [&str; 7] = [
+        "and",
+        "or",
+        "unless",
+        "offset",
+        "bool",
+        "group_left",
+        "group_right",
+    ];
+    let label_lists =
+        Regex::new(r"\b(by|without|on|ignoring|group_left|group_right) \([a-z_, ]*\)").expect("a pattern");
+    // A name with its matchers or the bracket of a call, matchers alone, or a number with its unit.
+    let token = Regex::new(r"([A-Za-z_:][\w:]*)(\{[^}]*\}| *\()?|(\{[^}]*\})|\[[^\]]*\]|[0-9][\w.]*")
+        .expect("a pattern");
+    let expression = label_lists.replace_all(expression, "");
+    let names = token.captures_iter(&expression).filter_map(|found| {
+        let is_call = found.get(2).is_some_and(|rest| rest.as_str().ends_with('('));
+        let name = found
+            .get(1)
+            .map(|name| name.as_str())
+            .or(found.get(3).map(|_| ""))?;
+        (!is_call && !OPERATORS.contains(&name)).then(|| name.to_owned())
+    });
+    names.collect()
+}
+
+/// Whoever is woken by an alert can read its rule, and no rule makes Prometheus read the series of other programs.
+#[test]
+fn each_rule_fits_on_two_lines_and_selects_only_tidemarks_metrics() {
+    const LONGEST_LINE: usize = 156;
+    let file = read("deploy/monitoring/prometheusrule.yaml");
+    let written = Regex::new(r"(?m)^ {10}expr: (?:>-\n)?(.*\n(?: {12}.*\n)*)").expect("a pattern");
+    assert_eq!(written.find_iter(&file).count(), rules().len());
+    for found in written.captures_iter(&file) {
+        let lines = Vec::from_iter(found[1].lines().map(str::trim));
+        let fits = lines.len() <= 2 && lines.iter().all(|line| line.len() <= LONGEST_LINE);
+        assert!(fits, "{lines:#?}");
+    }
+    for rule in rules() {
+        let names = selected(rule["expr"].as_str().expect("text"));
+        let are_ours = names.iter().all(|name| name.starts_with("tidemark_"));
+        assert!(are_ours && !names.is_empty(), "{}: {names:?}", rule["alert"]);
+    }
+    let of_others =
+        r#"sum by (job) (rate(tidemark_a{b="c"}[5m:1m] offset 1h)) unless on (job) up or {job="d"} > 0.5"#;
+    assert_eq!(selected(of_others), ["tidemark_a", "up", ""]);
 }
 
 /// Every alert leads to a page that is there, whatever its labels are.

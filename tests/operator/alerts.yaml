@@ -13,7 +13,6 @@ tests:
       - {series: 'tidemark_operator_topics_over_capacity{namespace="n", job="o", instance="i"}', values: 0+0x60}
       - {series: 'tidemark_storage_healthy{namespace="n", job="e", instance="i", reason="Healthy"}', values: 1+0x60}
       - {series: 'tidemark_readers_low_headroom{namespace="n", job="e", instance="i"}', values: 0+0x60}
-      - {series: 'tidemark_reader_lost_records_total{namespace="n", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 0+0x60}
       # Lost long ago, by a reader that has been inactive since.
       - {series: 'tidemark_reader_lost_records_total{namespace="n", job="e", instance="i", topic="t", reader="old", kind="group"}', values: 5+0x60}
       # Blocked for a moment only.
@@ -50,13 +49,11 @@ tests:
     interval: 1m
     input_series:
       # Full after 100 minutes, but enlarged after 80.
-      - {series: 'tidemark_volume_free_bytes{namespace="fast", job="e", instance="i"}', values: 10000-100x80 22000+0x320}
-      - {series: 'tidemark_volume_size_bytes{namespace="fast", job="e", instance="i"}', values: 10000+0x80 30000+0x320}
+      - {series: 'tidemark_volume_free_ratio{namespace="fast", job="e", instance="i"}', values: 1-0.01x80 0.7+0x320}
+      - {series: 'tidemark_volume_filling{namespace="fast", job="e", instance="i", id="a"}', values: 1-0.01x80 1+0x320}
       # Full after 20 hours.
-      - {series: 'tidemark_volume_free_bytes{namespace="slow", job="e", instance="i"}', values: 2400-2x400}
-      - {series: 'tidemark_volume_size_bytes{namespace="slow", job="e", instance="i"}', values: 10000+0x400}
-      - {series: 'tidemark_volume_free_bytes{namespace="steady", job="e", instance="i"}', values: 2000+0x380 500+0x20}
-      - {series: 'tidemark_volume_size_bytes{namespace="steady", job="e", instance="i"}', values: 10000+0x400}
+      - {series: 'tidemark_volume_free_ratio{namespace="slow", job="e", instance="i"}', values: 0.24-0.0002x400}
+      - {series: 'tidemark_volume_free_ratio{namespace="steady", job="e", instance="i"}', values: 0.2+0x380 0.05+0x20}
     alert_rule_test:
       - {eval_time: 45m, alertname: TidemarkVolumeFilling}
       - eval_time: 60m
@@ -82,135 +79,60 @@ tests:
               description: *filling
               runbook_url: docs/reasons/DiskFull.md
 
-  - name: the first loss of a reader
+  - name: a loss is reported while it is new
     interval: 1m
     input_series:
-      - {series: 'tidemark_reader_lost_records_total{namespace="n", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 0+0x20 40+0x40}
+      - {series: 'tidemark_new_loss{namespace="n", job="e", instance="i", topic="t", reader="g", cause="lost"}', values: _x21 1+0x14 stale}
     alert_rule_test:
       - {eval_time: 20m, alertname: TidemarkRecordsLost}
       - eval_time: 22m
         alertname: TidemarkRecordsLost
-        exp_alerts: &lost
+        exp_alerts:
           - exp_labels: {severity: warning, namespace: n, topic: t, reader: g}
             exp_annotations:
               summary: Records of t are lost for the reader g
               description: Retention deleted them unread, or a machine failure took them. The events of the Topic say which, and how many.
               runbook_url: docs/how-to/monitoring.md#tidemarkrecordslost
+      - {eval_time: 22m, alertname: TidemarkRecordsPossiblyLost}
+      - {eval_time: 22m, alertname: TidemarkTopicDeletedOutside}
+      - {eval_time: 22m, alertname: TidemarkLoweredFromOutside}
       - {eval_time: 55m, alertname: TidemarkRecordsLost}
 
-  - name: a loss before the engine was scraped for the first time
+  - name: each loss alerts once, whatever restarts, and a counter does not
     interval: 1m
     input_series:
-      - {series: 'tidemark_reader_lost_records_total{namespace="n", job="e", instance="i", topic="t", reader="g", kind="group"}', values: _x20 40+0x60}
+      # The pod is replaced while the losses are new, and the next one has stored them.
+      - {series: 'tidemark_new_loss{namespace="replaced", job="o", instance="old", cluster="c", topic="t", reader="g", cause="lost"}', values: _x10 1+0x4 stale}
+      - {series: 'tidemark_new_loss{namespace="replaced", job="o", instance="new", cluster="c", topic="t", reader="g", cause="lost"}', values: _x20 1+0x14 stale}
+      - {series: 'tidemark_new_loss{namespace="replaced", job="o", instance="old", cluster="c", topic="t", reader="g", cause="possibly_lost"}', values: _x10 1+0x4 stale}
+      - {series: 'tidemark_new_loss{namespace="replaced", job="o", instance="new", cluster="c", topic="t", reader="g", cause="possibly_lost"}', values: _x20 1+0x14 stale}
+      - {series: 'tidemark_new_loss{namespace="replaced", job="o", instance="old", cluster="c", topic="t", cause="topic_deleted"}', values: _x10 1+0x4 stale}
+      - {series: 'tidemark_new_loss{namespace="replaced", job="o", instance="new", cluster="c", topic="t", cause="topic_deleted"}', values: _x20 1+0x14 stale}
+      - {series: 'tidemark_new_loss{namespace="replaced", job="o", instance="old", cluster="c", topic="t", cause="lowered"}', values: _x10 1+0x4 stale}
+      - {series: 'tidemark_new_loss{namespace="replaced", job="o", instance="new", cluster="c", topic="t", cause="lowered"}', values: _x20 1+0x14 stale}
+      # The first scrape after the losses comes two hours later.
+      - {series: 'tidemark_new_loss{namespace="gap", job="o", instance="i", cluster="c", topic="t", reader="g", cause="lost"}', values: _x120 1+0x14 stale}
+      - {series: 'tidemark_new_loss{namespace="gap", job="o", instance="i", cluster="c", topic="t", reader="g", cause="possibly_lost"}', values: _x120 1+0x14 stale}
+      - {series: 'tidemark_new_loss{namespace="gap", job="o", instance="i", cluster="c", topic="t", cause="topic_deleted"}', values: _x120 1+0x14 stale}
+      - {series: 'tidemark_new_loss{namespace="gap", job="o", instance="i", cluster="c", topic="t", cause="lowered"}', values: _x120 1+0x14 stale}
+      # A new process counts a loss again that was reported before.
+      - {series: 'tidemark_reader_lost_records_total{namespace="told", job="o", instance="i", topic="t", reader="g", kind="group"}', values: _x100 50+0x80}
     alert_rule_test:
-      - {eval_time: 22m, alertname: TidemarkRecordsLost, exp_alerts: *lost}
-      - {eval_time: 60m, alertname: TidemarkRecordsLost}
-
-  # The counter begins again at 0, under another address where the pod is a new one. That is no loss; what is lost after it is.
-  - name: a restart after a loss
-    interval: 1m
-    input_series:
-      - {series: 'tidemark_reader_lost_records_total{namespace="n", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 40+0x60 0+0x59 7+0x60}
-      - {series: 'tidemark_reader_lost_records_total{namespace="n", job="e", instance="old", topic="t", reader="h", kind="group"}', values: 40+0x60 stale}
-      - {series: 'tidemark_reader_lost_records_total{namespace="n", job="e", instance="new", topic="t", reader="h", kind="group"}', values: _x61 0+0x120}
-    alert_rule_test:
-      - {eval_time: 62m, alertname: TidemarkRecordsLost}
-      - {eval_time: 90m, alertname: TidemarkRecordsLost}
-      - {eval_time: 123m, alertname: TidemarkRecordsLost, exp_alerts: *lost}
-
-  # The old processes have run for days. Each new one starts after 100 minutes, and has counted before its first scrape.
-  - name: a machine failure with a loss alerts once, and no other start of a process or of Prometheus does
-    interval: 1m
-    input_series:
-      - {series: 'tidemark_reader_lost_records_total{namespace="same-address", job="e", instance="i", topic="t", reader="(all)"}', values: _x102 50+0x138}
-      - {series: 'process_start_time_seconds{namespace="same-address", job="e", instance="i"}', values: -500000+0x79 stale _x21 6000+0x138}
-      - {series: 'process_start_time_seconds{namespace="new-address", job="e", instance="old"}', values: -500000+0x94 stale}
-      - {series: 'tidemark_reader_lost_records_total{namespace="new-address", job="e", instance="new", topic="t", reader="(all)"}', values: _x102 50+0x138}
-      - {series: 'process_start_time_seconds{namespace="new-address", job="e", instance="new"}', values: _x102 6000+0x138}
-      # The old process had lost as many, long ago.
-      - {series: 'tidemark_reader_lost_records_total{namespace="same-count", job="e", instance="i", topic="t", reader="(all)"}', values: 50+0x94 stale _x6 50+0x138}
-      - {series: 'process_start_time_seconds{namespace="same-count", job="e", instance="i"}', values: -500000+0x94 stale _x6 6000+0x138}
-      # Likewise, and no scrape fails.
-      - {series: 'tidemark_reader_lost_records_total{namespace="at-once", job="e", instance="i", topic="t", reader="(all)"}', values: 50+0x240}
-      - {series: 'process_start_time_seconds{namespace="at-once", job="e", instance="i"}', values: -500000+0x101 6000+0x138}
-      # The first scrape comes 40 minutes after the start.
-      - {series: 'tidemark_reader_lost_records_total{namespace="late", job="e", instance="i", topic="t", reader="(all)"}', values: 0+0x94 stale _x44 50+0x100}
-      - {series: 'process_start_time_seconds{namespace="late", job="e", instance="i"}', values: -500000+0x94 stale _x44 6000+0x100}
-      # Prometheus has lost its data with the machine, and restarts again half an hour later.
-      - {series: 'tidemark_reader_lost_records_total{namespace="new-prometheus", job="e", instance="i", topic="t", reader="(all)"}', values: _x102 50+0x27 _x10 50+0x100}
-      - {series: 'process_start_time_seconds{namespace="new-prometheus", job="e", instance="i"}', values: _x102 6000+0x27 _x10 6000+0x100}
-      # A further restart follows.
-      - {series: 'tidemark_reader_lost_records_total{namespace="restarted", job="e", instance="i", topic="t", reader="(all)"}', values: _x102 50+0x3 stale}
-      - {series: 'process_start_time_seconds{namespace="restarted", job="e", instance="i"}', values: _x102 6000+0x3 6300+0x134}
-      # Retention deletes unread records while Prometheus is down.
-      - {series: 'tidemark_reader_lost_records_total{namespace="unwatched", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x69 _x32 9+0x138}
-      - {series: 'process_start_time_seconds{namespace="unwatched", job="e", instance="i"}', values: -500000+0x69 _x32 -500000+0x138}
-      # None of the following alerts.
-      - {series: 'tidemark_reader_lost_records_total{namespace="killed", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 50+0x94 stale _x6 0+0x138}
-      - {series: 'process_start_time_seconds{namespace="killed", job="e", instance="i"}', values: -500000+0x94 stale _x6 6000+0x138}
-      - {series: 'tidemark_reader_lost_records_total{namespace="prometheus-restarted", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 50+0x69 _x32 50+0x138}
-      - {series: 'process_start_time_seconds{namespace="prometheus-restarted", job="e", instance="i"}', values: -500000+0x69 _x32 -500000+0x138}
-      - {series: 'tidemark_reader_lost_records_total{namespace="prometheus-down-for-long", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 50+0x9 _x92 50+0x138}
-      - {series: 'process_start_time_seconds{namespace="prometheus-down-for-long", job="e", instance="i"}', values: -500000+0x9 _x92 -500000+0x138}
-      - {series: 'tidemark_reader_lost_records_total{namespace="prometheus-installed", job="e", instance="i", topic="t", reader="g", kind="group"}', values: _x102 50+0x138}
-      - {series: 'process_start_time_seconds{namespace="prometheus-installed", job="e", instance="i"}', values: _x102 -500000+0x138}
-    alert_rule_test:
-      - {eval_time: 100m, alertname: TidemarkRecordsLost}
-      - {eval_time: 4h, alertname: TidemarkRecordsLost}
-    promql_expr_test:
-      # How often each alert began.
-      - expr: &beginnings >-
-          count_over_time((count by (namespace) (ALERTS{alertname="TidemarkRecordsLost"}
-          unless ALERTS{alertname="TidemarkRecordsLost"} offset 1m))[4h:1m])
-        eval_time: 4h
-        exp_samples:
-          - {labels: '{namespace="same-address"}', value: 1}
-          - {labels: '{namespace="new-address"}', value: 1}
-          - {labels: '{namespace="same-count"}', value: 1}
-          - {labels: '{namespace="at-once"}', value: 1}
-          - {labels: '{namespace="late"}', value: 1}
-          - {labels: '{namespace="new-prometheus"}', value: 1}
-          - {labels: '{namespace="restarted"}', value: 1}
-          - {labels: '{namespace="unwatched"}', value: 1}
-
-  # Nothing is scraped from minute 30 to minute 150. The first counts are old losses.
-  - name: a loss during two hours without a scrape alerts once, and the gap alone does not
-    interval: 1m
-    input_series:
-      # Prometheus is down.
-      - {series: 'tidemark_reader_lost_records_total{namespace="first-loss", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 0+0x29 _x120 9+0x90}
-      - {series: 'process_start_time_seconds{namespace="first-loss", job="e", instance="i"}', values: -500000+0x29 _x120 -500000+0x90}
-      - {series: 'tidemark_reader_lost_records_total{namespace="further-loss", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 _x120 9+0x90}
-      - {series: 'process_start_time_seconds{namespace="further-loss", job="e", instance="i"}', values: -500000+0x29 _x120 -500000+0x90}
-      - {series: 'tidemark_reader_lost_records_total{namespace="new-reader", job="e", instance="i", topic="t", reader="g", kind="group"}', values: _x150 9+0x90}
-      - {series: 'process_start_time_seconds{namespace="new-reader", job="e", instance="i"}', values: -500000+0x29 _x120 -500000+0x90}
-      # The scrapes fail.
-      - {series: 'tidemark_reader_lost_records_total{namespace="unreachable", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 stale _x119 9+0x90}
-      - {series: 'process_start_time_seconds{namespace="unreachable", job="e", instance="i"}', values: -500000+0x29 stale _x119 -500000+0x90}
-      # The process restarts early in the gap, and loses as many as the one before it.
-      - {series: 'tidemark_reader_lost_records_total{namespace="restarted", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 _x120 5+0x90}
-      - {series: 'process_start_time_seconds{namespace="restarted", job="e", instance="i"}', values: -500000+0x29 _x120 2400+0x90}
-      # None of the following alerts.
-      - {series: 'tidemark_reader_lost_records_total{namespace="no-loss", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 0+0x29 _x120 0+0x90}
-      - {series: 'process_start_time_seconds{namespace="no-loss", job="e", instance="i"}', values: -500000+0x29 _x120 -500000+0x90}
-      - {series: 'tidemark_reader_lost_records_total{namespace="old-loss", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 _x120 5+0x90}
-      - {series: 'process_start_time_seconds{namespace="old-loss", job="e", instance="i"}', values: -500000+0x29 _x120 -500000+0x90}
-      - {series: 'tidemark_reader_lost_records_total{namespace="old-loss-unreachable", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 stale _x119 5+0x90}
-      - {series: 'process_start_time_seconds{namespace="old-loss-unreachable", job="e", instance="i"}', values: -500000+0x29 stale _x119 -500000+0x90}
-      - {series: 'tidemark_reader_lost_records_total{namespace="old-loss-restarted", job="e", instance="i", topic="t", reader="g", kind="group"}', values: 5+0x29 _x120 0+0x90}
-      - {series: 'process_start_time_seconds{namespace="old-loss-restarted", job="e", instance="i"}', values: -500000+0x29 _x120 2400+0x90}
-    alert_rule_test:
-      - {eval_time: 149m, alertname: TidemarkRecordsLost}
+      - {eval_time: 110m, alertname: TidemarkRecordsLost}
       - {eval_time: 3h, alertname: TidemarkRecordsLost}
     promql_expr_test:
-      - expr: *beginnings
-        eval_time: 4h
+      # How often each alert began.
+      - expr: count_over_time((count by (namespace, alertname) (ALERTS{namespace!=""} unless ALERTS offset 1m))[3h:1m])
+        eval_time: 3h
         exp_samples:
-          - {labels: '{namespace="first-loss"}', value: 1}
-          - {labels: '{namespace="further-loss"}', value: 1}
-          - {labels: '{namespace="new-reader"}', value: 1}
-          - {labels: '{namespace="unreachable"}', value: 1}
-          - {labels: '{namespace="restarted"}', value: 1}
+          - {labels: '{namespace="replaced", alertname="TidemarkRecordsLost"}', value: 1}
+          - {labels: '{namespace="replaced", alertname="TidemarkRecordsPossiblyLost"}', value: 1}
+          - {labels: '{namespace="replaced", alertname="TidemarkTopicDeletedOutside"}', value: 1}
+          - {labels: '{namespace="replaced", alertname="TidemarkLoweredFromOutside"}', value: 1}
+          - {labels: '{namespace="gap", alertname="TidemarkRecordsLost"}', value: 1}
+          - {labels: '{namespace="gap", alertname="TidemarkRecordsPossiblyLost"}', value: 1}
+          - {labels: '{namespace="gap", alertname="TidemarkTopicDeletedOutside"}', value: 1}
+          - {labels: '{namespace="gap", alertname="TidemarkLoweredFromOutside"}', value: 1}
 
   - name: whatever is wrong
     interval: 1m
@@ -380,7 +302,7 @@ tests:
   - name: a lowering from outside
     interval: 1m
     input_series:
-      - {series: 'tidemark_retention_lowered_outside_total{namespace="n", job="o", instance="i", cluster="c", topic="t"}', values: 0+0x20 1+0x40}
+      - {series: 'tidemark_new_loss{namespace="n", job="o", instance="i", cluster="c", topic="t", cause="lowered"}', values: _x21 1+0x14 stale}
       - {series: 'tidemark_retention_lowered_outside_total{namespace="n", job="o", instance="i", cluster="c", topic="safe"}', values: 5+0x20 6+0x40}
       - {series: 'tidemark_retention_lowered_safely_total{namespace="n", job="o", instance="i", cluster="c", topic="safe"}', values: 0+0x20 1+0x40}
     alert_rule_test:
@@ -398,15 +320,11 @@ tests:
   - name: a reader on a cluster runs out of headroom; that of a short-lived topic never has an hour
     interval: 1m
     input_series:
-      - {series: 'tidemark_retention_limit_seconds{namespace="n", job="o", instance="i", cluster="c", topic="t"}', values: 604800+0x60}
       - {series: 'tidemark_reader_headroom_seconds{namespace="n", job="o", instance="i", cluster="c", topic="t", reader="g"}', values: 5400-60x60}
-      - {series: 'tidemark_retention_limit_seconds{namespace="n", job="o", instance="i", cluster="c", topic="short"}', values: 600+0x60}
+      - {series: 'tidemark_reader_near_limit{namespace="n", job="o", instance="i", cluster="c", topic="t", reader="g"}', values: 1+0x60}
       - {series: 'tidemark_reader_headroom_seconds{namespace="n", job="o", instance="i", cluster="c", topic="short", reader="g"}', values: 590+0x60}
-      - {series: 'tidemark_reader_behind_seconds{namespace="n", job="o", instance="i", cluster="c", topic="t", reader="g"}', values: 599400+60x60}
-      - {series: 'tidemark_reader_behind_seconds{namespace="n", job="o", instance="i", cluster="c", topic="short", reader="g"}', values: 10+0x60}
-      - {series: 'tidemark_retention_limit_bytes{namespace="n", job="o", instance="i", cluster="c", topic="busy"}', values: 1000+0x60}
       - {series: 'tidemark_reader_headroom_seconds{namespace="n", job="o", instance="i", cluster="c", topic="busy", reader="g"}', values: 590+0x45 60+0x14}
-      - {series: 'tidemark_reader_headroom_bytes{namespace="n", job="o", instance="i", cluster="c", topic="busy", reader="g"}', values: 980+0x45 100+0x14}
+      - {series: 'tidemark_reader_near_limit{namespace="n", job="o", instance="i", cluster="c", topic="busy", reader="g"}', values: _x46 1+0x14}
     alert_rule_test:
       - {eval_time: 25m, alertname: TidemarkClusterReaderInDanger}
       - eval_time: 40m
@@ -444,7 +362,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'tidemark_reader_kept_bytes{namespace="n", job="o", cluster="c", topic="t", partition="0", reader="tail", kind="group"}', values: 1024+0x400}
-      - {series: 'tidemark_reader_unknown{namespace="n", job="o", cluster="c", topic="t", partition="0", reader="tail", kind="group", cause="no_commit"}', values: 1+0x400}
+      - {series: 'tidemark_reader_position_unknown{namespace="n", job="o", cluster="c", topic="t", partition="0", reader="tail", kind="group"}', values: 1+0x400}
       - {series: 'tidemark_reader_kept_bytes{namespace="n", job="e", topic="t", partition="0", reader="tail", kind="group"}', values: 1024+0x400}
       - {series: 'tidemark_reader_position_unknown{namespace="n", job="e", topic="t", partition="0", reader="tail", kind="group"}', values: 1+0x400}
     alert_rule_test:
@@ -510,8 +428,8 @@ tests:
   - name: what was meant to be kept goes
     interval: 1m
     input_series:
-      - {series: 'tidemark_reader_possibly_lost_records_total{namespace="n", cluster="c", topic="t", reader="g", kind="group"}', values: 0+0x9 4+0x50}
-      - {series: 'tidemark_topics_deleted_outside_total{namespace="n", cluster="c"}', values: 0+0x9 1+0x50}
+      - {series: 'tidemark_new_loss{namespace="n", cluster="c", topic="t", reader="g", cause="possibly_lost"}', values: _x10 1+0x14 stale}
+      - {series: 'tidemark_new_loss{namespace="n", cluster="c", topic="t", cause="topic_deleted"}', values: _x10 1+0x14 stale}
       - {series: 'tidemark_min_age_cut{namespace="n", topic="t"}', values: 0+0x9 1+0x19 0+0x30}
     alert_rule_test:
       - eval_time: 20m

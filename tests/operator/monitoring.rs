@@ -81,16 +81,10 @@ fn monitoring_is_taken_and_names_what_there_is() {
         let known = series.entry(name).or_default();
         known.extend(labels.into_iter().chain(["cluster".to_owned()]));
     }
-    // Only a poll gives it a series, which has the labels of a certain loss.
-    let of_losses = series["tidemark_reader_lost_records_total"].clone();
-    series
-        .get_mut("tidemark_reader_possibly_lost_records_total")
-        .expect("a counter")
-        .extend(of_losses);
-    // Likewise, with those of a position.
+    // Only a poll gives it a series, which has the labels of a position.
     let of_positions = series["tidemark_reader_kept_bytes"].clone();
-    let unknown = series.get_mut("tidemark_reader_unknown").expect("a gauge");
-    unknown.extend(of_positions.into_iter().chain(["cause".to_owned()]));
+    let near_limit = series.get_mut("tidemark_reader_near_limit").expect("a gauge");
+    near_limit.extend(of_positions);
     alerts_name_what_is_scraped(&series);
     documentation_names_what_is_scraped(&series);
     the_reference_is_complete(&of_engine, &of_operator);

@@ -1,7 +1,11 @@
-//! `TidemarkVolumeFilling` on two weeks of loads with default segments, by Prometheus' own evaluation.
+//! `TidemarkVolumeFilling` on two weeks of loads with default segments, by the engine's forecast and Prometheus' own
+//! evaluation.
 use std::collections::VecDeque;
 
 use serde_json::{Value, json};
+use tidemark_core::contract::Volume;
+use tidemark_core::filling::{GrowingLog, VolumeReading, VolumeTrend};
+use tidemark_core::retention::{Rules, SegmentFacts, SegmentProfile};
 
 use crate::alerts::rules;
 use crate::scraped::promtool;
@@ -9,11 +13,14 @@ use crate::support::temp::TempDir;
 
 const GIB: i64 = 1 << 30;
 const VOLUME: i64 = 20 * GIB;
-/// Times are in steps of five minutes. Each has a retention pass and a scrape, and every second one an evaluation.
+/// Times are in steps of five minutes. Each has a retention pass and a scrape.
+const STEP_MS: i64 = 300_000;
 const HOUR: i64 = 12;
 const DAY: i64 = 24 * HOUR;
 const WEEK: i64 = 7 * DAY;
 const END: i64 = 2 * WEEK;
+/// When the pod is replaced. The new one has another address, and no trend.
+const RESTART: i64 = 8 * DAY;
 const SEGMENT_BYTES: i64 = GIB;
 const SEGMENT_AGE: i64 = WEEK;
 
@@ -50,8 +57,33 @@ struct Segment {
 }
 
 impl Topic {
-    /// Its size at each step.
-    fn sizes(self) -> Vec<i64> {
+    /// The peak that the engine expects of a partition with these segments.
+    fn peak(self, log: &VecDeque<Segment>, now: i64) -> i64 {
+        let mut segments = SegmentProfile::new();
+        for (base_offset, segment) in (0_i64..).zip(log) {
+            segments.push(SegmentFacts {
+                base_offset,
+                size_bytes: segment.bytes,
+                largest_timestamp: segment.last * STEP_MS,
+                modified_ms: segment.last * STEP_MS,
+                without_future: None,
+            });
+        }
+        let growing = GrowingLog {
+            segments: &segments,
+            rules: Rules {
+                retention_ms: self.retention * STEP_MS,
+                retention_bytes: self.retention_bytes.unwrap_or(-1),
+                ..Rules::default()
+            },
+            bytes_per_second: (self.rate)(now) / 86_400 / self.partitions,
+            check_interval_ms: STEP_MS,
+        };
+        growing.peak_bytes(now * STEP_MS)
+    }
+
+    /// Its size and its expected peak at each step.
+    fn sizes(self) -> Vec<(i64, i64)> {
         let mut log: VecDeque<Segment> = VecDeque::new();
         let size = |log: &VecDeque<Segment>| log.iter().map(|segment| segment.bytes).sum::<i64>();
         let step = |now: i64| {
@@ -77,13 +109,16 @@ impl Topic {
             }) {
                 log.pop_front();
             }
-            size(&log) * self.partitions
+            (
+                size(&log) * self.partitions,
+                self.peak(&log, now) * self.partitions,
+            )
         };
         (0..=END).map(step).collect()
     }
 }
 
-/// The series and the expectations of a test of promtool. Each engine has a namespace.
+/// The series and the expectations of a test of promtool. Each scene has a namespace, and all have one job.
 #[derive(Default)]
 struct Engines {
     series: Vec<Value>,
@@ -92,39 +127,49 @@ struct Engines {
 
 impl Engines {
     /// Adds the series of an engine until its volume is full, and returns its free bytes.
+    #[allow(clippy::cast_precision_loss, reason = "a ratio")]
     fn add(&mut self, name: &str, topics: &[Topic]) -> Vec<i64> {
         let sizes = Vec::from_iter(topics.iter().map(|topic| topic.sizes()));
-        let free = (0..sizes[0].len()).map(|at| VOLUME - sizes.iter().map(|sizes| sizes[at]).sum::<i64>());
-        let free = Vec::from_iter(free.take_while(|free| *free > 0));
-        let constant = |value: i64| vec![value; free.len()];
-        self.add_series(name, "volume_free_bytes", "", &free);
-        self.add_series(name, "volume_size_bytes", "", &constant(VOLUME));
-        let mut worst_case = 0;
-        // The rule sums the partitions, so one series stands for all those of a topic.
-        for (number, (topic, sizes)) in topics.iter().zip(&sizes).enumerate() {
-            let labels = format!(r#"topic="{number}", partition="0""#);
-            self.add_series(name, "log_size_bytes", &labels, &sizes[..free.len()]);
-            if let Some(limit) = topic.retention_bytes {
-                let limits = constant(limit * topic.partitions);
-                self.add_series(name, "retention_limit_bytes", &labels, &limits);
-                worst_case += (limit + SEGMENT_BYTES) * topic.partitions;
+        let (mut free, mut ratios, mut filling) = (Vec::new(), Vec::new(), Vec::new());
+        let mut trend = VolumeTrend::default();
+        for (at, now) in (0..=END).enumerate() {
+            let log_bytes: i64 = sizes.iter().map(|sizes| sizes[at].0).sum();
+            let free_bytes = VOLUME - log_bytes;
+            if free_bytes <= 0 {
+                break;
             }
+            if now == RESTART {
+                trend = VolumeTrend::default();
+            }
+            trend.add(VolumeReading {
+                at_ms: now * STEP_MS,
+                volume: Volume {
+                    total_bytes: VOLUME,
+                    free_bytes,
+                },
+                log_bytes,
+                peak_bytes: sizes.iter().map(|sizes| sizes[at].1).sum(),
+            });
+            let ratio = free_bytes as f64 / VOLUME as f64;
+            free.push(free_bytes);
+            ratios.push(ratio);
+            filling.push(if trend.is_filling() { ratio } else { 1.0 });
         }
-        let over_capacity = constant((worst_case > VOLUME).into());
-        self.add_series(name, "operator_topics_over_capacity", "", &over_capacity);
+        let id = self.series.len();
+        self.add_series(name, id, "volume_free_ratio", "", &ratios);
+        self.add_series(name, id, "volume_filling", &format!(r#"id="{id}""#), &filling);
         free
     }
 
-    /// The pod is replaced on the ninth day, and gets another address.
-    fn add_series(&mut self, name: &str, metric: &str, labels: &str, values: &[i64]) {
-        let (old, new) = values.split_at(values.len().min(usize::try_from(8 * DAY).unwrap()));
-        let text = |values: &[i64]| Vec::from_iter(values.iter().map(i64::to_string)).join(" ");
+    fn add_series(&mut self, name: &str, id: usize, metric: &str, labels: &str, values: &[f64]) {
+        let (old, new) = values.split_at(values.len().min(usize::try_from(RESTART).unwrap()));
+        let text = |values: &[f64]| Vec::from_iter(values.iter().map(f64::to_string)).join(" ");
         for (instance, values) in [
             ("old", format!("{} stale", text(old))),
             ("new", format!("_x{} {}", old.len(), text(new))),
         ] {
             let series = format!(
-                r#"tidemark_{metric}{{namespace="{name}", job="j", instance="{instance}", {labels}}}"#
+                r#"tidemark_{metric}{{namespace="{name}", job="j", instance="{instance}-{id}", {labels}}}"#
             );
             self.series
                 .push(json!({"series": series, "values": values.trim_end()}));
@@ -155,6 +200,21 @@ impl Engines {
         self.expect(name, (from, full - ahead), true);
         self.expect(name, (full - 2, full), true);
     }
+
+    /// Has Prometheus evaluate the rule at this interval.
+    fn check(self, interval: &str) {
+        let mut rules = rules();
+        rules.retain(|rule| rule["alert"] == "TidemarkVolumeFilling");
+        let rules = json!({"groups": [{"name": "volume", "rules": rules}]});
+        let test = json!({"interval": "5m", "input_series": self.series, "promql_expr_test": self.expected});
+        let tests = json!({"rule_files": ["rules.yaml"], "evaluation_interval": interval, "tests": [test]});
+        let folder = TempDir::new("volume-alert");
+        std::fs::write(folder.join("rules.yaml"), rules.to_string()).unwrap();
+        std::fs::write(folder.join("tests.yaml"), tests.to_string()).unwrap();
+        promtool(folder.path())
+            .args(["test", "rules", "tests.yaml"])
+            .run();
+    }
 }
 
 #[test]
@@ -173,8 +233,8 @@ fn a_steady_volume_is_quiet_and_one_that_fills_is_announced() {
     engines.is_quiet("one-day", 0, &[one_day]);
     engines.is_quiet("one-week", 0, &[by_age(1, WEEK, |_| 2 * GIB)]);
     engines.is_quiet("fast", 0, &[by_size(7, |_| 100 * GIB), audit]);
-    // Without a size limit, the first rise of a fast load looks like one that goes on.
-    engines.is_quiet("one-hour", DAY, &[by_age(12, HOUR, |_| 48 * GIB)]);
+    engines.is_quiet("one-hour", 0, &[by_age(12, HOUR, |_| 48 * GIB)]);
+    // The first batch looks like a load that goes on.
     let weekly = |now| i64::from(now % WEEK < 4 * HOUR) * 90 * GIB;
     engines.is_quiet("weekly-batch", DAY, &[by_age(3, HOUR * 6, weekly)]);
 
@@ -185,17 +245,37 @@ fn a_steady_volume_is_quiet_and_one_that_fills_is_announced() {
     engines.is_announced("new-topic", CHANGE, 2 * HOUR, &[six_partitions, newcomer]);
     let busier = by_age(1, DAY, |now| 10 * GIB + after_the_change(now, 40));
     engines.is_announced("busier", CHANGE, 3 * HOUR, &[busier]);
+    engines.check("10m");
+}
 
-    let mut rules = rules();
-    rules.retain(|rule| rule["alert"] == "TidemarkVolumeFilling");
-    let rules = json!({"groups": [{"name": "volume", "rules": rules}]});
-    let test =
-        json!({"interval": "5m", "input_series": engines.series, "promql_expr_test": engines.expected});
-    let tests = json!({"rule_files": ["rules.yaml"], "evaluation_interval": "10m", "tests": [test]});
-    let folder = TempDir::new("volume-alert");
-    std::fs::write(folder.join("rules.yaml"), rules.to_string()).unwrap();
-    std::fs::write(folder.join("tests.yaml"), tests.to_string()).unwrap();
-    promtool(folder.path())
-        .args(["test", "rules", "tests.yaml"])
-        .run();
+#[test]
+fn a_volume_that_fills_fast_is_announced_90_minutes_ahead() {
+    const AHEAD: i64 = HOUR * 3 / 2;
+    const CHANGE: i64 = 3 * DAY;
+    /// Fills an empty volume in three and a half hours.
+    fn fast_from(now: i64, from: i64) -> i64 {
+        i64::from(now >= from) * 137 * GIB
+    }
+    let fast = by_age(1, WEEK, |now| fast_from(now, CHANGE));
+    let mut engines = Engines::default();
+
+    // The limits fit, but not with a segment more for each partition.
+    let limited = by_size(12, |now| fast_from(now, CHANGE));
+    engines.is_announced("limits", CHANGE, AHEAD, &[limited]);
+    let short_lived = by_age(20, HOUR, |now| fast_from(now, CHANGE));
+    engines.is_announced("age-limits", CHANGE, AHEAD, &[short_lived]);
+    let earlier = by_age(1, DAY, |now| i64::from(now < DAY) * 15 * GIB);
+    engines.is_announced("fuller-before", CHANGE, AHEAD, &[earlier, fast]);
+    let across = by_age(1, WEEK, |now| fast_from(now, RESTART - HOUR));
+    engines.is_announced("restarted", RESTART - HOUR, AHEAD, &[across]);
+
+    // A batch has filled the volume of another host of the job.
+    engines.add(
+        "shared-job",
+        &[by_age(3, HOUR * 6, |now| i64::from(now < 4 * HOUR) * 90 * GIB)],
+    );
+    let full = i64::try_from(engines.add("shared-job", &[fast]).len()).unwrap();
+    engines.expect("shared-job", (DAY, CHANGE), false);
+    engines.expect("shared-job", (CHANGE, full - AHEAD), true);
+    engines.check("5m");
 }

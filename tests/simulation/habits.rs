@@ -141,6 +141,10 @@ fn somebody_who_tails_the_topic_blocks_a_lowering_and_is_in_no_danger() {
             of_tail("tidemark_reader_unknown") && !of_tail("tidemark_reader_headroom_seconds"),
             "{page}"
         );
+        assert!(
+            of_tail("tidemark_reader_position_unknown") && !of_tail("tidemark_reader_near_limit"),
+            "{page}"
+        );
     });
 }
 

@@ -21,7 +21,9 @@ annotations:
     - kind: fixed
       description: A job with one partition does not look stopped when another partition is added
     - kind: fixed
-      description: TidemarkRecordsLost fires for a loss during a gap in the scrapes
+      description: The alerts on losses fire once for each loss, also after a restart or a gap in the scrapes
+    - kind: fixed
+      description: TidemarkVolumeFilling fires earlier for partitions with limits, and for engines that share a job
   artifacthub.io/images: |
     - name: tidemark
       image: tidemark:0.8.0

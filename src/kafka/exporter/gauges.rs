@@ -11,7 +11,7 @@ type ReaderFigure = fn(&TopicSurvey, &PositionSurvey) -> Option<f64>;
 /// A figure of a topic at the time of its survey, ms; `None` where it is unknown, or there is none.
 type TopicFigure = fn(&TopicSurvey, i64) -> Option<f64>;
 
-const READER_GAUGES: [(&str, &str, ReaderFigure); 6] = [
+const READER_GAUGES: [(&str, &str, ReaderFigure); 8] = [
     (
         "tidemark_reader_lag_records",
         "Records that a reader has not read",
@@ -57,6 +57,17 @@ const READER_GAUGES: [(&str, &str, ReaderFigure); 6] = [
         "Bytes older than trim.olderThan that are kept for a reader, estimated",
         |_, one| Some(one.kept_bytes? as f64),
     ),
+    (
+        "tidemark_reader_near_limit",
+        "1 where a reader has less than a quarter of retention.ms or of retention.bytes left",
+        // The threshold in time is that of the alert's rule.
+        |topic, one| one.is_headroom_low(topic.limits?, i64::MAX).then_some(1.0),
+    ),
+    (
+        "tidemark_reader_position_unknown",
+        "1 where a reader has no position, and counts from the log start",
+        |_, one| one.is_assumed().then_some(1.0),
+    ),
 ];
 
 const TOPIC_GAUGES: [(&str, &str, TopicFigure); 5] = [
@@ -101,7 +112,7 @@ pub(super) fn topic_labels(cluster: &str, topic: &str) -> Labels {
 /// The gauges of the surveys of several clusters.
 #[derive(Debug)]
 pub struct SurveyGauges {
-    readers: [Series<f64>; 6],
+    readers: [Series<f64>; 8],
     unknown: Series<f64>,
     topics: [Series<f64>; 5],
 }
@@ -166,5 +177,36 @@ impl SurveyGauges {
     /// All of them.
     pub fn all(self) -> impl Iterator<Item = Series<f64>> {
         self.readers.into_iter().chain([self.unknown]).chain(self.topics)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reader_is_near_a_limit_below_a_quarter_of_it_however_long_that_lasts() {
+        const DAY: i64 = 86_400_000;
+        let mut topic = TopicSurvey::new("orders");
+        topic.limits = Some(RetentionLimits {
+            age_ms: Some(8 * DAY),
+            size_bytes: Some(1_000),
+        });
+        let gauge = READER_GAUGES
+            .into_iter()
+            .find(|(name, ..)| *name == "tidemark_reader_near_limit");
+        let (.., figure) = gauge.unwrap();
+        let near_limit = |behind_ms: i64, headroom_bytes: i64| {
+            let position = PositionSurvey {
+                behind_ms: Some(behind_ms),
+                headroom_ms: Some(8 * DAY - behind_ms),
+                headroom_bytes: Some(headroom_bytes),
+                ..PositionSurvey::default()
+            };
+            figure(&topic, &position)
+        };
+        assert_eq!(near_limit(5 * DAY, 300), None);
+        assert_eq!(near_limit(7 * DAY, 300), Some(1.0));
+        assert_eq!(near_limit(5 * DAY, 200), Some(1.0));
     }
 }
