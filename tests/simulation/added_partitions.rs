@@ -235,3 +235,48 @@ fn a_poll_that_ends_at_a_broker_without_the_added_partition_misses_no_group() {
         });
     }
 }
+
+#[test]
+fn a_job_that_vanishes_has_offsets_to_restore_only_where_it_has_committed() {
+    for (restarts, has_begun, lines) in [
+        (false, false, "--from-file: orders,0,6"),
+        (true, false, "--from-file: orders,0,6"),
+        (false, true, "--from-file: orders,0,6 orders,1,2"),
+    ] {
+        Simulation::scene(async |simulation| {
+            grow_beside_job(simulation).await;
+            if has_begun {
+                simulation.world().commit(&["flink".into()], 1_usize, 2, false);
+            }
+            if restarts {
+                simulation.restart();
+            }
+            settle(simulation).await;
+            simulation.world().remove_groups(&["flink".into()], true);
+            settle(simulation).await;
+            let vanished = simulation.events(EventKind::ReaderVanished);
+            assert!(
+                matches!(&vanished[..], [only] if only.ends_with(lines)),
+                "{vanished:?}"
+            );
+        });
+    }
+}
+
+#[test]
+fn a_gone_job_counts_on_an_added_partition_and_is_released_without_an_offset_for_it() {
+    Simulation::scene(async |simulation| {
+        grow_beside_job(simulation).await;
+        // Offsets that go sooner after their commit count as deleted.
+        settle(simulation).await;
+        simulation.world().remove_groups(&["flink".into()], true);
+        settle(simulation).await;
+        declare(simulation, LOWERED).await;
+        assert_ready(simulation, "SlowReader");
+        let ignored = Some("flink");
+        declare(simulation, Spec { ignored, ..MONTH }).await;
+        let released = simulation.events(EventKind::Released);
+        let is_own = |event: &String| event.ends_with("--from-file: orders,0,6");
+        assert!(released.iter().any(is_own), "{released:?}");
+    });
+}

@@ -20,8 +20,8 @@ pub enum VanishCause {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LastPosition {
     pub partition: i32,
-    /// As it was committed.
-    pub offset: i64,
+    /// As it was committed; `None` on a partition that a job has never begun, where there is nothing to restore.
+    pub offset: Option<i64>,
     /// Records of the log that it had not read.
     pub unread: i64,
 }
@@ -60,8 +60,8 @@ impl fmt::Display for VanishedGroup<'_> {
         // No offset says that a group which commits what it has read has not begun.
         self.positions
             .iter()
-            .filter(|last| last.offset >= 0)
-            .try_for_each(|last| write!(formatter, " {topic},{},{}", last.partition, last.offset))
+            .filter_map(|last| Some((last.partition, last.offset.filter(|offset| *offset >= 0)?)))
+            .try_for_each(|(partition, offset)| write!(formatter, " {topic},{partition},{offset}"))
     }
 }
 

@@ -309,7 +309,7 @@ impl VanishedReaders {
             let stepped = step(Some(before), seen, log.into(), reading);
             positions.extend(stepped.vanished_at.map(|next| LastPosition {
                 partition: key.partition,
-                offset: reading.commit_for(next),
+                offset: Some(reading.commit_for(next)),
                 unread: records.records_at_most(next..end),
             }));
             let mut unread = UnreadOffsets::from_position(stepped.position, end);

@@ -3,7 +3,7 @@
 //! Offsets that have expired and offsets that were deleted look alike. So a group counts as deleted only if they
 //! were renewed too recently to have expired. A commit renews them, except in a classic group that stays empty
 //! (Kafka's `ClassicGroup.offsetExpirationCondition`).
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -61,6 +61,9 @@ pub(super) struct GroupMemory {
     pub expiries: NextExpiries,
     /// Whether it may be a job that assigns its partitions itself. The cluster shows a job only where it has committed.
     pub is_job: bool,
+    /// The partitions on which a job that is gone counts although it has never committed there. No message has an offset
+    /// to restore for them, because nobody might ever advance it.
+    pub never_begun: BTreeSet<i32>,
 }
 
 /// What a poll shows of one group.
@@ -231,6 +234,15 @@ impl GroupMemory {
             {
                 *next = *next.start()..=log.start.max(*next.end());
             }
+            if !matches!(seen, Sighting::Missing { .. } | Sighting::Ended) {
+                self.never_begun.remove(&partition);
+            } else if self.is_job
+                && before
+                    .as_ref()
+                    .is_some_and(|before| has_never_committed(before, log))
+            {
+                self.never_begun.insert(partition);
+            }
             let mut stepped = step(before, seen, log, poll.reading);
             // A group that was deleted may have read to the end since the poll before.
             if let (Some(KnownPosition::Released { is_certain, .. }), Some(_)) =
@@ -249,7 +261,7 @@ impl GroupMemory {
             );
             vanished.extend(stepped.vanished_at.map(|next| LastPosition {
                 partition,
-                offset: poll.reading.commit_for(next),
+                offset: (!self.never_begun.contains(&partition)).then(|| poll.reading.commit_for(next)),
                 unread: log.end - next,
             }));
         }
@@ -341,6 +353,9 @@ impl GroupMemory {
         };
         for partition in poll.added_partitions.clone() {
             let start = poll.logs.get(&partition).map_or(0, |log| log.start);
+            if self.is_job && !poll.may_be_older && self.positions.get(&partition).is_none() {
+                self.never_begun.insert(partition);
+            }
             self.positions.entry(partition).or_insert(KnownPosition::Gone {
                 next: start..=start,
                 last_seen_ms: Some(gone.updated_ms),
@@ -401,11 +416,12 @@ impl GroupMemory {
         has_any.then_some(reader)
     }
 
-    /// By partition, the first unread offset of each position that is gone.
+    /// By partition, the first unread offset of each position that is gone and can be restored.
     pub(crate) fn gone_offsets(&self) -> Vec<(i32, i64)> {
         let gone = self
             .positions
             .iter()
+            .filter(|(partition, _)| !self.never_begun.contains(*partition))
             .filter_map(|(partition, position)| match position {
                 KnownPosition::Gone { next, .. } => Some((*partition, *next.start())),
                 _ => None,
@@ -482,4 +498,9 @@ fn has_not_begun(position: &KnownPosition) -> bool {
         KnownPosition::Bounded { offsets } => *offsets.start() == NO_COMMIT,
         other => *other == KnownPosition::NotBegun,
     }
+}
+
+/// Bounds that reach beyond the log start may be those of a commit.
+fn has_never_committed(position: &KnownPosition, log: LogBounds) -> bool {
+    has_not_begun(position) && *position.next(Reading::NextOffset).end() <= log.start
 }

@@ -105,6 +105,7 @@ impl LastPositions {
                 false => Runs::First,
             },
             is_job: true,
+            never_begun: Default::default(),
             last_seen_ms: times
                 .get(name)
                 .and_then(|times| times.last_seen_ms.or(times.committed_after_ms)),
