@@ -469,7 +469,7 @@ impl<'a> Wiring<'a> {
             events: Arc::clone(&self.events),
             stop: StopSignal::default(),
             findings: Mutex::default(),
-            last_demand: Mutex::default(),
+            last_volume_bytes: Mutex::default(),
             closed_and_flushed: 0.into(),
             failed_ticks: 0.into(),
         }

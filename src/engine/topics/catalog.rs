@@ -3,7 +3,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use parking_lot::{RwLock, RwLockUpgradableReadGuard};
+use parking_lot::{Mutex, RwLock, RwLockUpgradableReadGuard};
 use tidemark_broker::broker::ServedTopic;
 use tidemark_broker::groups::ports::LogEnds;
 use tidemark_core::capacity::VolumeDemand;
@@ -15,7 +15,7 @@ use tidemark_protocol::creator::Creator;
 use uuid::Uuid;
 
 use crate::refusal::Refusal;
-use crate::topics::demand::TotalDemand;
+use crate::topics::demand::{DemandSpan, TotalDemand};
 use crate::topics::partitions::OpenedLog;
 use crate::topics::record::TopicRecord;
 
@@ -194,7 +194,10 @@ fn owner_key(owner: &Owner) -> Arc<str> {
 
 /// The topics that are served. It is modified only under the lock on changes.
 #[derive(Debug, Default)]
-pub struct Catalog(RwLock<Arc<Snapshot>>);
+pub struct Catalog {
+    current: RwLock<Arc<Snapshot>>,
+    demand_span: Mutex<DemandSpan>,
+}
 
 impl Catalog {
     /// The topic of this name, for a request that needs it.
@@ -208,20 +211,29 @@ impl Catalog {
     }
 
     pub fn snapshot(&self) -> Arc<Snapshot> {
-        Arc::clone(&self.0.read())
+        Arc::clone(&self.current.read())
     }
 
     pub fn by_name(&self, name: &str) -> Option<Arc<TopicState>> {
-        self.0.read().by_name(name).cloned()
+        self.current.read().by_name(name).cloned()
     }
 
     pub fn by_id(&self, id: Uuid) -> Option<Arc<TopicState>> {
-        self.0.read().by_id(id).cloned()
+        self.current.read().by_id(id).cloned()
     }
 
     /// What all topics can take of the volume.
     pub(crate) fn demand(&self) -> VolumeDemand {
-        self.0.read().demand.sum()
+        self.current.read().demand.sum()
+    }
+
+    /// What that has been since the last call.
+    pub(crate) fn take_demand_span(&self) -> DemandSpan {
+        let current = self.current.read();
+        std::mem::replace(
+            &mut *self.demand_span.lock(),
+            DemandSpan::at(current.demand.sum()),
+        )
     }
 
     /// Puts a topic in, or in the place of what was known of it.
@@ -241,11 +253,12 @@ impl Catalog {
     /// of many topics quadratic. Requests do not wait for the copy, nor for the files that are closed when
     /// the result is dropped.
     fn change<T>(&self, change: impl FnOnce(&mut Snapshot) -> T) -> T {
-        let current = self.0.upgradable_read();
+        let current = self.current.upgradable_read();
         let copy = (Arc::strong_count(&current) > 1).then(|| Arc::new(Snapshot::clone(&current)));
         let mut current = RwLockUpgradableReadGuard::upgrade(current);
         let held = copy.map(|copy| std::mem::replace(&mut *current, copy));
         let result = change(Arc::make_mut(&mut current));
+        self.demand_span.lock().include(current.demand.sum());
         drop(current);
         drop(held);
         result

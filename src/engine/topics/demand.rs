@@ -55,3 +55,74 @@ impl TotalDemand {
         sum
     }
 }
+
+/// The least and the most that the sum has been for some time. A status may have been written at any moment of it.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct DemandSpan {
+    least: VolumeDemand,
+    most: VolumeDemand,
+}
+
+impl DemandSpan {
+    pub(super) fn at(demand: VolumeDemand) -> Self {
+        Self {
+            least: demand,
+            most: demand,
+        }
+    }
+
+    pub(super) fn include(&mut self, demand: VolumeDemand) {
+        let Self { least, most } = self;
+        least.worst_case_bytes = least.worst_case_bytes.min(demand.worst_case_bytes);
+        least.segment_bytes = least.segment_bytes.min(demand.segment_bytes);
+        most.worst_case_bytes = most.worst_case_bytes.max(demand.worst_case_bytes);
+        most.segment_bytes = most.segment_bytes.max(demand.segment_bytes);
+    }
+
+    /// Whether the topics may have fitted at one moment and not at another, on a volume that had these two sizes.
+    pub(crate) fn crosses(self, former_bytes: i64, volume_bytes: i64) -> bool {
+        self.least.exceeds(former_bytes.max(volume_bytes))
+            != self.most.exceeds(former_bytes.min(volume_bytes))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The span of a sum that had these limits in turn, beside one segment of 10 bytes.
+    fn span(limits: &[i64]) -> DemandSpan {
+        let demand = |limit: i64| VolumeDemand::default().with_partition(Some(limit), 10);
+        let mut span = DemandSpan::at(demand(limits[0]));
+        for limit in limits {
+            span.include(demand(*limit));
+        }
+        span
+    }
+
+    #[test]
+    fn a_sum_that_passes_the_volume_crosses_it_even_if_it_comes_back() {
+        for limits in [
+            &[50, 200, 50][..],
+            &[200, 50, 200],
+            &[300, 200, 50],
+            &[20, 50, 200],
+        ] {
+            assert!(span(limits).crosses(100, 100), "{limits:?}");
+        }
+    }
+
+    #[test]
+    fn a_sum_that_stays_on_one_side_wakes_nobody() {
+        for limits in [&[50][..], &[200], &[50, 90, 20], &[200, 91, 300]] {
+            assert!(!span(limits).crosses(100, 100), "{limits:?}");
+        }
+    }
+
+    #[test]
+    fn a_volume_that_is_resized_past_the_sum_crosses_it() {
+        assert!(span(&[200]).crosses(100, 300));
+        assert!(span(&[200]).crosses(300, 100));
+        assert!(!span(&[200]).crosses(100, 150));
+    }
+}

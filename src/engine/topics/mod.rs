@@ -5,7 +5,7 @@ pub(crate) mod alter;
 pub(crate) mod catalog;
 pub(crate) mod checkpoints;
 pub(crate) mod commits;
-mod demand;
+pub(crate) mod demand;
 pub(crate) mod describe;
 pub(crate) mod directories;
 pub(crate) mod findings;

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 use tidemark_broker::groups::Groups;
-use tidemark_core::capacity::VolumeDemand;
 use tidemark_core::contract::EventKind;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::Rules;
@@ -56,8 +55,8 @@ pub(crate) struct Housekeeping {
     pub stop: StopSignal,
     /// Topic, partition, and its damage or what blocks its retention, as of the last tick.
     pub findings: Mutex<HashSet<(String, i32, String)>>,
-    /// What all topics could take of the volume at the last tick.
-    pub last_demand: Mutex<VolumeDemand>,
+    /// The size of the volume at the last tick.
+    pub last_volume_bytes: Mutex<Option<i64>>,
     /// The sum of the offsets up to which the closed segments of each log were flushed at the last tick.
     pub closed_and_flushed: AtomicI64,
     /// For how many ticks in a row the store or a partition has been out of service.
@@ -225,11 +224,15 @@ impl Housekeeping {
         *before = found;
     }
 
-    /// Has the operator observe the topics with a size limit when the limits of others have changed whether they fit.
+    /// Has the operator observe the topics with a size limit when they have begun or ceased to fit together, even if only
+    /// for a moment between two ticks.
     fn report_demand(&self) {
-        let (demand, volume_bytes) = (self.topics.catalog.demand(), self.health.volume().total_bytes);
-        let before = std::mem::replace(&mut *self.last_demand.lock(), demand);
-        if demand.exceeds(volume_bytes) != before.exceeds(volume_bytes) {
+        let (span, volume_bytes) = (
+            self.topics.catalog.take_demand_span(),
+            self.health.volume().total_bytes,
+        );
+        let former_bytes = self.last_volume_bytes.lock().replace(volume_bytes);
+        if span.crosses(former_bytes.unwrap_or(volume_bytes), volume_bytes) {
             let topics = self.topics.catalog.snapshot();
             let owned = topics.iter().filter(|topic| topic.record.owner.is_some());
             for topic in owned.filter(|topic| topic.has_size_limit()) {

@@ -61,7 +61,8 @@ pub struct ControlClient {
     observed_within: Duration,
     listened_within: Duration,
     hang: Arc<Hang>,
-    volume_demand: Arc<Mutex<Option<VolumeDemand>>>,
+    /// That of the latest request which brought one, with the time at which the request began.
+    volume_demand: Arc<Mutex<Option<(Instant, VolumeDemand)>>>,
     http: HttpClient,
     /// What the API answers for, as far as the console is concerned.
     pub(super) kind: StorageKind,
@@ -463,6 +464,7 @@ impl Storage for ControlClient {
             Responsiveness::Unclear | Responsiveness::Late(_) => PROBED_WITHIN.min(self.observed_within),
         };
         let path = format!("/v1/topics/{}", segment(topic));
+        let asked_at = Instant::now();
         let answer = tokio::time::timeout(within, self.ask(Method::GET, &path, None::<&()>)).await;
         self.hang.set(match &answer {
             Ok(_) => Responsiveness::InTime,
@@ -471,8 +473,12 @@ impl Storage for ControlClient {
         let Ok(answer) = answer else { return late() };
         match answer {
             Ok(TopicOnVolume { topic, volume_demand }) => {
-                if volume_demand.is_some() {
-                    *self.volume_demand.lock() = volume_demand;
+                // Topics are observed side by side, so an outdated sum can arrive after the present one.
+                let mut latest = self.volume_demand.lock();
+                if let Some(demand) = volume_demand
+                    && latest.is_none_or(|(at, _)| at <= asked_at)
+                {
+                    *latest = Some((asked_at, demand));
                 }
                 Ok(Some(topic))
             }
@@ -482,7 +488,7 @@ impl Storage for ControlClient {
     }
 
     fn volume_demand(&self) -> Option<VolumeDemand> {
-        *self.volume_demand.lock()
+        self.volume_demand.lock().map(|(_, demand)| demand)
     }
 
     async fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {
