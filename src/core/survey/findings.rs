@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::diagnosis::{FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
 use super::{
-    GoesEarly, KeptBy, NextStep, PartitionSurvey, ReaderSurvey, RetentionAdvice, RetentionLimits, Survey,
-    TopicSurvey, render,
+    GoesEarly, InternalTopic, KeptBy, NextStep, PartitionSurvey, ReaderSurvey, RetentionAdvice,
+    RetentionLimits, Survey, TopicSurvey, render,
 };
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use crate::retention::{is_short_headroom, is_uuid, step_for_reader};
@@ -56,7 +56,7 @@ pub enum FindingKind {
     UploadsPending,
     /// Its records are dated to 1970, so they expire at once.
     TimestampsInSeconds,
-    /// It is named like the topic of a program that requires other settings.
+    /// It is named like the topic of a program that requires other settings, or is Kafka's own and has a limit.
     StateAtRisk,
 }
 
@@ -90,7 +90,11 @@ pub struct TopicFinding {
 /// See [`Survey::findings`].
 pub(super) fn of_survey(survey: &Survey, flags: &str) -> Vec<TopicFinding> {
     let (now_ms, is_full) = (survey.at_ms, survey.full_volume().is_some());
-    let mut ranked = Vec::new();
+    let mut ranked = Vec::from_iter(
+        of_internal_topics(survey)
+            .into_iter()
+            .map(|finding| ((1, 0), finding)),
+    );
     for topic in survey.topics.iter().filter(|topic| !topic.internal) {
         let inspection = Inspection {
             topic,
@@ -103,6 +107,20 @@ pub(super) fn of_survey(survey: &Survey, flags: &str) -> Vec<TopicFinding> {
     }
     ranked.sort_by_key(|(danger, finding)| (*danger, Reverse(finding.bytes)));
     ranked.into_iter().map(|(_, finding)| finding).collect()
+}
+
+/// Of all that can stand out in Kafka's own topics, only a limit is a finding.
+fn of_internal_topics(survey: &Survey) -> Vec<TopicFinding> {
+    let listed = survey.topics.iter().filter(|topic| topic.internal);
+    let listed = listed.filter_map(|topic| InternalTopic::at_risk(&topic.name, topic.limits?));
+    let unlisted = survey
+        .internal_at_risk
+        .iter()
+        .filter(|topic| survey.topic(&topic.name).is_none());
+    listed
+        .chain(unlisted.cloned())
+        .filter_map(|topic| topic.finding())
+        .collect()
 }
 
 /// The search for findings in one topic, with a method for each kind.

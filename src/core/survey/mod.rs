@@ -7,6 +7,7 @@ mod alerts;
 mod diagnosis;
 mod disks;
 mod findings;
+mod internal;
 mod limits;
 mod losses;
 mod next_step;
@@ -27,6 +28,7 @@ pub use diagnosis::{
 };
 pub use disks::{DirectorySurvey, SharedStep, TopicOnDisk};
 pub use findings::{FindingKind, TopicFinding};
+pub use internal::InternalTopic;
 pub use limits::RetentionLimits;
 pub use losses::{Deletions, LossTracker, ReaderLoss, after_a_loss};
 pub use next_step::NextStep;
@@ -55,6 +57,9 @@ pub struct Survey {
     pub problems: Vec<SurveyProblem>,
     /// Losses of counted readers that no earlier survey reported.
     pub losses: Vec<ReaderLoss>,
+    /// Kafka's own topics that a limit deletes from, in a survey of all topics with advice.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub internal_at_risk: Vec<InternalTopic>,
 }
 
 impl Survey {
@@ -70,6 +75,7 @@ impl Survey {
     pub fn extend(&mut self, later: Self) {
         self.topics.extend(later.topics);
         self.losses.extend(later.losses);
+        add_new(&mut self.internal_at_risk, later.internal_at_risk);
         add_new(&mut self.incomplete, later.incomplete);
         add_new(&mut self.problems, later.problems);
     }

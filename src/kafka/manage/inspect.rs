@@ -26,6 +26,7 @@ use crate::check::clamp::clamp_floor;
 use crate::observe::snapshot::Snapshot;
 use crate::planned::{KnownSpec, TopicPlanner};
 use crate::survey::disks::directories;
+use crate::survey::internal::internal_at_risk;
 use crate::survey::{SurveyDepth, SurveyPace, SurveyRequest};
 use crate::topic::record::TopicRecord;
 
@@ -134,6 +135,9 @@ async fn survey_topics(
     let policy = |topic: &str| query.policy(topic, declared.get(topic).policy.readers.clone());
     let surveyed = cluster.surveyor.survey(cluster.client(), now, &request, policy);
     let mut survey = Box::pin(surveyed).await;
+    if query.advice && query.topics.is_empty() && query.after.is_none() && declared.shows_all() {
+        survey.internal_at_risk = Box::pin(internal_at_risk(cluster.client(), &now.state)).await;
+    }
     let records = declared.all();
     manager
         .trim_controller()

@@ -10,6 +10,7 @@ mod details;
 pub(crate) mod disks;
 pub(crate) mod expiring;
 pub(crate) mod freed;
+pub(crate) mod internal;
 mod limits;
 mod scan;
 mod segments;
@@ -208,6 +209,9 @@ impl Surveyor {
         (request.now_ms, request.commit_expected_ms) = (clock.wall_ms(), 0);
         let mut survey = self.survey(client, &now, &request, &policy).await;
         expiring::find_live(client, &now.state, polled_at, &mut survey, policy).await;
+        if request.depth == SurveyDepth::Full && request.topics.is_none() {
+            survey.internal_at_risk = Box::pin(internal::internal_at_risk(client, &now.state)).await;
+        }
         Ok((survey, now))
     }
 
