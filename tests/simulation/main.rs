@@ -41,5 +41,6 @@ mod settling;
 mod stale_answers;
 mod stopped;
 mod ten_days;
+mod tombstones;
 mod trim;
 mod ways_out;

@@ -124,10 +124,10 @@ fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderR
         lag: position.lag,
         behind_ms: position.behind_ms,
         is_age_bound: position.is_age_bound,
-        headroom_ms: position.headroom_ms,
+        headroom_ms: position.shown_headroom_ms(),
         headroom_bytes: position.headroom_bytes,
         at_risk: (reader.at_risk && position.lag != Some(0))
-            || (position.headroom_ms == Some(0) && !position.is_assumed()),
+            || (position.shown_headroom_ms() == Some(0) && !position.is_assumed()),
         kept_bytes: position.kept_bytes,
         open_transaction: position.open_transaction,
         live: reader.live,

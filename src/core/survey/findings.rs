@@ -22,6 +22,8 @@ const STOPPED_AFTER_MS: i64 = HOUR_MS;
 pub(super) const ABANDONED_AFTER_MS: i64 = 7 * DAY_MS;
 /// A transaction is worth a finding once its first record is this old: the default `transaction.timeout.ms`, ms.
 const OPEN_TOO_LONG_MS: i64 = MINUTE_MS;
+/// A reader is worth a finding so long before it may miss a deletion. An earlier one would be about nightly jobs, ms.
+const TOMBSTONE_ALERT_MS: i64 = HOUR_MS;
 /// A topic is idle once its newest record is this old, ms.
 const IDLE_AFTER_MS: i64 = 30 * DAY_MS;
 /// A record is overdue only this long after its limit, so that the next pass has had its turn, ms.
@@ -42,7 +44,7 @@ pub enum FindingKind {
     NoWrites,
     /// It holds records that are older than twice its `retention.ms`.
     PastRetention,
-    /// A reader that runs has lost records, or is close to a loss.
+    /// A reader that runs has lost records, or is close to a loss; or one that stands still may soon miss a deletion.
     ReaderInDanger,
     /// A reader stands before a transaction that has been open for a minute.
     OpenTransaction,
@@ -145,6 +147,7 @@ impl Inspection<'_> {
                 self.stopped_group(reader)
                     .or_else(|| self.reader_in_danger(reader)),
             );
+            findings.extend(self.misses_deletions(reader));
             findings.extend(self.open_transaction(reader));
         }
         findings.extend(self.state_at_risk().or_else(|| self.no_readers()));
@@ -243,7 +246,7 @@ impl Inspection<'_> {
             .topic
             .counted()
             .find(|reader| Some(&reader.name) == finding.group.as_ref());
-        match reader.map(|reader| (reader.lost(), reader.headroom_ms())) {
+        match reader.map(|reader| (reader.lost(), reader.shown_headroom_ms())) {
             _ if finding.kind == FindingKind::OpenTransaction => (2, 0),
             _ if matches!(
                 finding.kind,
@@ -349,6 +352,13 @@ impl Inspection<'_> {
             raise if raise.is_empty() => step.to_owned(),
             raise => format!("{step},{raise}"),
         };
+        Some(self.of_reader(FindingKind::ReaderInDanger, reader, message, next_step))
+    }
+
+    fn misses_deletions(&self, reader: &ReaderSurvey) -> Option<TopicFinding> {
+        let headroom = reader.low_tombstone_headroom(TOMBSTONE_ALERT_MS)?;
+        let message = format!("{} {}", reader.kind.named(&reader.name), headroom.danger());
+        let next_step = headroom.next_step().to_owned();
         Some(self.of_reader(FindingKind::ReaderInDanger, reader, message, next_step))
     }
 

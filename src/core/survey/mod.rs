@@ -17,6 +17,7 @@ mod query;
 mod readers;
 pub mod render;
 mod safe_value;
+mod tombstones;
 mod topic;
 mod trim_advice;
 
@@ -38,6 +39,7 @@ pub use query::{SurveyPage, SurveyQuery};
 pub use readers::{Backlog, PositionSurvey, ReaderSurvey, UnknownCause};
 pub use safe_value::{NoSafeValue, safe_retention_ms};
 use serde::{Deserialize, Serialize};
+pub use tombstones::{CleanerSettings, StandingReader, TombstoneHeadroom, UnreadSegment};
 pub use topic::TopicSurvey;
 pub use trim_advice::TrimAdvice;
 

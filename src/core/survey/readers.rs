@@ -3,7 +3,7 @@ use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 
-use super::{OffsetSpan, PartitionSurvey, RetentionLimits, least};
+use super::{OffsetSpan, PartitionSurvey, RetentionLimits, TombstoneHeadroom, least};
 use crate::contract::{ObservedReader, OpenTransaction, ReaderKind, ReaderOverview, ReaderPosition, Urgency};
 use crate::retention::{Activity, HeadroomLeft, is_lasting_reader, is_throwaway};
 use crate::telemetry::text;
@@ -91,6 +91,9 @@ pub struct PositionSurvey {
     pub headroom_ms: Option<i64>,
     /// How many bytes may arrive before the size limit deletes that record.
     pub headroom_bytes: Option<i64>,
+    /// On a Kafka cluster, when it may miss the deletion of a key, once that is near. No change waits for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tombstone_headroom: Option<TombstoneHeadroom>,
     /// Offsets between its position and the log start, unless they held no record.
     pub lost: i64,
     /// Whether the offset at its position was deleted unseen, as the last of the log. It may have been a transaction's
@@ -139,6 +142,11 @@ impl PositionSurvey {
         self.batch_age_ms.or(self.behind_ms)
     }
 
+    /// The headroom that people are shown: under the limits and under `delete.retention.ms`, ms.
+    pub fn shown_headroom_ms(&self) -> Option<i64> {
+        least([self.headroom_ms, self.tombstone_headroom.map(|one| one.left_ms)])
+    }
+
     /// As the control API has a position. There an absent headroom means for ever, so an unknown one is 0, its
     /// only lower bound.
     pub fn observed(&self) -> ReaderPosition {
@@ -147,7 +155,7 @@ impl PositionSurvey {
             position: self.position,
             lag: self.lag,
             behind_ms: self.behind_ms,
-            headroom_ms: least([self.headroom_ms, self.is_headroom_unknown().then_some(0)]),
+            headroom_ms: least([self.shown_headroom_ms(), self.is_headroom_unknown().then_some(0)]),
             headroom_bytes: self.headroom_bytes,
             already_lost: self.lost,
             unknown: self.unknown.first().map(ToString::to_string),
@@ -196,7 +204,7 @@ impl PositionSurvey {
     pub fn urgency(&self) -> Urgency {
         Urgency::new(
             self.lost,
-            self.headroom_ms.filter(|_| !self.is_assumed()),
+            self.shown_headroom_ms().filter(|_| !self.is_assumed()),
             self.is_headroom_unknown(),
             self.unread,
         )
@@ -364,6 +372,21 @@ impl ReaderSurvey {
         least(self.placed().map(|position| position.headroom_ms))
     }
 
+    /// The least of [`PositionSurvey::shown_headroom_ms`] where it has a position.
+    pub fn shown_headroom_ms(&self) -> Option<i64> {
+        least(self.placed().map(PositionSurvey::shown_headroom_ms))
+    }
+
+    /// Its least headroom under `delete.retention.ms`, if that is below `alert_ms` and events are about this reader.
+    pub fn low_tombstone_headroom(&self, alert_ms: i64) -> Option<TombstoneHeadroom> {
+        let lowest = self
+            .positions
+            .iter()
+            .filter_map(|one| one.tombstone_headroom)
+            .min();
+        lowest.filter(|headroom| headroom.left_ms < alert_ms && self.is_reported())
+    }
+
     /// The reader's least headroom where it has a position, bytes.
     pub fn headroom_bytes(&self) -> Option<i64> {
         least(self.placed().map(|position| position.headroom_bytes))
@@ -378,7 +401,7 @@ impl ReaderSurvey {
     pub fn urgency(&self) -> Urgency {
         Urgency::new(
             self.lost(),
-            self.headroom_ms(),
+            self.shown_headroom_ms(),
             self.is_headroom_unknown(),
             self.unread(),
         )

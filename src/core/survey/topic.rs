@@ -144,7 +144,11 @@ impl TopicSurvey {
     /// The least headroom of a counted reader, ms.
     pub fn headroom_ms(&self) -> Option<i64> {
         let at_end = self.limits_at_end().age_ms;
-        least(self.counted().map(ReaderSurvey::headroom_ms).chain([at_end]))
+        least(
+            self.counted()
+                .map(ReaderSurvey::shown_headroom_ms)
+                .chain([at_end]),
+        )
     }
 
     /// The fewest bytes that may arrive on a partition before a counted reader loses a record.

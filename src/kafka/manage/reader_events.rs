@@ -37,6 +37,7 @@ struct Warning {
 enum Danger {
     Loss,
     Expiry,
+    MissedDeletion,
 }
 
 impl Warning {
@@ -244,12 +245,17 @@ fn loss_messages<'a>(
     messages
 }
 
-/// The readers that may stop for less than `alert_ms`, by either limit, each with a message.
+/// The readers that may stop for less than `alert_ms`, by either limit or by compaction, each with a message.
 fn close_to_a_loss(survey: &Survey, alert_ms: i64) -> BTreeMap<Warning, String> {
     let mut close = BTreeMap::new();
     for topic in &survey.topics {
         let limits = topic.limits.unwrap_or_default();
         for reader in topic.counted().filter(|reader| reader.is_reported()) {
+            if let Some(headroom) = reader.low_tombstone_headroom(alert_ms) {
+                let (name, danger) = (reader.kind.named(&reader.name), headroom.danger());
+                let message = format!("{}: {name} {danger}; {}", topic.name, headroom.next_step());
+                close.insert(Warning::new(topic, reader, Danger::MissedDeletion), message);
+            }
             let is_low = reader
                 .positions
                 .iter()

@@ -28,6 +28,14 @@ impl SurveyPace {
         }
     }
 
+    /// The bytes that are fetched to find out when the cleaner could reach the readers that stand still.
+    pub(super) fn tombstone_search_bytes(self) -> i64 {
+        match self {
+            Self::Command | Self::Request => 32 << 20,
+            Self::Poll => 4 << 20,
+        }
+    }
+
     /// The bytes that are fetched to find the ends of segments.
     pub(super) fn segment_search_bytes(self) -> i64 {
         match self {

@@ -132,6 +132,9 @@ pub(super) async fn find_live(
             });
             if has_advanced {
                 (reader.live, reader.expires_after_ms) = (Some(true), None);
+                for position in &mut reader.positions {
+                    position.tombstone_headroom = None;
+                }
             }
         }
     }

@@ -14,6 +14,7 @@ pub(crate) mod internal;
 mod limits;
 mod scan;
 mod segments;
+mod tombstones;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -35,6 +36,7 @@ pub(crate) use self::ages::{SurveyPace, add_next_records};
 use self::deleted::add_deleted_bytes;
 use self::expiring::StoppedGroups;
 use self::limits::TopicLimits;
+use self::tombstones::StandingGroups;
 use crate::ages::TopicAgeSettings;
 use crate::memory::COMMIT_EXPECTED_MS;
 use crate::memory::markers::{MarkersByTopic, TrailingMarkers};
@@ -118,6 +120,7 @@ struct SurveyMemory {
     /// What the last poll has left of its bytes.
     poll_bytes_left: Option<i64>,
     stopped: StoppedGroups,
+    standing: StandingGroups,
     markers: MarkersByTopic,
 }
 
@@ -266,6 +269,7 @@ impl Surveyor {
         }
         self.add_headroom(client, state, &limits, &mut survey, &mut sizes)
             .await;
+        Box::pin(self.add_tombstone_headroom(client, now, request, &mut survey)).await;
         survey.problems = problems(&survey, &limits, unfetched, &sizes);
         let settings = names.iter().filter_map(|name| now.settings.for_topic(name).ok());
         if settings
@@ -432,6 +436,23 @@ impl Surveyor {
                 }
             }
         }
+    }
+
+    async fn add_tombstone_headroom(
+        &self,
+        client: &impl ClusterClient,
+        now: &Snapshot,
+        request: &SurveyRequest,
+        survey: &mut Survey,
+    ) {
+        let mut watched = self
+            .memory
+            .lock()
+            .standing
+            .follow(now, survey, request.commit_expected_ms);
+        let limit = FetchLimit::brief(client).of_bytes(request.pace.tombstone_search_bytes());
+        tombstones::read_segments(&limit, &mut watched, survey.at_ms).await;
+        self.memory.lock().standing.finish(watched, survey);
     }
 
     async fn add_safe_values(

@@ -3,6 +3,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use tidemark_kafka_client::{ClusterClient, TopicPartition};
+use tidemark_log::record::batch::batches;
 
 use crate::check::unread::RemoteLogReader;
 use crate::observe::fetch_limit::FetchLimit;
@@ -26,6 +27,8 @@ pub struct LogScan {
     bytes_left: i64,
     /// All but the last are closed. The first may have begun earlier.
     pub segments: Vec<ScannedSegment>,
+    /// The earliest time at which a cleaning may remove tombstones of what was fetched, ms.
+    pub delete_horizon_ms: Option<i64>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -47,7 +50,16 @@ impl LogScan {
             log_bytes,
             bytes_left: max_bytes,
             segments: Vec::new(),
+            delete_horizon_ms: None,
         }
+    }
+
+    fn add_horizons(&mut self, fetched: &[u8]) {
+        let of_data = batches(fetched)
+            .map_while(Result::ok)
+            .filter(|batch| batch.header.has_data());
+        let horizons = of_data.filter_map(|batch| batch.header.delete_horizon_ms());
+        self.delete_horizon_ms = horizons.chain(self.delete_horizon_ms).min();
     }
 
     fn add(&mut self, batch: &BatchRun) {
@@ -92,6 +104,9 @@ pub(crate) async fn read_all(
             for (partition, scan) in chunk {
                 let reader = RemoteLogReader::new(limit.client, partition, scan.offsets.end);
                 let response = responses.remove(partition).and_then(Result::ok);
+                if let Some(response) = &response {
+                    scan.add_horizons(&response.batches);
+                }
                 match response.and_then(|response| reader.runs(&response, scan.offsets.start, bytes).ok()) {
                     Some(fetched) if !fetched.runs.is_empty() => {
                         fetched.runs.iter().for_each(|batch| scan.add(batch))
