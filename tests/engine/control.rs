@@ -166,6 +166,36 @@ async fn a_request_head_may_have_32_kib() {
     }
 }
 
+/// A status of `a` may have been written while `b` was too large, although no tick saw that.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_is_woken_when_another_has_exceeded_the_volume_for_a_moment() {
+    let limited = |name: &str, bytes: i64| {
+        let mut owner = crate::scene::owner(name);
+        owner.name = name.to_owned();
+        Desired::new()
+            .set("retention.bytes", bytes)
+            .change(|desired| desired.owner = Some(owner))
+    };
+    let mut scene = Scene::new().await;
+    scene.apply("a", &limited("a", 1 << 20)).await;
+    scene.engine.tick().await;
+    let mut events = scene.control.watch().await.unwrap();
+    let volume_bytes = scene.observe("a").await.volume.total_bytes;
+    for bytes in [volume_bytes, 1 << 20] {
+        scene.apply("b", &limited("b", bytes)).await;
+    }
+    scene.engine.tick().await;
+    loop {
+        let event = tokio::time::timeout(TIMEOUT, events.next()).await;
+        let event = event.unwrap().unwrap().unwrap();
+        if event.kind == EventKind::ReadersChanged && event.topic == "a" {
+            break;
+        }
+    }
+    scene.observe("a").await;
+    assert!(scene.control.volume_demand().unwrap().worst_case_bytes < volume_bytes);
+}
+
 /// The operator's wake-ups: a refusal, and that the change went in by itself.
 #[tokio::test(flavor = "multi_thread")]
 async fn events_report_a_refusal_and_its_end() {

@@ -106,8 +106,8 @@ fn totals(cluster: &ClusterSurvey, folder: Option<&FolderReading>, address: &Pag
     let readers = topics
         .iter()
         .flat_map(|topic| topic.counted().map(move |reader| (topic, reader)));
-    let limited =
-        readers.filter(|(_, one)| one.lost() > 0 || one.headroom_ms().is_some() || one.is_headroom_unknown());
+    let limited = readers
+        .filter(|(_, one)| one.lost() > 0 || one.shown_headroom_ms().is_some() || one.is_headroom_unknown());
     let is_complete = cluster.survey.incomplete.is_empty();
     html! {
         dl #totals .tiles {
@@ -123,7 +123,7 @@ fn totals(cluster: &ClusterSurvey, folder: Option<&FolderReading>, address: &Pag
                 (widgets::tile("Read by all", &html! { "unknown" }, &html! { "readers may be missing" }))
             }
             @match limited.min_by_key(|(_, reader)| reader.urgency()) {
-                Some((topic, reader)) => (widgets::tile("Closest to a loss", &headroom_of(&[reader], reader.headroom_ms(), reader.headroom_bytes()), &html! {
+                Some((topic, reader)) => (widgets::tile("Closest to a loss", &headroom_of(&[reader], reader.shown_headroom_ms(), reader.headroom_bytes()), &html! {
                     (widgets::reader_link(&reader.name, address)) " on " (widgets::name(&topic.name))
                 })),
                 None => (widgets::tile("Closest to a loss", &html! { "–" }, &html! { "no known reader is behind a limit" })),

@@ -266,6 +266,7 @@ fn on_a_broker_each_cause_is_named_and_its_step_frees_what_it_promises() {
         "{printed}"
     );
     state::is_repaired_on_request(&site);
+    state::a_limit_on_the_offsets_topic_is_found(&site);
     following::frees_at_least_what_is_promised(&site);
 }
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 use tidemark_core::survey::FreeingStep;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, OffsetAt, TopicPartition};
-use tidemark_protocol::admin::NewTopic;
+use tidemark_protocol::admin::{ConfigEdit, ConfigOperation, NewTopic};
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
 
@@ -79,6 +79,18 @@ impl Site {
             made_by: None,
         };
         self.runtime.block_on(create_topic(&self.client, &topic, 1));
+    }
+
+    /// Another client sets one setting.
+    pub fn set(&self, topic: &str, key: &str, value: &str) {
+        let edits = [ConfigEdit {
+            name: key.to_owned(),
+            operation: ConfigOperation::Set,
+            value: Some(value.to_owned()),
+        }];
+        self.runtime
+            .block_on(self.client.alter_topic(topic, &edits, false))
+            .unwrap();
     }
 
     /// Appends a record of this size for each age, ms.

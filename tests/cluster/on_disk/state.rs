@@ -3,6 +3,7 @@ use super::DAY;
 use super::site::{Site, commands};
 use crate::support::plan_table;
 use crate::support::shell::ends_with;
+use crate::support::wait::{TIMEOUT, eventually};
 
 pub fn is_repaired_on_request(site: &Site) {
     let run = |command: &str, code: i32, text: &str| {
@@ -92,4 +93,20 @@ pub fn is_repaired_on_request(site: &Site) {
         0,
         "retention.ms=-1",
     );
+}
+
+/// The list of topics leaves it out, and the findings below the list do not.
+pub fn a_limit_on_the_offsets_topic_is_found(site: &Site) {
+    for (policy, is_at_risk) in [("compact,delete", true), ("compact", false)] {
+        site.set("__consumer_offsets", "cleanup.policy", policy);
+        eventually("the findings to follow the policy", TIMEOUT, || {
+            let report = site.json("topics");
+            let mut findings = report["findings"].as_array().unwrap().iter();
+            let is_found =
+                findings.any(|one| one["kind"] == "StateAtRisk" && one["topic"] == "__consumer_offsets");
+            (is_found == is_at_risk)
+                .then_some(())
+                .ok_or(report["findings"].to_string())
+        });
+    }
 }

@@ -353,7 +353,7 @@ impl GroupMemory {
         };
         for partition in poll.added_partitions.clone() {
             let start = poll.logs.get(&partition).map_or(0, |log| log.start);
-            if self.is_job && !poll.may_be_older && self.positions.get(&partition).is_none() {
+            if self.is_job && !poll.may_be_older && !self.positions.contains_key(&partition) {
                 self.never_begun.insert(partition);
             }
             self.positions.entry(partition).or_insert(KnownPosition::Gone {
