@@ -5,7 +5,8 @@
 //! the consumer then skips the records that have come since. This log knows that the consumer has missed nothing.
 //!
 //! The file has the form of Kafka's checkpoints, with one line `START END`. Kafka ignores it. Its range says nothing
-//! once the log start has passed `END`, so the file is never removed.
+//! once the log start has passed `END`, so the file is never removed. An empty range says that the last offset was a
+//! record. It is written only when a deletion empties the log, because only there would that be in doubt.
 use std::ops::Range;
 use std::path::Path;
 
@@ -39,11 +40,15 @@ pub(crate) fn find(log: &LocalLog, new_start: i64) -> Range<i64> {
     segments.profile.gaps.skip(start).min(new_start)..new_start
 }
 
-/// Stores `markers` before their deletion is durable. A failure must not stop the deletion, which may be what frees a
-/// full disk, so it leaves them to [`store_again`].
-pub(crate) fn store(log: &LocalLog, deleted: &mut DeletedFiles, markers: &Range<i64>) {
+/// Stores the `markers` of a deletion from `old_start` on, before that is durable. A failure must not stop the deletion,
+/// which may be what frees a full disk, so it leaves them to [`store_again`].
+pub(crate) fn store(log: &LocalLog, deleted: &mut DeletedFiles, old_start: i64, markers: &Range<i64>) {
+    if markers.end <= old_start {
+        return;
+    }
     deleted.unstored_markers = None;
-    if !markers.is_empty()
+    let empties_log = markers.end >= log.state.lock().high_watermark;
+    if (empties_log || !markers.is_empty())
         && let Err(error) = write(log, markers)
     {
         tracing::warn!(topic = log.directory.topic, partition = log.directory.partition, %error,

@@ -72,8 +72,8 @@ pub(crate) struct LogState {
     pub empty_tail: Range<i64>,
     /// The earlier ones that reach the log start, or may come to: those that end a segment.
     pub former_tails: Vec<Range<i64>>,
-    /// The log start at which the log was opened, if it was empty then.
-    pub opened_empty_at: Option<i64>,
+    /// The log start at which the log was opened, if it was empty then and no file told where its last record had been.
+    pub emptied_unseen_at: Option<i64>,
 }
 
 impl LogState {

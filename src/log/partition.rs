@@ -390,7 +390,8 @@ impl PartitionLog {
         let markers = {
             let mut deleted = self.log.lock_files()?;
             let markers = deleted_markers::find(&self.log, target);
-            deleted_markers::store(&self.log, &mut deleted, &markers);
+            let old_start = self.log_start();
+            deleted_markers::store(&self.log, &mut deleted, old_start, &markers);
             markers
         };
         self.log_starts.persist(self.topic(), self.partition(), target)?;

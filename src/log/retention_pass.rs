@@ -73,9 +73,7 @@ impl RetentionPass<'_> {
         // The search reads files, so it comes before appends have to wait.
         let mut markers = deleted_markers::find(self.log, plan.new_log_start);
         let mut outcome = self.delete_segments(&mut markers)?;
-        if outcome.new_log_start > outcome.old_log_start {
-            deleted_markers::store(self.log, &mut deleted_files, &markers);
-        }
+        deleted_markers::store(self.log, &mut deleted_files, outcome.old_log_start, &markers);
         let directory = &self.log.directory;
         let delay_ms = self.log.settings.load().file_delete_delay_ms;
         let delay = Duration::from_millis(delay_ms.unsigned_abs());

@@ -165,3 +165,35 @@ fn a_deletion_that_ends_with_a_record_writes_no_file() {
     assert_eq!(scene.bench.after_run().0, 1);
     assert_eq!((scene.resumed(), scene.stored()), ([0, 1], None));
 }
+
+#[test]
+fn a_deletion_that_empties_the_log_stores_that_its_last_offset_was_a_record() {
+    for by_client in [false, true] {
+        let mut scene = Scene::new([(0, vec![one(NOW)])], 1);
+        scene.bench.clock.advance_ms(DAY);
+        if by_client {
+            scene.bench.log().delete_records(2).unwrap();
+        }
+        assert_eq!(scene.bench.after_run().0, 2);
+        assert_eq!(scene.stored().unwrap(), "0\n1\n2 2\n");
+        scene.start_again();
+        assert!(!scene.bench.log().was_deleted_unseen(1));
+        assert_eq!(scene.bench.log().records_at_most(1..2), 1);
+
+        // This is what an earlier release leaves, and a deletion of nothing does not know better.
+        files::replace(&scene.disk, &scene.bench.file(FILE), b"0\n0\n").unwrap();
+        scene.start_again();
+        scene.bench.log().delete_records(2).unwrap();
+        scene.start_again();
+        assert!(scene.bench.log().was_deleted_unseen(1));
+    }
+}
+
+#[test]
+fn deleted_markers_are_not_counted_as_records() {
+    let mut scene = Scene::with_one_transaction();
+    scene.bench.run();
+    scene.start_again();
+    let counts = [0..1, 0..2, 1..2, 0..3].map(|offsets| scene.bench.log().records_at_most(offsets));
+    assert_eq!(counts, [1, 1, 0, 2]);
+}

@@ -62,10 +62,10 @@ impl PartitionLog {
         if tail.end == log_end { tail.start } else { log_end }
     }
 
-    /// Whether this offset was the last of the log, and was deleted before the log was opened. Earlier releases did not
-    /// store whether it was a marker.
+    /// Whether this offset was the last of the log, and was deleted by Kafka or by an earlier release. Those do not store
+    /// whether it was a marker.
     pub fn was_deleted_unseen(&self, offset: i64) -> bool {
-        self.log.state.lock().opened_empty_at == Some(offset.saturating_add(1))
+        self.log.state.lock().emptied_unseen_at == Some(offset.saturating_add(1))
     }
 
     /// Where a reader at `offset` reads on: at the log start if it is below that and has missed no record, because only
@@ -90,12 +90,16 @@ impl PartitionLog {
             .map_or(offset, |tail| tail.end)
     }
 
-    /// The number of these offsets outside the [gaps](Self::gaps), or 0 if all are in one [empty tail](Self::skip_empty_tail).
+    /// The number of these offsets outside the [gaps](Self::gaps) and the [deleted markers](Self::skip_deleted_markers), or 0
+    /// if all are in one [empty tail](Self::skip_empty_tail).
     pub fn records_at_most(&self, offsets: Range<i64>) -> i64 {
         if offsets.is_empty() || self.skip_empty_tail(offsets.start) >= offsets.end {
             return 0;
         }
-        self.log.state.lock().segments.profile.gaps.count_outside(offsets)
+        let state = self.log.state.lock();
+        let (gaps, markers) = (&state.segments.profile.gaps, state.deleted_markers());
+        let markers = markers.start.max(offsets.start)..markers.end.min(offsets.end);
+        gaps.count_outside(offsets) - gaps.count_outside(markers)
     }
 
     /// Largest timestamp, ms, of the first batch of data at or after `offset`; `None` if there is none, it

@@ -160,6 +160,7 @@ impl<'a> LogLoader<'a> {
             base_offset: segments.active.base_offset,
             bytes: segments.active.size,
         });
+        let is_emptied_unseen = log_start == log_end && segments.profile.gaps.deleted_markers.end < log_start;
         let state = LogState {
             segments,
             epochs,
@@ -169,7 +170,7 @@ impl<'a> LogLoader<'a> {
             ends_with_data: false,
             empty_tail: 0..0,
             former_tails: Vec::new(),
-            opened_empty_at: (log_start == log_end).then_some(log_start),
+            emptied_unseen_at: is_emptied_unseen.then_some(log_start),
             first_unstable: producers.first_unstable_offset(),
             flushed: FlushState {
                 recovery_point: durable.max(log_start),
