@@ -68,6 +68,7 @@ use tidemark_broker::limits::Limits;
 use tidemark_broker::transactions::Transactions;
 use tidemark_core::contract::{EngineEvent, FollowedRules, ObservedTopic, PassReport};
 use tidemark_core::telemetry::metrics::Metrics;
+use tidemark_core::telemetry::new_losses::NewLoss;
 use topics::registry::TopicRegistry;
 use upkeep::cleaner::Cleaner;
 use upkeep::flushes::PeriodicFlushes;
@@ -163,6 +164,11 @@ impl Engine {
     /// The events after the one with this number, as far as they are kept.
     pub fn recent_events(&self, after: u64) -> Vec<EngineEvent> {
         self.events.listen_after(after).0
+    }
+
+    /// The losses on a topic that an alert has yet to report. Asking is no scrape of them.
+    pub fn new_losses(&self, topic: &str) -> Vec<NewLoss> {
+        self.metrics.new_losses.of_topic(topic)
     }
 
     /// One retention pass over all partitions now. Blocks.

@@ -79,6 +79,7 @@ fn close(engine: &Engine) -> Stopped {
     engine.topics.checkpoints.write(&engine.topics.catalog);
     let has_epochs = engine.topics.store_leader_epochs();
     engine.clock_guard.store(&engine.topics.store);
+    engine.topics.new_losses.store_changes();
     engine
         .state_check
         .advance(&engine.directory, &engine.topics.store);

@@ -37,6 +37,7 @@ use crate::resources::Resources;
 use crate::state::clock_guard::{ClockGuard, Earlier};
 use crate::state::data_directory::DataDirectory;
 use crate::state::log_starts::DurableLogStarts;
+use crate::state::new_losses::DurableNewLosses;
 use crate::state::producer_ids::ProducerIds;
 use crate::state::state_check::{StateCheck, generation_of};
 use crate::stop::Running;
@@ -105,6 +106,7 @@ struct Wiring<'a> {
     resources: Resources,
     store: Store,
     log_starts: Arc<DurableLogStarts>,
+    new_losses: Arc<DurableNewLosses>,
     producer_ids: Arc<ProducerIds>,
     authorizer: Option<Arc<Authorizer>>,
     commit_lock: Arc<CommitLock>,
@@ -130,6 +132,7 @@ impl<'a> Wiring<'a> {
         let store = Store::open(&directory.state())?;
         let logs = directory.logs();
         let log_starts = DurableLogStarts::load(store.clone(), Arc::clone(&files), &logs)?;
+        let new_losses = DurableNewLosses::load(store.clone(), Arc::clone(&control.metrics().new_losses))?;
         let is_new_store = store.scan(Table::Topics)?.is_empty();
         let generation = generation_of(&store)?;
         let producer_ids = producer_ids(&config, &store, is_new_store, files.as_ref(), &logs)?;
@@ -161,6 +164,7 @@ impl<'a> Wiring<'a> {
             health: Arc::new(StorageHealth::new(&logs, config.reserved_bytes, ask)),
             config: Arc::new(config),
             log_starts: Arc::new(log_starts),
+            new_losses: Arc::new(new_losses),
             producer_ids: Arc::new(producer_ids),
             groups: Arc::new(groups),
             consumers: Arc::new(RememberedConsumers::load(store.clone())?),
@@ -312,6 +316,7 @@ impl<'a> Wiring<'a> {
             groups: Arc::clone(&self.groups),
             events: Arc::clone(&self.events),
             metrics: self.control.metrics().clone(),
+            new_losses: Arc::clone(&self.new_losses),
             lock: Mutex::new(()),
             is_closed: false.into(),
         }
@@ -344,6 +349,7 @@ impl<'a> Wiring<'a> {
             clock_guard: Arc::clone(&self.clock_guard),
             events: Arc::clone(&self.events),
             metrics: self.control.metrics().clone(),
+            new_losses: Arc::clone(&self.new_losses),
             alert_below: self.config.headroom_alert,
             dangers: Mutex::default(),
             cut: Mutex::default(),

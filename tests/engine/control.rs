@@ -9,7 +9,7 @@ use tidemark_net::secret::Secret;
 use tidemark_operator::backend::engine::ControlClient;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::scene::{DAY, Desired, Scene, T};
+use crate::scene::{DAY, Desired, HOUR, Scene, T};
 use crate::support::wait::TIMEOUT;
 
 async fn exchange(address: &str, request: &str) -> String {
@@ -318,6 +318,50 @@ async fn an_operator_that_returns_gets_a_warning_of_expiry_only_while_the_group_
         reported.retain(|event| event.kind == EventKind::HeadroomLow);
         assert_eq!(reported.len(), warnings, "{reported:?}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_that_returns_gets_a_warning_of_a_timestamp_only_while_that_is_in_the_future() {
+    for (away_ms, has_pass, warnings) in [(HOUR, false, 1), (HOUR, true, 1), (DAY, false, 0), (DAY, true, 0)]
+    {
+        let mut scene = Scene::new().await;
+        let desired = Desired::new()
+            .set("retention.ms", 2 * DAY)
+            .set("message.timestamp.after.max.ms", i64::MAX);
+        scene.apply("t", &desired).await;
+        scene.segment("t", 0, 10, T + 12 * HOUR).await;
+        scene.segment("t", 0, 10, T).await;
+        scene.pass().await;
+        scene.clock.advance_ms(away_ms);
+        if has_pass {
+            scene.pass().await;
+        }
+        assert_eq!(
+            warned(&mut scene, EventKind::RetentionBlocked).await,
+            (1, warnings)
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_that_returns_gets_a_warning_of_min_age_only_while_a_limit_cuts_into_it() {
+    for (is_raised, warnings) in [(false, 1), (true, 0)] {
+        let keeping = Desired::new().readers(|readers| readers.min_age_ms = Some(5 * DAY));
+        let mut scene = Scene::read_to("billing", 100, &keeping.clone().set("retention.bytes", 7_000)).await;
+        scene.segment("t", 0, 10, T).await;
+        scene.pass().await;
+        if is_raised {
+            scene.apply("t", &keeping).await;
+        }
+        assert_eq!(warned(&mut scene, EventKind::MinAgeCut).await, (1, warnings));
+    }
+}
+
+/// How many events of a kind the engine has emitted, and how many of them an operator gets that connects now.
+async fn warned(scene: &mut Scene, kind: EventKind) -> (usize, usize) {
+    let count = |events: Vec<EngineEvent>| events.iter().filter(|event| event.kind == kind).count();
+    let emitted = count(scene.engine.recent_events(0));
+    (emitted, count(unreported(scene, "last").await))
 }
 
 /// What an operator gets that connects now. The creation of the topic `last` marks the end.

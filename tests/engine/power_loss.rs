@@ -3,6 +3,7 @@
 use serde_json::Value;
 use tidemark_protocol::client::{Client, ClientRecord};
 
+use crate::new_losses::new_losses;
 use crate::scene::{T, run};
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, tidemark};
@@ -76,6 +77,10 @@ fn a_closed_segment_without_its_unflushed_end_is_read_past_and_reported_once() {
     for counted in [&[counted][..], &[]] {
         engine.start_again();
         assert_eq!(counted_losses(&engine), counted);
+        assert_eq!(
+            new_losses(&engine.http("GET", "/metrics", None).body),
+            [r#"tidemark_new_loss{topic="t",reader="(all)",cause="lost"} 1"#]
+        );
         assert_eq!(health(&engine), "Healthy");
         run(async {
             let mut client = Client::connect(engine.bootstrap(), "reader").await.unwrap();

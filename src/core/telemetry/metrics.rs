@@ -19,6 +19,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
+use super::new_losses::NewLosses;
 use super::{flushes, text};
 
 /// The most series of one name that carry a topic, partition or reader.
@@ -221,6 +222,8 @@ metrics! {
     pub guard_verdicts: Family<Label, Counter>, "tidemark_guard_verdicts", "Verdicts of the guard";
     pub indexes_rebuilt: Counter, "tidemark_indexes_rebuilt", "Indexes rebuilt at start";
     pub topics_deleted_outside: Counter, "tidemark_topics_deleted_outside", "Guarded topics that a Kafka client deleted";
+    /// The losses that an alert has yet to report.
+    pub new_losses: Arc<NewLosses>;
     /// Label sets of `fetches_below_log_start`.
     below_log_start: Arc<Mutex<HashSet<TopicReader>>>;
     /// Records that retention deleted before they were read, by topic and reader.

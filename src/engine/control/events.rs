@@ -1,5 +1,5 @@
 //! `GET /v1/events`: server-sent events, from the one after `Last-Event-ID` on, or from now on. With `?unreported`
-//! they begin after the last one that an operator has got, and leave out the dangers that are over.
+//! they begin after the last one that an operator has got, and leave out the warnings of states that have ended.
 //! `GET /v1/events/history`: those that are kept.
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,12 +43,11 @@ pub(super) async fn stream(
         None => events.last(),
     };
     let (mut past, live) = events.listen_after(after);
-    let is_danger = |event: &EngineEvent| event.kind == EventKind::HeadroomLow;
-    if is_operator && past.iter().any(is_danger) {
+    if is_operator && past.iter().any(warns_of_state) {
         // The operator reports each event as new.
-        let lasting = tokio::task::spawn_blocking(move || backend.passes.watch.lasting_dangers());
+        let lasting = tokio::task::spawn_blocking(move || backend.passes.lasting_warnings());
         if let Ok(lasting) = lasting.await {
-            past.retain(|event| !is_danger(event) || lasting.contains(&event.sequence));
+            past.retain(|event| !warns_of_state(event) || lasting.contains(&event.sequence));
         }
     }
     let all = stream::iter(past).map(Some).chain(follow(live, control));
@@ -61,6 +60,14 @@ pub(super) async fn stream(
         }
         encode(&event)
     })))
+}
+
+/// Whether an event warns of something that can end. The others report what has happened, which stays true.
+fn warns_of_state(event: &EngineEvent) -> bool {
+    matches!(
+        event.kind,
+        EventKind::HeadroomLow | EventKind::RetentionBlocked | EventKind::MinAgeCut
+    )
 }
 
 /// New events, and `None` as a sign of life while there are none. The stream ends for a listener that fell behind, which

@@ -1,6 +1,7 @@
 //! The requests of Kafka clients that could delete records. A client cannot wait, so none of them becomes pending.
 use tidemark_broker::broker::ConfigChange;
 use tidemark_core::contract::{EventKind, Outcome, Verdict};
+use tidemark_core::telemetry::new_losses::{LossCause, NewLoss};
 use tidemark_log::delete::{DeleteRecordsError, HIGH_WATERMARK};
 
 use super::Guard;
@@ -47,6 +48,8 @@ impl Guard {
         if self.checker.is_guarded(&topic) {
             allowed(self.change(&lock, &topic, Change::Delete(DeletedBy::Client), false)?)?;
             self.metrics.topics_deleted_outside.inc();
+            let loss = NewLoss::of_topic(LossCause::TopicDeleted);
+            self.topics.new_losses.add(name, [loss]);
             let message = format!("{name}: a Kafka client deleted the topic with all its records");
             self.events.emit(
                 EventKind::DeletedOutside,

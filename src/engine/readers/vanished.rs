@@ -13,6 +13,7 @@ use tidemark_broker::groups::removed_commits::RemovedCommit;
 use tidemark_core::contract::{EventKind, ReaderKind};
 use tidemark_core::positions::{KnownPosition, Sighting, is_followed, step};
 use tidemark_core::retention::{CountedPosition, LastPosition, Reader, Reading, VanishCause, VanishedGroup};
+use tidemark_core::telemetry::new_losses::{LossCause, NewLoss};
 use tidemark_core::telemetry::text;
 use tidemark_log::store::{Batch, Store, StoreError, Table};
 use uuid::Uuid;
@@ -347,8 +348,12 @@ impl VanishedReaders {
     fn report_lost(&self, reader: &VanishedReader, topic: Option<&TopicState>, lost: i64) {
         let name = &reader.topic;
         self.watch.count(name, &reader.group, ReaderKind::Group, lost);
+        let loss = NewLoss::of_reader(LossCause::Lost, &reader.group);
+        self.watch.new_losses.add(name, [loss]);
         let message = format!(
-            "up to {lost} records of topic {name} were deleted that {} had not read before it vanished",
+            "up to {} of topic {name} {} deleted that {} had not read before it vanished",
+            text::plural(lost, "record"),
+            if lost == 1 { "was" } else { "were" },
             text::name(&reader.group)
         );
         let owner = topic.and_then(|topic| topic.record.owner.as_ref());

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_broker::groups::fetchers;
-use tidemark_core::contract::{EventKind, ReaderKind, offsets_expire};
+use tidemark_core::contract::{EventKind, Owner, ReaderKind, offsets_expire};
+use tidemark_core::min_age::MinAgeCut;
 use tidemark_core::positions::add_gone;
 use tidemark_core::retention::{
     CountedPosition, CountedReader, Reader, Role, counted_readers, step_for_reader,
@@ -14,12 +15,14 @@ use tidemark_core::retention::{
 use tidemark_core::survey::{Alerts, after_a_loss};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::metrics::{Metrics, TopicReader};
+use tidemark_core::telemetry::new_losses::{LossCause, NewLoss};
 use tidemark_core::telemetry::text;
 
 use crate::events::Events;
 use crate::readers::positions::lacks_commit;
 use crate::readers::{TopicReaders, headroom_under_trim, left_under_settings};
 use crate::state::clock_guard::ClockGuard;
+use crate::state::new_losses::DurableNewLosses;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::topics::findings::{limits_of, min_age_cut};
 
@@ -65,12 +68,13 @@ pub(crate) struct ReaderWatch {
     pub clock_guard: Arc<ClockGuard>,
     pub events: Arc<Events>,
     pub metrics: Metrics,
+    pub new_losses: Arc<DurableNewLosses>,
     /// A reader that may stop for less than this is reported.
     pub alert_below: Duration,
     /// The dangers at the last pass, each with the sequence number of its event.
     pub dangers: Mutex<Alerts<Danger, u64>>,
-    /// The topics whose limits cut into `minAge`, at the last pass.
-    pub cut: Mutex<Alerts<String>>,
+    /// The topics whose limits cut into `minAge` at the last pass, each with the sequence number of its event.
+    pub cut: Mutex<Alerts<String, u64>>,
 }
 
 impl ReaderWatch {
@@ -88,6 +92,7 @@ impl ReaderWatch {
         add_gone(&mut readers, gone);
         readers.extend(declared);
         let readers = counted_readers(readers, &topic.record.readers);
+        let mut new_losses = Vec::new();
         for counted in readers
             .iter()
             .filter(|counted| self.readers.is_reported(topic, counted))
@@ -136,18 +141,27 @@ impl ReaderWatch {
                 let age = |time_ms: Option<i64>| time_ms.map(|time_ms| now_ms.saturating_sub(time_ms));
                 let ages_ms = (age(from_ms.into_iter().min().flatten()), age(to_ms));
                 let after = after_a_loss(name, reader.kind, &reader.name, &partitions, ages_ms);
-                let message = format!(
-                    "retention deleted up to {lost} records of topic {name} that {shown} had not read{after}"
-                );
+                // The last offset that counts is known to be a record, and the others may be markers.
+                let records = match lost {
+                    1 => "1 record".to_owned(),
+                    lost => format!("up to {lost} records"),
+                };
+                let message =
+                    format!("retention deleted {records} of topic {name} that {shown} had not read{after}");
+                new_losses.push(NewLoss::of_reader(LossCause::Lost, &reader.name));
                 self.events.emit(EventKind::RecordsLost, name, owner, message);
             }
             if possibly_lost > 0 {
                 let message = format!(
-                    "retention deleted up to {possibly_lost} records of topic {name} that {shown} may not have read: its \
-                     position is unknown"
+                    "retention deleted up to {} of topic {name} that {shown} may not have read: its position is unknown",
+                    text::plural(possibly_lost, "record")
                 );
+                new_losses.push(NewLoss::of_reader(LossCause::PossiblyLost, &reader.name));
                 self.events.emit(EventKind::RecordsLost, name, owner, message);
             }
+        }
+        if !new_losses.is_empty() {
+            self.new_losses.add(name, new_losses);
         }
     }
 
@@ -207,16 +221,33 @@ impl ReaderWatch {
 
     /// Reports each topic once whose limits cut into its `minAge`, until they do not.
     pub(crate) fn report_cuts(&self) {
+        let report = |name: &String, (owner, cut): (Option<Owner>, MinAgeCut)| {
+            let message = format!("{name}: {cut}");
+            Some(
+                self.events
+                    .emit_for(None, EventKind::MinAgeCut, name, owner.as_ref(), message),
+            )
+        };
+        let found = self.find_cuts();
+        self.cut.lock().update(found, |_| false, report);
+    }
+
+    /// The sequence numbers of the `MinAgeCut` events whose cut lasts. A new cut is left to the next pass.
+    pub(crate) fn lasting_cuts(&self) -> Vec<u64> {
+        let mut cuts = self.cut.lock();
+        cuts.update(self.find_cuts(), |_| false, |_, _| None);
+        cuts.active().map(|(_, sequence)| *sequence).collect()
+    }
+
+    /// By topic, its owner and how its limits cut into its `minAge`.
+    fn find_cuts(&self) -> BTreeMap<String, (Option<Owner>, MinAgeCut)> {
         let (now_ms, topics) = (self.clock_guard.now_for_verdict(), self.catalog.snapshot());
         let cuts = topics.iter().filter_map(|topic| {
             let (record, mut logs) = (&topic.record, topic.logs());
             let cut = logs.find_map(|(_, log)| min_age_cut(log, record.readers.min_age_ms, now_ms))?;
-            Some((record.name.clone(), (record.owner.as_ref(), cut)))
+            Some((record.name.clone(), (record.owner.clone(), cut)))
         });
-        for (name, (owner, cut)) in self.cut.lock().newly_found(cuts.collect(), |_| false) {
-            self.events
-                .emit(EventKind::MinAgeCut, &name, owner, format!("{name}: {cut}"));
-        }
+        cuts.collect()
     }
 
     /// The sequence numbers of the `HeadroomLow` events whose danger lasts. It checks their topics again, because a

@@ -29,6 +29,8 @@ const GENERATION: &str = "state-generation";
 pub(crate) struct StateCheck {
     doubt: Mutex<Option<StateDoubt>>,
     unreadable: Mutex<UnreadableRecords>,
+    /// The sequence numbers of the events that have reported both.
+    warnings: Mutex<Vec<u64>>,
 }
 
 #[derive(Debug, Clone)]
@@ -128,11 +130,22 @@ impl StateCheck {
         self.doubt.lock().is_some() || !self.unreadable.lock().is_empty()
     }
 
+    /// Reports the doubts at a start, while nothing else emits events.
     pub fn report(&self, events: &Events) {
+        let first = events.last() + 1;
         if let Some(doubt) = &*self.doubt.lock() {
             events.emit(EventKind::RetentionBlocked, "", None, doubt.message.clone());
         }
         self.unreadable.lock().report(events);
+        *self.warnings.lock() = (first..=events.last()).collect();
+    }
+
+    /// The sequence numbers of the events of [`Self::report`], until the doubt has ended.
+    pub(crate) fn lasting_warnings(&self) -> Vec<u64> {
+        match self.is_in_doubt() {
+            true => self.warnings.lock().clone(),
+            false => Vec::new(),
+        }
     }
 
     /// Begins a new generation, in the store first: a crash in between leaves a store that is ahead, which is

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tidemark_core::contract::EventKind;
 use tidemark_core::telemetry::metrics::TopicReader;
+use tidemark_core::telemetry::new_losses::{LossCause, NewLoss};
 use tidemark_log::partition::PartitionLog;
 use tidemark_log::threads;
 
@@ -73,9 +74,10 @@ fn skip_lost(registry: &TopicRegistry, record: &TopicRecord, log: &PartitionLog,
     };
     if !lost.is_empty() {
         let records = lost.iter().map(|range| range.end.abs_diff(range.start)).sum();
-        registry
-            .metrics
-            .reader_lost(TopicReader::all(&record.name), records);
+        let all = TopicReader::all(&record.name);
+        let loss = NewLoss::of_reader(LossCause::Lost, &all.reader);
+        registry.new_losses.add(&record.name, [loss]);
+        registry.metrics.reader_lost(all, records);
         let message = lost_message(&record.name, log.partition(), &lost, log.next_offset());
         registry.events.emit(
             EventKind::RecordsLost,

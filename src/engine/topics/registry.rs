@@ -31,6 +31,7 @@ use uuid::Uuid;
 use crate::config::EngineConfig;
 use crate::events::Events;
 use crate::refusal::Refusal;
+use crate::state::new_losses::DurableNewLosses;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::topics::checkpoints::Checkpoints;
 use crate::topics::commits::groups_with_positions;
@@ -59,6 +60,7 @@ pub(crate) struct TopicRegistry {
     pub authorizer: Option<Arc<Authorizer>>,
     pub events: Arc<Events>,
     pub metrics: Metrics,
+    pub new_losses: Arc<DurableNewLosses>,
     /// One change of topics or settings at a time.
     pub lock: Mutex<()>,
     pub is_closed: AtomicBool,

@@ -155,6 +155,9 @@ impl Housekeeping {
         self.report_demand();
         self.limit_producers();
         self.events.store(&self.health.now(), self.health.volume());
+        if self.health.now().is_healthy() && self.topics.store.failure().is_none() {
+            self.topics.new_losses.store_changes();
+        }
         self.free_full_disk();
         self.each_log(|_, _, log| {
             log.unlink_due();

@@ -7,14 +7,15 @@ pub(crate) mod max_age;
 pub(crate) mod trim;
 pub(crate) mod trim_once;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_core::contract::{EventKind, PartitionPass, PassReport};
 use tidemark_core::retention::{Blocked, DeletionReason, FutureTime, Promises, counted_readers};
+use tidemark_core::survey::Alerts;
 use tidemark_core::telemetry::metrics::Metrics;
 use tidemark_log::error::LogError;
 use tidemark_log::partition::PartitionLog;
@@ -61,10 +62,12 @@ pub(crate) struct RetentionPasses {
 /// What the last pass found.
 #[derive(Debug, Default)]
 pub(crate) struct PassState {
-    /// Partitions where a timestamp in the future keeps segments from expiring.
-    blocked: Mutex<BTreeSet<(String, i32)>>,
+    /// Partitions where a timestamp in the future keeps segments from expiring, each with the sequence number of its event.
+    blocked: Mutex<Alerts<(String, i32), u64>>,
     /// Whether the clock guard let nothing be deleted.
     blocked_by_clock: AtomicBool,
+    /// The sequence number of the last event about that.
+    clock_warning: AtomicU64,
     /// When the next pass is due, wall time in ms.
     next_ms: AtomicI64,
 }
@@ -72,7 +75,8 @@ pub(crate) struct PassState {
 impl PassState {
     /// Partitions where a timestamp in the future keeps segments from expiring.
     pub fn blocked(&self) -> BTreeSet<(String, i32)> {
-        self.blocked.lock().clone()
+        let blocked = self.blocked.lock();
+        blocked.active().map(|(place, _)| place.clone()).collect()
     }
 
     /// Whether the clock guard let the last pass delete nothing.
@@ -180,7 +184,10 @@ impl RetentionPasses {
                         jump.expected_ms,
                         jump.remaining.as_secs()
                     );
-                    self.events.emit(EventKind::RetentionBlocked, "", None, message);
+                    let sequence = self
+                        .events
+                        .emit_for(None, EventKind::RetentionBlocked, "", None, message);
+                    self.state.clock_warning.store(sequence, Ordering::Relaxed);
                 }
                 None
             }
@@ -345,19 +352,47 @@ impl RetentionPasses {
 
     /// Reports partitions that are newly blocked.
     fn report_blocked(&self, blocked: BTreeSet<(String, i32)>) {
-        let before = std::mem::replace(&mut *self.state.blocked.lock(), blocked.clone());
-        for (topic, partition) in blocked.difference(&before) {
-            let Some(state) = self.catalog.by_name(topic) else {
-                continue;
-            };
+        let report = |(topic, partition): &(String, i32), (): ()| {
+            let state = self.catalog.by_name(topic)?;
             let message = format!(
                 "topic {topic} partition {partition}: a timestamp in the future keeps its segments from expiring; \
                  the condition StorageHealthy names the segment and the cure"
             );
             let owner = state.record.owner.as_ref();
-            self.events
-                .emit(EventKind::RetentionBlocked, topic, owner, message);
+            Some(
+                self.events
+                    .emit_for(None, EventKind::RetentionBlocked, topic, owner, message),
+            )
+        };
+        let found = BTreeMap::from_iter(blocked.into_iter().map(|place| (place, ())));
+        self.state.blocked.lock().update(found, |_| false, report);
+    }
+
+    /// The sequence numbers of the warnings whose state lasts. It checks them again, because a state may have ended
+    /// since the last pass. Blocks.
+    pub(crate) fn lasting_warnings(&self) -> BTreeSet<u64> {
+        let mut lasting = self.watch.lasting_dangers();
+        lasting.extend(self.watch.lasting_cuts());
+        lasting.extend(self.lasting_blocks());
+        lasting.extend(self.state_check.lasting_warnings());
+        if self.state.is_blocked_by_clock() {
+            lasting.insert(self.state.clock_warning.load(Ordering::Relaxed));
         }
+        lasting
+    }
+
+    /// The sequence numbers of the events about timestamps that are still in the future, and still keep a segment.
+    fn lasting_blocks(&self) -> Vec<u64> {
+        let now_ms = self.clock_guard.now_for_verdict();
+        let lasts = |(topic, partition): &(String, i32)| {
+            let topic = self.catalog.by_name(topic);
+            let log = topic.as_ref().and_then(|topic| topic.log(*partition));
+            let future = log.and_then(|log| log.plan_keeping(now_ms, &Promises::NONE).blocked);
+            future.as_ref().is_some_and(is_beyond_clock_skew)
+        };
+        let mut blocked = self.state.blocked.lock();
+        blocked.update(BTreeMap::<(String, i32), ()>::new(), lasts, |_, ()| None);
+        blocked.active().map(|(_, sequence)| *sequence).collect()
     }
 }
 

@@ -21,6 +21,7 @@ use tidemark_core::positions::UncommittedReaders;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::telemetry::clock::Uptime;
 use tidemark_core::telemetry::metrics::TopicReader;
+use tidemark_core::telemetry::new_losses::NewLoss;
 use tidemark_engine::events::event_file::EventFile;
 use tidemark_engine::guard::pending::{PendingRecord, PendingTarget};
 use tidemark_engine::state::clock_guard::ClockReading;
@@ -147,6 +148,7 @@ impl StoredTable<'_> {
         self.json(&draw.any::<VanishedReader>());
         self.json(&UncommittedReaders(draw.any()));
         self.json(&draw.any::<Tombstones>());
+        self.json(&vec![draw.any::<NewLoss>()]);
         let reading = ClockReading {
             wall_ms: draw.any(),
             uptime: draw.any::<Option<(uuid::Uuid, u32)>>().map(|(boot, ms)| Uptime {

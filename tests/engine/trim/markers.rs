@@ -68,6 +68,7 @@ async fn assert_quiet(scene: &Scene) {
     let (position, has_finding) = surveyed(scene).await;
     assert_eq!((position.lag, position.lost, has_finding), (Some(0), 0, false));
     assert_eq!(state(scene, "t").await.kept_bytes, 0);
+    assert_eq!(metric(scene, "tidemark_new_loss{").await, None);
     for kind in [EventKind::RecordsLost, EventKind::HeadroomLow] {
         assert_eq!(history(scene, kind).await, [""; 0]);
     }
@@ -115,6 +116,10 @@ async fn aborted_records_at_the_end_raise_no_alarm() {
         assert_eq!(after(&scene, ms).await, (log_start, Reason::Trimming));
         assert_quiet(&scene).await;
     }
+    scene.restart(|_| {}).await;
+    scene.pass().await;
+    assert_quiet(&scene).await;
+    assert!(!surveyed(&scene).await.0.may_have_lost_one);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -171,10 +176,17 @@ async fn a_record_before_or_behind_a_marker_is_lost_also_after_a_restart() {
             scene.segment("t", 0, 1, scene.clock.wall_ms()).await;
         }
         after(&scene, 6 * DAY).await;
-        assert_eq!(metric(&scene, LOST).await, Some(2.0));
+        // Only the markers after the last record are known, so the other figure is a bound.
+        let (count, words) = match is_behind {
+            true => (2, "retention deleted up to 2 records of"),
+            false => (1, "retention deleted 1 record of"),
+        };
+        assert_eq!(metric(&scene, LOST).await, Some(f64::from(count)));
         scene.restart(|_| {}).await;
         let (position, has_finding) = surveyed(&scene).await;
-        assert_eq!((position.lost, has_finding), (2, true));
+        assert_eq!((position.lost, has_finding), (i64::from(count), true));
+        let told = history(&scene, EventKind::RecordsLost).await;
+        assert!(matches!(&told[..], [only] if only.starts_with(words)), "{told:?}");
     }
 }
 
@@ -186,6 +198,11 @@ async fn a_single_record_that_the_engine_has_deleted_is_lost() {
     scene.restart(|_| {}).await;
     after(&scene, 6 * DAY).await;
     assert_eq!(metric(&scene, LOST).await, Some(1.0));
-    let (position, has_finding) = surveyed(&scene).await;
-    assert_eq!((position.lost, has_finding), (1, true));
+    for _ in 0..2 {
+        let (position, has_finding) = surveyed(&scene).await;
+        assert_eq!((position.lost, has_finding), (1, true));
+        assert_eq!(history(&scene, EventKind::RecordsLost).await.len(), 1);
+        scene.restart(|_| {}).await;
+        scene.pass().await;
+    }
 }

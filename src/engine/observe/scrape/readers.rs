@@ -4,6 +4,7 @@ use std::fmt;
 
 use prometheus_client::encoding::DescriptorEncoder;
 use tidemark_core::telemetry::metrics::{TopicReader, reader_label};
+use tidemark_core::telemetry::new_losses::NewLosses;
 use tidemark_core::telemetry::series::{GaugeValue, Labels, Series};
 
 use crate::observe::scrape::Scrape;
@@ -130,5 +131,13 @@ pub(super) fn lost(
         }
         series.write_counters(encoder)?;
     }
-    Ok(())
+    new_losses(scrape).write(encoder)
+}
+
+/// The losses that an alert has yet to report. This counts as a scrape of them.
+fn new_losses(scrape: &Scrape) -> Series<i64> {
+    let (mut series, now) = (NewLosses::series(), scrape.guard.config.clock.monotonic());
+    let losses = &scrape.guard.metrics.new_losses;
+    losses.scrape(now, &Labels::new(), &mut series);
+    series
 }

@@ -1,0 +1,54 @@
+//! `tidemark_new_loss` shows a loss until it has been scraped for a quarter of an hour, whatever restarts.
+use tidemark_core::contract::EventKind;
+
+use crate::doors::delete_topic;
+use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene};
+use crate::trim::vanished::history;
+
+const BILLING: &str = r#"tidemark_new_loss{topic="t",reader="billing",cause="lost"} 1"#;
+
+/// The series of new losses on a page of metrics.
+pub fn new_losses(page: &str) -> Vec<&str> {
+    let lines = page.lines();
+    lines
+        .filter(|line| line.starts_with("tidemark_new_loss{"))
+        .collect()
+}
+
+/// A pass deletes the records 0-49, of which `billing` has read 25 and `audit` all.
+async fn overtaken() -> Scene {
+    let desired = Desired::new().set("retention.ms", 5 * DAY + HOUR);
+    let mut scene = Scene::read_to("billing", 25, &desired).await;
+    scene.kafka.commit("audit", "t", 0, 100).await.unwrap();
+    assert_eq!(new_losses(&scene.metrics().await), [""; 0]);
+    scene.pass().await;
+    scene
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_loss_is_new_after_a_restart_until_it_has_been_scraped_and_is_told_once() {
+    let mut scene = overtaken().await;
+    scene.restart(|_| {}).await;
+    scene.clock.advance_ms(HOUR / 2);
+    for _ in 0..15 {
+        assert_eq!(new_losses(&scene.metrics().await), [BILLING]);
+        scene.clock.advance_ms(MINUTE);
+    }
+    assert_eq!(new_losses(&scene.metrics().await), [""; 0]);
+
+    scene.restart(|_| {}).await;
+    scene.pass().await;
+    assert_eq!(new_losses(&scene.metrics().await), [""; 0]);
+    assert_eq!(history(&scene, EventKind::RecordsLost).await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_guarded_topic_that_a_client_deletes_is_a_new_loss_after_a_restart() {
+    let mut scene = Scene::read_to("billing", 100, &Desired::new()).await;
+    assert_eq!(delete_topic(&mut scene, "t").await.0, 0);
+    scene.restart(|_| {}).await;
+    assert_eq!(
+        new_losses(&scene.metrics().await),
+        [r#"tidemark_new_loss{topic="t",reader="",cause="topic_deleted"} 1"#]
+    );
+}
