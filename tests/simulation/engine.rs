@@ -1,5 +1,5 @@
 //! Histories on the real engine: random ones on fixed seeds, and the faults that such histories have found.
-use tidemark_core::contract::{DeletionPolicy, IgnoredReader, OnLoss, WhenNone};
+use tidemark_core::contract::{DeclaredReader, DeletionPolicy, IgnoredReader, OnLoss, WhenNone};
 use tidemark_simulation::engine::{Manifest, Place, Step, play, scene};
 use tidemark_simulation::log::{
     CLEANUP_POLICY, DAY_MS, MAX_COMPACTION_LAG_MS, RETENTION_BYTES, RETENTION_MS, SEGMENT_MS,
@@ -395,4 +395,26 @@ fn a_trim_that_is_declared_again_does_not_go_by_the_positions_of_the_former() {
         Step::Wait(DAY_MS),
     ]);
     assert_eq!(outcome.totals.trimmed, 2);
+}
+
+/// The new limit deletes the batch in ten hours, which is within the safety margin of the stopped group only. A lower
+/// one deletes it at once, so that both readers are listed with their records.
+#[test]
+fn a_reader_from_the_start_is_listed_beside_a_stopped_group_before_it_loses_a_record() {
+    for retention_ms in [7 * DAY_MS / 2, DAY_MS] {
+        let mut topic = Manifest::new(1);
+        topic.readers.required.push("billing".to_owned());
+        topic.readers.declared.push(DeclaredReader {
+            name: "spark".to_owned(),
+            behind_at_most_ms: DeclaredReader::FROM_START,
+        });
+        let outcome = scene(&[
+            declare(&topic),
+            produce(0, &[3]),
+            Step::CommitAll("billing", 0),
+            Step::Wait(DAY_MS / 12),
+            set(&mut topic, &[(0, RETENTION_MS, retention_ms)]),
+        ]);
+        assert_eq!(outcome.totals.lowered, 0);
+    }
 }

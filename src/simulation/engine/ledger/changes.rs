@@ -295,11 +295,24 @@ impl Ledger {
         }
         let is_exact =
             is_of_reader && certain == possible && !certain.losses.is_empty() && !certain.cleans_sooner;
-        let is_complete =
-            verdict.readers_at_risk.len() + verdict.more_readers_at_risk as usize == certain.losses.len();
-        let at_risk = verdict.readers_at_risk.iter();
+        // A reader from the start blocks a lowering even if it loses nothing yet. It is then listed without records.
+        let loses_only_later = |name: &str| {
+            let mut declared = self.policy().declared.iter();
+            certain.loses_later
+                && declared.any(|reader| reader.name == name && reader.behind_at_most_ms < 0)
+                && certain.losses.keys().all(|(reader, _)| reader != name)
+        };
+        let at_risk = Vec::from_iter(
+            verdict
+                .readers_at_risk
+                .iter()
+                .filter(|one| one.records_at_risk != 0 || !loses_only_later(&one.name)),
+        );
+        let is_complete = at_risk.len() + verdict.more_readers_at_risk as usize == certain.losses.len();
         let listed = BTreeMap::from_iter(
-            at_risk.map(|one| ((one.name.clone(), one.partition as usize), one.records_at_risk)),
+            at_risk
+                .iter()
+                .map(|one| ((one.name.clone(), one.partition as usize), one.records_at_risk)),
         );
         ensure(
             !is_exact
