@@ -311,8 +311,12 @@ impl History {
         if self.sidecar.engine.remembers_consumer(TOPIC, JOB) {
             self.ledger.remember_consumer()?;
         }
+        let has_changed =
+            self.ledger
+                .observe(actor, self.resource.as_ref(), self.sidecar.observe(), &events)?;
         self.ledger
-            .observe(actor, self.resource.as_ref(), self.sidecar.observe(), &events)
+            .check_new_losses(self.sidecar.engine.new_losses(TOPIC))?;
+        Ok(has_changed)
     }
 
     pub async fn settle(&mut self) -> Checked {

@@ -11,7 +11,7 @@ use crate::engine::clients::{BATCH_RECORDS, Batch};
 use crate::ledger::{Breach, Checked};
 
 /// What an event about a loss of power has before the offsets.
-const LOST_OFFSETS: &str = " has lost at least the records at offsets ";
+pub(super) const LOST_OFFSETS: &str = " has lost at least the records at offsets ";
 
 /// The partitions and offsets that the events of a start have to name, and may name.
 #[derive(Debug, Default)]

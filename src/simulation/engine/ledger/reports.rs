@@ -1,10 +1,11 @@
-//! Every loss is reported, and no other.
-use std::collections::BTreeMap;
+//! Every loss is reported once, and no other. A start is an act like any other, so it may not repeat a report.
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
 use tidemark_core::contract::{EngineEvent, EventKind};
+use tidemark_core::telemetry::new_losses::{LossCause, NewLoss};
 
-use super::durability::LostOffsets;
+use super::durability::{LOST_OFFSETS, LostOffsets};
 use super::readers::{is_ignored, is_throwaway};
 use super::{Ledger, ensure};
 use crate::ledger::{Breach, Checked};
@@ -18,6 +19,8 @@ pub(super) struct Reports {
     /// By counted reader, the unread records that the pass has deleted.
     lost: BTreeMap<String, i64>,
     vanished: BTreeMap<String, VanishedLosses>,
+    /// The losses that events have told, in the whole history.
+    told: BTreeSet<NewLoss>,
 }
 
 /// The deleted records that one group had not read when it vanished, in the whole history.
@@ -43,7 +46,29 @@ fn word_after<'a>(message: &'a str, lead: &str) -> &'a str {
     message.split_once(lead).unwrap().1.split(' ').next().unwrap()
 }
 
+/// The loss that an event tells, if any.
+fn loss_in(EngineEvent { kind, message, .. }: &EngineEvent) -> Option<NewLoss> {
+    let (cause, reader) = match kind {
+        EventKind::DeletedOutside => (LossCause::TopicDeleted, ""),
+        EventKind::RecordsLost if message.contains(LOST_OFFSETS) => (LossCause::Lost, "(all)"),
+        EventKind::RecordsLost if message.contains(" may not have read") => {
+            (LossCause::PossiblyLost, word_after(message, " that "))
+        }
+        EventKind::RecordsLost => (LossCause::Lost, word_after(message, " that ")),
+        _ => return None,
+    };
+    Some(NewLoss::of_reader(cause, reader))
+}
+
 impl Ledger {
+    /// Nothing scrapes a history, so each loss that was told stays new for the alerts, whatever restarts.
+    pub fn check_new_losses(&self, new: Vec<NewLoss>) -> Checked {
+        let (new, told) = (BTreeSet::from_iter(new), &self.reports.told);
+        let detail = format_args!("{told:?} were told, and {new:?} are new");
+        ensure(new.is_superset(told), Breach::LossNotReported, detail)?;
+        ensure(new.is_subset(told), Breach::FalseReport, detail)
+    }
+
     pub(super) fn count_vanished_losses(&mut self) {
         let Some(topic) = &self.topic else { return };
         let counted = self.counted();
@@ -74,6 +99,7 @@ impl Ledger {
 
     pub(super) fn check_reports(&mut self, events: &[EngineEvent]) -> Checked {
         self.count_vanished_losses();
+        self.reports.told.extend(events.iter().filter_map(loss_in));
         let losses = events.iter().filter(|event| event.kind == EventKind::RecordsLost);
         let losses = self.check_lost_offsets(losses)?;
         let reports = &mut self.reports;
@@ -81,7 +107,10 @@ impl Ledger {
         for EngineEvent { message, .. } in losses {
             let (reader, records) = (
                 word_after(message, " that ").to_owned(),
-                word_after(message, "up to ").parse::<i64>().unwrap(),
+                message
+                    .split(' ')
+                    .find_map(|word| word.parse::<i64>().ok())
+                    .unwrap(),
             );
             self.totals.losses_reported += 1;
             match message.ends_with("before it vanished") {
