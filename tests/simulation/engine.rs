@@ -418,3 +418,23 @@ fn a_reader_from_the_start_is_listed_beside_a_stopped_group_before_it_loses_a_re
         assert_eq!(outcome.totals.lowered, 0);
     }
 }
+
+/// The declared limit would delete the batch in nine hours. A stopped group keeps it for a day, unless it has read it.
+#[test]
+fn an_accepted_loss_does_not_set_back_a_raise_within_the_margin_of_a_stopped_group() {
+    for (percent, lowered) in [(0, 0), (100, 1)] {
+        let mut topic = Manifest::new(1);
+        topic.readers.on_loss = OnLoss::Allow;
+        topic
+            .config
+            .set(None, RETENTION_MS, Some((DAY_MS / 2).to_string()));
+        let outcome = scene(&[
+            declare(&topic),
+            produce(0, &[0]),
+            Step::CommitAll("billing", percent),
+            Step::Wait(DAY_MS / 8),
+            Step::Alter(RETENTION_MS, Some((3 * DAY_MS).to_string())),
+        ]);
+        assert_eq!(outcome.totals.lowered, lowered);
+    }
+}

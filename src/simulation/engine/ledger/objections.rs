@@ -107,9 +107,11 @@ impl Trial<'_> {
 
     pub fn objections(&self, change: Change<'_>) -> Objections {
         let mut found = self.within_margin(change);
+        // `onLoss: Allow` does not cover setting back what another client has changed.
+        let may_set_back = self.topic.has_drifted && self.is_generous();
         if let Change::Limits(limits) = change
             && self.policy().headroom_ms.is_none()
-            && self.policy().on_loss != OnLoss::Allow
+            && (self.policy().on_loss != OnLoss::Allow || may_set_back)
         {
             self.add_stopped(limits, &mut found);
         }
