@@ -22,6 +22,7 @@ pub mod random;
 pub mod reason;
 pub mod remembered;
 pub mod retention;
+pub mod seen_logs;
 pub mod settings;
 pub mod sorted_map;
 pub mod spec_rules;

@@ -6,7 +6,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::positions::{SkippedOffsets, UncommittedReader};
+use crate::seen_logs::SeenLogs;
 use crate::settings::{Overrides, shared};
+use crate::telemetry::new_losses::NewLoss;
 
 /// The most positions that are stored of one topic. A list that is this long may lack some.
 pub const MOST_STORED_POSITIONS: usize = 1_000;
@@ -72,6 +74,15 @@ pub struct Remembered {
     /// With trim, the time until which a clock that jumped ahead is in doubt, in ms since 1970 by that clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_doubted_until_ms: Option<i64>,
+    /// What was seen of the logs, and which losses were reported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub logs: Option<Box<SeenLogs>>,
+    /// The settings that decide what is deleted, after a lowering by another client that was reported and is in force.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reported_lowering: Option<Overrides>,
+    /// The losses that have not been scraped for 15 minutes yet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub new_losses: Vec<NewLoss>,
 }
 
 impl Remembered {
@@ -137,6 +148,21 @@ impl Remembered {
     pub fn retain_positions(&mut self, is_kept: impl Fn(CommitState) -> bool) {
         self.positions.retain(|position| is_kept(position.standing));
         self.position_bounds.retain(|bounds| is_kept(bounds.standing));
+    }
+
+    /// The exact positions of the groups that had stopped or were gone.
+    pub fn stopped_positions(&self) -> impl Iterator<Item = &RememberedPosition> {
+        let stopped = self
+            .group_times
+            .iter()
+            .filter(|times| times.last_seen_ms.is_some());
+        let stopped = BTreeSet::from_iter(stopped.map(|times| times.name.as_str()));
+        self.positions.iter().filter(move |one| {
+            matches!(one.standing, CommitState::Committed | CommitState::Vanished)
+                && one.spread.is_none()
+                && one.offset >= 0
+                && stopped.contains(one.group.as_str())
+        })
     }
 
     /// The groups whose offsets are gone, and which still count.

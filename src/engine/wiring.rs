@@ -92,7 +92,8 @@ pub(super) fn load(
     scan.open(&engine.topics);
     // A later start that does not find it knows that it is lost.
     engine.clock_guard.store(&engine.topics.store);
-    let scrape = ScrapeCollector::new(Arc::downgrade(&engine.scrape));
+    let directory_id = engine.directory.identity().directory_id.clone();
+    let scrape = ScrapeCollector::new(Arc::downgrade(&engine.scrape), directory_id);
     engine.metrics.register(Box::new(scrape));
     Ok(engine)
 }

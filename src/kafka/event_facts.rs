@@ -5,6 +5,8 @@ use std::ops::Range;
 
 use tidemark_core::contract::{EngineEvent, EventKind};
 use tidemark_core::survey::ReaderLoss;
+use tidemark_core::telemetry::metrics::ALL_READERS;
+use tidemark_core::telemetry::new_losses::{LossCause, NewLoss};
 
 /// The readers and records that an event is about. Its message may name only some of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -34,6 +36,24 @@ impl TopicEvent {
     pub fn of_reader(kind: EventKind, reader: &str, message: String) -> Self {
         let facts = EventFacts::Readers(vec![reader.to_owned()]);
         Self { kind, message, facts }
+    }
+
+    /// What an alert has to report of it.
+    pub fn new_losses(&self) -> Vec<NewLoss> {
+        let of_reader = |loss: &ReaderLoss| match loss.certain {
+            true => NewLoss::of_reader(LossCause::Lost, &loss.reader),
+            false => NewLoss::of_reader(LossCause::PossiblyLost, &loss.reader),
+        };
+        match (self.kind, &self.facts) {
+            (EventKind::RecordsLost, EventFacts::Losses(losses) | EventFacts::LossesWithTopic(losses)) => {
+                losses.iter().map(of_reader).collect()
+            }
+            (EventKind::RecordsLost, EventFacts::Records(_)) => {
+                vec![NewLoss::of_reader(LossCause::Lost, ALL_READERS)]
+            }
+            (EventKind::DeletedOutside, _) => vec![NewLoss::of_topic(LossCause::TopicDeleted)],
+            _ => Vec::new(),
+        }
     }
 }
 

@@ -47,6 +47,9 @@ pub struct ReaderRow {
     /// Offsets that were deleted before it had read them: from its position to the log start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lost: Option<i64>,
+    /// Whether some of those offsets may have been transaction markers or aborted records.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_loss_bound: bool,
     /// With `spec.trim`: bytes of one replica that are older than `olderThan` and kept for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_bytes: Option<i64>,
@@ -111,10 +114,19 @@ impl PolledRows {
 
 fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderRow {
     let mut causes: Vec<String> = position.unknown.iter().map(ToString::to_string).collect();
-    if let Some(offset) = position.position.filter(|_| position.may_have_lost_one) {
-        causes.push(format!(
+    match (position.position, position.unseen_offsets()) {
+        (None, _) | (_, 0) => {}
+        (Some(offset), 1) => causes.push(format!(
             "lost at most 1: the deleted offset {offset} may have been a transaction's marker"
-        ));
+        )),
+        (Some(offset), count) => causes.push(format!(
+            "lost at most {count}: the deleted offsets from {offset} on may have been transaction markers"
+        )),
+    }
+    if position.is_out_of_range {
+        causes.push(
+            "its commit is a deleted marker, so auto.offset.reset=latest skips its unread records".to_owned(),
+        );
     }
     ReaderRow {
         topic: topic.to_owned(),
@@ -136,6 +148,7 @@ fn row(topic: &str, reader: &ReaderSurvey, position: &PositionSurvey) -> ReaderR
         mirror: reader.kind == ReaderKind::Mirror,
         ignored: reader.ignored.is_some(),
         lost: (position.lost > 0).then_some(position.lost),
+        is_loss_bound: position.is_loss_bound,
         unknown: (!causes.is_empty()).then(|| causes.join("; ")),
         headroom_unknown: position.is_headroom_unknown(),
         ..ReaderRow::default()

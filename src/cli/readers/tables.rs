@@ -168,6 +168,7 @@ fn summed(rows: &[&ReaderRow]) -> Option<ReaderRow> {
     Some(others.iter().fold((*first).clone(), |sum, row| {
         ReaderRow {
             lag: sum.lag.zip(row.lag).map(|(sum, lag)| sum.saturating_add(lag)),
+            is_loss_bound: sum.is_loss_bound || row.is_loss_bound,
             lost: sum.lost.into_iter().chain(row.lost).reduce(i64::saturating_add),
             kept_bytes: sum
                 .kept_bytes
@@ -256,10 +257,16 @@ fn headroom(row: &ReaderRow, below_ms: Option<i64>) -> String {
         (false, false) => limits.join(" or "),
     }];
     parts.extend(row.at_risk.then(|| "at risk".to_owned()));
-    parts.extend(
-        row.lost
-            .map(|records| format!("lost {}{records}", if row.compacted { "at most " } else { "" })),
-    );
+    parts.extend(row.lost.map(|records| {
+        format!(
+            "lost {}{records}",
+            if row.compacted || row.is_loss_bound {
+                "at most "
+            } else {
+                ""
+            }
+        )
+    }));
     parts.extend(
         below_ms
             .filter(|_| row.below)

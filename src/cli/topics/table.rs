@@ -400,6 +400,9 @@ fn headroom(topic: &TopicSurvey) -> String {
         0 if may_hide_readers(topic) => painted(PARTLY, &format!("{limits}, partly unknown")),
         0 if topic.counted().any(ReaderSurvey::is_age_bound) => format!("at least {limits}"),
         0 => limits,
+        lost if topic.compacted || topic.counted().any(ReaderSurvey::is_loss_bound) => {
+            painted(BAD, &format!("lost at most {lost}"))
+        }
         lost => painted(BAD, &format!("lost {lost}")),
     }
 }

@@ -253,7 +253,7 @@ fn headroom_of(readers: &[&ReaderSurvey], ms: Option<i64>, bytes: Option<i64>) -
         .max()
         .unwrap_or(0);
     html! {
-        @if lost > 0 { (Tone::Bad.mark(&format!("lost {}", plural(lost, "record")))) }
+        @if lost > 0 { (Tone::Bad.mark(&widgets::lost(lost, Some(readers.iter().any(|reader| reader.is_loss_bound()))))) }
         @else if ms == Some(0) { (Tone::Bad.mark("at risk")) }
         @else if readers.iter().any(|reader| reader.is_headroom_unknown()) { (Tone::Partly.mark("unknown")) }
         @else if ms.is_none() && readers.iter().any(|reader| reader.lag().is_none()) { (Tone::Partly.mark("unknown")) }

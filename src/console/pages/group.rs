@@ -28,7 +28,7 @@ pub(crate) fn page(name: &str, found: &ReaderTopics, address: &PageAddress, prec
         div #state {
             div.row {
                 h1 { (widgets::name(name)) }
-                @if lost > 0 { (Tone::Bad.mark(&format!("lost {}", plural(lost, "record")))) }
+                @if lost > 0 { (Tone::Bad.mark(&widgets::lost(lost, None))) }
                 @else if found.topics.iter().any(|(_, reader)| reader.at_risk) { (Tone::Bad.mark("at risk")) }
             }
             p.note {
@@ -115,7 +115,7 @@ fn tiles(found: &ReaderTopics, positions: &[&ReaderPosition], precision: Precisi
 
 fn note(reader: &ObservedReader, on: &ReaderPosition) -> Markup {
     html! {
-        @if on.already_lost > 0 { (Tone::Bad.mark(&format!("lost {}", plural(on.already_lost, "record")))) " " }
+        @if on.already_lost > 0 { (Tone::Bad.mark(&widgets::lost(on.already_lost, None))) " " }
         @if let Some(ignored) = readers::ignored(reader) { span.quiet { (widgets::name(&ignored)) } " " }
         @if let Some(cause) = &on.unknown { span.quiet { (widgets::sentence(cause)) } }
     }

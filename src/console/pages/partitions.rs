@@ -3,7 +3,7 @@ use maud::{Markup, html};
 use tidemark_core::survey::{PartitionSurvey, PositionSurvey, ReaderSurvey, TopicSurvey};
 use tidemark_core::units;
 
-use super::widgets::{self, Tone, plural};
+use super::widgets::{self, Tone};
 use super::{ROWS, first_row_of, pager_of};
 use crate::precision::Precision;
 use crate::topic_view::TopicView;
@@ -86,7 +86,7 @@ fn row(view: &TopicView, topic: &TopicSurvey, partition: &PartitionSurvey) -> Ma
 
 fn headroom(on: &PositionSurvey) -> Markup {
     html! {
-        @if on.lost > 0 { (Tone::Bad.mark(&format!("lost {}", plural(on.lost, "record")))) }
+        @if on.lost > 0 { (Tone::Bad.mark(&widgets::lost(on.lost, Some(on.is_loss_bound)))) }
         @else if on.is_headroom_unknown() { "unknown" }
         @else if on.unread == 0 { span.quiet { "–" } }
         @else { (Precision::Bounds.headroom(on.headroom_ms, on.headroom_bytes)) }

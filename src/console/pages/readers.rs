@@ -65,8 +65,7 @@ pub(crate) fn page(list: &ReaderOverviews, address: &PageAddress, precision: Pre
 }
 
 fn lost(records: i64, is_compacted: bool) -> Option<String> {
-    let bound = if is_compacted { "at most " } else { "" };
-    (records > 0).then(|| format!("lost {bound}{}", widgets::plural(records, "record")))
+    (records > 0).then(|| widgets::lost(records, is_compacted.then_some(true)))
 }
 
 /// The head of the column of what trim keeps for a reader.

@@ -254,6 +254,16 @@ pub(crate) fn blocked_deletion(topic: &ObservedTopic) -> Option<Reason> {
     Some(pending.verdict.reason)
 }
 
+/// What a reader has lost. Without `is_bound` it is unknown whether markers lay among several offsets.
+pub(super) fn lost(offsets: i64, is_bound: Option<bool>) -> String {
+    let bound = if is_bound.unwrap_or(offsets > 1) {
+        "at most "
+    } else {
+        ""
+    };
+    format!("lost {bound}{}", plural(offsets, "record"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

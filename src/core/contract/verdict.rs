@@ -147,6 +147,15 @@ impl ReaderKind {
         matches!(self, Self::Group | Self::Required | Self::Share)
     }
 
+    /// A required group is a group, also before its first commit.
+    #[must_use]
+    pub fn or_group(self) -> Self {
+        match self {
+            Self::Required => Self::Group,
+            kind => kind,
+        }
+    }
+
     /// Whether `readers.required` and `readers.ignored` can name it.
     pub fn can_be_listed(self) -> bool {
         self.is_group() || self == Self::Mirror

@@ -697,12 +697,17 @@ impl Inspection<'_> {
 fn loss(reader: &ReaderSurvey) -> Option<String> {
     Some(match (reader.lost(), reader.headroom_ms()) {
         (0, None) => return None,
+        (0, _) if !reader.out_of_range().is_empty() => {
+            "its commit is a deleted marker, so reset it to the earliest offset, or it may skip unread records".to_owned()
+        }
         (0, Some(0)) => "the next retention pass may delete unread records".to_owned(),
         (0, Some(left_ms)) if reader.is_age_bound() => format!(
             "it may lose records in {} at the earliest",
             about_duration_ms(left_ms)
         ),
         (0, Some(left_ms)) => format!("it may lose records in {}", about_duration_ms(left_ms)),
+        (1, _) if reader.is_loss_bound() => "it has lost at most 1 record".to_owned(),
+        (lost, _) if reader.is_loss_bound() => format!("it has lost at most {lost} records"),
         (1, _) => "it has lost 1 record".to_owned(),
         (lost, _) => format!("it has lost {lost} records"),
     })

@@ -24,9 +24,34 @@ pub struct ReaderLoss {
     /// False where the log start and the reader both passed them between two surveys: it either read them in
     /// time or was reset. False as well where its position is unknown or gone.
     pub certain: bool,
+    /// Whether some of the offsets may have held no record: markers, aborted records, or gaps of compaction.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_bound: bool,
+    /// Whether the records are still in the log, and the reader may have skipped them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_skipped: bool,
 }
 
 impl ReaderLoss {
+    /// Offsets of a partition that were deleted, and that a reader may not have read.
+    pub fn possible(
+        topic: &str,
+        partition: i32,
+        (kind, reader): (ReaderKind, &str),
+        offsets: Range<i64>,
+    ) -> Self {
+        Self {
+            topic: topic.to_owned(),
+            partition,
+            kind,
+            reader: reader.to_owned(),
+            offsets,
+            certain: false,
+            is_bound: false,
+            is_skipped: false,
+        }
+    }
+
     /// The number of offsets.
     pub fn records(&self) -> u64 {
         u64::try_from(self.offsets.end.saturating_sub(self.offsets.start)).unwrap_or(0)
@@ -50,17 +75,28 @@ pub fn after_a_loss(
         (None, None) => String::new(),
     };
     if kind == ReaderKind::Group {
-        let partitions: Vec<String> = partitions.iter().map(ToString::to_string).collect();
+        let reset = reset_to_earliest(topic, name, partitions);
         words.push_str(&format!(
-            ". With auto.offset.reset=latest the group also skips what is left; before it restarts, run \
-             `kafka-consumer-groups.sh --bootstrap-server HOST:PORT --group {} --topic {topic}:{} --reset-offsets \
-             --to-earliest --execute`",
-            // A name that is cut or escaped would be that of another group.
-            text::shell_word(if text::name(name) == name { name } else { "GROUP" }),
-            partitions.join(",")
+            ". With auto.offset.reset=latest the group also skips what is left; {reset}"
         ));
     }
     words
+}
+
+/// How a group whose commits are below the log starts of these partitions keeps their records.
+pub fn reset_to_earliest(topic: &str, group: &str, partitions: &[i32]) -> String {
+    let partitions: Vec<String> = partitions.iter().map(ToString::to_string).collect();
+    format!(
+        "before it restarts, run `kafka-consumer-groups.sh --bootstrap-server HOST:PORT --group {} --topic {topic}:{} \
+         --reset-offsets --to-earliest --execute`",
+        // A name that is cut or escaped would be that of another group.
+        text::shell_word(if text::name(group) == group {
+            group
+        } else {
+            "GROUP"
+        }),
+        partitions.join(",")
+    )
 }
 
 impl fmt::Display for ReaderLoss {
@@ -73,7 +109,30 @@ impl fmt::Display for ReaderLoss {
         )?;
         let (first, last) = (self.offsets.start, self.offsets.end.saturating_sub(1));
         match (self.certain, self.records()) {
+            (_, count) if self.is_skipped => write!(
+                formatter,
+                "its commit was a deleted marker, so it may have skipped up to {} (offsets {first}-{last}); reset it to \
+                 offset {first} to read them",
+                if count == 1 {
+                    "1 record".to_owned()
+                } else {
+                    format!("{count} records")
+                }
+            ),
+            (true, 1) if self.is_bound => {
+                write!(formatter, "up to 1 unread record (offset {first}) was deleted")
+            }
+            (true, count) if self.is_bound => {
+                write!(
+                    formatter,
+                    "up to {count} unread records (offsets {first}-{last}) were deleted"
+                )
+            }
             (true, 1) => write!(formatter, "1 unread record ({first}) was deleted"),
+            (false, 1) if self.is_bound => write!(
+                formatter,
+                "up to 1 record (offset {first}) was deleted that it may not have read"
+            ),
             (true, count) => write!(formatter, "{count} unread records ({first}-{last}) were deleted"),
             (false, 1) => write!(
                 formatter,
@@ -89,7 +148,7 @@ impl fmt::Display for ReaderLoss {
 }
 
 /// A reader on a partition as of the last survey that had its position.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 struct TrackedPosition {
     /// The first offset that it has neither read nor lost.
     next: i64,
@@ -105,6 +164,19 @@ struct TrackedPosition {
     headroom_bytes: Option<i64>,
     /// The bytes above the log start when they were last known.
     size_bytes: Option<i64>,
+    /// If its commit is a deleted marker, the least offset to which `auto.offset.reset=latest` moves it.
+    skips_to: Option<i64>,
+}
+
+/// Where an earlier process has last seen a group that had stopped.
+#[derive(Debug, Clone)]
+pub struct StoppedAt {
+    pub topic: String,
+    pub group: String,
+    pub partition: i32,
+    pub position: i64,
+    /// The offsets from its next record to the end of the log.
+    pub unread: Range<i64>,
 }
 
 /// The records that were deleted between two surveys, and that counted readers had not read at the first.
@@ -128,6 +200,19 @@ impl LossTracker {
     /// Starts over with a topic that was created again: its offsets are those of other records.
     pub fn forget(&mut self, topic: &str) {
         self.readers.retain(|(known, ..), _| known != topic);
+    }
+
+    /// Takes a stored position for the last one, so that the next survey finds what was deleted since.
+    pub fn recall(&mut self, stopped: StoppedAt) {
+        let key = (stopped.topic, ReaderKind::Group, stopped.group);
+        let is_before_markers = stopped.position < stopped.unread.start && !stopped.unread.is_empty();
+        let tracked = self.readers.entry(key).or_default();
+        tracked.entry(stopped.partition).or_insert(TrackedPosition {
+            next: stopped.unread.start,
+            position: stopped.position,
+            skips_to: is_before_markers.then_some(stopped.unread.end),
+            ..TrackedPosition::default()
+        });
     }
 
     /// The timestamp of the record that a reader was to read next on a partition at the last survey, ms.
@@ -165,6 +250,10 @@ impl LossTracker {
                     // A broker that stops during a poll leaves limits and sizes unknown.
                     let size_bytes = log.size_bytes.map(|size| log.above_start(size));
                     let next = one.next_record.filter(|_| !is_unknown).unwrap_or(position);
+                    let is_live = reader.live == Some(true);
+                    // Members choose their offsets when they join, and commit them later.
+                    let has_joined = |last: &TrackedPosition| is_live && last.position == position;
+                    let chosen = last.filter(has_joined).and_then(|last| last.skips_to);
                     // Records may have gone between the log start and a position that was read after it.
                     let now = TrackedPosition {
                         next: one.first_read.unwrap_or(next).max(offsets.log_start),
@@ -177,13 +266,13 @@ impl LossTracker {
                         limits: topic.limits.or(last.and_then(|last| last.limits)),
                         headroom_bytes: one.headroom_bytes,
                         size_bytes: size_bytes.or(last.and_then(|last| last.size_bytes)),
+                        skips_to: chosen.or(one.is_out_of_range.then_some(offsets.high_watermark)),
                     };
                     tracked.insert(one.partition, now);
                     if !reader.is_reported() {
                         continue;
                     }
                     // Kafka Streams purges its repartition topics behind its own commits.
-                    let is_live = reader.live == Some(true);
                     let purges = is_live && topic.name.ends_with("-repartition");
                     // A declared reader is moved along with the log start, whatever deleted its records.
                     let may_expire = reader.kind == ReaderKind::Declared
@@ -195,12 +284,13 @@ impl LossTracker {
                             last.has_leapt_to(now, survey.at_ms) && !last.is_lowered_in(now)
                         });
                     let loss = |offsets, certain| ReaderLoss {
-                        topic: topic.name.clone(),
-                        partition: one.partition,
-                        kind: reader.kind,
-                        reader: reader.name.clone(),
-                        offsets,
                         certain,
+                        ..ReaderLoss::possible(
+                            &topic.name,
+                            one.partition,
+                            (reader.kind, &reader.name),
+                            offsets,
+                        )
                     };
                     let first_unread = if one.lost > 0 { position } else { next };
                     let (passed, mut lost) = deleted_ranges(last, first_unread, now.log_start);
@@ -219,6 +309,11 @@ impl LossTracker {
                     deletions
                         .lost
                         .extend(missed.into_iter().chain(lost).map(|offsets| loss(offsets, true)));
+                    let skipped = last.and_then(|last| last.skipped_by(now));
+                    deletions.lost.extend(skipped.map(|offsets| ReaderLoss {
+                        is_skipped: true,
+                        ..loss(offsets, false)
+                    }));
                 }
                 self.readers.insert(key, tracked);
             }
@@ -240,6 +335,12 @@ impl TrackedPosition {
     fn missed_by(self, position: i64) -> Option<Range<i64>> {
         let missed = position.max(self.former_start)..self.position.min(self.log_start);
         (!missed.is_empty()).then_some(missed)
+    }
+
+    /// The remaining offsets that it has either read or skipped by `now`, from a commit that was out of range.
+    fn skipped_by(self, now: Self) -> Option<Range<i64>> {
+        let has_leapt = self.position < now.log_start && now.position >= self.skips_to?;
+        Some(self.next.max(now.log_start)..now.position).filter(|skipped| has_leapt && !skipped.is_empty())
     }
 
     /// Whether retention can have deleted its next record by `now`, if that is known. Otherwise a client did, as Kafka

@@ -31,7 +31,7 @@ pub use disks::{DirectorySurvey, SharedStep, TopicOnDisk};
 pub use findings::{FindingKind, TopicFinding};
 pub use internal::InternalTopic;
 pub use limits::RetentionLimits;
-pub use losses::{Deletions, LossTracker, ReaderLoss, after_a_loss};
+pub use losses::{Deletions, LossTracker, ReaderLoss, StoppedAt, after_a_loss, reset_to_earliest};
 pub use next_step::NextStep;
 pub use partition::{LogDetails, OffsetSpan, PartitionSurvey, SegmentEnd, Segments, UnseenSegments};
 pub use problem::SurveyProblem;

@@ -96,10 +96,20 @@ pub struct PositionSurvey {
     pub tombstone_headroom: Option<TombstoneHeadroom>,
     /// Offsets between its position and the log start, unless they held no record.
     pub lost: i64,
+    /// Whether some of those offsets may have been transaction markers or aborted records.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_loss_bound: bool,
     /// Whether the offset at its position was deleted unseen, as the last of the log. It may have been a transaction's
     /// marker, so it is not among the lost ones.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub may_have_lost_one: bool,
+    /// The number of such offsets, where it is more than one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub may_have_lost: Option<i64>,
+    /// Whether it is a stopped group that has unread records, and has committed a deleted marker. With
+    /// `auto.offset.reset=latest` it skips those records, so it has no headroom.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_out_of_range: bool,
     /// The first offset of the log from its position on that is not known to be a marker or aborted, where that was asked.
     #[serde(skip)]
     pub next_record: Option<i64>,
@@ -128,6 +138,15 @@ impl PositionSurvey {
             .max(0);
         (self.position, self.lag) = (Some(offset), Some(self.unread));
         self.lost = offsets.log_start.saturating_sub(offset).max(0);
+    }
+
+    /// The offsets at its position that were deleted unseen, and may have been markers.
+    pub fn unseen_offsets(&self) -> i64 {
+        self.may_have_lost.unwrap_or(self.may_have_lost_one.into())
+    }
+
+    pub fn set_unseen_offsets(&mut self, count: i64) {
+        (self.may_have_lost_one, self.may_have_lost) = (count == 1, (count > 1).then_some(count));
     }
 
     /// Sets the ages at `now_ms` by the timestamp of its next record and the largest one of that record's batch.
@@ -186,7 +205,7 @@ impl PositionSurvey {
             by_age: by_age.map(|(limit_ms, age_ms)| (limit_ms.saturating_sub(age_ms).max(0), limit_ms)),
             by_size: self.headroom_bytes.zip(limits.size_bytes),
         };
-        !self.is_assumed() && left.is_low(alert_ms)
+        self.is_out_of_range || (!self.is_assumed() && left.is_low(alert_ms))
     }
 
     /// Lowers the headroom in time to when the size limit takes the next record, if `bytes` go on arriving
@@ -324,6 +343,17 @@ impl ReaderSurvey {
     /// Offsets between its positions and the log starts.
     pub fn lost(&self) -> i64 {
         self.sum(|position| position.lost)
+    }
+
+    /// Whether [`Self::lost`] may count offsets that held no record.
+    pub fn is_loss_bound(&self) -> bool {
+        self.positions.iter().any(|position| position.is_loss_bound)
+    }
+
+    /// The partitions on which its commit [is out of range](PositionSurvey::is_out_of_range).
+    pub fn out_of_range(&self) -> Vec<i32> {
+        let positions = self.positions.iter().filter(|position| position.is_out_of_range);
+        positions.map(|position| position.partition).collect()
     }
 
     /// Age of the oldest record that it reads next, ms.

@@ -74,7 +74,7 @@ impl TopicReader {
 
     /// Label of records that are lost to every reader of a topic, because they had not reached the disk.
     pub fn all(topic: &str) -> Self {
-        Self::new(topic, "(all)", "")
+        Self::new(topic, ALL_READERS, "")
     }
 
     /// Label of the readers without a series of their own.
@@ -82,6 +82,9 @@ impl TopicReader {
         Self::new("", "(others)", "")
     }
 }
+
+/// The reader of the records that a log itself has lost.
+pub const ALL_READERS: &str = "(all)";
 
 /// The name of a reader as a label. Of one that is longer than 256 bytes or not printable it has the escaped
 /// beginning and a checksum: no reader is left out for its name, and no two share a series.

@@ -59,6 +59,8 @@ pub(crate) fn position_of(
         {
             (found.lost, found.may_have_lost_one) = (0, true);
         }
+        // The last offset that counts was a record, and the log does not know of the deleted markers before it.
+        found.is_loss_bound = found.lost > 1;
         found.unread = log.records_at_most(next.max(bounds.log_start)..bounds.high_watermark);
         found.lag = Some(found.unread);
     }

@@ -33,7 +33,7 @@ const READER_GAUGES: [(&str, &str, ReaderFigure); 8] = [
     (
         HEADROOM_SECONDS,
         "How long a reader may stop before retention.ms, or retention.bytes at the present rate, deletes its next record",
-        |topic, one| match one.headroom_ms {
+        |topic, one| match one.shown_headroom_ms() {
             _ if one.is_assumed() => None,
             Some(left_ms) => Some(seconds(left_ms)),
             None if one.is_headroom_unknown() => {
@@ -59,9 +59,11 @@ const READER_GAUGES: [(&str, &str, ReaderFigure); 8] = [
     ),
     (
         "tidemark_reader_near_limit",
-        "1 where a reader has less than a quarter of retention.ms or of retention.bytes left",
+        "1 where a reader has less than a quarter of retention.ms, retention.bytes or delete.retention.ms left",
         // The threshold in time is that of the alert's rule.
-        |topic, one| one.is_headroom_low(topic.limits?, i64::MAX).then_some(1.0),
+        |topic, one| {
+            (one.tombstone_headroom.is_some() || one.is_headroom_low(topic.limits?, i64::MAX)).then_some(1.0)
+        },
     ),
     (
         "tidemark_reader_position_unknown",

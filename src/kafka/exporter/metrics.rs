@@ -4,7 +4,7 @@
 //! Figures of readers are those of the last poll, or none once a poll has failed; counters stay.
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -14,7 +14,8 @@ use prometheus_client::registry::Registry;
 use tidemark_core::contract::ReaderKind;
 use tidemark_core::survey::Survey;
 use tidemark_core::telemetry::exposition::Exposition;
-use tidemark_core::telemetry::metrics::{build, reader_label};
+use tidemark_core::telemetry::metrics::{ALL_READERS, build, reader_label};
+use tidemark_core::telemetry::new_losses::{LossCause, NewLoss, NewLosses};
 use tidemark_core::telemetry::process::Process;
 use tidemark_core::telemetry::series::{Labels, Series};
 use tidemark_kafka_client::Traffic;
@@ -41,6 +42,8 @@ pub struct ClusterMetrics {
     /// Kept between scrapes, because it has the time of the start.
     process: Arc<Process>,
     pub(crate) polled: Mutex<PolledFigures>,
+    pub(crate) new_losses: NewLosses,
+    first_scrape: OnceLock<Instant>,
 }
 
 #[derive(Debug, Default)]
@@ -58,6 +61,8 @@ pub(crate) struct PolledFigures {
     lowered: BTreeMap<Arc<str>, (u64, u64)>,
     rolled_back: BTreeMap<Option<bool>, u64>,
     deleted_outside: u64,
+    /// By topic, the offsets that logs have lost from their ends.
+    cut: BTreeMap<String, u64>,
     ages: Vec<AgeFigures>,
     holds: Vec<HeldTopic>,
 }
@@ -129,8 +134,7 @@ impl ClusterMetrics {
         for topic in &survey.topics {
             polled.lowered.entry(Arc::from(topic.name.as_str())).or_default();
             for reader in topic.counted() {
-                // A required group is a group, also before its first commit.
-                let key = (topic.name.clone(), series_kind(reader.kind), reader.name.clone());
+                let key = (topic.name.clone(), reader.kind.or_group(), reader.name.clone());
                 let lost = before.remove(&key).unwrap_or_default();
                 polled.lost.insert(key, lost);
             }
@@ -145,7 +149,7 @@ impl ClusterMetrics {
         });
         polled.lost.append(&mut before);
         for loss in &survey.losses {
-            let key = (loss.topic.clone(), series_kind(loss.kind), loss.reader.clone());
+            let key = (loss.topic.clone(), loss.kind.or_group(), loss.reader.clone());
             let lost = polled.lost.entry(key).or_default();
             lost.last_ms = Some(survey.at_ms);
             if loss.certain {
@@ -191,6 +195,16 @@ impl ClusterMetrics {
         let (all, safe) = polled.lowered.entry(Arc::clone(topic)).or_default();
         *all += 1;
         *safe += u64::from(is_safe);
+        if !is_safe {
+            self.new_losses.add(topic, NewLoss::of_topic(LossCause::Lowered));
+        }
+    }
+
+    /// The logs of a topic have lost so many offsets from their ends.
+    pub(crate) fn count_cut(&self, topic: &str, offsets: u64) {
+        if offsets > 0 {
+            *self.polled.lock().cut.entry(topic.to_owned()).or_default() += offsets;
+        }
     }
 
     /// Another client deleted a declared topic.
@@ -224,6 +238,12 @@ impl ClusterMetrics {
             fetched,
         ] = counters;
         let polled = self.polled.lock();
+        for (topic, offsets) in &polled.cut {
+            lost.push(
+                self.labels(&[("topic", topic), ("reader", ALL_READERS), ("kind", "")]),
+                *offsets,
+            );
+        }
         // Readers that have lost records come first: there may be more than fit.
         let mut readers: Vec<_> = polled.lost.iter().collect();
         readers.sort_by_key(|(_, records)| records.certain == 0 && records.possible == 0);
@@ -253,13 +273,6 @@ impl ClusterMetrics {
     }
 }
 
-fn series_kind(kind: ReaderKind) -> ReaderKind {
-    match kind {
-        ReaderKind::Required => ReaderKind::Group,
-        kind => kind,
-    }
-}
-
 const COUNTERS: [(&str, &str); 9] = [
     (
         "tidemark_topics_deleted_outside",
@@ -267,7 +280,7 @@ const COUNTERS: [(&str, &str); 9] = [
     ),
     (
         "tidemark_reader_lost_records",
-        "Records that brokers deleted before a reader had read them",
+        "Offsets that brokers deleted before a reader had read them; for the reader (all), those that a log has lost",
     ),
     (
         "tidemark_reader_possibly_lost_records",
@@ -349,7 +362,12 @@ impl Collector for ClustersCollector {
             "Stopped groups with unread records whose offsets will expire",
         );
         let mut held = Series::new("tidemark_kafka_topic_held", "1 for each KafkaTopic that is held");
+        let mut new_losses = NewLosses::series();
         for cluster in &clusters {
+            let now = cluster.first_scrape.get_or_init(Instant::now).elapsed();
+            cluster
+                .new_losses
+                .scrape(now, &cluster.labels(&[]), &mut new_losses);
             cluster.add_counters(&mut counters);
             let polled = cluster.polled.lock();
             let readers = polled.survey.topics.iter().flat_map(|topic| topic.counted());
@@ -370,7 +388,7 @@ impl Collector for ClustersCollector {
             left_out.push(vec![("name", series.name.to_owned())], series.left_out);
             series.write_counters(&mut encoder)?;
         }
-        [left_out, up, complete, expiring, held]
+        [left_out, up, complete, expiring, held, new_losses]
             .iter()
             .try_for_each(|series| series.write(&mut encoder))
     }

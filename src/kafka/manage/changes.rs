@@ -489,7 +489,8 @@ impl Changes<'_> {
     ) {
         let state = self.cluster.observer.fresh_state_with(topic).await.ok();
         let lost = state.and_then(|state| {
-            let before = (&changed.logs[..], &self.cluster.surveyor.markers(&state, topic));
+            let markers = history::markers(self.cluster, &state, topic).unwrap_or_default();
+            let before = (&changed.logs[..], &*markers);
             lost_by(
                 state.readers(topic),
                 before,

@@ -8,7 +8,7 @@ use tidemark_core::event_history::EventHistory;
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::{counted_readers, released_by_absence};
 use tidemark_core::settings::Overrides;
-use tidemark_core::survey::ReaderLoss;
+use tidemark_core::survey::{ReaderLoss, StoppedAt};
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka_client::{BatchingClient, ClusterError};
 use tokio::sync::OwnedMutexGuard;
@@ -44,6 +44,8 @@ pub(super) struct UnsurveyedLosses {
     pub vanished: BTreeSet<(String, String)>,
     /// The topics that are gone, or are other ones.
     pub ended: Vec<String>,
+    /// Where an earlier process has left the groups that had stopped.
+    pub recalled: Vec<StoppedAt>,
 }
 
 #[derive(Debug)]
@@ -227,6 +229,9 @@ impl Cluster {
 
     /// Emits an event about certain readers or records.
     pub fn report(&self, topic: &str, record: &TopicRecord, event: TopicEvent) {
+        for loss in event.new_losses() {
+            self.metrics.new_losses.add(topic, loss);
+        }
         let emitted = self.event(event.kind, topic, record, event.message);
         if let Some(listener) = &self.listener {
             listener.emitted(&emitted, &event.facts);

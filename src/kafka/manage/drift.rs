@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::cluster::Cluster;
 use super::decide::{OutsideFacts, RepairAction, decide_repair};
-use super::{describe, describe_edited};
+use super::{describe, describe_edited, history};
 use crate::check::settings::SettingsChange;
 use crate::edits::edits;
 use crate::memory::deleted_unread::describe_losses;
@@ -80,7 +80,7 @@ pub(crate) fn has_drift(cluster: &Cluster, now: &Snapshot, topic: &Arc<str>, rec
         {
             return true;
         }
-        history.defaults = Some(settings.clone());
+        (history.defaults, history.has_been_polled) = (Some(settings.clone()), true);
         history.accept_log_starts(LogStarts::for_topic(&now.state, topic, &record.policy.readers));
         false
     })
@@ -304,6 +304,15 @@ async fn check_outside(
         message = format!("{message}. {why}");
     }
     let is_safe = action == RepairAction::Count && verdict.losses.is_none() && verdict.doubt.is_none();
+    // A default is accepted once it is reported, and an override differs from the declared one at each start.
+    let stays = !change.is_default && !matches!(altered, Ok(Some(_)));
+    if stays
+        && !cluster.settings(topic, |history| {
+            history.report_lowering(present, &record.remembered)
+        })
+    {
+        return Ok(altered?);
+    }
     cluster.metrics.count_lowering(topic, is_safe);
     cluster.emit(kind, topic, record, message);
     if change.is_default && kind == EventKind::LoweredBehindReader {
@@ -343,7 +352,7 @@ async fn outside_verdict(
     match checked {
         Ok((verdict, state)) => {
             let before = cluster.settings(topic, |history| history.log_starts.clone());
-            let markers = cluster.surveyor.markers(&state, topic);
+            let markers = history::markers(cluster, &state, topic).unwrap_or_default();
             let lost = before.overtaken(&state, topic, &record.policy.readers, &markers);
             let log_starts = LogStarts::for_topic(&state, topic, &record.policy.readers);
             cluster.settings(topic, |history| history.accept_log_starts(log_starts));

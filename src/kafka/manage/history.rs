@@ -8,6 +8,7 @@ use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::shared;
 use tidemark_core::survey::{ReaderLoss, Survey};
 use tidemark_kafka_client::ClusterClient as _;
+use tidemark_log::fs::checkpoints::format_id;
 use tokio::sync::OwnedMutexGuard;
 
 use super::cluster::{Cluster, UnsurveyedLosses};
@@ -16,8 +17,9 @@ use super::side_by_side;
 use crate::ClusterState;
 use crate::ages::TopicAgeSettings;
 use crate::event_facts::TopicEvent;
+use crate::memory::markers::{RememberedMarkers, TrailingMarkers};
 use crate::memory::purges::log_passed;
-use crate::memory::{DeletedBy, PolledTopic, TopicNews};
+use crate::memory::{DeletedBy, PolledTopic, TopicMemory, TopicNews};
 use crate::observe::agreement::confirm_missing;
 use crate::observe::snapshot::Snapshot;
 use crate::outside::defaults_to_store;
@@ -49,10 +51,12 @@ fn report_news(cluster: &Cluster, topic: &str, record: &TopicRecord, news: Topic
         let message = format!("{topic}: another client deleted the topic with all its records");
         cluster.emit(EventKind::DeletedOutside, topic, record, message);
     }
+    cluster.metrics.count_cut(topic, news.cut_offsets);
     for event in news.events {
         cluster.report(topic, record, event);
     }
     let mut unsurveyed = cluster.unsurveyed.lock();
+    unsurveyed.recalled.extend(news.recalled);
     unsurveyed.of_vanished.extend(news.of_vanished);
     unsurveyed.with_topics.extend(news.with_topic);
     unsurveyed.ended.extend(news.has_ended.then(|| topic.to_owned()));
@@ -80,14 +84,16 @@ pub async fn take_poll(cluster: &Cluster, topics: &PolledTopics, now: &Snapshot,
         let is_guarded = declared.is_guarded(topic, record);
         let has_resource = record.guarded_for().is_some() || declared.is_watched(topic);
         let stored = has_resource.then_some(&record.remembered);
-        let doubt = stored.and_then(|stored| stored.clock_doubted_until_ms);
-        let is_restored = || {
-            states.read(topic, |state| {
-                state.readers.as_ref().is_some_and(|known| known.is_restored())
-            })
-        };
-        if let Some(until_ms) = doubt.filter(|_| !is_restored()) {
-            cluster.clock_watch.lock().restore(until_ms);
+        let is_restored = states.read(topic, |state| {
+            state.readers.as_ref().is_some_and(|known| known.is_restored())
+        });
+        if let Some(stored) = stored.filter(|_| !is_restored) {
+            if let Some(until_ms) = stored.clock_doubted_until_ms {
+                cluster.clock_watch.lock().restore(until_ms);
+            }
+            for loss in &stored.new_losses {
+                cluster.metrics.new_losses.add(topic, loss.clone());
+            }
         }
         let settings = TopicAgeSettings::polled(&now.settings, topic).ok();
         let poll = PolledTopic {
@@ -140,14 +146,18 @@ pub fn to_remember(cluster: &Cluster, topic: &str, record: &TopicRecord) -> Opti
         && record.deletion.pending.is_none()
         && cluster.confirmed.is_declared(record);
     let (has_topic, now_ms) = (record.guarded_for().is_some(), cluster.now_ms());
-    let (due, polled_id, accepted) = cluster.states().update(topic, |state| {
+    let (due, polled_id, accepted, reported_lowering) = cluster.states().update(topic, |state| {
         let known = state.readers.as_mut().filter(|known| known.is_restored())?;
         let id = known.topic_id().filter(|_| is_declared).map(str::to_owned);
         let accepted = state.settings.as_ref().and_then(|known| known.defaults.clone());
         Some((
-            known.due(stored, &record.policy.readers, trims, now_ms),
+            known.due(stored, &record.policy.readers, (has_topic, trims), now_ms),
             id,
             accepted,
+            state
+                .settings
+                .as_ref()
+                .and_then(|known| known.reported_lowering(stored)),
         ))
     })?;
     let defaults = match accepted {
@@ -166,6 +176,8 @@ pub fn to_remember(cluster: &Cluster, topic: &str, record: &TopicRecord) -> Opti
         },
         clock_doubted_until_ms: doubt.filter(|_| trims || record.deletion_due_ms().is_some()),
         declared_topic_id: polled_id.or_else(|| stored.declared_topic_id.clone()),
+        reported_lowering,
+        new_losses: cluster.metrics.new_losses.of_topic(topic),
         ..due
     };
     (due != *stored).then_some(due)
@@ -180,7 +192,10 @@ fn to_record(cluster: &Cluster, topic: &str, record: &TopicRecord) -> Option<Rem
     let (states, now_ms) = (cluster.states(), cluster.now_ms());
     let known = states.part(topic, |state| state.readers.as_deref_mut());
     let mut known = known.filter(|known| known.is_retained())?;
-    let due = known.due(&record.remembered, &record.policy.readers, false, now_ms);
+    let due = Remembered {
+        new_losses: Vec::new(),
+        ..known.due(&record.remembered, &record.policy.readers, (false, false), now_ms)
+    };
     (due != record.remembered).then_some(due)
 }
 
@@ -235,6 +250,30 @@ pub(crate) fn copy_gone_groups(cluster: &Cluster, topic: &str, record: &TopicRec
     }
 }
 
+/// What is known of the markers of a topic of `state`, if it has a memory.
+pub(super) fn markers(cluster: &Cluster, state: &ClusterState, topic: &str) -> Option<Arc<TrailingMarkers>> {
+    let id = format_id(state.metadata(topic)?.id);
+    let markers = |stored: &Remembered| {
+        let states = cluster.states();
+        states.read(topic, |known| {
+            TopicMemory::markers(known.readers.as_deref(), stored, &id)
+        })
+    };
+    markers(&Remembered::default()).or_else(|| markers(&cluster.declared().get(topic).remembered))
+}
+
+/// The same of these topics.
+pub(super) fn all_markers(
+    cluster: &Cluster,
+    state: &ClusterState,
+    topics: &BTreeSet<Arc<str>>,
+) -> RememberedMarkers {
+    let known = topics
+        .iter()
+        .filter_map(|topic| Some((Arc::clone(topic), markers(cluster, state, topic)?)));
+    RememberedMarkers(known.collect())
+}
+
 /// Remembers the readers for which trim keeps old records, at their positions in `state`.
 pub fn remember_trim_blockers(
     cluster: &Cluster,
@@ -280,6 +319,7 @@ pub async fn remember_blockers(
         _ => None,
     };
     let (trims, ended_ms) = (cluster.declared().has_trim(topic, record), cluster.now_ms());
+    let has_topic = record.guarded_for().is_some();
     let due = cluster.states().update(topic, |known| {
         let known = known.readers_mut(stored)?;
         if let Some(state) = &state {
@@ -288,7 +328,15 @@ pub async fn remember_blockers(
                 ..PolledTopic::at(topic, state, policy, ended_ms)
             });
         }
-        Some(known.due(stored, policy, trims, ended_ms))
+        let due = known.due(stored, policy, (has_topic, trims), ended_ms);
+        // Only a poll restores what was seen of the logs.
+        Some(match known.is_restored() {
+            true => due,
+            false => Remembered {
+                logs: stored.logs.clone(),
+                ..due
+            },
+        })
     });
     if let Some(due) = due {
         record.remembered = due;

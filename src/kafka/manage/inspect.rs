@@ -125,6 +125,7 @@ async fn survey_topics(
         SurveyDepth::Readers
     };
     let request = SurveyRequest {
+        markers: super::history::all_markers(cluster, &now.state, &topics),
         topics: Some(topics),
         max_fetches: SurveyPage::MAX_ENTRIES,
         pace: SurveyPace::Request,

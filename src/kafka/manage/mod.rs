@@ -34,6 +34,7 @@ mod drift;
 mod errors;
 mod events;
 mod exporter;
+mod first_starts;
 mod history;
 mod inspect;
 mod mode;

@@ -15,6 +15,7 @@ use crate::observe::declared::DeclaredByTopic;
 use crate::observe::settings::ClusterSettings;
 use crate::observe::snapshot::{POLL_INTERVAL, Snapshot};
 use crate::observe::state::{ClusterState, Polled};
+use crate::observe::transactions::may_have_transactions;
 use crate::observe::verdict_counts::VerdictCounts;
 use crate::write::error::confirm_cluster;
 
@@ -187,10 +188,12 @@ impl Observer {
         if let Also::Topic(topic) = also {
             declared.entry(Arc::clone(topic)).or_default();
         }
-        let snapshot = match self.observe(declared, is_wide).await {
-            Ok(state) => Box::pin(self.with_settings(state)).await,
-            Err(error) => Err(error),
+        let polled = async {
+            let mut state = self.observe(declared, is_wide).await?;
+            state.may_have_transactions = may_have_transactions(&self.client, &state.cluster).await?;
+            self.with_settings(Arc::new(state)).await
         };
+        let snapshot = Box::pin(polled).await;
         *last = Some(TimedPoll {
             began,
             ended: Instant::now(),
@@ -204,10 +207,10 @@ impl Observer {
     async fn look_up(&self, topics: Vec<Arc<str>>) -> Vec<StateOrError> {
         let declared = |topic: &Arc<str>| (Arc::clone(topic), self.scope.declared_readers(topic));
         let declared: DeclaredByTopic = topics.iter().map(declared).collect();
-        vec![self.observe(declared, false).await; topics.len()]
+        vec![self.observe(declared, false).await.map(Arc::new); topics.len()]
     }
 
-    async fn observe(&self, declared: DeclaredByTopic, is_wide: bool) -> StateOrError {
+    async fn observe(&self, declared: DeclaredByTopic, is_wide: bool) -> Result<ClusterState, StorageError> {
         let topics: BTreeSet<Arc<str>> = declared.keys().cloned().collect();
         let polled = match is_wide {
             true => Polled::ExternalAnd(&topics),
@@ -224,6 +227,6 @@ impl Observer {
         state.groups.located_ms = now_ms;
         states.complete(&mut state, now_ms);
         state.read_declared(&self.client, &declared, now_ms).await;
-        Ok(Arc::new(state))
+        Ok(state)
     }
 }

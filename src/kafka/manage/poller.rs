@@ -50,7 +50,7 @@ impl Poller<'_> {
             drift::has_drift(self.cluster, &now, topic, record);
         }
         Box::pin(history::take_poll(self.cluster, &topics, &now, start.wall_ms)).await;
-        Box::pin(self.state.readers.lock().await.measure(&self.trim, &topics, &now)).await;
+        Box::pin(self.measure(&mut *self.state.readers.lock().await, &topics, &now)).await;
         Ok(now.state)
     }
 
@@ -95,17 +95,23 @@ impl Poller<'_> {
                 Err(error) => {
                     self.cluster.metrics.poll_failed();
                     // What is remembered takes the losses up to the log starts of this poll as reported.
-                    Box::pin(readers.measure(&self.trim, &topics, &now)).await;
+                    Box::pin(self.measure(&mut readers, &topics, &now)).await;
                     return Err(error);
                 }
             }
         }
         self.trim.report_late_trims(&now.state);
-        Box::pin(readers.measure(&self.trim, &topics, &now)).await;
+        Box::pin(self.measure(&mut readers, &topics, &now)).await;
         // Last: all that comes before works with the log starts of this poll.
         Box::pin(self.trim.trim(&topics, &now, &start)).await;
         self.trim.report(&topics, &now.state);
         Ok(now.state)
+    }
+
+    /// Reports the losses of a poll, and stores that it has.
+    async fn measure(&self, readers: &mut ReaderEvents, topics: &PolledTopics, now: &Snapshot) {
+        let unstored = readers.measure(&self.trim, topics, now).await;
+        history::store(self.cluster, &unstored).await;
     }
 
     async fn snapshot(&self) -> Result<Snapshot, StorageError> {

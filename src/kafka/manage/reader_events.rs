@@ -1,5 +1,5 @@
 //! Readers that have lost records or are about to: the metrics and events of each poll.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,13 +8,16 @@ use tidemark_core::min_age::MinAgeCut;
 use tidemark_core::retention::step_for_reader;
 use tidemark_core::survey::{
     Alerts, LossTracker, ReaderLoss, ReaderSurvey, Survey, TopicSurvey, UnknownCause, after_a_loss,
+    reset_to_earliest,
 };
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_duration_ms;
 
 use super::age_watch::AgeWatch;
+use super::cluster::Cluster;
 use super::declarations::PolledTopics;
+use super::first_starts::FirstStarts;
 use super::history;
 use super::trimming::TrimController;
 use crate::event_facts::{EventFacts, TopicEvent};
@@ -69,6 +72,7 @@ pub(super) struct ReaderEvents {
     /// The headroom below which a reader is reported, if not [`DEFAULT_HEADROOM_ALERT`].
     pub headroom_alert: Option<Duration>,
     losses: LossTracker,
+    first_starts: FirstStarts,
     /// The readers that were reported as close to a loss, until they no longer are.
     close: Alerts<Warning>,
     /// The topics whose limits were reported to cut into `minAge`, until they do not.
@@ -77,18 +81,26 @@ pub(super) struct ReaderEvents {
 
 impl ReaderEvents {
     /// Updates the figures of the readers that count, and reports their losses, a low headroom, and those that are gone.
-    pub async fn measure(&mut self, trim: &TrimController<'_>, topics: &PolledTopics, now: &Snapshot) {
+    /// Returns the topics of which there is more to store.
+    pub async fn measure(
+        &mut self,
+        trim: &TrimController<'_>,
+        topics: &PolledTopics,
+        now: &Snapshot,
+    ) -> PolledTopics {
         let cluster = trim.cluster;
         let (client, states) = (cluster.client(), cluster.states());
         let unsurveyed = history::take_unsurveyed(cluster);
         if !cluster.is_measured {
-            return;
+            return PolledTopics::new();
         }
         let guarded = topics
             .iter()
             .filter(|(topic, record)| cluster.declared().is_guarded(topic, record));
+        let guarded = guarded.map(|(topic, _)| Arc::clone(topic)).collect();
         let request = SurveyRequest {
-            topics: Some(guarded.map(|(topic, _)| Arc::clone(topic)).collect()),
+            markers: history::all_markers(cluster, &now.state, &guarded),
+            topics: Some(guarded),
             max_fetches: MAX_FETCHES,
             pace: SurveyPace::Poll,
             ..SurveyRequest::new(SurveyDepth::Topics, cluster.now_ms())
@@ -100,17 +112,24 @@ impl ReaderEvents {
                 .unwrap_or_default()
         };
         let mut survey = cluster.surveyor.survey(client, now, &request, policy).await;
+        // It shares the markers, which would be copied to be changed.
+        drop(request);
         for topic in &unsurveyed.ended {
             self.losses.forget(topic);
+            self.first_starts.forget(topic);
+        }
+        for stopped in unsurveyed.recalled {
+            self.losses.recall(stopped);
         }
         let after_losses = after_losses(&survey, &self.losses);
         let cuts = self.new_cuts(&AgeWatch(cluster), &mut survey);
         // A stale position would hide a loss for good, or invent one.
-        let mut purges = Vec::new();
+        let (mut purges, mut unstored) = (Vec::new(), BTreeSet::new());
         if !now.state.groups.is_unconfirmed() {
             for topic in &survey.topics {
-                if let Some(mut known) = states.part(&topic.name, |state| state.readers.as_deref_mut()) {
-                    known.note_survey(topic, &survey);
+                let known = states.part(&topic.name, |state| state.readers.as_deref_mut());
+                if known.is_some_and(|mut known| known.note_survey(topic, &survey)) {
+                    unstored.insert(topic.name.clone());
                 }
             }
             let deleted = self.losses.observe(&survey);
@@ -132,6 +151,8 @@ impl ReaderEvents {
             .newly_found(close, |warning| warning.may_be_hidden(&survey));
         trim.complete(&mut survey, &now.state, topics);
         add_remembered(&mut survey.losses, unsurveyed.of_vanished);
+        survey.losses = self.unreported(cluster, &survey, !now.state.groups.is_unconfirmed());
+        unstored.extend(survey.losses.iter().map(|loss| loss.topic.clone()));
         let losses = survey.losses.clone();
         survey.losses.extend(unsurveyed.with_topics);
         cluster.metrics.surveyed(survey, &unsurveyed.vanished);
@@ -154,6 +175,43 @@ impl ReaderEvents {
             let reader = EventFacts::Readers(vec![warning.reader]);
             emit(&warning.topic, EventKind::HeadroomLow, message, reader);
         }
+        let unstored = unstored
+            .iter()
+            .filter_map(|topic| topics.get_key_value(topic.as_str()));
+        unstored
+            .map(|(topic, record)| (Arc::clone(topic), Arc::clone(record)))
+            .collect()
+    }
+
+    /// The losses of a survey that no process has reported.
+    fn unreported(&mut self, cluster: &Cluster, survey: &Survey, is_confirmed: bool) -> Vec<ReaderLoss> {
+        let memory = |topic: &str| cluster.states().part(topic, |state| state.readers.as_deref_mut());
+        // The exporter stores nothing, so it cannot know what an earlier one has reported.
+        if cluster.declared().is_wide() && is_confirmed {
+            self.first_starts.follow(survey);
+        }
+        let mut losses = Vec::new();
+        for loss in survey
+            .losses
+            .iter()
+            .filter_map(|loss| self.first_starts.since_start(loss))
+        {
+            let is_compacted = survey.topic(&loss.topic).is_some_and(|topic| topic.compacted);
+            match memory(&loss.topic) {
+                Some(mut known) => losses.extend(known.unreported(&loss, is_compacted)),
+                None => losses.push(loss),
+            }
+        }
+        for topic in survey
+            .topics
+            .iter()
+            .filter(|_| is_confirmed && survey.incomplete.is_empty())
+        {
+            if let Some(mut known) = memory(&topic.name) {
+                known.forget_passed_losses(topic);
+            }
+        }
+        losses
     }
 
     /// Gives the topics with `minAge` the ages of their logs, and returns those whose limits have begun to cut into it.
@@ -269,10 +327,18 @@ fn close_to_a_loss(survey: &Survey, alert_ms: i64) -> BTreeMap<Warning, String> 
             };
             let (kind, name) = (reader.kind.noun(), text::name(&reader.name));
             let (step, raise) = (step_for_reader(reader.is_gone()), limits.raise_advice_for(reader));
-            let message = format!(
-                "{kind} {name} may lose records of topic {} {when}; {step}, or raise {raise}",
-                topic.name
-            );
+            let message = match &reader.out_of_range()[..] {
+                [] => format!(
+                    "{kind} {name} may lose records of topic {} {when}; {step}, or raise {raise}",
+                    topic.name
+                ),
+                partitions => format!(
+                    "{kind} {name} has stopped at a transaction's marker that is deleted, so with auto.offset.reset=latest \
+                     it skips the unread records of topic {}; {}",
+                    topic.name,
+                    reset_to_earliest(&topic.name, &reader.name, partitions)
+                ),
+            };
             close.insert(Warning::new(topic, reader, Danger::Loss), message);
         }
     }

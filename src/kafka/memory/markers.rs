@@ -6,136 +6,357 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use tidemark_core::contract::ReaderKind;
+use tidemark_core::seen_logs::{OffsetContent, SeenLogs, SeenOffsets};
+use tidemark_core::sorted_map::SortedMap;
 use tidemark_core::survey::{Survey, TopicSurvey};
 use uuid::Uuid;
 
 use crate::ClusterState;
 
-/// What a process has seen of the logs of one topic, by partition.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct TrailingMarkers(BTreeMap<i32, LogMarkers>);
+/// The most markers that commonly end a log. Kafka Streams leaves two.
+const MAX_LAST_MARKERS: i64 = 2;
+/// The most records and runs that are kept of one log: the earliest ones, and the last.
+const MAX_KEPT: usize = 8;
 
-#[derive(Debug, Clone, Default)]
+/// What a process has seen of the logs of one topic, by partition.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct TrailingMarkers {
+    logs: SortedMap<i32, LogMarkers>,
+    /// Whether the cluster is known never to have had a transaction.
+    has_only_records: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct LogMarkers {
-    /// The highest high watermark. The survey for a request may bring an earlier one than the last poll.
-    seen_end: Option<i64>,
-    /// The offsets before which a reader has had no lag, from each start to its end.
-    runs: BTreeMap<i64, i64>,
-    /// The last offset of a log that was found empty, if it was deleted unseen. It may have been a marker.
-    unseen: Option<i64>,
+    /// The last log start and high watermark.
+    offsets: Range<i64>,
+    /// The high watermark at the last survey, and whether the survey before had it too.
+    surveyed_end: i64,
+    is_quiet: bool,
+    /// The offsets at which readers have had an unread record, sorted.
+    records: Vec<i64>,
+    /// The offsets before which a reader has had no lag, sorted.
+    markers: Vec<Range<i64>>,
+    /// The last offsets of a log that was found empty, if they were deleted unseen. They may have been markers.
+    unseen: Range<i64>,
+    /// Whether a reader stands among those.
+    is_unseen_needed: bool,
+}
+
+/// What is known of deleted offsets that were not all markers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DeletedOffsets {
+    /// Each was a record, unless compaction had removed it.
+    Records,
+    /// Some may have been markers or aborted records.
+    SomeRecords,
+    /// All may have been.
+    PossibleRecords,
 }
 
 impl LogMarkers {
+    /// The first offset from `offset` on that was not seen to be a marker.
+    fn skip_seen(&self, offset: i64) -> i64 {
+        let run = self.markers.iter().find(|run| run.contains(&offset));
+        run.map_or(offset, |run| run.end)
+    }
+
     /// The first offset from `offset` on that has to be taken for a record.
     fn skip(&self, offset: i64) -> i64 {
-        let from = offset.saturating_add(i64::from(self.unseen == Some(offset)));
-        let runs = self.runs.range(..=from);
-        runs.map(|(_, end)| *end).fold(from, i64::max)
+        match self.skip_seen(offset) {
+            next if self.unseen.contains(&next) => self.skip_seen(self.unseen.end),
+            next => next,
+        }
+    }
+
+    /// After a cut, other records get the offsets from `end` on.
+    fn cut(&mut self, end: i64) {
+        self.records.retain(|offset| *offset < end);
+        self.markers.retain(|run| run.end <= end);
+        if self.unseen.end > end {
+            self.unseen = 0..0;
+        }
+    }
+
+    /// The log was found empty at `end`.
+    fn note_emptied(&mut self, end: i64) {
+        // A marker follows a record, so the first new offset is none.
+        let first_new = Some(self.offsets.end).filter(|first| *first < end);
+        let last_record = self.records.last().copied().max(first_new);
+        let start = last_record
+            .map_or(0, |offset| offset + 1)
+            .max(end - MAX_LAST_MARKERS);
+        if self.skip_seen(start) < end {
+            // Only aborted records can have followed those that a reader still stands among.
+            let is_continued = self.is_unseen_needed && self.skip(self.unseen.start) >= start;
+            self.unseen = if is_continued { self.unseen.start } else { start }..end;
+        }
+    }
+
+    /// Takes in the position of each reader, with its lag.
+    fn follow_readers(&mut self, readers: &[(i64, Option<i64>)], has_all_readers: bool) {
+        let Range { start, end } = self.offsets;
+        self.is_quiet = std::mem::replace(&mut self.surveyed_end, end) == end;
+        if has_all_readers {
+            let slowest = readers.iter().map(|(next, _)| *next).min().unwrap_or(i64::MAX);
+            self.records.retain(|offset| (slowest..start).contains(offset));
+            let ahead = Vec::from_iter(readers.iter().map(|(next, _)| *next..self.skip(start.max(*next))));
+            self.markers.retain(|run| {
+                ahead
+                    .iter()
+                    .any(|ahead| ahead.start < run.end && run.start < ahead.end)
+            });
+        }
+        let is_needed = readers
+            .iter()
+            .any(|(next, _)| self.unseen.contains(&self.skip_seen(*next)));
+        self.is_unseen_needed = is_needed || (self.is_unseen_needed && !has_all_readers);
+        let at_end = readers.iter().filter(|(_, lag)| *lag == Some(0));
+        if let Some(first) = at_end
+            .map(|(next, _)| start.max(*next))
+            .min()
+            .filter(|first| *first < end)
+        {
+            self.add_markers(first..end);
+        }
+        for (next, _) in readers.iter().filter(|(_, lag)| *lag > Some(0)) {
+            self.records.push(self.skip(start.max(*next)));
+        }
+        self.records.sort_unstable();
+        self.records.dedup();
+        keep_few(&mut self.records);
+    }
+
+    fn add_markers(&mut self, run: Range<i64>) {
+        // An open transaction has been aborted.
+        self.records.retain(|offset| !run.contains(offset));
+        self.markers.push(run);
+        self.markers.sort_by_key(|run| run.start);
+        self.markers.dedup_by(|later, earlier| {
+            let is_joined = later.start <= earlier.end;
+            if is_joined {
+                earlier.end = earlier.end.max(later.end);
+            }
+            is_joined
+        });
+        keep_few(&mut self.markers);
+    }
+
+    fn deleted(&self, offsets: &Range<i64>) -> DeletedOffsets {
+        let count = offsets.end.saturating_sub(offsets.start);
+        match self.records.iter().any(|offset| offsets.contains(offset)) {
+            true if count == 1 => DeletedOffsets::Records,
+            false if count <= MAX_LAST_MARKERS || offsets.end >= self.offsets.end => {
+                DeletedOffsets::PossibleRecords
+            }
+            _ => DeletedOffsets::SomeRecords,
+        }
     }
 }
 
+fn keep_few<T>(sorted: &mut Vec<T>) {
+    if sorted.len() > MAX_KEPT {
+        sorted.drain(MAX_KEPT - 1..sorted.len() - 1);
+    }
+    sorted.shrink_to_fit();
+}
+
 impl TrailingMarkers {
-    /// Takes in the offsets of a log from its start to its high watermark.
-    pub(crate) fn follow_log(&mut self, partition: i32, log: Range<i64>) {
-        let (known, last) = (self.0.entry(partition).or_default(), log.start - 1);
-        // After a cut, records may get these offsets.
-        known.runs.retain(|_, end| *end <= log.end);
-        known.unseen.take_if(|unseen| *unseen >= log.start);
-        // A marker follows a record, so one that is new is at least the second new offset.
-        if log.is_empty() && known.seen_end.is_none_or(|end| end < last) {
-            known.unseen = Some(last);
+    pub(crate) fn restored(stored: &SeenLogs) -> Self {
+        let mut known = Self::default();
+        for (partition, end) in (0..).zip(&stored.ends) {
+            known.logs.entry(partition).or_default().offsets.end = *end;
         }
-        known.seen_end = known.seen_end.max(Some(log.end));
+        for seen in stored
+            .offsets
+            .iter()
+            .filter(|seen| (0..seen.end).contains(&seen.start))
+        {
+            let log = known.logs.entry(seen.partition).or_default();
+            log.offsets.end = log.offsets.end.max(seen.end);
+            match seen.content {
+                OffsetContent::Record => log.records.push(seen.start),
+                OffsetContent::Markers => log.add_markers(seen.range()),
+                OffsetContent::Unknown => (log.unseen, log.is_unseen_needed) = (seen.range(), true),
+            }
+        }
+        known
+            .logs
+            .values_mut()
+            .for_each(|log| log.records.sort_unstable());
+        known
     }
 
-    /// Takes in a topic whose lags are known. A run is kept until no reader stands in it, which only a survey that
-    /// `has_all_readers` shows.
-    pub fn follow(&mut self, topic: &TopicSurvey, has_all_readers: bool) {
-        let mut positions: BTreeMap<i32, Vec<(i64, bool)>> = BTreeMap::new();
+    /// Takes in the logs of a topic. Returns the offsets that each has lost from its end.
+    pub(crate) fn follow_logs(
+        &mut self,
+        logs: impl Iterator<Item = (i32, Range<i64>)>,
+        may_have_transactions: bool,
+    ) -> BTreeMap<i32, Range<i64>> {
+        let mut lost = BTreeMap::new();
+        self.has_only_records = !may_have_transactions;
+        for (partition, log) in logs {
+            let known = self.logs.entry(partition).or_default();
+            if log.end < known.offsets.end {
+                lost.insert(partition, log.end..known.offsets.end);
+                known.cut(log.end);
+            }
+            if may_have_transactions && log.is_empty() && log.start > known.offsets.start {
+                known.note_emptied(log.end);
+            }
+            known.offsets = log;
+        }
+        lost
+    }
+
+    /// Takes in a topic whose lags are known, after its logs. What a reader stands before is kept until none does, which
+    /// only a survey that `has_all_readers` shows.
+    pub(crate) fn follow_readers(&mut self, topic: &TopicSurvey, has_all_readers: bool) {
+        if self.has_only_records {
+            return;
+        }
+        let mut positions: BTreeMap<i32, Vec<(i64, Option<i64>)>> = BTreeMap::new();
         for reader in &topic.readers {
             for one in &reader.positions {
                 // A share group has no lag where it has acknowledged the records.
-                let is_at_end = one.lag == Some(0) && reader.kind != ReaderKind::Share;
+                let lag = one.lag.filter(|lag| *lag > 0 || reader.kind != ReaderKind::Share);
                 let on_log = positions.entry(one.partition).or_default();
-                on_log.extend(one.position.map(|next| (next, is_at_end)));
+                on_log.extend(one.position.map(|next| (next, lag)));
             }
         }
-        for partition in &topic.partitions {
-            let Ok(log) = &partition.offsets else { continue };
-            self.follow_log(partition.partition, log.log_start..log.high_watermark);
-            let known = self.0.entry(partition.partition).or_default();
-            let positions = positions.remove(&partition.partition).unwrap_or_default();
-            let first_left = |next: i64| next.max(log.log_start);
-            known.runs.retain(|start, end| {
-                let mut nexts = positions.iter().map(|(next, _)| first_left(*next));
-                !has_all_readers || nexts.any(|next| (*start..=*end).contains(&next))
-            });
-            for (next, _) in positions.into_iter().filter(|(_, is_at_end)| *is_at_end) {
-                let first = first_left(next);
-                if first < log.high_watermark {
-                    // Aborted records may follow a run that is deleted.
-                    let joined = known.runs.range(..first).find(|(_, end)| **end >= first);
-                    let start = joined.map_or(first, |(start, _)| *start);
-                    known.runs.insert(start, log.high_watermark);
-                }
+        for partition in topic.partitions.iter().filter(|log| log.offsets.is_ok()) {
+            if let Some(known) = self.logs.get_mut(&partition.partition) {
+                let readers = positions.remove(&partition.partition).unwrap_or_default();
+                known.follow_readers(&readers, has_all_readers);
             }
         }
+    }
+
+    /// The first offset of a partition from `offset` on that has to be taken for a record.
+    pub(crate) fn next_record(&self, partition: i32, offset: i64) -> i64 {
+        self.logs
+            .get(&partition)
+            .map_or(offset, |known| known.skip(offset))
     }
 
     /// Whether these offsets of a partition have to be taken for records.
     pub(crate) fn leave_records_in(&self, partition: i32, offsets: &Range<i64>) -> bool {
-        let known = self.0.get(&partition);
-        known.map_or(offsets.start, |known| known.skip(offsets.start)) < offsets.end
+        self.next_record(partition, offsets.start) < offsets.end
     }
 
-    /// Takes the loss off each position that has lost no record, and adds where its next record may be.
-    fn correct(&self, topic: &mut TopicSurvey) {
-        for one in topic.readers.iter_mut().flat_map(|reader| &mut reader.positions) {
-            let Some((known, next)) = self.0.get(&one.partition).zip(one.position) else {
-                continue;
-            };
-            let first_left = next.saturating_add(one.lost);
-            if one.lost > 0 && known.skip(next) >= first_left {
-                (one.lost, one.may_have_lost_one) = (0, known.unseen == Some(next));
+    /// What these offsets held, which begin with no known marker.
+    pub(crate) fn deleted(&self, partition: i32, offsets: &Range<i64>) -> DeletedOffsets {
+        match self.logs.get(&partition) {
+            _ if self.has_only_records => DeletedOffsets::Records,
+            Some(known) => known.deleted(offsets),
+            None => DeletedOffsets::SomeRecords,
+        }
+    }
+
+    /// By partition, the last end that is known, or 0.
+    pub(crate) fn ends(&self) -> impl Iterator<Item = i64> {
+        let partitions = 0..=self.logs.keys().next_back().copied().unwrap_or(-1);
+        partitions.map(|partition| self.logs.get(&partition).map_or(0, |known| known.offsets.end))
+    }
+
+    /// What is known of the offsets that `are_deleted`, or else of the remaining ones of quiet logs.
+    pub(crate) fn seen_offsets(&self, are_deleted: bool) -> impl Iterator<Item = SeenOffsets> {
+        self.logs.iter().flat_map(move |(partition, known)| {
+            let records = known
+                .records
+                .iter()
+                .map(|offset| (*offset..offset + 1, OffsetContent::Record));
+            let markers = known
+                .markers
+                .iter()
+                .map(|run| (run.clone(), OffsetContent::Markers));
+            let unseen = known
+                .is_unseen_needed
+                .then(|| (known.unseen.clone(), OffsetContent::Unknown));
+            let all = records.chain(markers).chain(unseen);
+            all.filter(move |(offsets, _)| match offsets.start < known.offsets.start {
+                true => are_deleted,
+                false => !are_deleted && known.is_quiet,
+            })
+            .map(move |(Range { start, end }, content)| SeenOffsets {
+                partition: *partition,
+                start,
+                end,
+                content,
+            })
+        })
+    }
+
+    /// Takes in a surveyed topic, and corrects what its readers have lost and read next.
+    fn correct(&mut self, topic: &mut TopicSurvey, may_have_transactions: bool, has_all_readers: bool) {
+        let logs = topic.partitions.iter().filter_map(|log| {
+            let offsets = log.offsets.as_ref().ok()?;
+            Some((log.partition, offsets.log_start..offsets.high_watermark))
+        });
+        self.follow_logs(logs, may_have_transactions);
+        self.follow_readers(topic, has_all_readers);
+        for reader in &mut topic.readers {
+            for one in &mut reader.positions {
+                let Some((known, next)) = self.logs.get(&one.partition).zip(one.position) else {
+                    continue;
+                };
+                let first_left = next.saturating_add(one.lost);
+                one.next_record = Some(known.skip(first_left));
+                if one.lost == 0 {
+                    continue;
+                }
+                let lost = known.skip(next).min(first_left)..first_left;
+                one.lost = lost.end - lost.start;
+                if one.lost > 0 {
+                    one.is_loss_bound = self.deleted(one.partition, &lost) != DeletedOffsets::Records;
+                    continue;
+                }
+                one.set_unseen_offsets((known.unseen.end.min(first_left) - known.skip_seen(next)).max(0));
+                one.is_out_of_range = reader.kind == ReaderKind::Group
+                    && !one.is_gone
+                    && one.unread > 0
+                    && reader.activity.has_stopped(|| one.behind_ms.or(Some(0)));
             }
-            one.next_record = Some(known.skip(first_left));
         }
     }
 }
 
-/// The markers of the surveyed topics, by name and id.
+/// The markers of the topics that have a memory of their own, by name.
+#[derive(Debug, Clone, Default)]
+pub struct RememberedMarkers(pub(crate) BTreeMap<Arc<str>, Arc<TrailingMarkers>>);
+
+/// The markers of the surveyed topics that have no memory of their own, by name and id.
 #[derive(Debug, Default)]
 pub(crate) struct MarkersByTopic(BTreeMap<(Arc<str>, Uuid), TrailingMarkers>);
 
 impl MarkersByTopic {
-    /// Takes in a survey of `state`, and corrects its losses.
-    pub(crate) fn correct(&mut self, state: &ClusterState, survey: &mut Survey) {
+    /// Takes in a survey of `state`, and corrects its losses. `remembered` has the markers of the other topics.
+    pub(crate) fn correct(
+        &mut self,
+        state: &ClusterState,
+        survey: &mut Survey,
+        RememberedMarkers(remembered): &RememberedMarkers,
+    ) {
         // A broker that lags may have an earlier topic of a name, or none yet.
         if !state.groups.is_unconfirmed() {
             self.0.retain(|(topic, id), _| {
-                !state.lacks(topic) && state.metadata(topic).is_none_or(|found| found.id == *id)
+                let is_same =
+                    !state.lacks(topic) && state.metadata(topic).is_none_or(|found| found.id == *id);
+                is_same && !remembered.contains_key(topic)
             });
         }
         let has_all_readers = survey.incomplete.is_empty();
         for topic in &mut survey.topics {
-            if let Some(key) = key_of(state, &topic.name) {
-                let markers = self.0.entry(key).or_default();
-                markers.follow(topic, has_all_readers);
-                markers.correct(topic);
-            }
+            let Some((name, Ok(metadata))) = state.topics.get_key_value(topic.name.as_str()) else {
+                continue;
+            };
+            let markers = match remembered.get(name) {
+                Some(known) => &mut TrailingMarkers::clone(known),
+                None => self.0.entry((Arc::clone(name), metadata.id)).or_default(),
+            };
+            markers.correct(topic, state.may_have_transactions, has_all_readers);
         }
     }
-
-    /// Nothing is known of a topic that was not surveyed.
-    pub fn of_topic(&self, state: &ClusterState, topic: &str) -> TrailingMarkers {
-        let known = key_of(state, topic).and_then(|key| self.0.get(&key));
-        known.map_or_else(TrailingMarkers::default, Clone::clone)
-    }
-}
-
-fn key_of(state: &ClusterState, topic: &str) -> Option<(Arc<str>, Uuid)> {
-    let (name, metadata) = state.topics.get_key_value(topic)?;
-    Some((Arc::clone(name), metadata.as_ref().ok()?.id))
 }
 
 #[cfg(test)]

@@ -102,14 +102,8 @@ pub(super) fn losses(
     {
         losses.extend(mirror.positions.iter().filter_map(|position| {
             let offsets = position.next?..log(position.partition)?.start;
-            (!offsets.is_empty()).then(|| ReaderLoss {
-                topic: topic.to_owned(),
-                partition: position.partition,
-                kind: mirror.kind,
-                reader: mirror.name.clone(),
-                offsets,
-                certain: false,
-            })
+            let reader = (mirror.kind, mirror.name.as_str());
+            (!offsets.is_empty()).then(|| ReaderLoss::possible(topic, position.partition, reader, offsets))
         }));
     }
     losses

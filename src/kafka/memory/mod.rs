@@ -2,11 +2,13 @@
 //! deleted, and when records arrived. Pure: a [`TopicMemory`] takes a poll in, and returns what is to be reported.
 pub(crate) mod cached;
 pub(crate) mod deleted_unread;
+mod logs;
 mod losses;
 pub(crate) mod markers;
 pub(crate) mod mirrors;
 pub(crate) mod positions;
 pub(crate) mod purges;
+mod reported;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -18,14 +20,15 @@ use tidemark_core::positions::{
     released_with_positions,
 };
 use tidemark_core::remembered::{LogEnds, Remembered};
-use tidemark_core::retention::{LastPosition, Reader, VanishedGroup};
-use tidemark_core::survey::{ReaderLoss, Survey, TopicSurvey};
+use tidemark_core::retention::{LastPosition, Reader, Reading, VanishedGroup};
+use tidemark_core::survey::{ReaderLoss, StoppedAt, Survey, TopicSurvey};
 use tidemark_core::units::{DAY_MS, MINUTE_MS};
 use tidemark_kafka_client::TopicMetadata;
 use tidemark_log::fs::checkpoints::format_id;
 
 use self::cached::CachedReaders;
-use self::losses::{describe_unread, loss, lost_with_topic};
+use self::logs::LogsMemory;
+use self::losses::{describe_unread, loss, lost_log_ends, lost_with_topic};
 use self::markers::TrailingMarkers;
 use self::mirrors::GoneMirrors;
 use self::positions::{LastPositions, PolledPositions};
@@ -86,7 +89,7 @@ pub struct TopicMemory {
     /// The number of partitions at the last poll that had every log.
     partitions: usize,
     arrivals: Arrivals,
-    markers: TrailingMarkers,
+    logs: LogsMemory,
     pub(crate) purges: Option<Box<TopicPurges>>,
     restored: Restored,
     /// The hash of what was last seen to be stored, and since when, ms.
@@ -167,6 +170,10 @@ pub struct TopicNews {
     pub of_vanished: Vec<ReaderLoss>,
     /// What went with the topic. It is among the events.
     pub with_topic: Vec<ReaderLoss>,
+    /// Where an earlier process has left the groups that had stopped.
+    pub recalled: Vec<StoppedAt>,
+    /// The offsets that logs have lost from their ends. They are among the events.
+    pub cut_offsets: u64,
     /// Whether the topic is gone, or is another one.
     pub has_ended: bool,
     /// Whether a topic that was known is gone, and was not deleted here.
@@ -253,15 +260,23 @@ impl TopicMemory {
             if !self.includes(stored) {
                 self.restore(stored, poll.policy);
             }
+            self.restore_logs(poll, stored, &mut news);
             self.restored = Restored::Resource;
         }
         let is_deleted = state.topics.contains_key(topic) && state.lacks(topic);
         if is_confirmed && (is_deleted || id.as_ref().is_some_and(|id| *id != self.topic_id)) {
             news.is_deleted_outside = !self.topic_id.is_empty();
+            news.recalled.clear();
             self.end(topic, poll.policy, DeletedBy::Others, &mut news);
             self.topic_id = id.clone().unwrap_or_default();
         }
         self.offsets_retention_ms = poll.offsets_retention_ms.or(self.offsets_retention_ms);
+        if is_confirmed && id.is_some() {
+            let lost = self.logs.follow_poll(state, topic);
+            news.cut_offsets = lost.values().map(|one| one.end.abs_diff(one.start)).sum();
+            news.events
+                .extend((!lost.is_empty()).then(|| lost_log_ends(topic, lost)));
+        }
         // A group that may be hidden has not vanished.
         if !state.groups.may_hide_groups() && id.is_some() {
             self.observe_readers(poll, &mut news);
@@ -270,6 +285,47 @@ impl TopicMemory {
             Arc::make_mut(&mut self.positions).widen(poll.positions(&readers, &logs));
         }
         news
+    }
+
+    /// Takes in what an earlier process has seen of the logs, unless this one has followed them itself.
+    fn restore_logs(&mut self, poll: PolledTopic<'_>, stored: &Remembered, news: &mut TopicNews) {
+        if let Some(seen) = stored.logs.as_ref().filter(|_| self.logs.is_blank()) {
+            if self.topic_id.is_empty() {
+                self.topic_id.clone_from(&seen.topic_id);
+            }
+            if self.topic_id == seen.topic_id {
+                self.logs = LogsMemory::restored(seen);
+            }
+        }
+        // Releases that store no logs have stored moving groups as stopped for up to an hour.
+        if self.is_retained() || stored.logs.is_none() || stored.topic_id.as_ref() != Some(&self.topic_id) {
+            return;
+        }
+        news.recalled.extend(stored.stopped_positions().map(|one| {
+            let position = Reading::named(ReaderKind::Group, &one.group, poll.policy).next_offset(one.offset);
+            StoppedAt {
+                topic: poll.topic.to_string(),
+                group: one.group.clone(),
+                partition: one.partition,
+                position,
+                unread: self.logs.markers.next_record(one.partition, position)..one.end,
+            }
+        }));
+    }
+
+    /// What is known of the markers of the topic with this id. Before the first poll, what is `stored` counts.
+    pub(crate) fn markers(
+        known: Option<&Self>,
+        stored: &Remembered,
+        id: &str,
+    ) -> Option<Arc<TrailingMarkers>> {
+        match known.filter(|known| !known.logs.is_blank()) {
+            Some(known) => (known.topic_id == id).then(|| Arc::clone(&known.logs.markers)),
+            None => {
+                let seen = stored.logs.as_ref().filter(|seen| seen.topic_id == id);
+                seen.map(|seen| Arc::new(TrailingMarkers::restored(seen)))
+            }
+        }
     }
 
     /// Takes in a poll of a topic that waits for its next resource. Nothing guards it, so no deletion is reported.
@@ -292,10 +348,6 @@ impl TopicMemory {
         } = poll;
         let (readers, logs) = (poll.readers(), state.logs_of(topic));
         let polled = poll.positions(&readers, &logs);
-        for (partition, log) in &logs {
-            self.markers
-                .follow_log(*partition, log.log_start..log.high_watermark);
-        }
         if polled.has_all_since_ms.is_some() {
             self.partitions = logs.len();
             let ends = LogEnds {
@@ -326,13 +378,13 @@ impl TopicMemory {
             .follow_log_starts(&mut self.uncommitted, log, poll.ended_ms);
         self.follow_skipped(polled, news);
         let positions = Arc::make_mut(&mut self.positions);
-        positions.skip_deleted_markers(polled, &self.markers);
+        positions.skip_deleted_markers(polled, &self.logs.markers);
         let found = positions.observe(polled);
         positions.follow_uncommitted(self.uncommitted.groups(), polled);
         for ((group, cause), positions) in &found.vanished {
             let has_unread = |last: &LastPosition| {
                 let unread = log(last.partition).map(|log| log.end - last.unread..log.end);
-                unread.is_none_or(|unread| self.markers.leave_records_in(last.partition, &unread))
+                unread.is_none_or(|unread| self.logs.markers.leave_records_in(last.partition, &unread))
             };
             if !positions.iter().any(has_unread) {
                 Arc::make_mut(&mut self.positions).forget_released(group, positions);
@@ -367,7 +419,7 @@ impl TopicMemory {
         news.of_vanished = found
             .lost
             .into_iter()
-            .filter(|((_, partition), lost)| self.markers.leave_records_in(*partition, &lost.offsets))
+            .filter(|((_, partition), lost)| self.logs.markers.leave_records_in(*partition, &lost.offsets))
             .map(|(key, lost)| loss(topic, key, lost))
             .chain(of_mirrors)
             .collect();
@@ -377,7 +429,8 @@ impl TopicMemory {
     fn follow_skipped(&mut self, poll: PolledPositions<'_>, news: &mut TopicNews) {
         let [kept, mut new] = self.positions.skipped_in(&self.skipped, poll);
         new.retain(|one| {
-            self.markers
+            self.logs
+                .markers
                 .leave_records_in(one.partition, &(one.next..self.positions.last_end(one.partition)))
         });
         for group in BTreeSet::from_iter(new.iter().map(|one| &one.group)) {
@@ -482,7 +535,7 @@ impl TopicMemory {
             Arc::make_mut(&mut former.positions).keep_gone();
         }
         let mut unread = former.positions.unread(policy);
-        unread.retain(|((_, partition), offsets)| former.markers.leave_records_in(*partition, offsets));
+        unread.retain(|((_, partition), offsets)| former.logs.markers.leave_records_in(*partition, offsets));
         for (key, offsets) in unread {
             let lost = LostOffsets {
                 offsets,
@@ -507,14 +560,27 @@ impl TopicMemory {
         news.has_ended = true;
     }
 
+    /// The parts of a loss that are to be reported.
+    pub(crate) fn unreported(&mut self, loss: &ReaderLoss, is_compacted: bool) -> Vec<ReaderLoss> {
+        self.logs.unreported(loss, is_compacted)
+    }
+
+    /// Forgets the reported losses that readers have moved past, by a survey that hides none.
+    pub(crate) fn forget_passed_losses(&mut self, topic: &TopicSurvey) {
+        let is_remembered =
+            |kind, name: &str| self.positions.contains(name) || self.uncommitted.contains(kind, name);
+        self.logs.forget_passed(topic, is_remembered);
+    }
+
     /// Takes from a survey what no poll shows: the markers at the log ends, and when retention reaches gone readers.
-    pub(crate) fn note_survey(&mut self, topic: &TopicSurvey, survey: &Survey) {
-        self.markers.follow(topic, survey.incomplete.is_empty());
+    /// Returns whether there is more to store.
+    pub(crate) fn note_survey(&mut self, topic: &TopicSurvey, survey: &Survey) -> bool {
         self.mirrors.note_headrooms(topic, survey.at_ms);
         // The positions are shared with the checks, so a change copies them.
         if self.gone().next().is_some() {
             Arc::make_mut(&mut self.positions).note_headrooms(topic, survey.at_ms);
         }
+        self.logs.follow_survey(topic, survey)
     }
 
     /// The groups of which a commit is gone.
@@ -562,12 +628,40 @@ impl TopicMemory {
         stored
     }
 
-    /// What is to be stored: what is `stored` already while that is recent enough, and keeps no fewer records.
+    /// What is to be stored: what is `stored` already while that is recent enough. The ends of logs cause a write only
+    /// for a topic that `has_topic`, because each write of a KafkaTopic wakes Strimzi and GitOps tools.
     pub fn due(
         &mut self,
         stored: &Remembered,
         policy: &ReadersPolicy,
-        trims: bool,
+        (has_topic, trims): (bool, bool),
+        now_ms: i64,
+    ) -> Remembered {
+        let logs = self.logs.to_store(&self.topic_id);
+        let stored_logs = stored.logs.as_deref();
+        let has_reported = stored_logs
+            .map(|seen| &seen.reported)
+            .filter(|all| !all.is_empty())
+            != logs
+                .as_ref()
+                .map(|seen| &seen.reported)
+                .filter(|all| !all.is_empty());
+        let mut due = self.positions_due(stored, policy, (trims, has_reported), now_ms);
+        let logs = logs.filter(|seen| {
+            has_topic || due.has_positions() || !seen.offsets.is_empty() || !seen.reported.is_empty()
+        });
+        if due != *stored || !logs::is_recent(stored_logs, logs.as_ref()) {
+            due.logs = logs.map(Box::new);
+        }
+        due
+    }
+
+    /// The positions that are `stored` last while they keep no fewer records, and show no loss that is forgotten.
+    fn positions_due(
+        &mut self,
+        stored: &Remembered,
+        policy: &ReadersPolicy,
+        (trims, has_reported): (bool, bool),
         now_ms: i64,
     ) -> Remembered {
         let positions = self
@@ -591,8 +685,21 @@ impl TopicMemory {
             None => sightings.max().unwrap_or(i64::MIN),
         };
         self.stored = Some((hash, stored_ms));
+        // The next process takes what is deleted beyond a stopped group for possibly lost.
+        let has_resumed = stored.stopped_positions().any(|then| {
+            let now = positions
+                .exact
+                .binary_search_by_key(&(&then.group, then.partition), |now| (&now.group, now.partition));
+            let has_moved = now
+                .ok()
+                .and_then(|index| positions.exact.get(index))
+                .is_some_and(|now| now.offset != then.offset);
+            has_moved && (trims || then.offset < self.positions.start(then.partition))
+        });
         // A group that was reset to an earlier offset has more to lose than is stored.
         let keeps_enough = topic_id == stored.topic_id
+            && !has_reported
+            && !has_resumed
             && log_ends.is_empty() == stored.log_ends.is_empty()
             && skipped == stored.skipped
             && positions.have_only_advanced(stored)

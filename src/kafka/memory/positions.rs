@@ -448,7 +448,7 @@ impl LastPositions {
     }
 
     /// The last log start that is known.
-    fn start(&self, partition: i32) -> i64 {
+    pub(super) fn start(&self, partition: i32) -> i64 {
         self.starts.get(&partition).copied().unwrap_or(0)
     }
 

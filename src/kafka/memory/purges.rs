@@ -198,14 +198,7 @@ fn passed_event(topic: &str, offsets: BTreeMap<(ReaderKind, String, i32), Range<
     let mut losses = Vec::new();
     for ((kind, reader, partition), offsets) in offsets {
         deleted.add(partition, offsets.clone());
-        losses.push(ReaderLoss {
-            topic: topic.to_owned(),
-            partition,
-            kind,
-            reader,
-            offsets,
-            certain: false,
-        });
+        losses.push(ReaderLoss::possible(topic, partition, (kind, &reader), offsets));
     }
     let mut readers = Vec::from_iter(losses.iter().map(|loss| (loss.kind, loss.reader.as_str())));
     readers.dedup();

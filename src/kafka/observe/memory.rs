@@ -1,5 +1,6 @@
 //! What a client remembers of logs from one poll or check to the next: how they grew, and what was fetched.
 use std::collections::{HashMap, VecDeque};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -36,6 +37,8 @@ pub struct LogMemory {
     pub(super) commit_moves: Mutex<CommitMoves>,
     /// What the last survey knew of the records that readers read next.
     pub(crate) next_records: Mutex<Arc<NextRecords>>,
+    /// Once it is set, no broker is asked again.
+    pub(super) may_have_transactions: AtomicBool,
     first_used: OnceLock<Instant>,
 }
 

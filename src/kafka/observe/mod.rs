@@ -23,5 +23,6 @@ pub(crate) mod snapshot;
 mod starting;
 pub(crate) mod state;
 pub(crate) mod timeline;
+pub(crate) mod transactions;
 pub(crate) mod truncation;
 pub(crate) mod verdict_counts;

@@ -54,6 +54,8 @@ pub struct ClusterState {
     pub declared: Answers<Arc<str>, Vec<Reader>>,
     /// What checks of changes found since.
     pub verdicts: Arc<VerdictCounts>,
+    /// Whether its logs can hold transaction markers. Only a poll that is surveyed asks for that.
+    pub(crate) may_have_transactions: bool,
 }
 
 impl ClusterState {
@@ -142,6 +144,7 @@ impl ClusterState {
                 logs,
                 declared: Answers::new(),
                 verdicts: Arc::default(),
+                may_have_transactions: true,
             });
         }
     }

@@ -39,7 +39,7 @@ use self::limits::TopicLimits;
 use self::tombstones::StandingGroups;
 use crate::ages::TopicAgeSettings;
 use crate::memory::COMMIT_EXPECTED_MS;
-use crate::memory::markers::{MarkersByTopic, TrailingMarkers};
+use crate::memory::markers::{MarkersByTopic, RememberedMarkers};
 use crate::observe::assumptions::{Assumption, assumptions};
 use crate::observe::fetch_limit::FetchLimit;
 use crate::observe::growth;
@@ -52,6 +52,7 @@ use crate::observe::settings::{ClusterSettings, SettingsOnBroker};
 use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::{ClusterState, Polled, partition_keys};
+use crate::observe::transactions::may_have_transactions;
 
 /// The period for which arrivals are rounded to whole records, seconds.
 const RATE_PERIOD_S: i64 = 600;
@@ -86,6 +87,8 @@ pub struct SurveyRequest {
     /// How long a group without members may seem to stand still before its next commit.
     pub commit_expected_ms: i64,
     pub now_ms: i64,
+    /// What polls have seen of the ends of logs.
+    pub markers: RememberedMarkers,
 }
 
 impl SurveyRequest {
@@ -100,6 +103,7 @@ impl SurveyRequest {
             outage_ms: DEFAULT_OUTAGE_MS,
             commit_expected_ms: COMMIT_EXPECTED_MS,
             now_ms,
+            markers: RememberedMarkers::default(),
         }
     }
 }
@@ -133,11 +137,6 @@ impl Surveyor {
     /// Records that a topic was compacted, for a time that no survey may have seen.
     pub(crate) fn record_compaction(&self, topic: &str, now_ms: i64) {
         Arc::make_mut(&mut self.memory.lock().next_records).follow_compaction([topic], now_ms);
-    }
-
-    /// What its surveys have seen of the markers of a topic of `state`.
-    pub(crate) fn markers(&self, state: &ClusterState, topic: &str) -> TrailingMarkers {
-        self.memory.lock().markers.of_topic(state, topic)
     }
 
     /// Polls the cluster and surveys the topics of `request`, or all but the internal ones, at the time of `clock`.
@@ -187,6 +186,7 @@ impl Surveyor {
             .map_or(Polled::ExternalAnd(&none), Polled::Named);
         let mut state = Box::pin(ClusterState::settled(|| ClusterState::read(client, topics, None))).await?;
         let polled_at = Instant::now();
+        state.may_have_transactions = may_have_transactions(client, &state.cluster).await?;
         for topic in request.topics.iter().flatten() {
             match state.topics.get(topic) {
                 _ if state.lacks(topic) => return Err(SurveyError::NoSuchTopic(topic.to_string())),
@@ -262,7 +262,10 @@ impl Surveyor {
         let unfetched = self
             .add_ages(&limit, state, request, &mut survey, &policies)
             .await;
-        self.memory.lock().markers.correct(state, &mut survey);
+        self.memory
+            .lock()
+            .markers
+            .correct(state, &mut survey, &request.markers);
         Box::pin(add_deleted_bytes(&limit, state, &limits, depth, &mut survey)).await;
         if request.pace == SurveyPace::Poll {
             self.memory.lock().poll_bytes_left = Some(limit.bytes_left());
@@ -433,6 +436,9 @@ impl Surveyor {
                         sizes.of_log(&key, partition)
                     }),
                     Err(error) => position.unknown.push(UnknownCause::Limits(error.to_string())),
+                }
+                if position.is_out_of_range {
+                    position.headroom_ms = Some(0);
                 }
             }
         }

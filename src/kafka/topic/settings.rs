@@ -2,7 +2,9 @@
 use std::sync::Arc;
 
 use tidemark_core::contract::Verdict;
+use tidemark_core::keys::effects::{decide_alike, is_deciding};
 use tidemark_core::reason::Reason;
+use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::{Overrides, shared};
 
 use super::record::TopicRecord;
@@ -58,6 +60,10 @@ pub struct SettingsHistory {
     pub paused: bool,
     /// Whether the check of a change by others has waited for one poll.
     is_postponed: bool,
+    /// The deciding overrides after the last lowering by others that was reported and not set back.
+    reported_lowering: Option<Arc<Overrides>>,
+    /// Whether a poll has found the overrides as they were expected.
+    pub has_been_polled: bool,
 }
 
 impl SettingsHistory {
@@ -65,6 +71,26 @@ impl SettingsHistory {
     pub fn expect(&mut self, overrides: &Overrides) {
         self.expected = Some(self.reported.expect(overrides));
         self.is_postponed = false;
+        self.reported_lowering
+            .take_if(|lowered| !decide_alike(lowered, overrides));
+    }
+
+    /// Notes a lowering by others that leaves these overrides in force. Returns whether it is to be reported, which it
+    /// is not if an earlier process has `stored` it.
+    pub(crate) fn report_lowering(&mut self, present: &Overrides, stored: &Remembered) -> bool {
+        let mut lowered = present.clone();
+        lowered.retain(|key, _| is_deciding(key));
+        self.reported_lowering = Some(shared(&lowered));
+        self.has_been_polled || stored.reported_lowering != Some(lowered)
+    }
+
+    /// What is to be stored of such a lowering. What is `stored` stays until the settings were checked.
+    pub(crate) fn reported_lowering(&self, stored: &Remembered) -> Option<Overrides> {
+        let earlier = stored
+            .reported_lowering
+            .as_ref()
+            .filter(|_| !self.has_been_polled);
+        self.reported_lowering.as_deref().or(earlier).cloned()
     }
 
     /// Whether the check of a change by others may wait for the next poll. It may once.

@@ -2029,11 +2029,101 @@ spec:
                       - offsets
                       type: object
                     type: array
+                  logs:
+                    description: What was seen of the logs, and which losses were reported.
+                    nullable: true
+                    properties:
+                      ends:
+                        description: By partition, an end that the log has reached. A log that ends earlier has lost records.
+                        items:
+                          format: int64
+                          type: integer
+                        type: array
+                      offsets:
+                        description: What lies between readers and the ends of quiet logs, on a cluster with transactions.
+                        items:
+                          description: Offsets of one partition.
+                          properties:
+                            content:
+                              description: What they hold.
+                              enum:
+                              - Record
+                              - Markers
+                              - Unknown
+                              type: string
+                            end:
+                              description: The offset after the last.
+                              format: int64
+                              type: integer
+                            partition:
+                              description: The number of the partition.
+                              format: int32
+                              type: integer
+                            start:
+                              description: The first offset.
+                              format: int64
+                              type: integer
+                          required:
+                          - content
+                          - end
+                          - partition
+                          - start
+                          type: object
+                        type: array
+                      reported:
+                        description: The losses that were reported, of the readers that have not moved past them.
+                        items:
+                          description: The reported losses of one reader.
+                          properties:
+                            below:
+                              description: By partition, the offset below which its losses were reported.
+                              items:
+                                format: int64
+                                type: integer
+                              type: array
+                            kind:
+                              description: The kind of the reader.
+                              type: string
+                            reader:
+                              description: Its name.
+                              type: string
+                          required:
+                          - below
+                          - kind
+                          - reader
+                          type: object
+                        type: array
+                      topicId:
+                        description: The id of the topic.
+                        type: string
+                    required:
+                    - topicId
+                    type: object
                   minAgeMs:
                     description: The minAge that was last in force, in ms.
                     format: int64
                     nullable: true
                     type: integer
+                  newLosses:
+                    description: The losses that have not been scraped for 15 minutes yet.
+                    items:
+                      description: A loss on a topic that an alert has yet to report.
+                      properties:
+                        cause:
+                          description: What has happened.
+                          enum:
+                          - Lost
+                          - PossiblyLost
+                          - TopicDeleted
+                          - Lowered
+                          type: string
+                        reader:
+                          description: The reader, as the label of its metrics. A loss of the whole topic has none.
+                          type: string
+                      required:
+                      - cause
+                      type: object
+                    type: array
                   partitions:
                     description: The number of partitions that the topic had when the positions were stored.
                     format: int32
@@ -2134,6 +2224,12 @@ spec:
                       type: object
                     maxItems: 1000
                     type: array
+                  reportedLowering:
+                    additionalProperties:
+                      type: string
+                    description: The settings that decide what is deleted, after a lowering by another client that was reported and is in force.
+                    nullable: true
+                    type: object
                   skipped:
                     description: The offsets that gone groups may have skipped when they came back within the last day.
                     items:

@@ -481,7 +481,7 @@ fn a_group_that_trim_waits_for_also_keeps_what_comes_later_on_other_partitions()
     let last = news.vanished.values().flatten();
     assert_eq!(
         Vec::from_iter(last.map(|last| (last.offset, last.unread))),
-        [(10, 0), (4, 6)]
+        [(Some(10), 0), (Some(4), 6)]
     );
     let audit = [group_at("audit", 10, 2)];
     poll_wide(&mut known, &audit, 2, 0..10);
