@@ -20,6 +20,7 @@ use crate::world::World;
 
 pub const CLUSTER_ID: &str = "simulated";
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// The defaults of the three limits are those of the image.
 const OF_TOPICS: [(&str, &str); 12] = [
@@ -85,6 +86,9 @@ pub fn metadata(
         _ if cluster.is_starting() => Err(ErrorCode::UnknownTopicOrPartition.into()),
         (_, Some(topic)) => Ok(described(topic.id, false, &topic.terms)),
         (SYNCS_TOPIC, _) if has_syncs => Ok(described(Uuid::from_u128(1), false, &image.coordinators[..1])),
+        (TRANSACTIONS_TOPIC, _) if cluster.has_transactions => {
+            Ok(described(Uuid::from_u128(2), true, &image.coordinators))
+        }
         (OFFSETS_TOPIC, _) if !cluster.hides_offsets_topic => {
             Ok(described(Uuid::max(), true, &image.coordinators))
         }
@@ -170,7 +174,11 @@ pub fn batches(log: &Log, broker: i32, offset: i64) -> Result<FetchedBatches, Cl
     }
     let records = (offset..).zip(log.between(offset, log.segment_end(broker, offset)));
     let empty = [0; RECORD_BYTES as usize - HEADER_LEN];
-    let batches = records.map(|(offset, record)| batch(offset, record.timestamp_ms, record.epoch, &empty));
+    let batches = records.map(|(offset, record)| {
+        let mut header = header(offset, record.timestamp_ms, record.epoch, &empty);
+        header.attributes = attributes(Codec::None, false, record.is_marker, record.is_marker);
+        encode(&header, &empty)
+    });
     Ok(FetchedBatches {
         batches: Bytes::from(Vec::from_iter(batches).concat()),
         log_start: log.start,
@@ -180,7 +188,11 @@ pub fn batches(log: &Log, broker: i32, offset: i64) -> Result<FetchedBatches, Cl
 
 /// A batch of one record.
 pub fn batch(base_offset: i64, timestamp_ms: i64, leader_epoch: i32, record: &[u8]) -> Vec<u8> {
-    let header = BatchHeader {
+    encode(&header(base_offset, timestamp_ms, leader_epoch, record), record)
+}
+
+fn header(base_offset: i64, timestamp_ms: i64, leader_epoch: i32, record: &[u8]) -> BatchHeader {
+    BatchHeader {
         base_offset,
         size: (HEADER_LEN + record.len()) as u32,
         leader_epoch,
@@ -194,6 +206,5 @@ pub fn batch(base_offset: i64, timestamp_ms: i64, leader_epoch: i32, record: &[u
         producer_epoch: -1,
         base_sequence: -1,
         record_count: 1,
-    };
-    encode(&header, record)
+    }
 }

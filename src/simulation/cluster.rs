@@ -117,6 +117,7 @@ pub struct Cluster {
     pub has_epoch_ends: bool,
     /// Whether the brokers deny that `__consumer_offsets` exists, as those of some services do.
     pub hides_offsets_topic: bool,
+    pub(crate) has_transactions: bool,
     /// How long a quota holds up each fetch.
     pub(crate) fetch_throttle: Option<Duration>,
     /// Until when the brokers list no topic.
@@ -199,6 +200,7 @@ impl Cluster {
             has_stable_reads: true,
             has_epoch_ends: true,
             hides_offsets_topic: false,
+            has_transactions: false,
             fetch_throttle: None,
             starting_until_ms: 0,
             next_serial: 0,

@@ -40,6 +40,8 @@ pub struct Record {
     pub timestamp_ms: i64,
     pub appended_ms: i64,
     pub epoch: i32,
+    /// Whether it is the marker of a transaction, which no reader can lose.
+    pub is_marker: bool,
     /// By broker, the base offset of the segment that has it. Each replica divides the log in its own way.
     segments: [i64; 3],
 }
@@ -171,6 +173,7 @@ impl Log {
             timestamp_ms,
             appended_ms: now_ms,
             epoch,
+            is_marker: false,
             segments,
         });
     }

@@ -159,6 +159,7 @@ impl crate::World {
         let (young_from_ms, now_ms) = (BEGIN_MS - self.longest_min_age_days * DAY_MS, self.now_ms());
         let reporter = Reporter {
             process,
+            leads: process == self.leader,
             outdated_group: self.outdated_group,
             groups_subscribe: self.groups_subscribe(),
             young_from_ms,

@@ -131,6 +131,25 @@ impl World {
             .produce(partition.into(), count, self.now_ms() - age_ms);
     }
 
+    /// From now on, the cluster has had a transaction.
+    pub fn allow_transactions(&mut self) {
+        self.cluster.has_transactions = true;
+        self.ledgers.iter_mut().for_each(Ledger::allow_transactions);
+    }
+
+    /// Appends the records of a transaction, and its markers.
+    pub fn transact(&mut self, partition: impl Into<Partition>, records: usize, markers: usize) {
+        let partition = partition.into();
+        self.allow_transactions();
+        self.produce(partition, records, 0);
+        let first = self.cluster.log(partition).end();
+        self.produce(partition, markers, 0);
+        for offset in first..self.cluster.log(partition).end() {
+            self.cluster.log_mut(partition).records[offset as usize].is_marker = true;
+            self.ledgers[partition.topic].add_marker(partition.number, offset);
+        }
+    }
+
     /// Appends records without a timestamp.
     pub fn produce_unstamped(&mut self, partition: impl Into<Partition>, count: usize) {
         self.cluster.produce(partition.into(), count, -1);

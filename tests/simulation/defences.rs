@@ -1,9 +1,11 @@
 //! Each defence is taken out of the product by a failpoint, and then the search has to fail.
-use tidemark_simulation::cluster::PARTITIONS;
-use tidemark_simulation::history::{Step, crowd, play_with};
-use tidemark_simulation::{Breach, Defence, Setup, Simulation};
+use std::time::Duration;
 
-use crate::common::TRIMMED;
+use tidemark_simulation::cluster::{ORDERS, PARTITIONS};
+use tidemark_simulation::history::{Step, crowd, play_with};
+use tidemark_simulation::{Breach, Defence, Fault, Setup, Simulation, Spec};
+
+use crate::common::{TRIMMED, UNTRIMMED, after_requests};
 
 /// Searches histories with these troubles until one has this breach for want of a defence. It begins with the
 /// seed that had it last, and prints the one to record here after a change of the model.
@@ -104,10 +106,32 @@ fn without_the_lock_trim_takes_the_record_that_a_lowering_rests_on() {
     is_caught(Defence::TrimLock, &troubles, Breach::LoweredBehindReader, 198);
 }
 
+/// Too rare for a random search. Another client raises further after each request in turn, and Tidemark is then held up.
 #[test]
 fn without_the_last_read_a_raise_overwrites_a_higher_value() {
-    let troubles = [Step::RaiseAndAlter, Step::Freeze, Step::SpoilWrite];
-    is_caught(Defence::LastRead, &troubles, Breach::LoweredUnchecked, 86);
+    let play = |without, (requests, fault): (u64, Option<Fault>)| {
+        let setup = Setup {
+            without,
+            ..Setup::traced(1)
+        };
+        Simulation::play(setup, async |simulation| {
+            simulation.declare(UNTRIMMED);
+            simulation.wait(25).await;
+            simulation.declare(Spec::days(60));
+            simulation.world().network.next_write = fault;
+            after_requests(simulation, requests).await;
+            simulation.world().alter(ORDERS, 70);
+            simulation.manager().unwrap().freeze(Duration::from_secs(70));
+            simulation.wait(150).await;
+        })
+    };
+    let mut races = (1..30).flat_map(|requests| [(requests, None), (requests, Some(Fault::Refused))]);
+    let is_caught = |race: &_| {
+        let violation = play(Some(Defence::LastRead), *race).violation;
+        violation.is_some_and(|found| found.breach == Breach::LoweredUnchecked)
+    };
+    let race = races.find(is_caught).expect("a race that needs the defence");
+    play(None, race).assert_sound("with the defence");
 }
 
 /// Too rare and too slow for a random search.

@@ -153,32 +153,28 @@ fn a_default_that_is_lowered_while_tidemark_is_down_is_pinned_and_reported_once(
 }
 
 #[test]
-fn the_ledger_rejects_a_loss_of_records_that_had_been_read() {
-    play(0, async |simulation| {
-        commit(simulation, "billing", 4);
-        simulation.wait(40).await;
-        let world = &mut *simulation.world();
-        world.purge(0, 6);
-        for (certain, is_deleted) in [(false, false), (true, false), (false, true)] {
+fn the_ledger_rejects_a_loss_of_records_that_had_been_read_or_were_reported() {
+    for (certain, is_deleted) in [(false, false), (true, false), (false, true)] {
+        play(0, async |simulation| {
+            commit(simulation, "billing", 4);
+            simulation.wait(40).await;
+            let world = &mut *simulation.world();
+            world.purge(0, 6);
             if is_deleted {
                 world.remove_groups(&["billing".into()], false);
             }
-            let are_possible = [0..6, 4..6, 4..7].map(|offsets| {
+            let are_possible = [0..6, 4..6, 4..7, 5..6].map(|offsets| {
                 let loss = ReaderLoss {
-                    topic: "orders".to_owned(),
-                    partition: 0,
-                    kind: ReaderKind::Group,
-                    reader: "billing".to_owned(),
-                    offsets,
                     certain,
+                    ..ReaderLoss::possible("orders", 0, (ReaderKind::Group, "billing"), offsets)
                 };
                 world
                     .judge(0, ORDERS, EventKind::RecordsLost, &EventFacts::Losses(vec![loss]))
                     .is_ok()
             });
-            assert_eq!(are_possible, [false, true, false]);
-        }
-    });
+            assert_eq!(are_possible, [false, true, false, false]);
+        });
+    }
 }
 
 #[test]

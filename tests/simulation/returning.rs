@@ -74,14 +74,16 @@ fn a_service_that_crashes_before_its_first_commit_keeps_its_day_when_it_joins_ag
     }
 }
 
-/// The last offset of a log looks like a marker if it is deleted while no Tidemark runs.
+/// The last offset of a log looks like a marker if a group reaches it and it is deleted while no Tidemark runs.
 #[test]
 fn a_group_that_expires_at_a_deleted_marker_counts_and_one_that_has_lost_all_its_records_does_not() {
-    for (position, reason) in [(9, "SlowReader"), (8, "Applied")] {
+    for (position, reason) in [(9, "SlowReader"), (7, "Applied")] {
         play(10, async |simulation| {
-            commit(simulation, "export", position);
+            simulation.world().allow_transactions();
+            commit(simulation, "export", 3);
             settle(simulation).await;
             simulation.kill();
+            commit(simulation, "export", position);
             simulation.world().purge(0, 10);
             simulation.start();
             settle(simulation).await;

@@ -7,6 +7,7 @@ mod alterations;
 mod deletions;
 mod positions;
 mod readers;
+mod repeats;
 mod reports;
 mod stopped;
 mod tables;
@@ -62,6 +63,7 @@ pub enum Breach {
     WroteWithoutLease,
     LossNotReported,
     FalseReport,
+    ReportedTwice,
     /// A poll of a cluster without any fault calls itself incomplete.
     NeedlessDoubt,
     /// What is declared and allowed has not come about after the faults have ended.
@@ -338,6 +340,7 @@ impl Ledger {
         self.positions
             .iter_mut()
             .for_each(|positions| positions.restart(now_ms));
+        self.reports.repeats.restart();
     }
 
     /// Nothing is stored of the topic.

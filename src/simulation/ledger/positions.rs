@@ -55,7 +55,7 @@ pub struct Positions(pub BTreeMap<Arc<str>, Position>);
 
 impl Progress {
     pub fn has_not_read(self, record: &Record) -> bool {
-        matches!(self, Self::Reads(next) if next <= record.serial)
+        !record.is_marker && matches!(self, Self::Reads(next) if next <= record.serial)
     }
 
     /// Whether a write has to leave this record. A command knows nothing of the groups that have expired.

@@ -1,4 +1,4 @@
-//! Every loss has to be reported, and every report has to be true. Events count by their facts, not by their words.
+//! Every loss has to be reported once, and every report has to be true. Events count by their facts, not by their words.
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -7,6 +7,7 @@ use tidemark_core::survey::ReaderLoss;
 use tidemark_kafka::EventFacts;
 
 use super::positions::Positions;
+use super::repeats::Repeats;
 use super::{Breach, Checked, CompletePoll, Ledger, TopicLogs};
 use crate::cluster::{PARTITIONS, TAIL, is_throwaway};
 use crate::log::Log;
@@ -58,6 +59,7 @@ struct Poll {
 #[derive(Debug, Clone, Copy)]
 pub struct Reporter {
     pub process: usize,
+    pub leads: bool,
     /// The group whose commits have outdated leader epochs, and so may look truncated.
     pub outdated_group: Option<&'static str>,
     /// Whether a group may count on partitions on which it has no commit.
@@ -98,6 +100,10 @@ pub struct Reports {
     cut_ms: [i64; PARTITIONS],
     /// By partition, the former commits that a new or a deposed coordinator has served.
     served_stale: [Commits; PARTITIONS],
+    has_transactions: bool,
+    /// By partition, the offsets of markers.
+    markers: [BTreeSet<i64>; PARTITIONS],
+    pub(super) repeats: Repeats,
 }
 
 impl Owed {
@@ -180,6 +186,7 @@ impl Reports {
     /// An unclean election gives the offsets of a log to other records.
     pub(super) fn cut(&mut self, partition: usize, now_ms: i64) {
         self.debts.retain(|debt| debt.partition != partition);
+        self.repeats.forget(|_, number| number == partition);
         (self.cut_ms[partition], self.newest_deleted_ms[partition]) = (now_ms, now_ms);
     }
 
@@ -197,22 +204,34 @@ impl Reports {
         now_ms: i64,
     ) {
         let records = log.between(0, start);
-        let Some(last) = records.last() else { return };
         let poll = self.poll_of(partition);
-        for (group, position) in &positions.0 {
-            if position.now().has_not_read(last) && !position.is_unknown {
-                let witness = poll.filter(|poll| {
-                    position.uncommitted_until_ms < poll.began_ms
-                        && position.is_behind_since(poll.began_ms, last)
-                });
-                let owed = Owed::Loss(Arc::clone(group), start - 1, witness.map(|poll| poll.process));
-                // Only a process that has seen the log reach it can tell the last offset from a marker ("Last offset").
-                let is_alone = start == 1 || !position.now().has_not_read(log.record(start - 2));
-                if !(is_alone && start == log.end()) {
-                    self.owe(owed, partition, None, now_ms);
-                } else if let Some(poll) = poll.filter(|poll| log.end_at(poll.began_ms) >= start - 1) {
-                    self.owe(owed, partition, Some(poll.process), now_ms);
-                }
+        // Only a process that has seen a reader before the last offsets can tell them from markers ("Last offsets").
+        let last_from = start
+            - if self.has_transactions && start == log.end() {
+                2
+            } else {
+                0
+            };
+        let last = (log.start..start).rfind(|offset| !log.record(*offset).is_marker);
+        for (group, position) in positions.0.iter().filter(|(_, position)| !position.is_unknown) {
+            let is_unread = |offset: &i64| position.now().has_not_read(log.record(*offset));
+            let first = (0..start).find(is_unread);
+            let Some((first, last)) = first.zip(last.filter(is_unread)) else {
+                continue;
+            };
+            let witness = poll.filter(|poll| {
+                position.uncommitted_until_ms < poll.began_ms
+                    && position.is_behind_since(poll.began_ms, log.record(last))
+            });
+            let owed = Owed::Loss(Arc::clone(group), last, witness.map(|poll| poll.process));
+            let has_seen = |poll: &Poll| {
+                log.end_at(poll.began_ms) >= first
+                    && position.is_behind_since(poll.began_ms, log.record(first))
+            };
+            if first < last_from {
+                self.owe(owed, partition, None, now_ms);
+            } else if let Some(poll) = poll.filter(has_seen) {
+                self.owe(owed, partition, Some(poll.process), now_ms);
             }
         }
         if let Some((poll, min_age_ms)) = poll.zip(poll.and_then(|poll| poll.min_age_ms)) {
@@ -239,6 +258,8 @@ impl Reports {
         now_ms: i64,
     ) {
         self.debts.clear();
+        self.repeats.forget(|_, _| true);
+        self.markers = Default::default();
         for (partition, (positions, log)) in positions.iter().zip(logs).enumerate() {
             let poll = self.poll_of(partition).filter(|_| !is_ours);
             let seen = poll.and_then(|poll| log.between(0, log.end_at(poll.began_ms)).last());
@@ -290,8 +311,19 @@ impl Reports {
         // A job stands at the start of an added partition until it commits there.
         let may_not_have_begun =
             self.has_grown && partition == 1 && (earlier == 0 || self.removed.contains_key(group));
+        let (markers, start) = (&self.markers[partition], self.highest_starts[partition]);
+        let has_record = markers.range(loss.offsets.clone()).count() < loss.records() as usize;
+        // A marker that went unseen looks like a record once further ones have come ("Last offsets").
+        let looks_like_record = !loss.certain && markers.range(loss.offsets.end..).next().is_some();
+        // From a commit below the log start, a skip and a read look alike.
+        let was_out_of_range = commits.iter().any(|(_, offset)| *offset < start);
         group != TAIL
-            && loss.offsets.end <= self.highest_starts[partition]
+            && (has_record || looks_like_record)
+            && (loss.is_bound || !loss.certain || markers.range(loss.offsets.clone()).next().is_none())
+            && match loss.is_skipped {
+                true => was_out_of_range && !loss.certain,
+                false => loss.offsets.end <= start,
+            }
             && (was_behind
                 || may_not_have_begun
                 || ((seemed_behind || was_unknown || may_start_over) && !loss.certain))
@@ -322,8 +354,12 @@ impl Reports {
                     .iter()
                     .all(|loss| self.may_have_lost(loss, reporter, before_ms))
             }
-            (EventKind::RecordsLost, EventFacts::LossesWithTopic(_) | EventFacts::Records(_)) => {
+            (EventKind::RecordsLost, EventFacts::LossesWithTopic(_)) => self.has_lost_a_topic,
+            (EventKind::RecordsLost, EventFacts::Records(offsets)) => {
                 self.has_lost_a_topic
+                    || offsets
+                        .keys()
+                        .all(|partition| self.cut_ms[*partition as usize] > 0)
             }
             (EventKind::LossAccepted | EventKind::DeletedBehindReader, EventFacts::Topic) => self.may_accept,
             (EventKind::DeletedOutside, _) => self.has_lost_a_topic,
@@ -367,16 +403,29 @@ impl Ledger {
         self.reports.polls.clear();
     }
 
+    pub fn allow_transactions(&mut self) {
+        self.reports.has_transactions = true;
+    }
+
+    pub fn add_marker(&mut self, partition: usize, offset: i64) {
+        self.reports.markers[partition].insert(offset);
+    }
+
     /// A coordinator answers with an `offset` that is no longer the commit of the group.
     pub fn serve_former_commit(&mut self, group: &Arc<str>, partition: usize, offset: i64, now_ms: i64) {
         let served = self.reports.served_stale[partition].entry(Arc::clone(group));
         served.or_default().push((now_ms, offset));
+        // It looks like a reset, after which the group loses the records anew.
+        self.reports
+            .repeats
+            .forget(|name, number| (name, number) == (&**group, partition));
     }
 
     /// Nothing guards the topic for a while.
     pub fn forgive(&mut self) {
         self.reports.debts.clear();
         self.reports.polled = None;
+        self.reports.repeats.forget(|_, _| true);
     }
 
     /// From now on, polls leave out this group and no other.
@@ -391,6 +440,7 @@ impl Ledger {
                 positions.ignore(group, now_ms);
             }
             reports.lately_ignored.insert(Arc::clone(group));
+            reports.repeats.forget(|name, _| name == &**group);
         }
         (reports.ignored, reports.ignored_ms, reports.polled) = (group, now_ms, None);
     }
@@ -431,6 +481,9 @@ impl Ledger {
             return Err(Breach::FalseReport.because(format_args!("{kind:?} of {facts:?}")));
         }
         match (kind, facts) {
+            (EventKind::RecordsLost, EventFacts::Losses(losses)) if reporter.leads => losses
+                .iter()
+                .try_for_each(|loss| reports.repeats.report(loss, now_ms))?,
             (EventKind::TopicChanged, EventFacts::Losses(_)) => reports.passed_ms = now_ms,
             (EventKind::MinAgeCut, EventFacts::Records(_)) => reports.young_ms = now_ms,
             (EventKind::LossAccepted | EventKind::DeletedBehindReader, EventFacts::Topic) => {
@@ -456,6 +509,7 @@ impl Ledger {
         }
         let began_ms = poll.began_ms;
         let reports = &mut self.reports;
+        reports.repeats.polled(poll);
         reports.lately_ignored = reports.ignored.iter().cloned().collect();
         let before = reports.polled.replace(Poll {
             began_ms,
