@@ -63,28 +63,20 @@ pub fn counts_lowered_defaults_and_every_loss(site: &Site) {
     until_metric("retention_limit_seconds", None, 30.0 * 86_400.0);
     until_metric("lowest_safe_retention_seconds", None, 217.0 * 3_600.0);
     until_metric("topic_size_bytes", None, size / 11.0 * 9.0);
-    until_metric("reader_lost_records_total", Some("early"), 2.0);
+    until_metric("reader_lost_records_total", Some("early"), 0.0);
     until_metric("reader_lost_records_total", Some("ledger"), 0.0);
     until_metric("retention_lowered_outside_total", None, 0.0);
-    // The alert on lost records takes another start time for a restart.
-    let started = [(); 2].map(|()| {
-        let page = request(&listen, "GET", "/metrics", None, None).unwrap().body;
-        let line = page
-            .lines()
-            .find(|line| line.starts_with("process_start_time_seconds "));
-        line.expect("a start time").to_owned()
-    });
-    assert_eq!(started[0], started[1]);
 
     // 36 hours leave offsets 9 and 10.
     set_default(site, "129600000");
     until_metric("retention_lowered_outside_total", None, 1.0);
     until_metric("reader_lost_records_total", Some("ledger"), 6.0);
-    until_metric("reader_lost_records_total", Some("early"), 9.0);
+    until_metric("reader_lost_records_total", Some("early"), 7.0);
     // The metric is set before the line is logged.
     eventually("the loss in the log", TIMEOUT, || {
         let log = exporter.log();
-        let is_logged = log.contains("group ledger, partition 0: 6 unread records (3-8) were deleted");
+        let is_logged =
+            log.contains("group ledger, partition 0: up to 6 unread records (offsets 3-8) were deleted");
         is_logged.then_some(()).ok_or(log)
     });
     let summary = "by a default of the cluster, behind readers of ";

@@ -19,24 +19,28 @@ use crate::support::tidemark::{request, tidemark};
 use crate::support::transactions::open_transaction;
 use crate::support::wait::{TIMEOUT, eventually, until};
 
-const MONTH: (&str, &str) = ("retention.ms", "2592000000");
+pub const MONTH: (&str, &str) = ("retention.ms", "2592000000");
 
 /// A process that polls a topic.
-struct Poller {
+pub struct Poller {
     topic: &'static str,
     start: Start,
-    address: String,
+    pub address: String,
     home: TempDir,
-    process: ProcessGuard,
+    pub process: ProcessGuard,
+}
+
+fn declare(home: &TempDir, topic: &str, spec: &Value) {
+    let manifest = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic", "metadata": {"name": topic},
+        "spec": spec});
+    std::fs::write(home.join(format!("topics/{topic}.yaml")), manifest.to_string()).unwrap();
 }
 
 impl Poller {
-    fn start(site: &Site, line: &str, (topic, spec): (&'static str, Value)) -> Self {
+    pub fn start(site: &Site, line: &str, (topic, spec): (&'static str, Value)) -> Self {
         let (home, address) = (TempDir::new("markers"), format!("127.0.0.1:{}", free_port()));
-        let manifest = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "Topic", "metadata": {"name": topic},
-            "spec": spec});
         std::fs::create_dir(home.join("topics")).unwrap();
-        std::fs::write(home.join("topics/topic.yaml"), manifest.to_string()).unwrap();
+        declare(&home, topic, &spec);
         let start = site.command(&format!("{line} {address}")).directory(home.path());
         Self {
             process: start.spawn(home.path()),
@@ -47,12 +51,16 @@ impl Poller {
         }
     }
 
-    fn restart(&mut self) {
+    pub fn declare(&self, topic: &str, spec: &Value) {
+        declare(&self.home, topic, spec);
+    }
+
+    pub fn restart(&mut self) {
         self.process.kill();
         self.process = self.start.spawn(self.home.path());
     }
 
-    fn get(&self, path: &str) -> Result<String, String> {
+    pub fn get(&self, path: &str) -> Result<String, String> {
         // This has `run` poll at once. The exporter has no such route.
         let _polled = request(&self.address, "POST", "/v1/retention/clock", None, None);
         let reply = request(&self.address, "GET", path, None, None);
@@ -61,6 +69,10 @@ impl Poller {
 
     /// Waits until the series of this name has one of these values for a reader of the topic.
     fn until(&self, name: &str, reader: &str, values: RangeInclusive<i32>) {
+        self.until_on(self.topic, name, reader, values);
+    }
+
+    pub fn until_on(&self, topic: &str, name: &str, reader: &str, values: RangeInclusive<i32>) {
         let (name, reader) = (
             format!("tidemark_reader_{name}{{"),
             format!(r#"reader="{reader}""#),
@@ -68,29 +80,43 @@ impl Poller {
         eventually(&format!("{name}{reader}}} {values:?}"), TIMEOUT, || {
             let page = self.get("/metrics")?;
             let mut lines = page.lines().filter(|line| line.starts_with(&name));
-            let line = lines.find(|line| line.contains(self.topic) && line.contains(&reader));
+            let line = lines.find(|line| line.contains(topic) && line.contains(&reader));
             let found = line.and_then(|line| line.rsplit(' ').next()?.parse().ok());
             let is_among = found.is_some_and(|found: f64| values.contains(&(found as i32)));
             is_among.then_some(()).ok_or(format!("{line:?}"))
         });
     }
 
-    /// Waits for a poll that has this log start, and expects that `billing` has lost so many records.
-    fn assert_lost(&self, log_start: i32, records: i32) {
-        self.until("lost_records_total", "asleep", log_start..=log_start);
+    /// Waits for a further poll, so that the last one has stored what it has found.
+    fn until_stored(&self) {
+        let requests = |page: String| {
+            let line = page
+                .lines()
+                .find(|line| line.starts_with("tidemark_cluster_requests_total"));
+            line.and_then(|line| line.rsplit(' ').next()?.parse::<u64>().ok())
+        };
+        let before = requests(self.get("/metrics").unwrap()).unwrap();
+        until("further polls", TIMEOUT, || {
+            self.get("/metrics").ok().and_then(requests) > Some(before + 50)
+        });
+    }
+
+    /// Waits until the group that never reads has lost so many records, and expects that `billing` has lost `records`.
+    fn assert_lost(&self, of_asleep: i32, records: i32) {
+        self.until("lost_records_total", "asleep", of_asleep..=of_asleep);
         self.until("lost_records_total", "billing", records..=records);
         self.until("possibly_lost_records_total", "billing", 0..=0);
     }
 }
 
-fn await_lag(pollers: &[Poller], lags: RangeInclusive<i32>) {
+pub fn await_lag(pollers: &[Poller], lags: RangeInclusive<i32>) {
     for poller in pollers {
         poller.until("lag_records", "billing", lags.clone());
     }
 }
 
 /// Appends five records, and once the pollers have seen them, the marker that makes the log `end` there.
-fn transact(site: &Site, pollers: &[Poller], commits: bool, end: i32) {
+pub fn transact(site: &Site, pollers: &[Poller], commits: bool, end: i32) {
     let topic = pollers[0].topic;
     let partition = TopicPartition {
         topic: topic.into(),
@@ -130,7 +156,8 @@ pub fn are_no_loss_in_three_quiet_spells_and_after_a_restart(site: &Site) {
     let readers = format!("readers {TOPIC} --group billing --below 1h");
     let of_run = tidemark(readers.split(' ')).args(["--control", &pollers[1].address]);
 
-    for (marker, end) in [(5, 6), (11, 12), (17, 24)] {
+    // The counters begin anew with the restart at 12.
+    for (marker, end, of_asleep) in [(5, 6, 6), (11, 12, 12), (17, 24, 12)] {
         transact(site, &pollers, true, marker + 1);
         site.commit("billing", TOPIC, 0, marker.into());
         await_lag(&pollers, 0..=0);
@@ -139,15 +166,21 @@ pub fn are_no_loss_in_three_quiet_spells_and_after_a_restart(site: &Site) {
             await_lag(&pollers, 0..=0);
         }
         site.delete_records(TOPIC, end.into());
-        pollers.iter().for_each(|one| one.assert_lost(end, 0));
+        pollers.iter().for_each(|one| one.assert_lost(of_asleep, 0));
         let shown = of_run.run();
         assert!(shown.contains("billing") && !shown.contains("lost"), "{shown}");
         if marker == 11 {
+            pollers[1].until_stored();
             pollers.iter_mut().for_each(Poller::restart);
-            pollers.iter().for_each(|one| one.assert_lost(end, 0));
-            for command in [&of_run, &site.command(&readers)] {
-                ends_with(command, 0, "lost at most 1: the deleted offset 11").unwrap();
-            }
+            pollers.iter().for_each(|one| one.assert_lost(0, 0));
+            let shown = of_run.run();
+            assert!(shown.contains("billing") && !shown.contains("lost"), "{shown}");
+            ends_with(
+                &site.command(&readers),
+                0,
+                "lost at most 1: the deleted offset 11",
+            )
+            .unwrap();
             let report = site.json(&format!("topics {TOPIC} --ignore-group asleep"));
             assert_eq!(report["topics"][0]["lostRecords"], 0);
             assert!(!report["findings"].to_string().contains("billing"), "{report}");
@@ -163,16 +196,25 @@ pub fn are_no_loss_in_three_quiet_spells_and_after_a_restart(site: &Site) {
     site.commit("billing", TOPIC, 0, 25);
     await_lag(&pollers, 1..=1);
     site.delete_records(TOPIC, 26);
-    pollers.iter().for_each(|one| one.assert_lost(26, 1));
+    pollers.iter().for_each(|one| one.assert_lost(14, 1));
     ends_with(&of_run, 2, "lost 1").unwrap();
 
-    // So are two that go while no process runs.
+    // Another one comes and goes while no process runs. The exporter cannot know what it has reported before.
+    pollers[1].until_stored();
     pollers.iter_mut().for_each(|one| one.process.kill());
     site.produce(TOPIC, 0, [0]);
     site.delete_records(TOPIC, 27);
     pollers.iter_mut().for_each(Poller::restart);
-    pollers.iter().for_each(|one| one.assert_lost(27, 2));
-    ends_with(&site.command(&readers), 2, "lost 2").unwrap();
+    pollers[1].until("possibly_lost_records_total", "billing", 1..=1);
+    pollers[1].until("lost_records_total", "billing", 0..=0);
+    pollers[0].assert_lost(0, 0);
+    ends_with(&of_run, 2, "lost at most 2").unwrap();
+    until("the exporter's log", TIMEOUT, || {
+        pollers[0]
+            .process
+            .log()
+            .contains("group asleep, partition 0: lost at most 27")
+    });
 }
 
 pub fn are_not_kept_for_a_reader_under_trim(site: &Site) {

@@ -16,11 +16,13 @@ use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
 
 use crate::support::kafka::Kafka;
+use crate::support::member::Member;
 use crate::support::process::Start;
 use crate::support::tidemark::tidemark;
 use crate::support::wait::{TIMEOUT, eventually};
 
 mod advice;
+mod alerts;
 mod exporter;
 mod following;
 mod markers;
@@ -157,6 +159,16 @@ impl Site {
             let _positions =
                 tokio::time::timeout(Duration::from_secs(5), self.client.committed_offsets(&groups)).await;
             wire.commit(group, topic, partition, offset).await
+        });
+    }
+
+    /// A member of a group commits an offset of partition 0, and leaves.
+    fn leave_at(&self, group: &'static str, topic: &'static str, offset: i64) {
+        self.runtime.block_on(async {
+            let mut wire = Client::connect(&self.bootstrap, "test").await.unwrap();
+            let member = Member::join_consumer(&mut wire, group, topic).await;
+            member.commit(&mut wire, offset).await;
+            member.leave(&mut wire).await;
         });
     }
 

@@ -83,7 +83,7 @@ pub fn losses_and_unknown_positions_are_marked(site: &Site) {
     until_printed(
         &site.command("readers marks --group late --below 1s"),
         2,
-        "lost 6",
+        "lost at most 6",
     );
     let beyond = row("--group beyond");
     assert_eq!(

@@ -158,7 +158,7 @@ async fn healthy_clients_raise_no_alarm_and_each_loss_is_reported_once() {
     );
     for ((reader, topic), warning) in READERS.into_iter().zip(warnings) {
         assert!(
-            warning.contains(&format!("{reader}, partition 0: 20 unread records")),
+            warning.contains(&format!("{reader}, partition 0: ")) && warning.contains(" 20 unread records"),
             "{warning}"
         );
         for page in watchers.pages() {
