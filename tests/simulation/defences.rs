@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use tidemark_simulation::cluster::{ORDERS, PARTITIONS};
 use tidemark_simulation::history::{Step, crowd, play_with};
-use tidemark_simulation::{Breach, Defence, Fault, Setup, Simulation, Spec};
+use tidemark_simulation::{Breach, Defence, Setup, Simulation, Spec};
 
 use crate::common::{TRIMMED, UNTRIMMED, after_requests};
 
@@ -109,7 +109,7 @@ fn without_the_lock_trim_takes_the_record_that_a_lowering_rests_on() {
 /// Too rare for a random search. Another client raises further after each request in turn, and Tidemark is then held up.
 #[test]
 fn without_the_last_read_a_raise_overwrites_a_higher_value() {
-    let play = |without, (requests, fault): (u64, Option<Fault>)| {
+    let play = |without, requests: u64| {
         let setup = Setup {
             without,
             ..Setup::traced(1)
@@ -118,20 +118,18 @@ fn without_the_last_read_a_raise_overwrites_a_higher_value() {
             simulation.declare(UNTRIMMED);
             simulation.wait(25).await;
             simulation.declare(Spec::days(60));
-            simulation.world().network.next_write = fault;
             after_requests(simulation, requests).await;
             simulation.world().alter(ORDERS, 70);
-            simulation.manager().unwrap().freeze(Duration::from_secs(70));
+            simulation.manager().unwrap().freeze(Duration::from_secs(20));
             simulation.wait(150).await;
         })
     };
-    let mut races = (1..30).flat_map(|requests| [(requests, None), (requests, Some(Fault::Refused))]);
-    let is_caught = |race: &_| {
-        let violation = play(Some(Defence::LastRead), *race).violation;
+    let is_caught = |requests: &u64| {
+        let violation = play(Some(Defence::LastRead), *requests).violation;
         violation.is_some_and(|found| found.breach == Breach::LoweredUnchecked)
     };
-    let race = races.find(is_caught).expect("a race that needs the defence");
-    play(None, race).assert_sound("with the defence");
+    let requests = (1..40).find(is_caught).expect("a race that needs the defence");
+    play(None, requests).assert_sound("with the defence");
 }
 
 /// Too rare and too slow for a random search.
