@@ -89,6 +89,23 @@ fn markers_are_no_loss_whether_or_not_tidemark_runs() {
 }
 
 #[test]
+fn a_group_that_has_lost_records_may_lose_the_last_offsets_too() {
+    play_quiet(async |simulation| {
+        simulation.world().transact(0, 1, 1);
+        settle(simulation).await;
+        simulation.world().transact(0, 1, 1);
+        simulation.world().purge(0, 15);
+        // A single poll sees the end of the log, and stores it with the first loss.
+        simulation.restart();
+        simulation.wait(1).await;
+        simulation.kill();
+        simulation.world().purge(0, 17);
+        restart(simulation).await;
+        assert_losses(simulation, &["(offsets 13-14)", "(offsets 15-16)"]);
+    });
+}
+
+#[test]
 fn lost_offsets_with_markers_among_them_are_a_bound() {
     play_quiet(async |simulation| {
         for _ in 0..3 {

@@ -239,6 +239,13 @@ impl TrailingMarkers {
             .map_or(offset, |known| known.skip(offset))
     }
 
+    /// The first offset of a partition from `offset` on that was not seen to be a marker.
+    pub(crate) fn skip_seen(&self, partition: i32, offset: i64) -> i64 {
+        self.logs
+            .get(&partition)
+            .map_or(offset, |known| known.skip_seen(offset))
+    }
+
     /// Whether these offsets of a partition have to be taken for records.
     pub(crate) fn leave_records_in(&self, partition: i32, offsets: &Range<i64>) -> bool {
         self.next_record(partition, offsets.start) < offsets.end
