@@ -106,6 +106,20 @@ fn a_group_that_has_lost_records_may_lose_the_last_offsets_too() {
 }
 
 #[test]
+fn a_stopped_group_is_not_overtaken_by_the_markers_that_go_unseen_before_it() {
+    play(10, async |simulation| {
+        simulation.world().membership = Membership::Classic;
+        simulation.world().transact(0, 1, 1);
+        commit(simulation, "billing", 11);
+        simulation.wait(10).await;
+        simulation.kill();
+        simulation.world().purge(0, 12);
+        restart(simulation).await;
+        assert_losses(simulation, &[]);
+    });
+}
+
+#[test]
 fn lost_offsets_with_markers_among_them_are_a_bound() {
     play_quiet(async |simulation| {
         for _ in 0..3 {

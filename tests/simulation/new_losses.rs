@@ -18,8 +18,10 @@ fn new_losses(simulation: &Simulation) -> Vec<String> {
 
 /// Expects these new losses after a restart, none after 15 minutes of scrapes or the next restart, and one event.
 async fn assert_told_once(simulation: &mut Simulation, expected: &[&str], kind: EventKind) {
+    // A process that was down is killed again after its first poll.
+    let seconds = if simulation.manager().is_some() { 90 } else { 2 };
     simulation.start();
-    settle(simulation).await;
+    simulation.wait(seconds).await;
     simulation.restart();
     simulation.wait(1_200).await;
     for _ in 0..15 {

@@ -67,7 +67,9 @@ pub fn after_a_loss(
     partitions: &[i32],
     ages_ms: (Option<i64>, Option<i64>),
 ) -> String {
-    let mut words = match (ages_ms.0.map(about_duration_ms), ages_ms.1.map(about_duration_ms)) {
+    // A record that has just come says nothing of the ones before it.
+    let left_ms = ages_ms.1.filter(|ms| *ms >= 1_000);
+    let mut words = match (ages_ms.0.map(about_duration_ms), left_ms.map(about_duration_ms)) {
         (Some(from), Some(to)) if from == to => format!(". They were written about {to} ago"),
         (Some(from), Some(to)) => format!(". They were written between {from} and {to} ago"),
         (Some(from), None) => format!(". They were written within the last {from}"),

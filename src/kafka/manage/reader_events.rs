@@ -153,6 +153,7 @@ impl ReaderEvents {
         add_remembered(&mut survey.losses, unsurveyed.of_vanished);
         survey.losses = self.unreported(cluster, &survey, !now.state.groups.is_unconfirmed());
         unstored.extend(survey.losses.iter().map(|loss| loss.topic.clone()));
+        unstored.extend(cluster.metrics.new_losses.all().into_keys());
         let losses = survey.losses.clone();
         survey.losses.extend(unsurveyed.with_topics);
         cluster.metrics.surveyed(survey, &unsurveyed.vanished);

@@ -257,6 +257,10 @@ impl Manager {
         if let Some(kind) = event {
             self.cluster.emit(kind, topic, &record, verdict.message.clone());
         }
+        // The change may have found a lowering by another client and set it back, of which no later process finds a trace.
+        if self.cluster.metrics.new_losses.of_topic(topic) != record.remembered.new_losses {
+            Box::pin(history::store_topic(&self.cluster, topic)).await;
+        }
         verdict
             .not_applied
             .extend(not_added.into_iter().chain(review.not_applied));

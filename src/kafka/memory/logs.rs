@@ -82,8 +82,11 @@ impl LogsMemory {
     /// The parts of a loss that were not reported before, each with what is known of its records.
     pub fn unreported(&mut self, loss: &ReaderLoss, is_compacted: bool) -> Vec<ReaderLoss> {
         let parts = self.reported.add(loss).filter_map(|part| {
-            // Offsets that went unseen count as markers only for a reader that has read up to them.
-            let offsets = self.markers.skip_seen(loss.partition, part.start)..part.end;
+            // Offsets that went unseen count as markers only for a reader that may have read up to them.
+            let offsets = match loss.certain {
+                true => self.markers.skip_seen(loss.partition, part.start)..part.end,
+                false => self.markers.next_record(loss.partition, part.start)..part.end,
+            };
             let deleted = self.markers.deleted(loss.partition, &offsets);
             (!offsets.is_empty()).then(|| ReaderLoss {
                 offsets,

@@ -30,8 +30,8 @@ pub(crate) struct TrailingMarkers {
 struct LogMarkers {
     /// The last log start and high watermark.
     offsets: Range<i64>,
-    /// The high watermark at the last survey, and whether the survey before had it too.
-    surveyed_end: i64,
+    /// The high watermark at the last survey, and whether it is not known to have been another one before.
+    surveyed_end: Option<i64>,
     is_quiet: bool,
     /// The offsets at which readers have had an unread record, sorted.
     records: Vec<i64>,
@@ -96,7 +96,7 @@ impl LogMarkers {
     /// Takes in the position of each reader, with its lag.
     fn follow_readers(&mut self, readers: &[(i64, Option<i64>)], has_all_readers: bool) {
         let Range { start, end } = self.offsets;
-        self.is_quiet = std::mem::replace(&mut self.surveyed_end, end) == end;
+        self.is_quiet = self.surveyed_end.replace(end).is_none_or(|former| former == end);
         if has_all_readers {
             let slowest = readers.iter().map(|(next, _)| *next).min().unwrap_or(i64::MAX);
             self.records.retain(|offset| (slowest..start).contains(offset));
@@ -165,7 +165,8 @@ impl TrailingMarkers {
     pub(crate) fn restored(stored: &SeenLogs) -> Self {
         let mut known = Self::default();
         for (partition, end) in (0..).zip(&stored.ends) {
-            known.logs.entry(partition).or_default().offsets.end = *end;
+            let log = known.logs.entry(partition).or_default();
+            (log.offsets.end, log.surveyed_end) = (*end, Some(*end));
         }
         for seen in stored
             .offsets

@@ -137,7 +137,7 @@ fn the_next_process_knows_the_end_of_a_quiet_log() {
     ];
     for (before, after, expected) in histories {
         let mut markers = TrailingMarkers::default();
-        told_by(&mut markers, true, &[before.clone(), before]);
+        told_by(&mut markers, true, &[before]);
         assert_eq!(
             told_by(&mut TrailingMarkers::restored(&stored(&markers)), true, &[after]),
             expected
