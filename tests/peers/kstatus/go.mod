@@ -1,7 +1,7 @@
 // What GitOps tools make of an object; see main.go.
 module tidemark.dev/tests/peers/kstatus
 
-go 1.26
+go 1.27
 
 require (
 	github.com/google/cel-go v0.26.0

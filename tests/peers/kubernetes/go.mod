@@ -1,7 +1,7 @@
 // Builds the Kubernetes and etcd binaries that the tests run against; see tests/peers/install.
 module tidemark.dev/tests/peers/kubernetes
 
-go 1.26.0
+go 1.27
 
 replace (
 	k8s.io/api => k8s.io/api v0.36.3

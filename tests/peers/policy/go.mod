@@ -1,7 +1,7 @@
 // Builds what enforces NetworkPolicies on the tests' node; see main.go.
 module tidemark.dev/tests/peers/policy
 
-go 1.26.0
+go 1.27
 
 require (
 	github.com/cloudnativelabs/kube-router/v2 v2.1.0
