@@ -25,7 +25,7 @@ jobs:
     # The tests need root, and tests/peers/install needs Debian: Ubuntu's chromium is a snap, and its containerd conflicts with
     # the runner's Docker. The version of Rust is fixed, because a new lint of clippy would fail every pull request.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tier `node` runs a kubelet and containerd in namespaces of its own.
       options: --privileged --cgroupns=host --init
       volumes:
@@ -48,19 +48,30 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: 3.10.3
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+          environment-name: tools
+          create-args: python=3.14
+          condarc: "channels: [conda-forge]"
 
-      - name: Install the JDK, Python and the lints of Rust
+      - name: Install the lints of Rust, and find Python
         run: |
           apt-get update
-          apt-get install --yes --no-install-recommends default-jdk-headless maven procps python3 python3-venv
+          apt-get install --yes --no-install-recommends procps
+          echo "$MAMBA_ROOT_PREFIX/envs/tools/bin" >>"$GITHUB_PATH"
           rustup component add clippy rustfmt
           # The checkout belongs to the runner's user.
           git config --global --add safe.directory "$GITHUB_WORKSPACE"

@@ -61,12 +61,6 @@ async function administrator() {
   return admin
 }
 
-function crc32(text) {
-  // Node 20 has no CRC-32 of its own; gzip's trailer carries one.
-  const packed = zlib.gzipSync(Buffer.from(text), { level: 0 })
-  return packed.readUInt32LE(packed.length - 8)
-}
-
 async function until(what, condition, patience = PATIENCE) {
   const deadline = Date.now() + patience
   while (!condition()) {
@@ -194,7 +188,7 @@ const commands = {
     let seen = 0
     let sum = 0n
     const onRecord = (partition, message) => {
-      sum += BigInt(crc32(`${partition}:${message.offset}:${message.value}`))
+      sum += BigInt(zlib.crc32(`${partition}:${message.offset}:${message.value}`))
       seen++
     }
     const { consumer } = await startReader(topic, { fromBeginning: true }, onRecord)
