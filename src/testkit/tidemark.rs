@@ -14,9 +14,9 @@ use super::wait::{TIMEOUT, eventually};
 pub fn binary() -> &'static str {
     static PATH: LazyLock<String> = LazyLock::new(|| {
         let test = std::env::current_exe().expect("the path of this test");
-        let beside = test.ancestors().skip(1).map(|folder| folder.join("tidemark"));
-        let found = beside.take(2).find(|path| path.is_file());
-        let found = found.unwrap_or_else(|| panic!("no `tidemark` is built beside {}", test.display()));
+        let mut above = test.ancestors().skip(1).map(|folder| folder.join("tidemark"));
+        let found = above.find(|path| path.is_file());
+        let found = found.unwrap_or_else(|| panic!("no `tidemark` is built in a folder above {}", test.display()));
         found.into_os_string().into_string().expect("a path in UTF-8")
     });
     &PATH

@@ -24,17 +24,16 @@ git -C "$1" -c user.name=tests -c user.email= -c commit.gpgsign=false commit --q
 touch --date=@0 "$1/.git/HEAD"
 "#;
 
-/// Gives the build directory `$2` what is compiled in `$1`, without the files whose names match `$3`. Cargo
-/// rewrites its small files in place, so they are copied; the compiler replaces its outputs, so they are
-/// linked.
+/// Gives the build directory `$2` what is compiled in `$1`, without the packages whose names match `$3`.
+/// Cargo rewrites its small files in place, so they are copied; the compiler replaces its outputs, so they
+/// are linked.
 const REUSE_BUILD: &str = r#"
-mkdir -p "$2/deps" "$2/build" "$2/.fingerprint"
+mkdir -p "$2"
 cd "$1"
-for folder in .fingerprint build; do
-    find $folder -mindepth 1 -maxdepth 1 ! -name "$3" -exec cp -a -t "$2/$folder" {} +
-done
-find deps \( -name '*.rlib' -o -name '*.rmeta' -o -name '*.so' -o -name '*.a' -o -samefile tidemark \) \
-    -size +0 ! -name "$3" -exec cp -al -t "$2/deps" {} +
+find build -path "build/$3" -prune -o -type f \
+    \( -name '*.rlib' -o -name '*.rmeta' -o -name '*.so' -o -name '*.a' -o -size +1M \) \
+    -exec cp -al --parents -t "$2" {} +
+find build -mindepth 1 -maxdepth 1 ! -name "$3" -exec cp -a --no-clobber --parents -t "$2" {} +
 "#;
 
 /// `demo` and `run` of this binary work in an empty directory.
