@@ -16,7 +16,8 @@ pub fn binary() -> &'static str {
         let test = std::env::current_exe().expect("the path of this test");
         let mut above = test.ancestors().skip(1).map(|folder| folder.join("tidemark"));
         let found = above.find(|path| path.is_file());
-        let found = found.unwrap_or_else(|| panic!("no `tidemark` is built in a folder above {}", test.display()));
+        let found =
+            found.unwrap_or_else(|| panic!("no `tidemark` is built in a folder above {}", test.display()));
         found.into_os_string().into_string().expect("a path in UTF-8")
     });
     &PATH

@@ -1,7 +1,7 @@
 //! A job that assigns its partitions itself counts on a partition that is added, and on no older one.
 use tidemark_core::contract::{EventKind, OnLoss};
 use tidemark_simulation::cluster::{Health, ORDERS};
-use tidemark_simulation::history::{Step, play_with};
+use tidemark_simulation::history::{Step, play, play_with};
 use tidemark_simulation::log::{DAY_MS, RETENTION_MS};
 use tidemark_simulation::{Setup, Simulation, Spec};
 
@@ -115,6 +115,12 @@ fn histories_in_which_partitions_are_added_keep_the_guarantee() {
     for seed in tidemark_testkit::random::rounds(10, 2_000) {
         play_with(Setup::traced(seed), 1, &troubles).assert_sound(&format!("seed {seed}"));
     }
+}
+
+/// The brokers disagree on the leaders at the poll that shows both the added partition and the expiry.
+#[test]
+fn a_group_that_expires_while_a_log_is_unknown_holds_trim_on_an_added_partition() {
+    play(Setup::traced(803_013_891_248)).assert_sound("a partition is added, and a group expires");
 }
 
 /// `flink` has read its own partition, and the added one has records that are ten days old.

@@ -1,7 +1,6 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use futures::StreamExt as _;
 use tidemark_core::contract::{
     DeleteTopic, DeletionPolicy, DesiredTopic, EventKind, Outcome, Owner, ProblemCode, Verdict,
 };

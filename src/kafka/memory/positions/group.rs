@@ -155,9 +155,7 @@ impl GroupMemory {
             },
         };
         let has_moved = self.has_moved(poll);
-        if has_commit {
-            self.extend_job(poll);
-        }
+        self.extend_present(poll, has_commit);
         let vanished = self.step_all(poll, missing, news);
         if has_commit && !vanished.is_empty() {
             // The newest commit may be among those that went.
@@ -337,10 +335,20 @@ impl GroupMemory {
         }
     }
 
-    /// A job could not choose a partition that is added, and will find it at its next start.
-    fn extend_job(&mut self, poll: &GroupPoll<'_>) {
+    /// A job could not choose a partition that is added, and will find it at its next start. Only this poll shows
+    /// the partition as added, so any group gets a position there if an unknown log puts off its step.
+    fn extend_present(&mut self, poll: &GroupPoll<'_>, has_commit: bool) {
+        let is_unknown = |partition: &i32| !poll.logs.contains_key(partition);
         for partition in poll.added_partitions.clone() {
-            if poll.lacks(partition) && !poll.may_be_older {
+            let will_read = match has_commit {
+                true if poll.lacks(partition) => !poll.may_be_older,
+                true => is_unknown(&partition),
+                false => {
+                    let mut positions = self.positions.iter();
+                    positions.any(|(other, position)| position.is_present() && is_unknown(other))
+                }
+            };
+            if will_read {
                 self.positions.entry(partition).or_insert(KnownPosition::NotBegun);
             }
         }

@@ -547,3 +547,23 @@ fn incomplete_polls_fold_the_groups_that_are_too_many() {
     }
     assert_eq!((known.groups.len(), held_at(&known)), (201, Some(91)));
 }
+
+/// Two partitions are added. The poll that first shows them lacks one log, and may lack the group.
+#[test]
+fn a_group_that_expires_counts_on_an_added_partition_whichever_log_was_unknown() {
+    use PositionState::{Assigned, At, Gone};
+    let subscribed = [Reader::group("billing", [At(3), Assigned, Assigned])];
+    for (unknown, shown) in [(0, &[][..]), (1, &[]), (0, &subscribed), (1, &subscribed)] {
+        for (day, expected) in [(9, &[Gone(3), Gone(0), Gone(0)][..]), (2, &[])] {
+            let mut known = LastPositions::default();
+            poll(&mut known, 0, Some(2), 0..10);
+            poll(&mut known, 1, Some(3), 0..10);
+            let mut some = logs(3, 0..10);
+            some.remove(unknown);
+            known.observe(on_day(day, shown, &some));
+            known.observe(on_day(day, &[], &logs(3, 0..10)));
+            let counted = Vec::from_iter(corrections(&known).into_values());
+            assert_eq!(counted, expected, "day {day}, without log {unknown}, {shown:?}");
+        }
+    }
+}
