@@ -160,9 +160,12 @@ fn a_transactional_application_raises_no_alert_and_each_loss_does() {
         }];
         site.client.alter_topic("lowered", &lower, false).await.unwrap();
     });
+    // Each process has only its own events.
+    let mut events = String::new();
     for _ in 0..2 {
         run[0].restart();
         await_poll(site, &run[0], unread);
+        events += &run[0].get("/v1/events/history").unwrap();
     }
     prometheus.process.signal(Signal::CONT);
     prometheus.assert_fired(&[
@@ -171,7 +174,6 @@ fn a_transactional_application_raises_no_alert_and_each_loss_does() {
         "TidemarkRecordsPossiblyLost resumed",
         "TidemarkTopicDeletedOutside",
     ]);
-    let events = run[0].get("/v1/events/history").unwrap();
     for (kind, count) in [
         ("RecordsLost", 2),
         ("DeletedOutside", 1),
