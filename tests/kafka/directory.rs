@@ -319,11 +319,23 @@ pub fn dump(files: &[String]) -> String {
     text
 }
 
+/// What the JVM says of Kafka's codecs and memory maps.
+const JVM_WARNINGS: [&str; 5] = [
+    "sun.misc.Unsafe",
+    "ByteBufferUnmapper",
+    "restricted method",
+    "java.lang.System::load",
+    "native",
+];
+
 /// The tool takes -1 for the offset before any segment's first record, and complains of that for every
 /// segment but the one at 0. It says so of files that only its own broker has touched, too: `from_kafka.rs`
 /// holds that.
 fn is_complaint(line: &str) -> bool {
     if line.starts_with("Non-consecutive offsets in ") {
+        return false;
+    }
+    if line.starts_with("WARNING: ") && JVM_WARNINGS.iter().any(|words| line.contains(words)) {
         return false;
     }
     if let Some((before, _)) = line.split_once(" is followed by ") {
