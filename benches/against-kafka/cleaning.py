@@ -128,14 +128,13 @@ class Cleaning:
 
 def start(broker_class: type, directory: pathlib.Path) -> Running:
     """A broker whose cleaner checks for work every 10 ms."""
-    broker: Running
-    if hasattr(broker_class, "flags"):
-        flags = [*broker_class.flags, "--cleaner-backoff", "10ms"]
-        broker = type(broker_class.__name__, (broker_class,), {"flags": flags})(directory)
-        broker.wait()
-    else:
-        broker = broker_class(directory)
-        broker.wait()
+    flags = getattr(broker_class, "flags", None)
+    if flags is not None:
+        flags = [*flags, "--cleaner-backoff", "10ms"]
+        broker_class = type(broker_class.__name__, (broker_class,), {"flags": flags})
+    broker: Running = broker_class(directory)
+    broker.wait()
+    if flags is None:
         alter(broker, BROKER_RESOURCE, "", "log.cleaner.backoff.ms", "10")
     return broker
 

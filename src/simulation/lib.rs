@@ -237,9 +237,9 @@ impl Simulation {
         world.longest_min_age_days = world
             .longest_min_age_days
             .max(rule.and_then(|rule| rule.min_age_days).unwrap_or(0));
-        for topic in 0..TOPICS.len() {
-            world.ledgers[topic].require(rule.and_then(|rule| rule.required));
-            world.ledgers[topic].redeclare();
+        for (topic, ledger) in world.ledgers.iter_mut().enumerate() {
+            ledger.require(rule.and_then(|rule| rule.required));
+            ledger.redeclare();
             self.manager().inspect(|manager| manager.notice_edit(topic));
         }
     }

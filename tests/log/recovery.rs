@@ -342,7 +342,7 @@ fn wrong_indexes_are_found_out_by_reading_and_mended() {
     for base in [0, 20] {
         let name = format!("{base:020}.index");
         let mut bytes = std::fs::read(bench.file(&name)).unwrap();
-        for entry in bytes.chunks_exact_mut(8) {
+        for entry in bytes.as_chunks_mut::<8>().0 {
             entry[7] = entry[7].wrapping_add(13);
         }
         std::fs::write(bench.file(&name), bytes).unwrap();

@@ -141,7 +141,7 @@ fn an_index_that_is_wrong_hides_no_aborted_transaction() {
     let mut bytes = std::fs::read(&index).unwrap();
     assert!(bytes.len() > 80);
     // Every entry names an offset below those at its position.
-    for entry in bytes.chunks_exact_mut(8) {
+    for entry in bytes.as_chunks_mut::<8>().0 {
         entry[..4].copy_from_slice(&1_u32.to_be_bytes());
     }
     std::fs::write(&index, &bytes).unwrap();

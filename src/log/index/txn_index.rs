@@ -33,8 +33,8 @@ impl AbortedTxn {
             self.last_offset,
             self.last_stable_offset,
         ];
-        for (target, field) in bytes[2..].chunks_exact_mut(8).zip(fields) {
-            target.copy_from_slice(&field.to_be_bytes());
+        for (target, field) in bytes[2..].as_chunks_mut().0.iter_mut().zip(fields) {
+            *target = field.to_be_bytes();
         }
         bytes
     }

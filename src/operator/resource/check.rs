@@ -299,7 +299,7 @@ fn list(items: &[Node], schema: &JSONSchemaProps, path: &Path, violations: &mut 
         };
         let identity = match key {
             Some(key) => item.get(key),
-            None => Some(&item).filter(|_| schema.x_kubernetes_list_type.as_deref() == Some("set")),
+            None => (schema.x_kubernetes_list_type.as_deref() == Some("set")).then_some(&item),
         };
         if let Some(identity) = identity
             && !seen.insert(identity.to_string())

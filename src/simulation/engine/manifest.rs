@@ -133,13 +133,14 @@ impl Manifest {
     pub(super) fn edit(&mut self, random: &mut Random, edit: Edit, per_partition: bool) {
         let group = random.pick(&GROUPS).to_owned();
         let is_set = !random.one_in(3);
-        let age_ms =
-            Some(random.pick(&[30 * MINUTE_MS, 6 * HOUR_MS, 2 * DAY_MS, 5 * DAY_MS])).filter(|_| is_set);
-        let partition = Some(random.index(self.partitions)).filter(|_| per_partition && !random.one_in(3));
+        let age_ms = is_set.then_some(random.pick(&[30 * MINUTE_MS, 6 * HOUR_MS, 2 * DAY_MS, 5 * DAY_MS]));
+        let partition = random.index(self.partitions);
+        let partition = (per_partition && !random.one_in(3)).then_some(partition);
         let mut draw_setting = |keys: &[&str]| {
             let key = random.pick(keys);
-            let value = Some(draw_value(random, key)).filter(|_| !random.one_in(6));
-            self.config.set(partition, key, value);
+            let value = draw_value(random, key);
+            self.config
+                .set(partition, key, (!random.one_in(6)).then_some(value));
         };
         let readers = &mut self.readers;
         match edit {

@@ -292,7 +292,8 @@ impl Team {
             Trouble::Fetch => Step::Fetch(place),
             Trouble::Alter => {
                 let key = random.pick(&LIMIT_KEYS);
-                Step::Alter(key, Some(draw_value(random, key)).filter(|_| !random.one_in(6)))
+                let value = draw_value(random, key);
+                Step::Alter(key, (!random.one_in(6)).then_some(value))
             }
             Trouble::AddPartition => Step::AddPartition,
             Trouble::Purge => Step::Purge(place),

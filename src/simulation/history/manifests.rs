@@ -18,9 +18,16 @@ pub(super) const COMPACTION_DAYS: [i64; 4] = [0, 18, 30, 70];
 /// A history lasts some minutes, so records outgrow only the short ones by their arrival.
 const BEHIND_AT_MOST_MS: [i64; 6] = [-1, 20_000, 90_000, 15 * DAY_MS, 25 * DAY_MS, 45 * DAY_MS];
 
+/// One of these once in so many times, and otherwise none.
+pub(super) fn seldom<T: Copy>(random: &mut Random, of: &[T], times: u64) -> Option<T> {
+    let value = random.pick(of);
+    random.one_in(times).then_some(value)
+}
+
 /// One of these, or now and then none.
 fn mostly<T: Copy>(random: &mut Random, of: &[T]) -> Option<T> {
-    Some(random.pick(of)).filter(|_| !random.one_in(4))
+    let value = random.pick(of);
+    (!random.one_in(4)).then_some(value)
 }
 
 fn edit_compaction(spec: &mut Spec, random: &mut Random) {
@@ -96,7 +103,7 @@ impl Team<'_> {
             min_age_days: self.random.pick(&MIN_AGE_DAYS),
             required: self.random.pick(&[None, None, Some(target.group)]),
         };
-        let rule = Some(rule).filter(|_| !self.random.one_in(4));
+        let rule = (!self.random.one_in(4)).then_some(rule);
         self.simulation.world().note(format_args!("{rule:?}"));
         self.simulation.set_rule(rule);
     }

@@ -7,6 +7,7 @@ use tidemark_core::random::Random;
 use tidemark_kafka::manage::once::ChangeEnd;
 
 use super::GROUPS;
+use super::manifests::seldom;
 use crate::cluster::{Commit, ORDERS, PARTITIONS, Partition, coordinator_of, partitions};
 use crate::ledger::Checked;
 use crate::log::{DAY_MS, Log};
@@ -88,8 +89,8 @@ impl User<'_> {
     fn command(&mut self) -> (Spec, Command) {
         let random = &mut self.random;
         let spec = Spec {
-            retention_bytes: Some(random.pick(&[450, 1_000, 1 << 20])).filter(|_| random.one_in(3)),
-            min_age_days: Some(random.pick(&[5, 15])).filter(|_| random.one_in(5)),
+            retention_bytes: seldom(random, &[450, 1_000, 1 << 20], 3),
+            min_age_days: seldom(random, &[5, 15], 5),
             headroom_s: random.pick(&[Some(0), Some(20), None]),
             ..Spec::days(random.pick(&[8, 18, 35, 50, 90])).trimmed_after(random.pick(&[15, 30]))
         };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::manifests::{COMPACTION_DAYS, MARGINS_S, RETENTION_DAYS, SIZES};
+use super::manifests::{COMPACTION_DAYS, MARGINS_S, RETENTION_DAYS, SIZES, seldom};
 use super::{GROUPS, THROW_AWAY_GROUP, Team, crowd, seconds};
 use crate::cluster::{BROKERS, COORDINATORS, Health, PARTITIONS, Partition, TAIL, partitions};
 use crate::log::{DAY_MS, DELETE_RETENTION_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES};
@@ -270,7 +270,7 @@ impl Team<'_> {
 
     fn apply(&mut self, step: Step, topic: usize) {
         let spec = Spec {
-            retention_bytes: Some(self.random.pick(&SIZES)).filter(|_| self.random.one_in(4)),
+            retention_bytes: seldom(&mut self.random, &SIZES, 4),
             headroom_s: self.random.pick(&MARGINS_S),
             needs_reader: self.specs[topic].needs_reader,
             commit_last_read: self.specs[topic].commit_last_read,

@@ -31,10 +31,8 @@ const MOST_TICKS: usize = 10_000;
 /// every member falls silent, and every pending request must get a response.
 pub fn group_coordinator(bytes: &[u8]) {
     let mut groups = Groups::new();
-    for step in bytes.chunks_exact(4) {
-        if let [what, group, who, how] = *step {
-            groups.step(what, group, who, how);
-        }
+    for &[what, group, who, how] in bytes.as_chunks().0 {
+        groups.step(what, group, who, how);
     }
     groups.pass(LONG);
     assert!(groups.waiting.is_empty(), "{:?} wait for ever", groups.waiting);

@@ -249,8 +249,12 @@ impl Readers {
             else {
                 continue;
             };
-            for partition in logs.len()..partitions {
-                group.positions[partition] = Position::Expired(Some(0));
+            for (partition, position) in group.positions[..partitions]
+                .iter_mut()
+                .enumerate()
+                .skip(logs.len())
+            {
+                *position = Position::Expired(Some(0));
                 self.vanished.push(Vanished {
                     group: name,
                     partition,
