@@ -170,6 +170,13 @@ fn python() -> PathBuf {
     peers::folder("python").join("bin/python3")
 }
 
+/// The installation by the name that the virtual environment has for it, which may be a link.
+fn python_prefix() -> PathBuf {
+    let config = fs::read_to_string(peers::folder("python").join("pyvenv.cfg")).unwrap();
+    let programs = config.lines().find_map(|line| line.strip_prefix("home = "));
+    Path::new(programs.unwrap()).parent().unwrap().to_owned()
+}
+
 /// The pod of the page. Its image is empty; the runtimes of the clients are this machine's.
 struct Checkout<'a> {
     node: &'a Node,
@@ -195,6 +202,7 @@ impl<'a> Checkout<'a> {
         folders.extend([
             installation(&java),
             installation(&python()),
+            python_prefix(),
             home.path().to_owned(),
         ]);
 
