@@ -2,8 +2,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Backlog, Diagnosis, DiskSettings, GoesEarly, NoSafeValue, PartitionSurvey, ReaderSurvey, RetentionAdvice,
-    RetentionLimits, TrimAdvice, UnknownCause, least,
+    Backlog, Diagnosis, DiskSettings, GoesEarly, ManagedBy, NoSafeValue, PartitionSurvey, ReaderSurvey,
+    RetentionAdvice, RetentionLimits, TrimAdvice, UnknownCause, least,
 };
 use crate::contract::{Urgency, Verdict};
 use crate::min_age::MinAgeCut;
@@ -46,6 +46,9 @@ pub struct TopicSurvey {
     /// A trim that it could have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trim_advice: Option<TrimAdvice>,
+    /// The resource that manages it on a Kafka cluster, where the source knows of one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub managed_by: Option<ManagedBy>,
     /// Its `minAge`, ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub min_age_ms: Option<i64>,
@@ -85,6 +88,7 @@ impl TopicSurvey {
             advice: None,
             trim_older_than_ms: None,
             trim_advice: None,
+            managed_by: None,
             min_age_ms: None,
             offsets_retention_ms: None,
             resumes_expired_offsets: false,
