@@ -4,7 +4,7 @@ kind: Topic
 metadata:
   name: orders
 spec:
-  topicName: Orders.v1
+  topicName: Orders.v1          # the name that clients use; "orders" names only this resource
   partitions: 3
   config:
     retention.ms: 3d

@@ -19,6 +19,15 @@ fn the_readmes_commands_work_as_written() {
     let mut running = shell.serve_engine(&run);
 
     shell.until("tidemark status clicks", "Applied");
+    let text = readme::text();
+    let named = text
+        .lines()
+        .find(|line| line.starts_with("Its topics are"))
+        .unwrap();
+    let listed = shell.until("kcat -b 127.0.0.1:9092 -L", "3 topics");
+    for topic in named.split('`').skip(1).step_by(2) {
+        assert!(listed.contains(&format!("topic \"{topic}\"")), "{listed}");
+    }
     let explained = shell.run("tidemark explain SlowReader");
     assert!(explained.starts_with("# SlowReader\n"), "{explained}");
     let promises = shell.run("tidemark explain guarantee");

@@ -145,9 +145,10 @@ pub fn line(report: &SourceReport, columns: Option<usize>) -> Option<String> {
                 false => (false, format!("{topic}: {note}")),
             }
         }
-        SourceReport::Status { topic, status } => {
-            (false, format!("{}: {}", short(topic), status_line(status)?))
-        }
+        SourceReport::Status { topic, status } => (
+            false,
+            format!("{}: {}", for_clients(topic, status), status_line(status)?),
+        ),
         SourceReport::Gone { topic } => (false, format!("{}: removed", short(topic))),
         SourceReport::Storage { reachable: true, .. } => return None,
         SourceReport::Storage { name, .. } => (true, format!("the {name} is unreachable")),
@@ -165,6 +166,14 @@ pub fn line(report: &SourceReport, columns: Option<usize>) -> Option<String> {
 /// A topic without the namespace that manifests get where they name none.
 fn short(topic: &str) -> &str {
     topic.strip_prefix("default/").unwrap_or(topic)
+}
+
+/// A Topic, led by the name that clients use where that is another one.
+fn for_clients(topic: &str, status: &TopicStatus) -> String {
+    match status.topic_name.as_deref() {
+        Some(name) if topic.rsplit('/').next() != Some(name) => format!("{name} (Topic {})", short(topic)),
+        _ => short(topic).to_owned(),
+    }
 }
 
 fn status_line(status: &TopicStatus) -> Option<String> {

@@ -74,7 +74,8 @@ pub fn log(report: &SourceReport) {
             let ready = status.condition("Ready");
             let (ready, reason) =
                 ready.map_or(("", ""), |ready| (ready.status.as_str(), ready.reason.as_str()));
-            tracing::info!(topic, ready, reason, "status changed");
+            let topic_name = status.topic_name.as_deref();
+            tracing::info!(topic, ready, reason, topic_name, "status changed");
         }
         SourceReport::Gone { topic } => tracing::info!(topic, "Topic was removed"),
         SourceReport::Storage {
