@@ -16,6 +16,7 @@ use tidemark_core::reason::Reason;
 use tidemark_core::retention::KeyRetentionChange;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, CurrentTopic, Review, SpecFacts, StorageKind};
+use tidemark_core::telemetry::text;
 use tidemark_kafka_client::{
     ChangeRequest, ClusterClient, ClusterError, OFFSETS_TOPIC, Setting, TopicMetadata,
 };
@@ -32,6 +33,9 @@ use crate::survey::freed::count_whole_segments;
 use crate::topic::record::TopicRecord;
 use crate::trim::compacted::TableEdit;
 use crate::{CheckedChange, ClusterState, PlanError, can_clamp};
+
+/// Settings that a sentence names.
+const MAX_NAMED_KEYS: usize = 10;
 
 /// What would apply a planned spec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,6 +77,24 @@ impl<'a> KnownSpec<'a> {
     /// Whether this answer to a validation shows that the change itself would fail.
     fn is_ruled_out_by(self, error: &ClusterError) -> bool {
         is_rejection(error) || (self.applier != Applier::Other && is_unsupported(error))
+    }
+
+    /// What a plan cannot know of the `present` overrides that a manifest does not declare. A manager resets those that
+    /// the manifest declared before, and leaves the others.
+    fn possibly_removed(self, present: &Overrides, declared: &Overrides) -> Option<String> {
+        if self.has_policies || self.applier == Applier::Other || self.record.owner().is_some() {
+            return None;
+        }
+        let undeclared = present.keys().filter(|key| !declared.contains_key(*key));
+        let keys = Vec::from_iter(undeclared.map(|key| text::name(key)));
+        let effect = match self.applier {
+            Applier::Command => "they stay, unless --base shows that",
+            _ => "the operator would reset them; compare with --base",
+        };
+        (!keys.is_empty()).then(|| {
+            let keys = text::first_of(keys, MAX_NAMED_KEYS);
+            format!("whether these settings of the topic were removed from the manifest ({effect}): {keys}")
+        })
     }
 
     fn facts(self, state: &ClusterState, topic: &'a str) -> SpecFacts<'a> {
@@ -283,6 +305,9 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             verdict.refuse(Reason::Unsupported, rejected(topic, &error));
         }
         verdict.in_force.config = limits_in_force(&settings);
+        if let Some(what) = known.possibly_removed(&before, &desired.config) {
+            verdict.add_not_checked(what);
+        }
         if let Some(ms) = offsets_retention_ms {
             verdict.note_offsets_retention(ms);
         }
