@@ -90,6 +90,19 @@ fn headings(command: &str) -> &'static [(&'static str, Flags)] {
             ("Reading an engine's data directory", &["data", "check-interval"]),
         ],
         "apply" => &[
+            (
+                "With manifests",
+                &[
+                    "file",
+                    "recursive",
+                    "base",
+                    "selector",
+                    "namespace",
+                    "ignore-missing",
+                    "strict-limits",
+                    "load-restrictor",
+                ],
+            ),
             READERS,
             (
                 "Changing a Kafka cluster",
@@ -109,7 +122,7 @@ fn essential(command: &str) -> Flags {
         "engine" => &["data", "listen", "control", "check-interval"],
         "operator" => &["control", "namespace", "all-namespaces", "selector"],
         "plan" => &["file", "topic", "set", "kafka", "verbose"],
-        "apply" => &["topic", "set", "kafka", "yes", "skip-blocked"],
+        "apply" => &["file", "topic", "set", "kafka", "yes", "skip-blocked"],
         "topics" => &["kafka", "by", "sort", "outage", "all"],
         "readers" => &["kafka", "group", "below", "output"],
         "import" => &["kafka", "out", "cluster-ref"],

@@ -22,6 +22,8 @@ use crate::support::terminal::answered;
 use crate::support::volume::Volume;
 use crate::support::wait::{TIMEOUT, eventually, until};
 
+mod manifests;
+
 const DAY: i64 = 24 * HOUR;
 const MIB: i64 = 1 << 20;
 
@@ -146,7 +148,7 @@ fn one_guarded_change_and_the_way_from_a_full_disk() {
         shell: Shell::new("apply").replacing("localhost:9092", kafka.bootstrap()),
         kafka,
     };
-    let [change, trim] = steps("how-to/apply.md");
+    let [change, trim, directory] = steps("how-to/apply.md");
     change_settings(&scene, change.trim());
     free_the_disk(&scene, &volume);
 
@@ -154,6 +156,7 @@ fn one_guarded_change_and_the_way_from_a_full_disk() {
     scene.commit("clicks", 1_000);
     scene.run(&trim, 0, "There is nothing to apply");
     assert_eq!(scene.log_start("clicks"), 700);
+    manifests::are_applied_once(&scene, directory.trim());
     on_other_brokers(&scene);
     without_permissions(&scene);
 }

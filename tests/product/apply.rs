@@ -440,3 +440,59 @@ fn one_topic_is_answered_in_a_breath_and_a_pattern_in_a_table() {
     let places = rows.map(|row| table.find(row));
     assert!(places[0].is_some() && places.is_sorted(), "{places:?}: {table}");
 }
+
+#[test]
+fn an_engine_stores_a_whole_manifest_without_an_owner() {
+    let scene = Scene::new(&[("orders", 250)]);
+    let apply = |topic: &str, spec: &str| {
+        let manifest = format!(
+            "{{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {{name: {topic}}}, spec: {spec}}}"
+        );
+        format!("echo '{manifest}' | tidemark apply ENGINE -f - --yes")
+    };
+    let before = scene.stored("orders");
+    let spec =
+        "{partitions: 2, config: {retention.ms: 7d, segment.ms: 1h}, minAge: 2d, readers: {onLoss: Clamp}}";
+    let lowering = apply("orders", spec);
+    scene.run(&lowering, 2, "Nothing was applied");
+    scene.run(
+        &format!("{lowering} --ignore-group billing"),
+        1,
+        "takes no flags on readers",
+    );
+    assert_eq!(scene.stored("orders"), before);
+
+    commit(scene.engine.bootstrap(), "billing", "orders", 1_000);
+    scene.run(&lowering, 0, "orders: its manifest is in force");
+    let found = scene.topic("orders");
+    assert_eq!(
+        (
+            scene.days("orders"),
+            found["partitions"].as_array().unwrap().len()
+        ),
+        (7, 2)
+    );
+    assert_eq!(found["readersPolicy"]["onLoss"], "Clamp");
+    assert_eq!(found["readersPolicy"]["minAgeMs"], 2 * DAY_MS);
+    assert!(found["owner"].is_null() && found["pending"].is_null(), "{found}");
+    scene.run(&lowering, 0, "There is nothing to apply");
+
+    let new = apply("refunds", "{config: {retention.ms: 2d}}");
+    scene.run(&new, 0, "refunds: the topic is created");
+    assert_eq!(scene.days("refunds"), 2);
+    scene.run(&new, 0, "There is nothing to apply");
+
+    // The name is that of the manifest, so the plan alone would pass.
+    let owned = json!({"owner": {"uid": "1", "namespace": "default", "name": "managed"}});
+    scene
+        .engine
+        .http("PUT", "/v1/topics/managed", Some(&owned.to_string()))
+        .json(200);
+    let before = scene.stored("managed");
+    scene.run(
+        &apply("managed", "{config: {retention.ms: 90d}}"),
+        2,
+        "declared by the Topic default/managed",
+    );
+    assert_eq!(scene.stored("managed"), before);
+}

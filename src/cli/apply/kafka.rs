@@ -42,9 +42,9 @@ impl Applier for ClusterApplier<'_> {
     }
 
     async fn plan(&self, asking: &Asking<'_>, topics: &[String]) -> anyhow::Result<Vec<Candidate>> {
-        let client = self.manager.client();
+        let client = self.manager.batching_client();
         let polling = ClusterPlanner::poll(client, topics.iter().map(String::as_str));
-        let planner = with_progress(self.bootstrap, polling).await?;
+        let planner = with_progress(self.bootstrap, polling).await?.for_command();
         let state = planner.state();
         self.manager.bind_to(&state.cluster.id).await?;
         if !self.assumes_apache_kafka {
@@ -55,11 +55,7 @@ impl Applier for ClusterApplier<'_> {
                 return Err(anyhow!("nothing was applied: {}", assumed.join("; ")).context(tip));
             }
         }
-        let Asking { readers, asked, .. } = asking;
-        let plans = asking
-            .settings
-            .plan(&planner, topics, asking.was_planned.get(), readers, asked)
-            .await?;
+        let plans = asking.plan(&planner, topics).await?;
         let candidates = plans.into_iter().map(|plan| {
             let topic = plan.planned.topic.as_str();
             let found = state.topics.get(topic).and_then(|found| found.as_ref().ok());
@@ -75,6 +71,10 @@ impl Applier for ClusterApplier<'_> {
 
     async fn change(&self, one: &Candidate) -> ChangeEnd {
         self.manager.change(one.change()).await
+    }
+
+    async fn add(&self, one: &Candidate) -> ChangeEnd {
+        self.manager.add(one.change()).await
     }
 
     fn retried_rollbacks(&self) -> RetriedRollbacks {

@@ -1,4 +1,4 @@
-//! `tidemark apply`: the plan of `--topic` and `--set`, a question, and then the change or one trim.
+//! `tidemark apply`: the plan of manifests, or of `--topic` and `--set`, a question, and then the change or one trim.
 //!
 //! `kafka` and `engine` plan and write, `progress` takes the writes to their end, and `render` says what came of them.
 use std::cell::Cell;
@@ -7,7 +7,7 @@ use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
-use tidemark_core::contract::Verdict;
+use tidemark_core::contract::{Outcome, Verdict};
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text::plural;
 use tidemark_kafka::manage::once::{ChangeEnd, OneChange, RetriedRollbacks, TrimEnd};
@@ -20,35 +20,60 @@ use self::progress::Progress;
 use self::render::{Narrator, named as named_topics};
 use crate::ExitStatus;
 use crate::flags::backend::{Backend, BackendFlags};
+use crate::flags::given::GivenFlags;
 use crate::flags::readers::ReaderFlags;
 use crate::flags::repeated::RepeatedFlags;
 use crate::flags::rules::RulesFile;
 use crate::flags::shared::runtime;
 use crate::output::{Tip, note};
-use crate::plan::{GivenReaders, Output, PlanOutput, PlannedSettings, SettingsFlags, print};
+use crate::plan::{
+    Addition, AppliedManifests, GivenReaders, ManifestFlags, Output, PlanOutput, PlannedSettings, Planner,
+    SettingsFlags, SettingsPlanner, TopicSelector, print,
+};
 
 mod engine;
 mod kafka;
 mod progress;
 mod render;
 
+const USAGE: &str = "\
+tidemark apply [OPTIONS] --file <FILE>...
+       tidemark apply [OPTIONS] --topic <TOPIC> --set <KEY=VALUE>";
+
 const EXAMPLES: &str = "\
 Examples:
   tidemark apply --kafka localhost:9092 --topic 'shop.*' --set retention.ms=7d
   tidemark apply --kafka localhost:9092 --topic clicks --set trim.olderThan=1h    trim once
+  tidemark apply --kafka localhost:9092 -f topics/    apply manifests once; no topic is deleted
 
 Exit code: 0 everything is applied, 2 something is blocked or applied in part only, 1 error, declined or interrupted.";
 
 /// Change the settings of topics, or trim them once, unless a reader would lose records
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES)]
-#[command(mut_arg("topic", |flag| flag.required(true).group(clap::builder::Resettable::Reset)))]
+#[command(after_help = EXAMPLES, override_usage = USAGE)]
+#[command(group = clap::ArgGroup::new("subject").required(true))]
+#[command(mut_arg("settings", |flag| flag.conflicts_with("files")))]
 pub struct ApplyCommand {
     // First: each later field takes its values out of the matches.
     #[command(flatten)]
     repeated: RepeatedFlags,
     #[command(flatten)]
+    given: GivenFlags,
+    #[command(flatten)]
     settings: SettingsFlags,
+    #[command(flatten)]
+    manifests: ManifestFlags,
+    /// Apply only Topics with these labels, as in `kubectl get -l`
+    #[arg(short = 'l', long, env = "TIDEMARK_SELECTOR", value_name = "LABELS")]
+    selector: Option<TopicSelector>,
+    /// Namespace of manifests that name none
+    #[arg(
+        long,
+        env = "TIDEMARK_NAMESPACE",
+        default_value = "default",
+        value_name = "NS"
+    )]
+    namespace: String,
     /// Do not ask; needed without a terminal
     #[arg(short, long)]
     yes: bool,
@@ -78,11 +103,32 @@ pub struct ApplyCommand {
 /// What is planned.
 struct Asking<'a> {
     settings: &'a SettingsFlags,
+    /// With `--file`, which excludes `settings`.
+    manifests: Option<AppliedManifests>,
     readers: GivenReaders<'a>,
     /// What is asked, in words.
     asked: String,
     /// Whether the topics have been planned before.
     was_planned: Cell<bool>,
+}
+
+impl Asking<'_> {
+    /// The plans of these topics, or of all manifests.
+    async fn plan<P: Planner + SettingsPlanner>(
+        &self,
+        planner: &P,
+        topics: &[String],
+    ) -> anyhow::Result<Vec<PlannedSettings>> {
+        let (was_planned, readers) = (self.was_planned.get(), &self.readers);
+        match &self.manifests {
+            Some(manifests) => Box::pin(manifests.plan(planner, was_planned, readers)).await,
+            None => {
+                self.settings
+                    .plan(planner, topics, was_planned, readers, &self.asked)
+                    .await
+            }
+        }
+    }
 }
 
 /// The plan of one topic, and which topic of that name it is about.
@@ -104,6 +150,9 @@ trait Applier {
     async fn plan(&self, asking: &Asking<'_>, topics: &[String]) -> anyhow::Result<Vec<Candidate>>;
 
     async fn change(&self, one: &Candidate) -> ChangeEnd;
+
+    /// Creates the topic, or gives it more partitions.
+    async fn add(&self, one: &Candidate) -> ChangeEnd;
 
     /// Returns a live view of the rollbacks that are being retried. An engine has none, because it checks and applies
     /// under one lock.
@@ -147,7 +196,28 @@ impl Candidate {
     }
 
     fn changes_settings(&self) -> bool {
-        self.plan.former.config != self.plan.desired.config || self.ends_trim()
+        self.plan.former.config != self.plan.desired.config || self.ends_trim() || self.plan.replaces_spec
+    }
+
+    fn adds(&self) -> bool {
+        self.plan.addition.is_some()
+    }
+
+    fn creates(&self) -> bool {
+        self.plan.addition == Some(Addition::Topic)
+    }
+
+    /// Whether its plan leads to any write.
+    fn writes(&self) -> bool {
+        self.changes_settings() || self.adds() || self.trims()
+    }
+
+    /// Whether its plan fails, and yet says that the operator would apply it or a part of it.
+    fn would_apply_in_part(&self) -> bool {
+        let verdict = self.verdict();
+        self.is_blocked()
+            && self.writes()
+            && (verdict.verdict != Outcome::Refused || verdict.applies_the_rest())
     }
 
     /// Whether its plan has a trim that deletes something.
@@ -178,9 +248,15 @@ impl ApplyCommand {
     pub fn run(self) -> anyhow::Result<ExitStatus> {
         self.repeated.check_headroom()?;
         let backend = self.backend.backend();
+        let readers = GivenReaders::read(&self.readers, &self.rules)?;
+        let manifests = self.read_manifests(backend, &readers)?;
+        if let Some(invalid) = manifests.as_ref().filter(|manifests| manifests.has_only_errors()) {
+            return print(&invalid.output(), &self.output, self.strict, self.verbose);
+        }
         let asking = Asking {
             settings: &self.settings,
-            readers: GivenReaders::read(&self.readers, &self.rules)?,
+            manifests,
+            readers,
             asked: backend.to_string(),
             was_planned: Cell::new(false),
         };
@@ -199,15 +275,47 @@ impl ApplyCommand {
         })
     }
 
+    fn read_manifests(
+        &self,
+        backend: Backend<'_>,
+        readers: &GivenReaders<'_>,
+    ) -> anyhow::Result<Option<AppliedManifests>> {
+        if !self.manifests.is_given() {
+            self.given.note_ignored::<ManifestFlags>(&[], "with --topic");
+            self.given
+                .note_ignored_fields(&["selector", "namespace"], "with --topic");
+            return Ok(None);
+        }
+        let target = match backend {
+            Backend::Kafka(_) => Target::Kafka,
+            Backend::Engine(_) => Target::Engine,
+        };
+        AppliedManifests::read(
+            &self.manifests,
+            target,
+            self.selector.as_ref(),
+            &self.namespace,
+            readers,
+        )
+        .map(Some)
+    }
+
     async fn apply<A: Applier>(&self, applier: &A, asking: &Asking<'_>) -> anyhow::Result<ExitStatus> {
         let narrator = Narrator::new(&self.output, self.verbose);
-        let named = self.settings.topics(applier.topics()).await?;
-        let listed = async { applier.topics().await.ok() };
+        let (named, beside_verdicts) = match &asking.manifests {
+            Some(manifests) => (manifests.topics(), manifests.output()),
+            None => (
+                self.settings.topics(applier.topics()).await?,
+                PlanOutput::default(),
+            ),
+        };
+        let listed = async { Some([applier.topics().await.ok()?, named.clone()].concat()) };
         asking.readers.note_unmatched_by(listed).await;
         let mut due = applier.plan(asking, &named).await?;
         let plan = PlanOutput {
             asked: Some(asking.asked.clone()),
-            ..PlanOutput::of(due.iter().map(|one| one.plan.planned.clone()).collect())
+            planned: due.iter().map(|one| one.plan.planned.clone()).collect(),
+            ..beside_verdicts
         };
         asking.readers.note_unmatched_groups(&plan.planned);
         let mut status = print(&plan, &self.output, self.strict, self.verbose)?;
@@ -215,12 +323,25 @@ impl ApplyCommand {
             .iter()
             .filter(|one| !one.is_blocked() && one.is_trim_hindered());
         let hindered = named_topics(&Vec::from_iter(hindered.map(Candidate::topic)), false);
-        // That holds no other topic back, but not everything is done.
+        // That holds no other topic back, but not everything is done. Manifests exit as their plan does.
         let partly = |status| match status {
-            ExitStatus::Done if !hindered.is_empty() => ExitStatus::WouldBeRefused,
+            ExitStatus::Done if !hindered.is_empty() && asking.manifests.is_none() => {
+                ExitStatus::WouldBeRefused
+            }
             status => status,
         };
-        due.retain(|one| !one.is_blocked() && (one.changes_settings() || one.trims()));
+        let in_part = Vec::from_iter(
+            due.iter()
+                .filter(|one| one.would_apply_in_part())
+                .map(Candidate::topic),
+        );
+        if asking.manifests.is_some() && !in_part.is_empty() {
+            let topics = named_topics(&in_part, false);
+            narrator.paragraph(&format!(
+                "This command applies no part of a Topic whose plan fails: {topics}."
+            ));
+        }
+        due.retain(|one| !one.is_blocked() && one.writes());
         if !hindered.is_empty() {
             narrator.paragraph(&format!("Cannot be trimmed now: {hindered}."));
         }
@@ -232,7 +353,7 @@ impl ApplyCommand {
             let tip = Tip("add --yes to apply this plan".to_owned());
             return Err(anyhow!("nothing was applied: there is no terminal to ask on").context(tip));
         }
-        if A::TARGET == Target::Kafka && asking.readers.rules().is_none() {
+        if A::TARGET == Target::Kafka && asking.readers.rules().is_none() && asking.manifests.is_none() {
             note(
                 "apply reads no manifest, so it ignores the minAge and the readers of a Topic or KafkaTopic; \
                  give them with --readers FILE",
@@ -287,9 +408,14 @@ async fn checked_again(
     asking: &Asking<'_>,
     shown: Vec<Candidate>,
 ) -> anyhow::Result<(Vec<Candidate>, Vec<Candidate>)> {
-    let topics: Vec<String> = shown.iter().map(|one| one.topic().to_owned()).collect();
+    let topics: Vec<String> = match &asking.manifests {
+        Some(manifests) => manifests.topics(),
+        None => shown.iter().map(|one| one.topic().to_owned()).collect(),
+    };
     asking.was_planned.set(true);
     let plans = applier.plan(asking, &topics).await?.into_iter();
+    // Of two Topics that declare one topic, the first gets it.
+    let plans = plans.rev();
     let mut plans: BTreeMap<String, Candidate> = plans.map(|one| (one.topic().to_owned(), one)).collect();
     let checked = shown.into_iter().map(|mut shown| {
         let Some(now) = plans.remove(shown.topic()) else {
@@ -310,13 +436,24 @@ async fn checked_again(
 }
 
 fn question(due: &[Candidate]) -> String {
-    let changed = due.iter().filter(|one| one.changes_settings()).count();
-    let trimmed = due.iter().filter(|one| one.trims()).count();
-    let [to_change, to_trim] = [changed, trimmed].map(|count| plural(count, "topic"));
-    match (changed, trimmed) {
-        (_, 0) => format!("Change {to_change}?"),
-        (0, _) => format!("Trim {to_trim}? Deleted records do not come back."),
-        _ => format!("Change {to_change} and trim {to_trim}? Deleted records do not come back."),
+    let count = |is_counted: fn(&Candidate) -> bool| due.iter().filter(|one| is_counted(one)).count();
+    let changed = count(|one| one.changes_settings() || (one.adds() && !one.creates()));
+    let trimmed = count(Candidate::trims);
+    let steps = [
+        ("create", count(Candidate::creates)),
+        ("change", changed),
+        ("trim", trimmed),
+    ];
+    let steps = steps.into_iter().filter(|(_, topics)| *topics > 0);
+    let mut question =
+        Vec::from_iter(steps.map(|(verb, topics)| format!("{verb} {}", plural(topics, "topic"))))
+            .join(" and ");
+    if let Some(first) = question.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    match trimmed {
+        0 => format!("{question}?"),
+        _ => format!("{question}? Deleted records do not come back."),
     }
 }
 

@@ -30,12 +30,44 @@ enum TopicProgress {
     NotChanged,
     /// Its change has begun, and is not known to have ended.
     Unverified,
+    /// It is yet to be created, or to get more partitions.
+    NotAdded,
+    /// That has begun, and is not known to have ended.
+    Adding,
     NotTrimmed,
     /// Its trim has begun, and is not known to have ended.
     Trimming,
     Blocked,
     Failed,
     Done,
+}
+
+/// The writes before a trim, in their order. Partitions cannot be removed, so they follow what may yet be blocked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Change,
+    Add,
+}
+
+impl Step {
+    /// The progress of a topic before this step, and during it.
+    fn progress(self) -> (TopicProgress, TopicProgress) {
+        match self {
+            Self::Change => (TopicProgress::NotChanged, TopicProgress::Unverified),
+            Self::Add => (TopicProgress::NotAdded, TopicProgress::Adding),
+        }
+    }
+
+    fn progress_after(self, one: &Candidate, end: &ChangeEnd) -> TopicProgress {
+        match end {
+            ChangeEnd::Decided(verdict) if verdict.verdict == Outcome::Refused => TopicProgress::Blocked,
+            ChangeEnd::Decided(_) if self == Self::Change && one.adds() => TopicProgress::NotAdded,
+            ChangeEnd::Decided(_) if one.trims() => TopicProgress::NotTrimmed,
+            ChangeEnd::Decided(_) => TopicProgress::Done,
+            ChangeEnd::Failed(_) => TopicProgress::Failed,
+            ChangeEnd::Unverified(_) => self.progress().1,
+        }
+    }
 }
 
 pub(super) struct Progress<'a> {
@@ -64,6 +96,7 @@ impl<'a> Progress<'a> {
         for one in due {
             match one.changes_settings() {
                 true => self.set(one, TopicProgress::NotChanged),
+                false if one.adds() => self.set(one, TopicProgress::NotAdded),
                 false => self.set(one, TopicProgress::NotTrimmed),
             }
         }
@@ -78,7 +111,9 @@ impl<'a> Progress<'a> {
         };
         let work = async {
             self.narrator.gap();
-            self.change(applier, due).await;
+            for step in [Step::Change, Step::Add] {
+                self.write(applier, due, step).await;
+            }
             self.trim(applier, due).await;
         };
         tokio::select! {
@@ -102,11 +137,21 @@ impl<'a> Progress<'a> {
     fn goes_on(&self) -> bool {
         let has = |progress| !self.with(progress).is_empty();
         let is_held = has(TopicProgress::Blocked) || has(TopicProgress::Failed);
-        !self.stop.is_cancelled() && !has(TopicProgress::Unverified) && (self.skips_blocked || !is_held)
+        let is_unknown = has(TopicProgress::Unverified) || has(TopicProgress::Adding);
+        !self.stop.is_cancelled() && !is_unknown && (self.skips_blocked || !is_held)
     }
 
-    async fn change<A: Applier>(&self, applier: &A, due: &'a [Candidate]) {
-        let changed: Vec<&Candidate> = due.iter().filter(|one| one.changes_settings()).collect();
+    fn at(&self, due: &'a [Candidate], progress: TopicProgress) -> Vec<&'a Candidate> {
+        let topics = self.topics.borrow();
+        Vec::from_iter(
+            due.iter()
+                .filter(|one| topics.get(one.topic()) == Some(&progress)),
+        )
+    }
+
+    async fn write<A: Applier>(&self, applier: &A, due: &'a [Candidate], step: Step) {
+        let (before, during) = step.progress();
+        let changed = self.at(due, before);
         let (ended, total) = (Arc::new(AtomicUsize::new(0)), changed.len());
         for wave in changed.chunks(A::WAVE).take_while(|_| self.goes_on()) {
             let (count, retried) = (Arc::clone(&ended), applier.retried_rollbacks());
@@ -114,9 +159,12 @@ impl<'a> Progress<'a> {
                 describe_changes(count.load(Ordering::Relaxed), total, &retried.topics())
             });
             let changes = wave.iter().map(async |one| {
-                self.set(one, TopicProgress::Unverified);
-                let end = applier.change(one).await;
-                self.set(one, after_change(one, &end));
+                self.set(one, during);
+                let end = match step {
+                    Step::Change => applier.change(one).await,
+                    Step::Add => applier.add(one).await,
+                };
+                self.set(one, step.progress_after(one, &end));
                 ended.fetch_add(1, Ordering::Relaxed);
                 end
             });
@@ -131,6 +179,7 @@ impl<'a> Progress<'a> {
                             ..one.plan.planned.clone()
                         });
                     }
+                    end if step == Step::Add => self.narrator.added(one, &end),
                     end => self.narrator.changed(A::TARGET, one, &end),
                 }
             }
@@ -138,9 +187,7 @@ impl<'a> Progress<'a> {
     }
 
     async fn trim<A: Applier>(&self, applier: &A, due: &'a [Candidate]) {
-        let is_due =
-            |one: &&Candidate| self.topics.borrow().get(one.topic()) == Some(&TopicProgress::NotTrimmed);
-        let trimmed: Vec<&Candidate> = due.iter().filter(is_due).collect();
+        let trimmed = self.at(due, TopicProgress::NotTrimmed);
         if trimmed.is_empty() || !self.goes_on() {
             return;
         }
@@ -194,10 +241,15 @@ impl<'a> Progress<'a> {
                 TopicProgress::Trimming,
                 "trim was abandoned, and may have deleted records; if a command above ends it, run that",
             ),
+            list(
+                TopicProgress::Adding,
+                "perhaps created or given partitions; apply again",
+            ),
             list(TopicProgress::Failed, "failed"),
         ];
         let left_out = [
             list(TopicProgress::NotChanged, "not changed"),
+            list(TopicProgress::NotAdded, "not created or given partitions"),
             list(TopicProgress::NotTrimmed, "not trimmed"),
         ];
         let mut errors: Vec<String> = errors.into_iter().flatten().collect();
@@ -219,16 +271,6 @@ impl<'a> Progress<'a> {
             true => ExitStatus::Done,
             false => ExitStatus::WouldBeRefused,
         })
-    }
-}
-
-fn after_change(one: &Candidate, end: &ChangeEnd) -> TopicProgress {
-    match end {
-        ChangeEnd::Decided(verdict) if verdict.verdict == Outcome::Refused => TopicProgress::Blocked,
-        ChangeEnd::Decided(_) if one.trims() => TopicProgress::NotTrimmed,
-        ChangeEnd::Decided(_) => TopicProgress::Done,
-        ChangeEnd::Failed(_) => TopicProgress::Failed,
-        ChangeEnd::Unverified(_) => TopicProgress::Unverified,
     }
 }
 

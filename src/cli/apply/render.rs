@@ -14,7 +14,7 @@ use super::Candidate;
 use crate::flags::repeated::{DEFAULT, RepeatedFlags, assignments};
 use crate::output::job_log;
 use crate::output::{self, columns, columns_of};
-use crate::plan::{Layout, Output, PlanOutput, Planned, TRIM_KEY, screen};
+use crate::plan::{Addition, Layout, Output, PlanOutput, Planned, TRIM_KEY, screen};
 
 /// Topics that a list names.
 const MAX_NAMED: usize = 10;
@@ -97,6 +97,9 @@ impl Narrator {
     pub fn changed(&self, target: Target, one: &Candidate, end: &ChangeEnd) {
         let mut settings = assignments(target, &one.plan.former.config, &one.plan.desired.config);
         settings.extend(one.ends_trim().then(|| format!("{TRIM_KEY}={DEFAULT}")));
+        if one.plan.replaces_spec {
+            settings = vec!["its manifest".to_owned()];
+        }
         let (attention, words) = match end {
             ChangeEnd::Decided(verdict) if verdict.reason == Reason::LossAccepted => (
                 Attention::Warning,
@@ -113,6 +116,21 @@ impl Narrator {
             ),
         };
         let words = format!("{}: {} {words}", one.topic(), settings.join(", "));
+        self.say(&self.layout.headline(attention, &text::escaped(&words)));
+    }
+
+    /// The end of an addition that is not blocked.
+    pub fn added(&self, one: &Candidate, end: &ChangeEnd) {
+        let (what, done) = match one.plan.addition {
+            Some(Addition::Partitions(count)) => (format!("partitions={count}"), "in force"),
+            Some(Addition::Topic) | None => ("the topic".to_owned(), "created"),
+        };
+        let (attention, words) = match end {
+            ChangeEnd::Decided(_) => (Attention::Safe, format!("is {done}")),
+            ChangeEnd::Failed(error) => (Attention::Blocked, format!("is not {done}: {error}")),
+            ChangeEnd::Unverified(error) => (Attention::Blocked, format!("may not be {done}: {error}")),
+        };
+        let words = format!("{}: {what} {words}", one.topic());
         self.say(&self.layout.headline(attention, &text::escaped(&words)));
     }
 

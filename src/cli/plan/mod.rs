@@ -35,17 +35,17 @@ pub(crate) use declared::Declared;
 use evaluate::defaults::DefaultFlags;
 pub(crate) use evaluate::engine::RunningEngine;
 pub(crate) use evaluate::kafka::{ClusterPlanner, listed_topics};
+pub(crate) use evaluate::manifests::AppliedManifests;
 pub(crate) use evaluate::planner::Planner;
 pub(crate) use evaluate::reader_flags::GivenReaders;
 use evaluate::reader_flags::WithReaderFlags;
-use evaluate::settings::SettingsPlanner;
-pub(crate) use evaluate::settings::{PlannedSettings, SettingsFlags, TRIM_KEY};
+pub(crate) use evaluate::settings::{Addition, PlannedSettings, SettingsFlags, SettingsPlanner, TRIM_KEY};
 use input::PlanInput;
 pub(crate) use input::PlanItem;
 pub(crate) use planned::Planned;
-use read::ManifestFlags;
+pub(crate) use read::ManifestFlags;
 use read::manifests::Kinds;
-use read::selector::TopicSelector;
+pub(crate) use read::selector::TopicSelector;
 pub(crate) use show::findings::PlanOutput;
 pub(crate) use show::layout::Layout;
 pub(crate) use show::report::{Output, print};
@@ -346,7 +346,11 @@ async fn report(
 ) -> anyhow::Result<PlanOutput> {
     let mut report = PlanOutput::for_input(input);
     if !input.has_only_errors() {
-        let planner = WithReaderFlags { planner, given };
+        let planner = WithReaderFlags {
+            planner,
+            given,
+            is_applied_with_flags: false,
+        };
         report.planned = planner.evaluate(&input.items, &mut report.errors).await?;
         report.asked = Some(asked.to_owned());
     }

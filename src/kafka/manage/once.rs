@@ -1,7 +1,9 @@
 //! One change of settings, or one trim, by a process that ends afterwards: `tidemark apply`.
 //!
-//! Both take the steps of a manager, with its permits. Nothing is created, nothing stays pending, and nothing is
-//! stored: the caller has the former settings, and is told of a change that could not be verified.
+//! Both take the steps of a manager, with its permits. Nothing stays pending, and nothing is stored: the caller has
+//! the former settings, and is told of a change that could not be verified.
+mod additions;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +31,7 @@ use super::trimmer::Trimmer;
 use super::{ClusterStorage, TrimTerms, WatchedTopic, describe_edited, known_topic};
 use crate::ages::TopicAgeSettings;
 pub use crate::write::retry::RetriedRollbacks;
-use tidemark_kafka_client::ClusterClient;
+use tidemark_kafka_client::{BatchingClient, ClusterClient};
 
 use crate::edits::{apply_edit, edits};
 use crate::observe::snapshot::POLL_INTERVAL;
@@ -47,6 +49,7 @@ const MIN_PAUSE: Duration = Duration::from_millis(200);
 #[derive(Debug, Clone, Copy)]
 pub struct OneChange<'a> {
     pub topic: &'a str,
+    /// Empty for a topic that is to be created.
     pub topic_id: &'a str,
     /// Its overrides at the time of the plan.
     pub former: &'a Overrides,
@@ -98,15 +101,25 @@ impl OneChange<'_> {
     /// The verdict that blocks it, if the topic with this id and these overrides is not what was planned on.
     pub fn outdated_by(&self, topic_id: &str, present: &Overrides) -> Option<Verdict> {
         let change = describe_edited(&self.edits(), self.former, present);
-        let (reason, what) = if topic_id != self.topic_id {
-            (Reason::IdentityMismatch, "created the topic again".to_owned())
-        } else if !change.is_empty() {
-            (Reason::Conflict, format!("changed {change}"))
-        } else {
-            return None;
+        let changed = || self.overtaken(Reason::Conflict, &format!("changed {change}"));
+        self.replaced_by(topic_id)
+            .or_else(|| (!change.is_empty()).then(changed))
+    }
+
+    /// The same by the id alone, which is empty where there is no topic.
+    pub fn replaced_by(&self, topic_id: &str) -> Option<Verdict> {
+        let (reason, what) = match (self.topic_id, topic_id) {
+            (planned, found) if planned == found => return None,
+            ("", _) => (Reason::Conflict, "created the topic"),
+            (_, "") => (Reason::TopicMissing, "deleted the topic"),
+            _ => (Reason::IdentityMismatch, "created the topic again"),
         };
+        Some(self.overtaken(reason, what))
+    }
+
+    fn overtaken(&self, reason: Reason, what: &str) -> Verdict {
         let message = format!("{}: another client has {what} since the plan", self.topic);
-        Some(Verdict::blocked(reason, message))
+        Verdict::blocked(reason, message)
     }
 }
 
@@ -161,6 +174,11 @@ impl<C: ClusterClient> OnceManager<C> {
         self.storage.client()
     }
 
+    /// The client that joins the requests of topics which are planned side by side.
+    pub fn batching_client(&self) -> &BatchingClient {
+        self.storage.cluster().client()
+    }
+
     /// From now on it writes only to the cluster with this id.
     ///
     /// # Errors
@@ -174,6 +192,11 @@ impl<C: ClusterClient> OnceManager<C> {
         let end = change_once(self.storage.manager.changes(), &change).await;
         self.retried.end(change.topic);
         end
+    }
+
+    /// Creates the topic if it was planned as a new one, and otherwise gives it the desired number of partitions.
+    pub async fn add(&self, change: OneChange<'_>) -> ChangeEnd {
+        additions::add_once(&self.storage.manager, &change).await
     }
 
     /// Watches the readers of these topics for their safety margin, and then gives each one round of trim. `waits` is

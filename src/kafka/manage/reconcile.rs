@@ -267,7 +267,7 @@ impl Manager {
         Ok(verdict)
     }
 
-    async fn create(
+    pub(super) async fn create(
         &self,
         topic: &Arc<str>,
         record: &mut TopicRecord,
@@ -297,7 +297,7 @@ impl Manager {
     }
 
     /// Raises the number of partitions to `wanted`; returns why not.
-    async fn add_partitions(
+    pub(super) async fn add_partitions(
         &self,
         topic: &Arc<str>,
         metadata: &TopicMetadata,

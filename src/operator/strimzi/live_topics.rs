@@ -9,7 +9,7 @@ use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka::ClusterState;
 use tidemark_kafka::manage::ClusterStorage;
-use tidemark_kafka::planned::{TopicPlanner, is_missing};
+use tidemark_kafka::planned::{Applier, TopicPlanner, is_missing};
 use tidemark_kafka_client::KafkaClient;
 
 use super::review;
@@ -101,6 +101,7 @@ impl<'a> LiveTopics<'a> {
             now: version(read),
             earlier: EarlierManifest::Unknown,
             removes_others: true,
+            applier: Applier::Other,
         };
         let verdict = manifests::declared(&self.planner(), manifest).await;
         let verdict = verdict.map_err(|error| error.not_applied())?;

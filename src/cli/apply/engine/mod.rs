@@ -1,7 +1,7 @@
 //! `tidemark apply` on the engine, by the requests of an operator without an owner.
 //!
 //! The engine stores the whole of a request for settings: its readers, and a blocked change as a pending one. So each
-//! such request is followed by one that takes back what was meant for that moment only.
+//! such request is followed by one that takes back what was meant for that moment only. All of a manifest stays.
 mod trim;
 
 use std::time::Duration;
@@ -61,12 +61,15 @@ impl EngineApplier {
     async fn prepare(&self, one: &Candidate) -> Result<(DesiredTopic, DesiredTopic, Verdict), StorageError> {
         let found = self.observe(one.topic()).await?;
         let present = found.as_desired();
-        let mut request = DesiredTopic {
-            config: one.change().applied_to(&present.config),
-            readers: one.plan.desired.readers.clone(),
-            trim: present.trim.filter(|_| !one.ends_trim()),
-            ..present.clone()
+        let mut request = match one.plan.replaces_spec {
+            true => one.plan.desired.clone(),
+            false => DesiredTopic {
+                readers: one.plan.desired.readers.clone(),
+                trim: present.trim.filter(|_| !one.ends_trim()),
+                ..present.clone()
+            },
         };
+        request.config = one.change().applied_to(&present.config);
         // Nothing would go on with a clamp.
         if request.readers.on_loss == OnLoss::Clamp {
             request.readers.on_loss = OnLoss::Refuse;
@@ -97,20 +100,16 @@ impl Applier for EngineApplier {
     }
 
     async fn plan(&self, asking: &Asking<'_>, topics: &[String]) -> anyhow::Result<Vec<Candidate>> {
-        let Asking { readers, asked, .. } = asking;
         let engine = RunningEngine(&self.client);
         let mut candidates = Vec::new();
-        for mut plan in asking
-            .settings
-            .plan(&engine, topics, asking.was_planned.get(), readers, asked)
-            .await?
-        {
-            let found = self.observe(&plan.planned.topic).await?;
-            if let Some(verdict) = taken(&found) {
+        for mut plan in asking.plan(&engine, topics).await? {
+            let found = self.client.observe(&plan.planned.topic).await?;
+            let is_written = plan.replaces_spec || asking.manifests.is_none();
+            if let Some(verdict) = found.as_ref().filter(|_| is_written).and_then(taken) {
                 let changes = std::mem::take(&mut plan.planned.verdict.changes);
                 plan.planned.verdict = Verdict { changes, ..verdict };
             }
-            let topic_id = found.id;
+            let topic_id = found.map(|found| found.id).unwrap_or_default();
             candidates.push(Candidate { plan, topic_id });
         }
         Ok(candidates)
@@ -129,13 +128,17 @@ impl Applier for EngineApplier {
         };
         let mut kept = match verdict.pending {
             true => present,
+            false if one.plan.replaces_spec => DesiredTopic {
+                readers: one.plan.desired.readers.clone(),
+                ..request.clone()
+            },
             false => DesiredTopic {
                 readers: present.readers,
                 ..request.clone()
             },
         };
         // These were stored for the trim, and no later check may miss a group for them.
-        if one.ends_trim() && !verdict.pending {
+        if one.ends_trim() && !verdict.pending && !one.plan.replaces_spec {
             kept.readers.ignored.clear();
             kept.readers.commit_last_read.clear();
             kept.readers.headroom_ms = None;
@@ -146,6 +149,22 @@ impl Applier for EngineApplier {
             return ChangeEnd::Unverified(error);
         }
         decided(verdict)
+    }
+
+    /// The engine adds partitions with the settings, so this only creates topics.
+    async fn add(&self, one: &Candidate) -> ChangeEnd {
+        let found = match self.client.observe(one.topic()).await {
+            Ok(found) => found,
+            Err(error) => return ChangeEnd::Failed(error),
+        };
+        if let Some(verdict) = found.and_then(|found| one.change().replaced_by(&found.id)) {
+            return decided(verdict);
+        }
+        match self.patient.apply(one.topic(), &one.plan.desired).await {
+            Ok(verdict) => decided(verdict),
+            Err(error @ StorageError::Refused(_)) => ChangeEnd::Failed(error),
+            Err(error) => ChangeEnd::Unverified(error),
+        }
     }
 
     async fn trim(

@@ -32,6 +32,8 @@ pub(crate) const EXPIRED_GROUPS: &str = "With --kafka, groups whose offsets have
 pub struct ClusterPlanner<'a, C> {
     client: &'a C,
     state: ClusterState,
+    /// What would apply a Topic.
+    applier: Applier,
 }
 
 impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
@@ -42,7 +44,18 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
     pub(crate) async fn poll(client: &'a C, topics: impl Iterator<Item = &str>) -> anyhow::Result<Self> {
         let topics: BTreeSet<Arc<str>> = topics.map(Arc::from).collect();
         let state = ClusterState::settled(|| ClusterState::observe(client, Some(&topics))).await?;
-        Ok(Self { client, state })
+        Ok(Self {
+            client,
+            state,
+            applier: Applier::Manager,
+        })
+    }
+
+    /// The same, for Topics that `tidemark apply` applies.
+    #[must_use]
+    pub(crate) fn for_command(self) -> Self {
+        let applier = Applier::Command;
+        Self { applier, ..self }
     }
 
     pub fn state(&self) -> &ClusterState {
@@ -108,6 +121,8 @@ fn version(manifest: &Declared) -> ManifestVersion<'_> {
 }
 
 impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
+    const PLANS_AT_A_TIME: usize = <Self as SettingsPlanner>::TOPICS_AT_A_TIME;
+
     async fn declared(&self, declared: &Declared) -> anyhow::Result<Verdict> {
         let mut declared = declared.clone();
         if is_missing(&self.state, declared.topic.topic_name()) {
@@ -123,6 +138,10 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
             now: version(&declared),
             earlier,
             removes_others: declared.origin == Origin::KafkaTopic,
+            applier: match declared.origin {
+                Origin::Topic => self.applier,
+                Origin::KafkaTopic | Origin::Terraform(_) => Applier::Other,
+            },
         };
         let mut verdict = match &declared.origin {
             Origin::Terraform(facts) => self.declared_by_terraform(&declared, &facts.resets).await?,

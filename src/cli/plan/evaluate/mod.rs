@@ -2,6 +2,7 @@
 pub(crate) mod defaults;
 pub(crate) mod engine;
 pub(crate) mod kafka;
+pub(crate) mod manifests;
 mod operator_rules;
 pub(crate) mod planner;
 pub(crate) mod reader_flags;

@@ -26,6 +26,9 @@ const PROGRESS_AFTER: Duration = Duration::from_secs(1);
 /// Gives verdicts and changes nothing. What would be a condition of one Topic is a verdict; an error means
 /// that storage cannot be asked.
 pub trait Planner: Sized {
+    /// How many items are planned side by side.
+    const PLANS_AT_A_TIME: usize = MAX_CONCURRENT_PLANS;
+
     /// The verdict on a Topic that is applied.
     async fn declared(&self, declared: &Declared) -> anyhow::Result<Verdict>;
 
@@ -69,7 +72,7 @@ pub trait Planner: Sized {
         let mut claimed = ClaimedNames::default();
         let mut verdicts = stream::iter(asked)
             .map(|item| answer(self, item))
-            .buffered(MAX_CONCURRENT_PLANS);
+            .buffered(Self::PLANS_AT_A_TIME);
         while let Some(answered) = verdicts.next().await {
             let (item, mut verdict) = answered?;
             if let PlanItem::Declared(declared) = item {

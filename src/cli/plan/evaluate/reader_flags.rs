@@ -1,7 +1,7 @@
 //! `--ignore-group`, `--readers` and their like in a plan. They are defaults, as `spec.readers` of a KafkaCluster
 //! is: groups are added, and a single value of the manifest wins, then that of a flag, then that of the file.
 //!
-//! An apply does not see them, so a Topic that passes only because of them says so.
+//! The operator does not see them, so a Topic that passes only because of them says so.
 
 use tidemark_core::contract::{Audience, Outcome, ReadersPolicy, Remedy, Verdict};
 use tidemark_core::reason::Reason;
@@ -64,7 +64,7 @@ impl<'a> GivenReaders<'a> {
         }
     }
 
-    fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.flags.is_empty() && self.rules.is_none()
     }
 
@@ -89,7 +89,7 @@ impl<'a> GivenReaders<'a> {
         self.flags.over(policy)
     }
 
-    fn applied_to(&self, declared: &Declared, change: &AcceptedLoss) -> Declared {
+    pub(super) fn applied_to(&self, declared: &Declared, change: &AcceptedLoss) -> Declared {
         let name = declared.topic.topic_name();
         let own = &declared.desired.readers;
         // The apply of a Topic is guarded, and would block what a plan had accepted.
@@ -131,6 +131,8 @@ fn offer(topic: &str, change: &AcceptedLoss, verdict: &mut Verdict) {
 pub struct WithReaderFlags<'a, P> {
     pub planner: &'a P,
     pub given: &'a GivenReaders<'a>,
+    /// Whether this command applies the Topics too, so that the flags count for that.
+    pub is_applied_with_flags: bool,
 }
 
 /// The acceptance that also names each setting which the change removes: `retention.ms=default segment.ms=3600000`.
@@ -148,7 +150,7 @@ impl<P: Planner> WithReaderFlags<'_, P> {
     /// The verdict with the flags, and the acceptance that is to be offered for it. If the file has that one, the loss is
     /// accepted.
     async fn flagged(&self, declared: &Declared) -> anyhow::Result<(Verdict, AcceptedLoss)> {
-        let Self { planner, given } = self;
+        let Self { planner, given, .. } = self;
         let change = AcceptedLoss::of_settings(&declared.desired.config);
         let mut verdict = planner.declared(&given.applied_to(declared, &change)).await?;
         let change = readable_accepted_loss(declared, &verdict);
@@ -161,6 +163,8 @@ impl<P: Planner> WithReaderFlags<'_, P> {
 }
 
 impl<P: Planner> Planner for WithReaderFlags<'_, P> {
+    const PLANS_AT_A_TIME: usize = P::PLANS_AT_A_TIME;
+
     async fn declared(&self, declared: &Declared) -> anyhow::Result<Verdict> {
         if matches!(declared.origin, Origin::Terraform(_)) {
             let (mut verdict, change) = self.flagged(declared).await?;
@@ -175,10 +179,16 @@ impl<P: Planner> Planner for WithReaderFlags<'_, P> {
                 .min_age_ms
                 .is_some()
         };
-        if self.given.is_empty() || (plain.verdict == Outcome::Unchanged && !has_min_age()) {
+        // A command trims whether or not a setting changes.
+        let trims = self.is_applied_with_flags && declared.desired.trim.is_some();
+        if self.given.is_empty() || (plain.verdict == Outcome::Unchanged && !has_min_age() && !trims) {
             return Ok(plain);
         }
         let (flagged, _) = self.flagged(declared).await?;
+        if trims || (self.is_applied_with_flags && plain.verdict != Outcome::Unchanged) {
+            let changes = plain.changes;
+            return Ok(Verdict { changes, ..flagged });
+        }
         Ok(compared(flagged, plain, declared))
     }
 

@@ -84,9 +84,34 @@ pub struct PlannedSettings {
     pub former: DesiredTopic,
     /// What it would have, with the readers that count for this change.
     pub desired: DesiredTopic,
-    /// Whether `--set` names a trim.
+    /// Whether it is to be trimmed once.
     pub is_trim_asked: bool,
+    /// Whether an engine is to store all of `desired`, and not its settings alone.
+    pub replaces_spec: bool,
+    pub addition: Option<Addition>,
     pub planned: Planned,
+}
+
+/// What a manifest adds by a request of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Addition {
+    Topic,
+    /// Up to this number.
+    Partitions(i32),
+}
+
+impl PlannedSettings {
+    /// A verdict that leads to no write.
+    pub(super) fn without_change(planned: Planned) -> Self {
+        Self {
+            former: DesiredTopic::default(),
+            desired: DesiredTopic::default(),
+            is_trim_asked: false,
+            replaces_spec: false,
+            addition: None,
+            planned,
+        }
+    }
 }
 
 /// What `--set` asks for.
@@ -211,7 +236,7 @@ impl SettingsFlags {
                 former,
                 desired,
                 is_trim_asked,
-                planned: planned(topic, verdict),
+                ..PlannedSettings::without_change(planned(topic, verdict))
             }))
         };
         let plans = stream::iter(topics).map(plan);

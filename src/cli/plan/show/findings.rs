@@ -2,6 +2,7 @@
 use tidemark_core::telemetry::text;
 
 use super::shared::first_few;
+use crate::output::job_log;
 use crate::plan::declared::ManifestError;
 use crate::plan::input::{PlanInput, PlanNote};
 use crate::plan::planned::{self, Planned};
@@ -47,6 +48,17 @@ impl PlanOutput {
 
     pub(crate) fn error_lines(&self) -> Vec<String> {
         self.errors.iter().map(ToString::to_string).collect()
+    }
+
+    /// # Errors
+    /// There are manifests without a verdict.
+    pub(crate) fn check_errors(&self) -> anyhow::Result<()> {
+        anyhow::ensure!(
+            self.errors.is_empty(),
+            "manifests that cannot be planned:\n  {}",
+            job_log::inert(&self.error_lines().join("\n  "))
+        );
+        Ok(())
     }
 
     /// The warnings, and then the notes.

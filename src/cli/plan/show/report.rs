@@ -100,12 +100,7 @@ pub(crate) fn print(
             .iter()
             .for_each(|asked| announce(&format!("asked {asked}")));
     }
-    if !plan.errors.is_empty() {
-        anyhow::bail!(
-            "manifests that cannot be planned:\n  {}",
-            job_log::inert(&plan.error_lines().join("\n  "))
-        );
-    }
+    plan.check_errors()?;
     if is_strict && let Some(gaps) = plan.gaps() {
         anyhow::bail!("--strict: {}", job_log::inert(&gaps));
     }

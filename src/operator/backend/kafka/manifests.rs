@@ -42,6 +42,7 @@ pub struct AppliedManifest<'a> {
     pub earlier: EarlierManifest<'a>,
     /// Whether what applies it removes every setting that it does not name, as Strimzi's operator does.
     pub removes_others: bool,
+    pub applier: Applier,
 }
 
 impl ManifestVersion<'_> {
@@ -115,11 +116,7 @@ pub async fn declared<C: ClusterClient>(
         has_policies: !matches!(earlier, EarlierManifest::Unknown),
         removes_others: manifest.removes_others,
         renamed_from: (earlier_name != name).then_some(earlier_name),
-        applier: if manifest.removes_others {
-            Applier::Other
-        } else {
-            Applier::Manager
-        },
+        applier: manifest.applier,
     };
     let verdict = planner.plan(&Arc::from(name), known, &desired).await;
     let mut verdict = preview::if_paused(now.topic, verdict.or_else(condition)?);

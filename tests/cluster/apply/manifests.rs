@@ -1,0 +1,184 @@
+//! `tidemark apply -f` does what `tidemark plan -f` shows.
+use serde_json::Value;
+use tidemark_kafka_client::ClusterClient as _;
+
+use super::{DAY, Scene, commands};
+
+const KAFKA: &str = "--kafka localhost:9092";
+
+impl Scene {
+    fn declare(&self, topic: &str, spec: &str) {
+        let manifest = format!(
+            "{{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {{name: {topic}}}, spec: {spec}}}"
+        );
+        std::fs::write(self.shell.join(&format!("topics/{topic}.yaml")), manifest).unwrap();
+    }
+
+    /// Applies the manifests, which must end as their plan does.
+    #[track_caller]
+    fn apply_as_planned(&self, flags: &str, code: i32, text: &str) -> String {
+        let plan = self.run(&format!("tidemark plan {KAFKA} -f topics {flags}"), code, "");
+        let printed = self.run(
+            &format!("tidemark apply {KAFKA} -f topics --yes {flags}"),
+            code,
+            text,
+        );
+        assert_eq!(printed.lines().next(), plan.lines().next());
+        printed
+    }
+
+    /// `None` where there is no such topic.
+    fn partitions(&self, topic: &str) -> Option<usize> {
+        let mut topics = self.runtime.block_on(self.client.metadata(None)).unwrap();
+        topics.remove(topic).map(|found| found.unwrap().partitions.len())
+    }
+
+    fn days(&self, topic: &str) -> Option<i64> {
+        let ms = self.overrides(topic).remove("retention.ms");
+        ms.map(|ms| ms.parse::<i64>().unwrap() / DAY)
+    }
+}
+
+pub(super) fn are_applied_once(scene: &Scene, apply: &str) {
+    scene.shell.run("mkdir topics");
+    scene.fill(
+        "invoices",
+        &[("segment.ms", DAY), ("retention.ms", 20 * DAY)],
+        10 * DAY,
+        100,
+    );
+    creates_grows_and_lowers(scene, apply);
+    resets_a_removed_setting_only_with_a_base(scene);
+    deletes_no_topic(scene);
+    applies_nothing_of_a_doubtful_directory(scene);
+    trims_once(scene);
+}
+
+fn creates_grows_and_lowers(scene: &Scene, apply: &str) {
+    scene.declare("invoices", "{partitions: 2, config: {retention.ms: 7d}}");
+    scene.declare(
+        "refunds",
+        "{partitions: 3, config: {retention.ms: 2d}, deletionPolicy: Delete}",
+    );
+    let state = || {
+        (
+            scene.days("invoices"),
+            ["invoices", "refunds"].map(|topic| scene.partitions(topic)),
+        )
+    };
+    scene.run(apply, 1, "add --yes");
+    let moves_back = || scene.commit("invoices", 300);
+    let said = ["Create 1 topic and change 1 topic?", "is blocked (SlowReader)"];
+    scene.confirm(apply, moves_back, 2, &said);
+    scene.apply_as_planned("", 2, "--skip-blocked applies the rest: 1 topic");
+    assert_eq!(state(), (Some(20), [Some(1), None]));
+
+    // A clamp needs a process that follows the reader.
+    scene.declare(
+        "invoices",
+        "{partitions: 2, config: {retention.ms: 7d}, readers: {onLoss: Clamp}}",
+    );
+    let skipping = format!("{apply} --yes --skip-blocked");
+    let printed = scene.run(&skipping, 2, "refunds: the topic is created");
+    assert!(printed.contains("no part of a Topic whose plan fails: invoices"));
+    assert_eq!(state(), (Some(20), [Some(1), Some(3)]));
+    assert_eq!(scene.days("refunds"), Some(2));
+
+    scene.commit("invoices", 700);
+    scene.declare(
+        "invoices",
+        "{partitions: 2, config: {retention.ms: 7d}, minAge: 8d}",
+    );
+    scene.run(&skipping, 1, "minAge");
+    scene.declare(
+        "invoices",
+        "{partitions: 2, config: {retention.ms: 7d}, readers: {required: [ledger]}}",
+    );
+    scene.apply_as_planned("", 2, "ledger");
+    assert_eq!(state(), (Some(20), [Some(1), Some(3)]));
+
+    scene.declare("invoices", "{partitions: 2, config: {retention.ms: 7d}}");
+    let printed = scene.apply_as_planned("", 0, "invoices: partitions=2 is in force");
+    assert!(commands(&printed)[0].contains("--topic invoices --set retention.ms=20d"));
+    assert_eq!(state(), (Some(7), [Some(2), Some(3)]));
+    scene.apply_as_planned("", 0, "There is nothing to apply");
+}
+
+fn resets_a_removed_setting_only_with_a_base(scene: &Scene) {
+    let unknown = || {
+        let plan = scene
+            .shell
+            .run(&format!("tidemark plan {KAFKA} -f topics/refunds.yaml -o json"));
+        let plan: Value = serde_json::from_str(&plan).unwrap();
+        plan[0]["notChecked"].to_string()
+    };
+    assert!(!unknown().contains("removed from the manifest"));
+    scene.shell.run("cp -r topics applied");
+    scene.declare("refunds", "{partitions: 3, deletionPolicy: Delete}");
+    assert!(unknown().contains("the operator would reset them; compare with --base): retention.ms"));
+    scene.run(&format!("tidemark apply {KAFKA} -f topics --yes"), 0, "they stay");
+    assert_eq!(scene.days("refunds"), Some(2));
+
+    scene.declare("invoices", "{partitions: 2}");
+    scene.apply_as_planned("--base applied", 0, "refunds: retention.ms=default is in force");
+    // No manifest has ever declared segment.ms.
+    assert_eq!(
+        Vec::from_iter(scene.overrides("invoices").into_keys()),
+        ["segment.ms"]
+    );
+    assert_eq!(scene.days("refunds"), None);
+}
+
+fn deletes_no_topic(scene: &Scene) {
+    scene.declare(
+        "refunds",
+        "{partitions: 3, deletionPolicy: Delete, readers: {whenNone: Allow}}",
+    );
+    scene.shell.run("cp topics/* applied; rm topics/refunds.yaml");
+    scene.apply_as_planned("--base applied", 0, "deletes no topic. Left as they are: refunds");
+    assert_eq!(scene.partitions("refunds"), Some(3));
+}
+
+fn applies_nothing_of_a_doubtful_directory(scene: &Scene) {
+    let apply = format!("tidemark apply {KAFKA} -f topics --yes --skip-blocked");
+    scene.declare("quotes", "{}");
+    scene.declare("other", "{config: {retention.ms: 1.5d}}");
+    scene.run(&apply, 1, "manifests that cannot be planned");
+    scene.declare("other", "{clusterRef: {name: staging}}");
+    scene.run(&apply, 1, "differ in spec.clusterRef (none, default/staging)");
+    scene.shell.run("rm topics/other.yaml topics/quotes.yaml");
+    assert_eq!(
+        ["quotes", "other"].map(|topic| scene.partitions(topic)),
+        [None; 2]
+    );
+
+    let kafka_topic =
+        "{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: quotes}, spec: {}}";
+    let piped = format!("echo '{kafka_topic}' | tidemark apply {KAFKA} -f - --yes");
+    scene.run(&piped, 0, "Left to Strimzi or Terraform: quotes");
+    assert_eq!(scene.partitions("quotes"), None);
+
+    // What another client creates during the question is not taken for the planned topic.
+    scene.declare("quotes", "{config: {retention.ms: 2d}}");
+    let creates = || scene.fill("quotes", &[], 0, 1);
+    let asking = format!("tidemark apply {KAFKA} -f topics/quotes.yaml");
+    scene.confirm(
+        &asking,
+        creates,
+        2,
+        &["another client has created the topic since the plan"],
+    );
+    assert_eq!(scene.days("quotes"), None);
+    scene.shell.run("rm topics/quotes.yaml");
+}
+
+fn trims_once(scene: &Scene) {
+    scene.declare("invoices", "{partitions: 3, trim: {olderThan: 1d}}");
+    let apply = format!("tidemark apply {KAFKA} -f topics --yes --headroom 1s");
+    scene.run(&apply, 0, "invoices: deleted 700 records");
+    assert_eq!(
+        (scene.log_start("invoices"), scene.partitions("invoices")),
+        (700, Some(3))
+    );
+    scene.run(&apply, 0, "There is nothing to apply");
+}
