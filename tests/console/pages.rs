@@ -157,7 +157,7 @@ fn the_verdict_follows_the_policy_of_the_topic() {
         &scene.console,
         "/topics/orders?retention.ms=2d",
         200,
-        &["applied in part", "would start at 900"],
+        &["allowed in part", "would start at 900"],
     );
 
     let desired = json!({"partitions": 1}).to_string();

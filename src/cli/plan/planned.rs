@@ -256,6 +256,15 @@ impl Planned {
         }
     }
 
+    /// A `reason` of it for people. `Applied` would say that a change which is only planned has been made.
+    pub(crate) fn reason_in_words(&self, reason: Reason) -> &'static str {
+        match (reason, self.attention()) {
+            (Reason::Applied, Attention::Deletion) => "no known reader has unread records",
+            (Reason::Applied, _) => self.verdict.label(),
+            _ => reason.as_str(),
+        }
+    }
+
     /// The line of a field, else that of the document.
     pub(crate) fn line_of(&self, key: &str) -> usize {
         self.setting_lines.get(key).copied().unwrap_or(self.line).max(1)

@@ -27,7 +27,11 @@ pub fn commands(output: &PlanOutput) -> String {
     for (one, finding) in annotations::line_findings(&output.planned) {
         let LineFinding { level, line, .. } = finding;
         let (file, message) = (property(&one.file), data(&one.message()));
-        let title = property(&format!("{}: {}", one.resource, finding.reason));
+        let title = property(&format!(
+            "{}: {}",
+            one.resource,
+            one.reason_in_words(finding.reason)
+        ));
         let _ = writeln!(text, "::{level} file={file},line={line},title={title}::{message}");
     }
     let notes = output.notes.iter();

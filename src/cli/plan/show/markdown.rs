@@ -5,7 +5,6 @@
 use std::fmt::Write;
 
 use tidemark_core::contract::Attention;
-use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
 
 use super::findings::{PINNING, PlanOutput};
@@ -132,11 +131,7 @@ fn row(one: &Planned) -> String {
         Attention::Deletion | Attention::Warning => "⚠️",
         Attention::Safe | Attention::Unchanged => "✅",
     };
-    let reason = match (one.attention(), one.reason()) {
-        (Attention::Warning, Reason::Applied) => one.verdict.summary().1,
-        (Attention::Deletion, Reason::Applied) => "no known reader has unread records",
-        (_, reason) => reason.as_str(),
-    };
+    let reason = one.reason_in_words(one.reason());
     let mut changes = one.untold().unwrap_or_else(|| one.changes());
     if let Some(deleted) = one.large_share().and_then(|_| one.verdict.deleted_by_lowering()) {
         let _ = write!(changes, "; {deleted}");

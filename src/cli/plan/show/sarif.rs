@@ -63,9 +63,14 @@ fn message(text: &str) -> Value {
 }
 
 fn rule(reason: Reason) -> Value {
+    // Code scanning shows this as the title of a finding on a pull request, of which nothing is applied yet.
+    let title = match reason {
+        Reason::Applied => "Allowed, but needs attention",
+        _ => reason.as_str(),
+    };
     json!({
         "id": reason.as_str(),
-        "shortDescription": {"text": reason.as_str()},
+        "shortDescription": {"text": title},
         "help": {"text": reason.page(), "markdown": reason.page()},
     })
 }

@@ -85,7 +85,7 @@ fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
         }
         (Outcome::Refused, _) => (blocked, list(impact, sentence)),
         (Outcome::Clamped, _) => (
-            "applied in part, the rest follows as readers commit:",
+            "allowed in part, the rest follows as readers commit:",
             list(impact, sentence),
         ),
         (_, Reason::NoReadersKnown) if has_readers => {
