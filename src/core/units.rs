@@ -242,14 +242,25 @@ pub fn show_duration_ms(ms: i64) -> String {
     show(ms, &DURATION_UNITS[..DURATION_UNITS.len() - 1], "ms")
 }
 
-/// The limit before a change. One that a clamp has computed is truncated to minutes: `~5d 31m`.
-pub(crate) fn show_former_duration_ms(ms: i64) -> String {
-    if ms < HOUR_MS || ms % 1_000 == 0 || ms == i64::MAX {
+/// A limit by age for people. One that a clamp has computed is truncated to minutes: `~5d 31m`. Commands and manifests
+/// need [`show_duration_ms`].
+pub fn show_limit_ms(ms: i64) -> String {
+    // Somebody who meant seconds has written a multiple of an hour's, and has to recognise it.
+    let is_written = ms % 1_000 == 0 || ms % 3_600 == 0 || ms == i64::MAX;
+    if ms < MINUTE_MS || is_written {
         return show_duration_ms(ms);
     }
     let parts = [ms - ms % DAY_MS, ms % DAY_MS - ms % MINUTE_MS].into_iter();
     let parts = Vec::from_iter(parts.filter(|part| *part > 0).map(about_duration_ms));
     format!("~{}", parts.join(" "))
+}
+
+/// A limit by age before and after a change, exact where both would look alike.
+pub fn show_limit_change_ms(from_ms: i64, to_ms: i64) -> [String; 2] {
+    match [from_ms, to_ms].map(show_limit_ms) {
+        [from, to] if from == to => [from_ms, to_ms].map(show_duration_ms),
+        shown => shown,
+    }
 }
 
 /// A size for people: the largest binary unit that divides it exactly, else the largest decimal one, else

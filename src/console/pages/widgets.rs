@@ -106,7 +106,7 @@ pub fn time(at_ms: i64, format: &str) -> Markup {
 pub fn setting(key: &str, value: &str) -> String {
     match (key, value) {
         ("retention.ms" | "retention.bytes", "-1") => "unlimited".to_owned(),
-        _ => text::name(&keys::shown(key, value)),
+        _ => text::name(&keys::shown_in_force(key, value)),
     }
 }
 

@@ -17,7 +17,9 @@ use crate::origin::Origin;
 use crate::reason::Reason;
 use crate::settings::EffectiveValue;
 use crate::telemetry::text;
-use crate::units::{about_bytes, about_duration_ms, show_bytes, show_duration_ms, show_former_duration_ms};
+use crate::units::{
+    about_bytes, about_duration_ms, show_bytes, show_duration_ms, show_limit_change_ms, show_limit_ms,
+};
 
 /// The most readers at risk that a verdict lists; the rest is a count.
 pub const MOST_READERS_LISTED: usize = 10;
@@ -487,11 +489,12 @@ impl SettingChange {
             (_, ranges) if ranges.len() <= MAX_RANGES_LENGTH => format!(" on partitions {ranges}"),
             _ => format!(" on {} partitions", partitions.len()),
         };
-        let from = match (self.key.as_str(), self.from.parse()) {
-            (RETENTION_MS, Ok(ms)) => show_former_duration_ms(ms),
-            _ => value(&self.from),
+        let [from, to] = match (self.key.as_str(), self.from.parse(), self.to.parse()) {
+            (RETENTION_MS, Ok(from_ms), Ok(to_ms)) => show_limit_change_ms(from_ms, to_ms),
+            (RETENTION_MS, Ok(from_ms), _) => [show_limit_ms(from_ms), value(&self.to)],
+            _ => [value(&self.from), value(&self.to)],
         };
-        format!("{} {from} → {}{on}", self.key, value(&self.to))
+        format!("{} {from} → {to}{on}", self.key)
     }
 }
 
@@ -506,7 +509,7 @@ impl fmt::Display for SettingChange {
             "{}{} is {}, declared {}",
             self.key,
             partition.unwrap_or_default(),
-            keys::shown(&self.key, &self.from),
+            keys::shown_in_force(&self.key, &self.from),
             keys::shown(&self.key, &self.to)
         )
     }

@@ -4,7 +4,9 @@ use super::sentences::sentences;
 use super::verdict::ReaderKind;
 use crate::keys::RETENTION_BYTES;
 use crate::telemetry::text;
-use crate::units::{DAY_MS, about_bytes, about_duration_ms, scaled, show_bytes, show_duration_ms};
+use crate::units::{
+    DAY_MS, about_bytes, about_duration_ms, scaled, show_bytes, show_duration_ms, show_limit_ms,
+};
 
 sentences! {
     /// What is risky about a change, whatever becomes of it.
@@ -50,8 +52,8 @@ sentences! {
     );
     SteepLowering { from_ms: Option<i64>, to_ms: i64 } => format!(
         "retention.ms {} is {}, so a reader that stops for longer loses records",
-        show_duration_ms(to_ms),
-        from_ms.map_or("the first limit by age".to_owned(), |ms| format!("under a tenth of {}", show_duration_ms(ms)))
+        show_limit_ms(to_ms),
+        from_ms.map_or("the first limit by age".to_owned(), |ms| format!("under a tenth of {}", show_limit_ms(ms)))
     );
     ThousandthOfRetention => "the new retention.ms is 1/1000 of the old one; it is in milliseconds, not in seconds";
     MeantInSeconds { field: &'static str, ms: i64, meant_ms: i64 } => format!(

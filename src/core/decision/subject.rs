@@ -7,7 +7,7 @@ use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS, SEGMENT_BYTES, 
 use crate::retention::{Impact, Proposed, Rules};
 use crate::settings::CleanupPolicy;
 use crate::telemetry::text;
-use crate::units::{show_bytes, show_duration_ms, show_former_duration_ms};
+use crate::units::{show_bytes, show_duration_ms, show_limit_change_ms};
 
 /// The most changes that a message names.
 const MAX_NAMED_CHANGES: usize = 4;
@@ -94,10 +94,7 @@ fn changed_settings(old: &Rules, new: &Rules) -> Vec<(&'static str, String)> {
         .map(|((key, old), (_, new))| (key, format!("{old} → {new}")))
         .collect();
     if old.retention_ms.max(-1) != new.retention_ms.max(-1) {
-        let (from, to) = (
-            show_former_duration_ms(old.retention_ms),
-            show_duration_ms(new.retention_ms),
-        );
+        let [from, to] = show_limit_change_ms(old.retention_ms, new.retention_ms);
         changes.insert(0, (RETENTION_MS, format!("{from} → {to}")));
     }
     match (old.delete, new.delete) {

@@ -210,6 +210,23 @@ pub fn shown(name: &str, value: &str) -> String {
     topic_key(name).map_or_else(|| shortened(value), |key| key.display(value))
 }
 
+/// The same of a value in force, which a clamp may have computed: `~5d 31m`. It cannot be parsed again.
+pub fn shown_in_force(name: &str, value: &str) -> String {
+    match value.parse() {
+        Ok(ms) if name == RETENTION_MS && (1..i64::MAX).contains(&ms) => units::show_limit_ms(ms),
+        _ => shown(name, value),
+    }
+}
+
+/// The change of such a value: `30d → ~5d 31m`. It is exact where both values would look alike.
+pub fn shown_change(name: &str, from: &str, to: &str) -> String {
+    let [from, to] = match [from, to].map(|value| shown_in_force(name, value)) {
+        [before, after] if before == after => [from, to].map(|value| shown(name, value)),
+        distinct => distinct,
+    };
+    format!("{from} → {to}")
+}
+
 impl TopicKey {
     /// A canonical value for people: `7d`, `1Gi`.
     pub fn display(&self, value: &str) -> String {

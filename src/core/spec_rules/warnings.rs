@@ -11,7 +11,7 @@ use crate::reason::Reason;
 use crate::settings::{CleanupPolicy, Overrides, SettingValues};
 use crate::telemetry::short_names::ShortNames;
 use crate::telemetry::text;
-use crate::units::{HOUR_MS, about_bytes, show_duration_ms};
+use crate::units::{HOUR_MS, about_bytes, show_duration_ms, show_limit_ms};
 
 /// Readers that a sentence names.
 const MAX_NAMED: usize = 3;
@@ -137,7 +137,7 @@ pub fn trim_summary(trim: &ObservedTrim) -> Vec<String> {
     let readers = (!trim.readers.is_empty()).then(|| format!("counted readers: {names}"));
     let age = trim
         .retention_ms
-        .map(|ms| format!("unread records stay for up to {}", show_duration_ms(ms)));
+        .map(|ms| format!("unread records stay for up to {}", show_limit_ms(ms)));
     let worst_case = trim.worst_case_bytes.map(|bytes| {
         let copies = if trim.exact { "" } else { " for each replica" };
         format!("worst-case size {}{copies}", about_bytes(bytes))

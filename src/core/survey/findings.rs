@@ -14,6 +14,7 @@ use crate::state_topics::StateOwner;
 use crate::telemetry::text;
 use crate::units::{
     DAY_MS, HOUR_MS, MINUTE_MS, about_bytes, about_duration_ms, scaled, show_bytes, show_duration_ms,
+    show_limit_ms,
 };
 
 /// A group without members is stopped once its next record is this old, ms.
@@ -484,7 +485,7 @@ impl Inspection<'_> {
             "partition {} holds a record that is {} old, under a retention.ms of {}",
             first.partition,
             about_duration_ms(self.now_ms.saturating_sub(oldest_ms)),
-            show_duration_ms(limit_ms)
+            show_limit_ms(limit_ms)
         );
         let next_step = self
             .step_against_stall()

@@ -1,7 +1,7 @@
 //! A surveyed topic in words, for the command line and the console.
 use super::{KeptBy, NextStep, RetentionLimits, TopicSurvey};
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
-use crate::units::{about_bytes, about_duration_ms, rounded_up, show_bytes, show_duration_ms};
+use crate::units::{about_bytes, about_duration_ms, rounded_up, show_bytes, show_limit_ms};
 
 /// Its limits: `7d or 2Gi`, `compact`. Each value that it inherits from the brokers is followed by `mark`.
 pub fn limits(topic: &TopicSurvey, mark: &str) -> Option<String> {
@@ -13,7 +13,7 @@ pub fn limits(topic: &TopicSurvey, mark: &str) -> Option<String> {
         true => value + mark,
         false => value,
     };
-    let age = limits.age_ms.map(|ms| marked(show_duration_ms(ms), RETENTION_MS));
+    let age = limits.age_ms.map(|ms| marked(show_limit_ms(ms), RETENTION_MS));
     let size = limits
         .size_bytes
         .map(|bytes| marked(show_bytes(bytes), RETENTION_BYTES));
@@ -44,7 +44,7 @@ fn partition_limits(topic: &TopicSurvey) -> Option<String> {
         })
     };
     let ranges = [
-        range(|one| one.age_ms, show_duration_ms),
+        range(|one| one.age_ms, show_limit_ms),
         range(|one| one.size_bytes, show_bytes),
     ];
     let shown = ranges

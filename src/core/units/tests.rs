@@ -128,7 +128,17 @@ fn a_duration_for_people_has_at_most_two_units() {
 }
 
 #[test]
-fn a_former_limit_is_shortened_only_if_nobody_would_have_written_it() {
-    let shown = [433_867_357, 5 * DAY_MS + 1, 90 * MINUTE_MS, 1_500, -1].map(show_former_duration_ms);
+fn a_limit_is_shortened_only_if_nobody_would_have_written_it() {
+    let shown = [433_867_357, 5 * DAY_MS + 1, 90 * MINUTE_MS, 1_500, -1].map(show_limit_ms);
     assert_eq!(shown, ["~5d 31m", "~5d", "90m", "1500ms", "unlimited"]);
+    assert_eq!([607_357, 604_800].map(show_limit_ms), ["~10m", "604800ms"]);
+}
+
+#[test]
+fn two_limits_that_differ_never_look_alike() {
+    assert_eq!(show_limit_change_ms(30 * DAY_MS, 519_307_357), ["30d", "~6d 15m"]);
+    assert_eq!(
+        show_limit_change_ms(DAY_MS + 2, DAY_MS + 1),
+        ["86400002ms", "86400001ms"]
+    );
 }

@@ -93,13 +93,13 @@ fn describe(before: &Overrides, after: &Overrides) -> String {
 /// The same for those settings that `edits` name; empty if none of them differs.
 fn describe_edited(edits: &[ConfigEdit], before: &Overrides, after: &Overrides) -> String {
     let keys = BTreeSet::from_iter(edits.iter().map(|edit| &edit.name));
-    let shown = |key: &str, overrides: &Overrides| {
-        let value = overrides.get(key);
-        value.map_or_else(|| "default".to_owned(), |value| keys::shown(key, value))
+    let shown = |key: &String| {
+        let [from, to] =
+            [before, after].map(|overrides| overrides.get(key).map_or("default", String::as_str));
+        format!("{key} {}", keys::shown_change(key, from, to))
     };
     let changed = keys.into_iter().filter(|key| before.get(*key) != after.get(*key));
-    let changes = changed.map(|key| format!("{key} {} → {}", shown(key, before), shown(key, after)));
-    Vec::from_iter(changes).join(", ")
+    Vec::from_iter(changed.map(shown)).join(", ")
 }
 
 async fn side_by_side(changes: Vec<impl Future<Output = ()>>, limit: usize) {

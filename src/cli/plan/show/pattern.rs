@@ -6,7 +6,7 @@ use tidemark_core::keys;
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
-use tidemark_core::units::{about_bytes, scaled, show_duration_ms};
+use tidemark_core::units::{about_bytes, scaled, show_limit_ms};
 
 use super::layout::{Layout, mark};
 use super::shared::{self, SharedSentences};
@@ -98,10 +98,9 @@ impl<'a> Row<'a> {
         let verdict = &one.verdict;
         let setting = |key: &&str| {
             let change = verdict.changes.iter().find(|change| change.key == *key);
-            let shown =
-                change.map(|one| format!("{} → {}", keys::shown(key, &one.from), keys::shown(key, &one.to)));
+            let shown = change.map(|one| keys::shown_change(key, &one.from, &one.to));
             let trim = verdict.trim.as_ref().filter(|_| *key == RETENTION_MS);
-            let beside_trim = trim.map(|trim| show_duration_ms(trim.retention_ms.unwrap_or(-1)));
+            let beside_trim = trim.map(|trim| show_limit_ms(trim.retention_ms.unwrap_or(-1)));
             text::escaped(&shown.or(beside_trim).unwrap_or_else(|| "-".to_owned()))
         };
         let loser = |reader: &ReaderTotal, state: &str| {
