@@ -313,7 +313,13 @@ impl Verdict {
             .filter(|_| self.verdict == Outcome::Applied)?;
         let exact = effect.exact && !self.has_gaps();
         let only_trim_deletes = effect.records <= 0 && self.trims_records();
-        (!only_trim_deletes).then(|| LoweringEffect { exact, ..effect }.shown())
+        let is_delayed = effect.records > 0 && self.warning_kinds.contains(&WarningKind::KeptInSegments);
+        let when = if is_delayed {
+            ", as their segments close"
+        } else {
+            ""
+        };
+        (!only_trim_deletes).then(|| LoweringEffect { exact, ..effect }.shown() + when)
     }
 
     /// What the first trim of a plan does to each partition.

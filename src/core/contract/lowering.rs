@@ -85,7 +85,7 @@ impl SafeLimit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::contract::Verdict;
+    use crate::contract::{Verdict, Warning};
     use crate::units::DAY_MS;
 
     fn verdict(from_retention_ms: Option<i64>, to_ms: i64) -> Verdict {
@@ -108,5 +108,24 @@ mod tests {
     fn a_lowering_says_what_it_deletes() {
         let shown = verdict(None, DAY_MS).deleted_by_lowering().unwrap();
         assert_eq!(shown, "deletes 879 records (3.0 MiB), 97 % of the topic");
+    }
+
+    #[test]
+    fn what_segments_keep_is_deleted_later_and_not_never() {
+        let mut verdict = verdict(None, DAY_MS);
+        verdict.add_warning(Warning::KeptInSegments {
+            bytes: 3 << 20,
+            freed_bytes: 0,
+        });
+        let shown = verdict.deleted_by_lowering().unwrap();
+        assert!(
+            shown.ends_with("97 % of the topic, as their segments close"),
+            "{shown}"
+        );
+        assert!(
+            verdict.warnings[0].starts_with("it probably frees nothing for now"),
+            "{}",
+            verdict.message
+        );
     }
 }

@@ -81,12 +81,11 @@ sentences! {
          only retention.ms";
     NoEffect { key: &'static str, needs: &'static str } =>
         format!("{key} has no effect, because cleanup.policy does not contain {needs}");
-    KeptInSegments { is_trim: bool, bytes: i64, freed_bytes: i64 } => format!(
-        "it probably {} {} of these {} now, because brokers remove only whole segments; a lower segment.ms closes the \
-         active one at the next write",
-        if is_trim { "frees" } else { "deletes" },
+    KeptInSegments { bytes: i64, freed_bytes: i64 } => format!(
+        "it probably frees {} for now, because brokers remove only whole segments, and those keep about {}; a \
+         lower segment.ms closes the active one at the next write",
         if freed_bytes == 0 { "nothing".to_owned() } else { format!("only about {}", about_bytes(freed_bytes)) },
-        about_bytes(bytes)
+        about_bytes(bytes.saturating_sub(freed_bytes))
     );
 
     // `minAge`, `maxAge` and trim.

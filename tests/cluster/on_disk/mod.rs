@@ -205,7 +205,7 @@ impl<'a> Filled<'a> {
     fn plans_say_that_segments_keep_it(&self) {
         for set in ["trim.olderThan=1h", "retention.bytes=2Mi"] {
             let plan = &self.site.json(&format!("plan --topic {} --set {set}", self.name))[0];
-            let is_warned = plan["warnings"].to_string().contains("nothing of these");
+            let is_warned = plan["warnings"].to_string().contains("frees nothing for now");
             match self.cause {
                 Cause::ActiveSegment => assert!(is_warned, "{plan:#}"),
                 Cause::Read if set.starts_with("trim") => return assert!(!is_warned, "{plan:#}"),

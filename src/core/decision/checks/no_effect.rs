@@ -1,8 +1,8 @@
 //! A setting of the cleaner does nothing without `compact`, and a limit nothing without `delete`. Neither a limit
 //! nor a trim frees a part of a segment.
 use crate::contract::Warning;
+use crate::decision::Facts;
 use crate::decision::finding::{Finding, Findings};
-use crate::decision::{Action, Facts};
 use crate::keys::{
     DELETE_RETENTION_MS, MAX_COMPACTION_LAG_MS, MIN_COMPACTION_LAG_MS, RETENTION_BYTES, RETENTION_MS,
     SEGMENT_MS,
@@ -30,11 +30,7 @@ fn kept_in_segments(facts: &Facts) -> Option<Warning> {
     let sets_segments = facts
         .alteration()
         .is_some_and(|alteration| alteration.edits.contains_key(SEGMENT_MS));
-    (freed_bytes < bytes / 2 && !sets_segments).then_some(Warning::KeptInSegments {
-        is_trim: matches!(facts.action, Action::Trim(..)),
-        bytes,
-        freed_bytes,
-    })
+    (freed_bytes < bytes / 2 && !sets_segments).then_some(Warning::KeptInSegments { bytes, freed_bytes })
 }
 
 fn idle_settings(facts: &Facts) -> Option<Vec<Warning>> {
