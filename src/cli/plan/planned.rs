@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde::Serialize;
-use tidemark_core::contract::{Attention, Outcome, ReaderKind, SettingChange, Verdict};
+use tidemark_core::contract::{Attention, Outcome, ReaderKind, ReaderTotal, SettingChange, Verdict};
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text;
@@ -202,16 +202,18 @@ impl Planned {
             true => "It has no members: wait".to_owned(),
             false => format!("Wait for {whom}"),
         }];
-        if readers
-            .iter()
-            .any(|reader| reader.kind.can_be_listed() && reader.kind != ReaderKind::Required)
-        {
+        // Ignoring a group that runs would end its protection for good.
+        let may_be_over = |reader: &ReaderTotal| {
+            reader.kind.can_be_listed() && reader.kind != ReaderKind::Required && reader.live != Some(true)
+        };
+        if readers.iter().any(may_be_over) {
             let place = match self.written_in {
                 WrittenIn::Topic => "under spec.readers.ignored".to_owned(),
                 WrittenIn::KafkaTopic => format!("under ignored in the annotation {READERS_ANNOTATION}"),
                 WrittenIn::Terraform | WrittenIn::Flags => "with --ignore-group".to_owned(),
             };
-            steps.push(format!("leave an abandoned reader out {place}"));
+            let which = if readers.len() == 1 { "it" } else { "one" };
+            steps.push(format!("leave {which} out {place} if it will not return"));
         }
         if let Some(ms) = self.verdict.advised_retention_ms(&self.topic) {
             let shown = units::show_duration_ms(ms);
@@ -387,6 +389,23 @@ pub(super) mod examples {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn ignoring_is_not_offered_for_a_group_that_runs() {
+        let step = |live: bool| {
+            let mut blocked = examples::three().remove(0);
+            let total = serde_json::json!({
+                "kind": "Group", "name": "billing", "partitions": 1, "recordsAtRisk": 5, "recordsAtLeast": 5, "live": live
+            });
+            blocked.verdict.readers = vec![serde_json::from_value(total).unwrap()];
+            blocked.next_step().unwrap()
+        };
+        assert_eq!(step(true), "Wait for it");
+        assert_eq!(
+            step(false),
+            "Wait for it, or leave it out under spec.readers.ignored if it will not return"
+        );
+    }
 
     #[test]
     fn the_title_leads_with_what_changes_and_the_sum_counts_outcomes() {

@@ -46,7 +46,7 @@ fn cure(examined: &Examined<'_>, largest: &PartitionSurvey, kept_by: KeptBy) -> 
         (KeptBy::NextPass, _) => "wait for the next retention pass before you delete more".to_owned(),
         (KeptBy::Compaction, _) if examined.terms.is_full => ENLARGE_FOR_COMPACTION.to_owned(),
         (KeptBy::Compaction, _) => COMPACTION_CURE.to_owned(),
-        (KeptBy::Reader, _) => "let that reader catch up, or ignore it if it is abandoned".to_owned(),
+        (KeptBy::Reader, _) => "let that reader catch up, or ignore it if it will not return".to_owned(),
         (KeptBy::OlderThan, _) => "a lower trim.olderThan frees it sooner".to_owned(),
         (KeptBy::OpenTransaction, _) => {
             let waiting = topic
