@@ -83,7 +83,7 @@ pub struct ApplyCommand {
     /// How to print the plan, as for `tidemark plan`
     #[arg(short, long, default_value = "table", value_name = "FORMAT")]
     output: Vec<Output>,
-    /// List every change, with its partitions and proofs
+    /// List every change, with its partitions and details
     #[arg(short, long)]
     verbose: bool,
     /// Apply nothing if a setting was not checked

@@ -105,7 +105,7 @@ pub struct PlanView {
     /// repeatable
     #[arg(short, long, default_value = "table", value_name = "FORMAT")]
     output: Vec<Output>,
-    /// List every change, with its partitions and proofs
+    /// List every change, with its partitions and details
     #[arg(short, long)]
     verbose: bool,
     /// Exit with 1 if something that may change a topic was not checked

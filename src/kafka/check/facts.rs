@@ -543,7 +543,7 @@ fn add_missing_proofs(
         if missing == MissingProof::Unread || !kinds.insert(discriminant(&missing)) {
             continue;
         }
-        let sentence = format!("No proof for partition {partition}: {missing}");
+        let sentence = format!("Partition {partition} blocks the change: {missing}");
         match missing {
             // Each sentence says when waiting helps, which it does not for such a reader.
             _ if facts.impact.losses.has_gone_reader() => {}

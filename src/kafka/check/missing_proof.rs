@@ -20,17 +20,20 @@ pub enum MissingProof {
     #[error("the next unread record could not be fetched. {ADVANCES}")]
     NotFetched,
     /// The next unread batch is too old for this setting.
-    #[error("the next unread record is older than {0} less readers.headroom. {ADVANCES}")]
+    #[error(
+        "the next unread record is older than {0}, or will be within the safety margin (readers.headroom). \
+         {ADVANCES}"
+    )]
     NextIsOld(&'static str),
     /// The next unread batch is young, but may go, and a later one is too old for this setting.
     #[error(
-        "timestamps are out of order, and a later unread record is older than {0} less \
-         readers.headroom. Waiting helps if the reader passes it"
+        "timestamps are out of order, and a later unread record is older than {0}, or will be within the \
+         safety margin (readers.headroom). Waiting helps if the reader passes it"
     )]
     LaterIsOld(&'static str),
     /// The same where there are too many later ones to read them all.
     #[error(
-        "every unread record must be younger than {0}, and there are too many to read them all. \
+        "a later unread record may be older than {0}, and there are too many to check them all. \
          {ADVANCES}"
     )]
     LaterNotRead(&'static str),
@@ -69,7 +72,7 @@ pub enum MissingProof {
     )]
     TooManyBytes,
     /// There are too many bytes on both sides of the position to count them.
-    #[error("too many bytes lie on both sides of the reader to count them for retention.bytes. {ADVANCES}")]
+    #[error("the log is too large to count whether its unread bytes fit within retention.bytes. {ADVANCES}")]
     NotCounted,
     /// A replica may hold unread bytes that a fetch from the leader does not show.
     #[error(

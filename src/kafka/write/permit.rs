@@ -253,7 +253,7 @@ impl Permit {
         let mut restored = with_raises(settings, present, undo)?;
         restore_policy(&mut restored, former);
         let write = Write::Alter(AlterKind::Repair, edits(present, &restored));
-        let grounds = "another client has lowered it, and no proof allows that";
+        let grounds = "another client has lowered it, and that may delete unread records";
         let permit = Self::new(topic, write, grounds, read_at).replacing(present);
         Ok((restored != *present).then_some((permit, restored)))
     }

@@ -33,7 +33,7 @@ pub async fn the_bounds_are_what_the_broker_deletes(lab: &mut Lab) {
     assert_says(
         &verdict,
         Reason::SlowReader,
-        "No proof for partition 0: the next unread record is older",
+        "Partition 0 blocks the change: the next unread record is older",
     );
     assert_says(
         &verdict,

@@ -260,7 +260,7 @@ async fn round(lab: &mut Lab, cases: &[Case], tally: &mut Tally) {
         );
         let is_needless = !is_safe && missed.is_empty() && verdict.reason != Reason::CompactedData;
         assert!(
-            !is_needless || verdict.message.contains("No proof for partition 0: "),
+            !is_needless || verdict.message.contains("Partition 0 blocks the change: "),
             "{context}"
         );
         if case.is_plain {

@@ -149,7 +149,7 @@ fn section(one: &Planned, shared: &SharedSentences) -> String {
     let details = match details.trim_start_matches('\n') {
         "" => String::new(),
         details => format!(
-            "<details><summary>Partitions and proofs</summary>\n\n{}</details>\n",
+            "<details><summary>Partitions and details</summary>\n\n{}</details>\n",
             fenced(details)
         ),
     };
