@@ -43,11 +43,11 @@ pub async fn of_the_readme(bootstrap: &str) {
     };
     until_printed(&typed(&topics), 0, "billing");
     until_printed(&typed(&readers), 0, "orders 0 billing 20 20");
-    let unseen = "readers without commits, or reset meanwhile; with --kafka, expired groups";
+    let unseen = "Not checked: readers without commits, and groups whose offsets have expired";
     until_printed(&typed(&plan), 0, unseen);
     until_printed(&typed(&plan.replace("retention.ms", "trim.olderThan")), 0, unseen);
     for flags in ["-v", "-o markdown", "-o json"] {
-        let unseen = "groups whose offsets have expired are not checked";
+        let unseen = "groups whose offsets have expired";
         until_printed(&typed(&format!("{plan} {flags}")), 0, unseen);
     }
     let exporter = typed(&exporter);

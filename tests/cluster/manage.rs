@@ -161,7 +161,7 @@ async fn a_topic_of_a_cluster_is_kept_as_its_manifest_says() {
     );
     let message = managed.status().unwrap()["conditions"].to_string();
     assert!(
-        message.contains("billing") && message.matches("not atomic").count() == 1,
+        message.contains("billing") && message.matches("Not checked: readers without commits").count() == 1,
         "{message}"
     );
 

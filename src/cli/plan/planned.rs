@@ -12,6 +12,8 @@ use tidemark_core::units;
 use tidemark_core::units::scaled;
 use tidemark_operator::resource::kafka_topic::READERS_ANNOTATION;
 
+use super::show::caveats;
+
 /// Unchanged Topics that are named.
 const MAX_NAMED: usize = 5;
 /// A safe change that deletes this share of its topic is never only counted, percent.
@@ -180,6 +182,9 @@ impl Planned {
     /// The message of its verdict, with the next step.
     pub fn message(&self) -> String {
         let mut verdict = self.verdict.clone();
+        if !caveats::concern(self) {
+            verdict.retain_caveats(|caveat| !caveats::is_standing(caveat));
+        }
         if let Some(step) = self.next_step() {
             verdict.add_next_step(step);
         }

@@ -261,6 +261,11 @@ impl Verdict {
         });
     }
 
+    /// Leaves out the caveats that a place does not need. `not_checked` stays.
+    pub fn retain_caveats(&mut self, keeps: impl Fn(&String) -> bool) {
+        self.reword("", |verdict| verdict.explanation.caveats.retain(keeps));
+    }
+
     /// Reports something that the check left out, once: `Not checked: WHAT`.
     pub fn add_not_checked(&mut self, what: impl Into<String>) {
         let what = what.into();

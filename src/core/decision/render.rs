@@ -3,13 +3,13 @@ use super::checks::readers::wording::readers_at_risk;
 use super::finding::Finding;
 use super::subject::finding_with_verdict_first;
 use super::{Decision, Rule, Unchecked};
-use crate::contract::{Explanation, MOST_READERS_LISTED, Outcome, ReaderAtRisk, ReaderTotal, Verdict};
+use crate::contract::{
+    Explanation, MOST_READERS_LISTED, Outcome, ReaderAtRisk, ReaderTotal, Verdict, WarningKind,
+};
 use crate::reason::Reason;
 
 /// What no check on a Kafka cluster sees.
 pub const WITHOUT_COMMITS: &str = "readers without commits, unless readers.declared names them";
-/// The caveat of every lowering on a Kafka cluster.
-pub const NOT_ATOMIC: &str = "On a Kafka cluster check and change are not atomic: a reader whose offset is reset in between is not covered";
 
 impl Decision {
     /// The answer to people and programs. A storage adds what is in force afterwards, and whether the action is pending.
@@ -41,7 +41,10 @@ impl Decision {
             verdict.ignored_losses = self.ignored_losses();
         }
         for warning in self.findings.iter().flat_map(|finding| &finding.remarks.warnings) {
-            if !verdict.warnings.contains(&warning.to_string()) {
+            // A lowering and a trim are kept back by the same segments, with other figures.
+            let kind = warning.kind();
+            let is_repeated = kind == WarningKind::KeptInSegments && verdict.warning_kinds.contains(&kind);
+            if !is_repeated && !verdict.warnings.contains(&warning.to_string()) {
                 verdict.add_warning(warning.clone());
             }
         }

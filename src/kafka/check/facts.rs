@@ -8,8 +8,7 @@ use tidemark_core::contract::{
     Outcome, ReaderKind, ReadersPolicy, Remedy, SafeLimit, SettingChange, Warning,
 };
 use tidemark_core::decision::{
-    Action, Alteration, Facts, KeyLoss, NOT_ATOMIC, ReaderFacts, Unchecked, UnknownFact, UnreadBytes,
-    WITHOUT_COMMITS,
+    Action, Alteration, Facts, KeyLoss, ReaderFacts, Unchecked, UnknownFact, UnreadBytes, WITHOUT_COMMITS,
 };
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
@@ -307,7 +306,6 @@ impl ObservedChange<'_> {
             all.push(Unchecked::LeftOut(unchecked.into()));
         }
         all.push(Unchecked::LeftOut(WITHOUT_COMMITS.to_owned()));
-        all.push(Unchecked::Caveat(NOT_ATOMIC.to_owned()));
         all
     }
 

@@ -1,5 +1,6 @@
 //! Prints verdicts, errors and notes in each format.
 mod annotations;
+pub(crate) mod caveats;
 pub(crate) mod findings;
 mod github;
 mod junit;

@@ -1,12 +1,11 @@
 //! A whole plan for a terminal or the log of a job: what needs attention first, and the rest in a line.
-use tidemark_core::contract::{Attention, Outcome, Verdict};
-use tidemark_core::reason::Reason;
+use tidemark_core::contract::Attention;
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_bytes;
 
 use super::findings::{PINNING, PlanOutput};
 use super::layout::Layout;
-use super::shared::{SharedSentences, standing_caveats, topics};
+use super::shared::{SharedSentences, topics};
 use super::{pattern, render};
 use crate::output::{PARTLY, painted};
 use crate::plan::planned::{self, LARGE_SHARE, Planned, WrittenIn};
@@ -57,26 +56,6 @@ fn sections(listed: &[&Planned], shared: &SharedSentences, is_alone: bool, layou
     );
     sections.push(safe_lines(&safe, !others.is_empty(), layout));
     sections
-}
-
-/// The caveats of a run. The standing ones are said briefly, and only where something is allowed, or is blocked for
-/// lack of a reader that may be among those.
-fn caveat_line(output: &PlanOutput, caveats: &[String], layout: Layout) -> Option<String> {
-    let standing = standing_caveats();
-    let mut caveats = caveats.to_vec();
-    if !layout.is_verbose && standing.iter().any(|caveat| caveats.contains(caveat)) {
-        caveats.retain(|caveat| !standing.contains(caveat));
-        let may_delete = |verdict: &Verdict| {
-            verdict.verdict != Outcome::Refused
-                || verdict.applies_the_rest()
-                || verdict.reason == Reason::NoReadersKnown
-        };
-        if output.planned.iter().any(|one| may_delete(&one.verdict)) {
-            let unseen = "readers without commits, or reset meanwhile; with --kafka, expired groups";
-            caveats.push(format!("Not checked: {unseen}"));
-        }
-    }
-    (!caveats.is_empty()).then(|| format!("{} (`tidemark explain guarantee`).", caveats.join(". ")))
 }
 
 /// A line for each of few safe changes. Of many, only those that delete most of their topic have one, if they are few.
@@ -146,9 +125,11 @@ fn last_lines(output: &PlanOutput, caveats: &[String], layout: Layout) -> String
         // Not wrapped, so that they can be copied.
         text.extend(output.pinning.iter().map(|command| format!("  {command}\n")));
     }
-    if let Some(caveats) = caveat_line(output, caveats, layout) {
-        text.push_str(&layout.line("", &caveats));
-    }
+    text.extend(
+        caveats
+            .iter()
+            .map(|caveat| layout.line("", &format!("{caveat}."))),
+    );
     let warnings = output.warnings.iter().map(|warning| ("warning:", warning));
     for (lead, sentence) in warnings.chain(output.notes.iter().map(|note| ("note:", &note.sentence))) {
         text.push_str(&layout.line(&format!("{} ", painted(PARTLY, lead)), &text::escaped(sentence)));

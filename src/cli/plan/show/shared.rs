@@ -2,10 +2,8 @@
 use std::collections::HashMap;
 
 use tidemark_core::contract::Attention;
-use tidemark_core::decision::{NOT_ATOMIC, WITHOUT_COMMITS};
 
-use super::trim;
-use crate::plan::evaluate::kafka::EXPIRED_GROUPS;
+use super::{caveats, trim};
 use crate::plan::planned::Planned;
 
 /// The names that stand for a longer list.
@@ -15,21 +13,25 @@ const MIN_SHARING: usize = 3;
 
 #[derive(Debug, Default)]
 pub struct SharedSentences {
-    /// The caveats that are shown once for all verdicts: the standing ones, those that more than one verdict
-    /// has, and all of a single verdict.
+    /// The caveats that are shown once for all verdicts, a line each: the standing ones, and then those that more than
+    /// one verdict has, or all of a single verdict.
     pub caveats: Vec<String>,
     /// Warnings and notes on trims, each with the resources that have it.
     of_trims: Vec<(String, Vec<String>)>,
 }
 
 impl SharedSentences {
-    /// With `is_verbose`, each verdict keeps its warnings.
+    /// With `is_verbose`, each verdict keeps its warnings, and the standing caveats are shown in full.
     pub fn find(listed: &[&Planned], is_verbose: bool) -> Self {
-        let caveats = grouped(listed, |one| one.verdict.parts().caveats).into_iter();
-        let standing = standing_caveats();
-        let caveats = caveats
-            .filter(|(caveat, names)| names.len() > 1 || listed.len() == 1 || standing.contains(caveat));
-        let caveats = caveats.map(|(caveat, _)| caveat).collect();
+        let (standing, mut others): (Vec<_>, Vec<_>) = grouped(listed, |one| one.verdict.parts().caveats)
+            .into_iter()
+            .partition(|(caveat, _)| caveats::is_standing(caveat));
+        others.retain(|(_, names)| names.len() > 1 || listed.len() == 1);
+        let mut caveats = match is_verbose {
+            true => Vec::from_iter(standing.into_iter().map(|(caveat, _)| caveat)),
+            false => Vec::from_iter(caveats::in_brief(listed)),
+        };
+        caveats.extend(others.into_iter().map(|(caveat, _)| caveat));
         let mut of_trims = grouped(listed, of_trim);
         of_trims.retain(|(_, names)| names.len() >= MIN_SHARING && !is_verbose);
         Self { caveats, of_trims }
@@ -37,7 +39,7 @@ impl SharedSentences {
 
     pub(crate) fn own_caveats(&self, one: &Planned) -> Vec<String> {
         let mut caveats = one.verdict.parts().caveats;
-        caveats.retain(|caveat| !self.caveats.contains(caveat));
+        caveats.retain(|caveat| !caveats::is_standing(caveat) && !self.caveats.contains(caveat));
         caveats
     }
 
@@ -54,15 +56,6 @@ impl SharedSentences {
         let titled = groups.map(|(names, sentences)| (format!("For {}:", topics(names)), sentences));
         titled.collect()
     }
-}
-
-/// The caveats that every lowering on a Kafka cluster has. A trim has all but the second.
-pub(crate) fn standing_caveats() -> [String; 3] {
-    [
-        format!("Not checked: {WITHOUT_COMMITS}"),
-        NOT_ATOMIC.to_owned(),
-        EXPIRED_GROUPS.to_owned(),
-    ]
 }
 
 /// As [`super::render::body`] words them. What is blocked keeps all its words.

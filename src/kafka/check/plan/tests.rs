@@ -4,7 +4,7 @@ use tidemark_core::contract::{OnLoss, Outcome, ReadersPolicy, WhenNone};
 
 use super::*;
 use crate::fake_client::{FakeClient, FakeGroup, group, orders};
-use tidemark_core::decision::{NOT_ATOMIC, WITHOUT_COMMITS};
+use tidemark_core::decision::WITHOUT_COMMITS;
 use tidemark_protocol::error_code::ErrorCode;
 
 const NOW: i64 = 1_700_000_000_000;
@@ -53,7 +53,7 @@ async fn a_reader_behind_is_named_with_what_it_may_lose() {
         at most 6 unread records (2-7) may be deleted. Partition 0 blocks the change: the next unread record is older \
         than retention.ms, or will be within the safety margin (readers.headroom). Waiting helps if the reader advances. ";
     assert!(verdict.message.starts_with(expected), "{}", verdict.message);
-    assert!(verdict.message.ends_with(NOT_ATOMIC), "{}", verdict.message);
+    assert!(verdict.message.ends_with(WITHOUT_COMMITS), "{}", verdict.message);
     assert_eq!(verdict.not_checked, [WITHOUT_COMMITS]);
     assert_eq!(verdict.lowest_safe[0].value, 8 * HOUR + 6 * 60_000);
     assert_eq!(verdict.partitions[0].bytes_freed, 800);
