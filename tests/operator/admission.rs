@@ -244,7 +244,7 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
         "{config: {retention.ms: 1m}, readers: {headroom: 10m, ignored: [{group: '*', reason: ad hoc}]}}";
     let notes = scene.warned("fresh", short);
     assert!(notes[0].contains("that stops for 1m loses records"), "{notes:?}");
-    assert!(notes[3].contains("excludes every consumer group"), "{notes:?}");
+    assert!(notes[2].contains("excludes every consumer group"), "{notes:?}");
 
     // What the API server does not check is reported as well.
     let throttled = "{config: {leader.replication.throttled.replicas: some}}";

@@ -125,7 +125,7 @@ fn settings_are_planned_without_a_manifest_and_with_flags_on_readers() {
         assert_ends(
             set("604800 --ignore-group console-*"),
             0,
-            &["10m 4s; did you mean seconds?", "under a tenth of 30d"],
+            &["10m 4s; did you mean seconds?"],
         );
         let ignoring = "1d --ignore-group console-consumer-*";
         assert_ends(set(ignoring), 0, &["NoReadersKnown"]);

@@ -292,6 +292,7 @@ fn steep_lowerings_seconds_and_state_have_their_bounds() {
     assert_eq!(warnings("orders", 3 * DAY_MS), "");
     assert!(warnings("orders", DAY_MS).contains("1d is under a tenth of 30d"));
     assert!(warnings("orders", 604_800).contains("10m 4s; did you mean seconds?"));
+    assert!(!warnings("orders", 604_800).contains("under a tenth"));
     assert!(!warnings("orders", 90_000).contains("seconds"));
     assert!(warnings("orders.DLT", 20 * DAY_MS).contains("dead letters"));
 }

@@ -2,7 +2,9 @@
 //!
 //! Kubernetes asks for at most 120 characters a warning; the API server cuts one at 256, and drops what is
 //! above 4,096 in all.
-use tidemark_core::contract::{ClosestReader, NotApplied, Outcome, ProblemCode, ReaderAtRisk, Verdict};
+use tidemark_core::contract::{
+    ClosestReader, NotApplied, Outcome, ProblemCode, ReaderAtRisk, RemedyKind, Verdict,
+};
 use tidemark_core::decision::deciding_in_words;
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::StorageError;
@@ -84,7 +86,11 @@ impl Answer {
         if self.check == Check::Safe && !notes.is_empty() {
             self.check = Check::Notable;
         }
-        self.warnings.extend(notes.iter().flat_map(|note| clauses(note)));
+        for warning in notes.iter().flat_map(|note| clauses(note)) {
+            if !self.warnings.contains(&warning) {
+                self.warnings.push(warning);
+            }
+        }
         self
     }
 
@@ -147,7 +153,7 @@ impl From<Result<Verdict, StorageError>> for Answer {
         match answer {
             Ok(verdict) => Self::of_verdict(&verdict)
                 .with_notes(&verdict.warnings)
-                .with_notes(&verdict.explanation.next_steps),
+                .with_notes(&steps_for_now(&verdict)),
             Err(StorageError::Refused(problem)) if problem.code == ProblemCode::Invalid => Self {
                 check: Check::Blocked,
                 warnings: first("invalid", &problem.detail, Reason::Invalid),
@@ -155,6 +161,13 @@ impl From<Result<Verdict, StorageError>> for Answer {
             Err(error) => Self::unchecked(&error.to_string()),
         }
     }
+}
+
+/// The next steps, without the one for after the block has ended. The status has that too.
+fn steps_for_now(verdict: &Verdict) -> Vec<String> {
+    let later = Vec::from_iter(verdict.next_steps_of(&[RemedyKind::RemoveIgnoredEntry]));
+    let steps = verdict.explanation.next_steps.iter();
+    steps.filter(|step| !later.contains(step)).cloned().collect()
 }
 
 /// Takes out of a verdict that its rules are not enforced, which leaves the verdict on all else.
@@ -190,7 +203,7 @@ fn first_of_reader(lead: &str, reader: &ReaderAtRisk, reason: Reason) -> String 
     format!("{lead}: {}{rest}", fit(&reader.name, available(lead, &rest)))
 }
 
-/// The change with the worst reader and its total, then each reader. A change that leaves no space for the total
+/// The change with the worst reader and its total, then the readers. A change that leaves no space for the total
 /// gets the second line.
 fn of_totals(lead: &str, verdict: &Verdict) -> Vec<String> {
     let change = deciding_in_words(&verdict.changes);
@@ -231,7 +244,22 @@ fn of_totals(lead: &str, verdict: &Verdict) -> Vec<String> {
         more => format!("{more} more readers are at risk; "),
     };
     let last = format!("{more}see tidemark explain {}", verdict.reason);
-    worst.chain(listed).chain([last]).collect()
+    worst.chain(packed(listed.chain([last]))).collect()
+}
+
+/// These clauses in as few warnings as hold them.
+fn packed(clauses: impl Iterator<Item = String>) -> Vec<String> {
+    let mut warnings: Vec<String> = Vec::new();
+    for clause in clauses {
+        match warnings.last_mut() {
+            Some(last) if last.chars().count() + 2 + clause.chars().count() <= LONGEST => {
+                last.push_str("; ");
+                last.push_str(&clause);
+            }
+            _ => warnings.push(clause),
+        }
+    }
+    warnings
 }
 
 /// The message after its verdict, or below it where the API server would cut that line.
@@ -318,6 +346,26 @@ mod tests {
             detail: None,
             certain: true,
         }
+    }
+
+    #[test]
+    fn four_slow_readers_are_two_warnings_and_a_note_is_given_once() {
+        let names = ["a", "b", "c", "d"];
+        let mut verdict = Verdict::blocked(Reason::SlowReader, "blocked".to_owned());
+        verdict.readers_at_risk = names.map(|name| reader(name, 0, 5)).into();
+        let totals = names.map(|name| {
+            serde_json::json!({
+                "kind": "Group", "name": name, "partitions": 1, "recordsAtRisk": 5, "recordsAtLeast": 5, "live": true
+            })
+        });
+        verdict.readers = serde_json::from_value(serde_json::json!(totals)).unwrap();
+        let answer = Answer::from(Ok(verdict));
+        assert_eq!(answer.warnings.len(), 2, "{answer:?}");
+        assert!(answer.warnings[1].ends_with(
+            "d (live) would lose 5 unread records on 1 partition; see tidemark explain SlowReader"
+        ));
+        let notes = ["a note".to_owned()];
+        assert_eq!(answer.with_notes(&notes).with_notes(&notes).warnings.len(), 3);
     }
 
     fn verdict(outcome: Outcome, reason: Reason, readers: Vec<ReaderAtRisk>) -> Answer {

@@ -304,8 +304,8 @@ impl AskedSettings {
 
 /// Whether the guard has said itself `why` the topic looks like state, or which program keeps its state there.
 fn warns_of_state(verdict: &Verdict, why: &'static str) -> bool {
-    let mut unmet = verdict.warnings_of(&[WarningKind::UnmetRequirement]);
-    unmet.next().is_some()
+    let mut of_owner = verdict.warnings_of(&[WarningKind::UnmetRequirement, WarningKind::RestoresTable]);
+    of_owner.next().is_some()
         || verdict
             .warnings
             .contains(&Warning::LooksLikeState { why }.to_string())

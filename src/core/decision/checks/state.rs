@@ -18,12 +18,10 @@ pub(super) fn check(facts: &Facts, earlier: &Findings) -> Option<Finding> {
     // Also where readers block the lowering, because it then keeps a lower value from being advised.
     let by_reader =
         facts.readers.restores_table && !earlier.is_overruled() && earlier.ruling().1 != Reason::LossAccepted;
+    // Both say that the topic looks like state.
+    let by_topic = by_topic.filter(|_| earlier.is_lossless() && !by_reader);
     let by_reader = by_reader.then_some(Warning::RestoresTable);
-    Finding::of_warnings(
-        by_reader
-            .into_iter()
-            .chain(unmet.or(by_topic.filter(|_| earlier.is_lossless()))),
-    )
+    Finding::of_warnings(by_reader.into_iter().chain(unmet.or(by_topic)))
 }
 
 /// The warning about a change away from what the program of the topic requires.
