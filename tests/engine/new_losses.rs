@@ -1,5 +1,6 @@
 //! `tidemark_new_loss` shows a loss until it has been scraped for a quarter of an hour, whatever restarts.
 use tidemark_core::contract::EventKind;
+use tidemark_testkit::member::Member;
 
 use crate::doors::delete_topic;
 use crate::scene::{DAY, Desired, HOUR, MINUTE, Scene};
@@ -40,6 +41,33 @@ async fn a_loss_is_new_after_a_restart_until_it_has_been_scraped_and_is_told_onc
     scene.pass().await;
     assert_eq!(new_losses(&scene.metrics().await), [""; 0]);
     assert_eq!(history(&scene, EventKind::RecordsLost).await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sink_that_fetches_and_does_not_commit_is_told_from_one_that_is_behind() {
+    for (fetched, loss, danger) in [
+        (
+            100,
+            "that sink had not committed. Its consumers have fetched past them",
+            "it fetches and does not commit",
+        ),
+        (30, "that sink had not read", "let it catch up"),
+    ] {
+        let desired = Desired::new().set("retention.ms", 5 * DAY + MINUTE);
+        let mut scene = Scene::read_to("sink", 25, &desired).await;
+        let _member = Member::join_consumer(&mut scene.kafka, "sink", "t").await;
+        scene.kafka.fetch("t", 0, fetched, 0).await.unwrap();
+        scene.pass().await;
+        for (kind, words) in [(EventKind::RecordsLost, loss), (EventKind::HeadroomLow, danger)] {
+            let events = history(&scene, kind).await;
+            assert!(
+                matches!(&events[..], [only] if only.contains(words)),
+                "{events:?}"
+            );
+        }
+        let lost = r#"tidemark_new_loss{topic="t",reader="sink",cause="lost"} 1"#;
+        assert_eq!(new_losses(&scene.metrics().await), [lost]);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

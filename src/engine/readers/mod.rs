@@ -116,7 +116,7 @@ impl TopicReaders {
         reader: &Reader,
         now_ms: i64,
     ) -> Option<Headroom> {
-        let under_settings = left_under_settings(topic, partition, reader, now_ms)?;
+        let under_settings = left_under_settings(topic, partition, reader.position(partition).state, now_ms)?;
         let enough_ms = under_settings.ms.unwrap_or(i64::MAX);
         let is_remembered =
             || reader.kind == ReaderKind::Fetcher && self.consumers.contains(topic.record.id, &reader.name);
@@ -212,7 +212,7 @@ fn headroom_under_trim(
 fn left_under_settings(
     topic: &TopicState,
     partition: i32,
-    reader: &Reader,
+    position: PositionState,
     now_ms: i64,
 ) -> Option<HeadroomLeft> {
     let log = topic.log(partition)?;
@@ -221,7 +221,7 @@ fn left_under_settings(
         Some(before) => Rules::from(&before.settings(partition).ok()?),
         None => Rules::from(&*log.settings()),
     };
-    let headroom = headroom_in(log, reader.position(partition).state, &rules, now_ms)?;
+    let headroom = headroom_in(log, position, &rules, now_ms)?;
     let bytes_per_second = headroom.bytes.map_or(0, |_| log.bytes_per_second());
     Some(HeadroomLeft {
         ms: headroom.time_left(bytes_per_second).map(|(ms, _)| ms),

@@ -1,16 +1,18 @@
 //! Readers that ordinary retention is about to overtake are reported in time, and records that it deleted
 //! before they were read are counted.
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_broker::groups::fetchers;
+use tidemark_broker::groups::subscribers::FetchedByGroups;
 use tidemark_core::contract::{EventKind, Owner, ReaderKind, offsets_expire};
 use tidemark_core::min_age::MinAgeCut;
 use tidemark_core::positions::add_gone;
 use tidemark_core::retention::{
-    CountedPosition, CountedReader, Reader, Role, counted_readers, step_for_reader,
+    CountedPosition, CountedReader, PositionState, Reader, Role, counted_readers, step_for_reader,
 };
 use tidemark_core::survey::{Alerts, after_a_loss};
 use tidemark_core::telemetry::clock::millis;
@@ -25,6 +27,10 @@ use crate::state::clock_guard::ClockGuard;
 use crate::state::new_losses::DurableNewLosses;
 use crate::topics::catalog::{Catalog, TopicState};
 use crate::topics::findings::{limits_of, min_age_cut};
+
+/// What is said of a group whose members are past the deleted records. A fetch does not show that they were processed.
+const NOT_COMMITTED: &str = "had not committed. Its consumers have fetched past them, and cannot read them again after a \
+                             restart or a rebalance; check why they do not commit";
 
 /// What `HeadroomLow` warns of.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,6 +51,8 @@ pub(crate) struct Circumstances {
     /// Whether only trim endangers the reader.
     is_by_trim: bool,
     is_gone: bool,
+    /// Whether its members have fetched far enough, and only its commit is behind.
+    lacks_only_commit: bool,
 }
 
 /// The dangers that a pass has found.
@@ -93,6 +101,7 @@ impl ReaderWatch {
         readers.extend(declared);
         let readers = counted_readers(readers, &topic.record.readers);
         let mut new_losses = Vec::new();
+        let fetched = LazyCell::new(|| self.fetched(topic));
         for counted in readers
             .iter()
             .filter(|counted| self.readers.is_reported(topic, counted))
@@ -105,6 +114,7 @@ impl ReaderWatch {
             let mut lost = 0_i64;
             let mut possibly_lost = 0_i64;
             let (mut partitions, mut from_ms, mut to_ms) = (Vec::new(), Vec::new(), None);
+            let mut has_fetched_past = counted.reader.kind.is_group();
             for moved in moved {
                 let Some(log) = topic.log(moved.partition) else {
                     continue;
@@ -130,6 +140,8 @@ impl ReaderWatch {
                     from_ms.push(read.nth(1).map(|(_, time_ms)| *time_ms));
                     to_ms = to_ms.max(moved.segments.last().map(|(_, time_ms)| *time_ms));
                     partitions.push(moved.partition);
+                    has_fetched_past &=
+                        fetched.offset(&counted.reader.name, moved.partition) >= Some(moved.after);
                 }
             }
             let reader = &counted.reader;
@@ -146,8 +158,11 @@ impl ReaderWatch {
                     1 => "1 record".to_owned(),
                     lost => format!("up to {lost} records"),
                 };
-                let message =
-                    format!("retention deleted {records} of topic {name} that {shown} had not read{after}");
+                let what = match has_fetched_past {
+                    true => NOT_COMMITTED.to_owned(),
+                    false => format!("had not read{after}"),
+                };
+                let message = format!("retention deleted {records} of topic {name} that {shown} {what}");
                 new_losses.push(NewLoss::of_reader(LossCause::Lost, &reader.name));
                 self.events.emit(EventKind::RecordsLost, name, owner, message);
             }
@@ -163,6 +178,12 @@ impl ReaderWatch {
         if !new_losses.is_empty() {
             self.new_losses.add(name, new_losses);
         }
+    }
+
+    fn fetched(&self, topic: &TopicState) -> FetchedByGroups {
+        self.readers
+            .groups
+            .fetched_by_groups(&topic.record.name, topic.record.id)
     }
 
     /// Adds to the metric of lost records.
@@ -191,6 +212,7 @@ impl ReaderWatch {
         let alert_ms = millis(self.alert_below);
         let trim = topic.record.trim;
         let trim_alert_ms = trim.map(|trim| alert_ms.min(trim.older_than_ms.max(fetchers::RETENTION_MS) / 4));
+        let fetched = LazyCell::new(|| self.fetched(topic));
         for (partition, log) in topic.logs() {
             let bounds = log.bounds();
             for counted in &readers {
@@ -201,7 +223,7 @@ impl ReaderWatch {
                 if position.is_some_and(|position| lacks_commit(counted, position, &bounds)) {
                     continue;
                 }
-                let left = left_under_settings(topic, partition, reader, now_ms);
+                let left = left_under_settings(topic, partition, reader.position(partition).state, now_ms);
                 let by_settings = left.is_some_and(|left| left.is_low(alert_ms));
                 let by_trim =
                     || headroom_under_trim(topic, partition, reader, Role::Counted, now_ms, trim_alert_ms?);
@@ -214,6 +236,13 @@ impl ReaderWatch {
                     let found = low.entry(danger).or_default();
                     found.is_by_trim |= !by_settings;
                     found.is_gone |= reader.position(partition).is_gone() && reader.is_gone();
+                    found.lacks_only_commit |= fetched
+                        .offset(&reader.name, partition)
+                        .filter(|_| reader.kind.is_group())
+                        .and_then(|offset| {
+                            left_under_settings(topic, partition, PositionState::At(offset), now_ms)
+                        })
+                        .is_some_and(|left| !left.is_low(alert_ms));
                 }
             }
         }
@@ -303,7 +332,10 @@ fn loss_warning(topic: &TopicState, reader: &str, partition: i32, circumstances:
     let limits = topic.log(partition).map(|log| limits_of(&log.settings()));
     let raise = limits.unwrap_or_default().raise_advice();
     let has_own_settings = topic.record.baseline().partition_config.contains_key(&partition);
-    let step = step_for_reader(circumstances.is_gone);
+    let step = match circumstances.lacks_only_commit {
+        true => "it fetches and does not commit, so check its commits",
+        false => step_for_reader(circumstances.is_gone),
+    };
     let cure = match circumstances.is_by_trim {
         true => "trim waits for a consumer without a group only ten minutes, so list it under spec.readers.declared"
             .to_owned(),
