@@ -130,6 +130,7 @@ impl<'a> SurveySource<'a> {
                     trim_older_than_ms: self.terms.trim_floor_ms,
                     outage_ms: self.terms.outage_ms,
                     rules: self.rules.clone(),
+                    directories: false,
                 };
                 let page = engine_survey::survey(client, &query).await;
                 let page = page.map_err(|error| address.helped_with_kafka(error.into()))?;

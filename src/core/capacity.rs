@@ -3,10 +3,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::contract::ObservedTopic;
 
-/// What to do on a full volume, for every view. No step needs a write, because the engine refuses those.
-pub const FULL_VOLUME_STEPS: &str = "enlarge the volume, or else free whole segments with the steps that \
-     `tidemark topics` shows. A compacted topic needs the larger volume. Any other partition with one segment can \
-     only be emptied: let its readers catch up, then set spec.trim.olderThan to 0s";
+macro_rules! full_volume_steps {
+    ($place:literal) => {
+        concat!(
+            "enlarge the volume, or else free whole segments with the steps ",
+            $place,
+            ". A compacted topic needs the larger volume. Any other partition with one segment can only be emptied: \
+             let its readers catch up, then set spec.trim.olderThan to 0s"
+        )
+    };
+}
+
+/// What to do on a full volume. No step needs a write, because the engine refuses those.
+pub const FULL_VOLUME_STEPS: &str = full_volume_steps!("that `tidemark topics` shows");
+/// The same, for the view that lists those steps.
+pub const FULL_VOLUME_STEPS_BELOW: &str = full_volume_steps!("below");
 
 /// The most that some partitions can take of a volume.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

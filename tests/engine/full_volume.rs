@@ -73,7 +73,7 @@ mod needs_root {
     use std::io::Write as _;
 
     use serde_json::Value;
-    use tidemark_core::capacity::FULL_VOLUME_STEPS;
+    use tidemark_core::capacity::{FULL_VOLUME_STEPS, FULL_VOLUME_STEPS_BELOW};
     use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
     use tidemark_protocol::client::{Client, ClientError, ClientRecord};
 
@@ -218,7 +218,10 @@ mod needs_root {
         site.fill("t");
         site.commit("t", 39);
         let behind = site.ask("topics");
-        assert!(behind.contains(FULL_VOLUME_STEPS), "{behind}");
+        assert!(
+            behind.contains(FULL_VOLUME_STEPS_BELOW) && !behind.contains("tidemark topics"),
+            "{behind}"
+        );
         assert!(behind.contains("next: let group billing catch up"), "{behind}");
         assert!(
             !behind.contains("segment.ms") && !behind.contains("raise"),

@@ -140,6 +140,11 @@ fn kubectl_asks_the_engine(node: &Node) {
     // Found in another namespace than that of the context.
     let readers = ask("readers payments");
     assert!(readers.contains("billing"), "{readers}");
+    let topics = ask("topics");
+    assert!(
+        topics.contains("payments") && topics.contains("billing"),
+        "{topics}"
+    );
     let plan = ask("plan -n tidemark -f deploy/examples/orders.yaml");
     assert!(plan.contains("Orders.v1"), "{plan}");
     assert!(ask("status -A").contains("payments"));

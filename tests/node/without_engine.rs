@@ -84,6 +84,8 @@ fn the_leader_is_killed_during_a_change_and_the_other_pod_ends_it() {
     let dry_run = format!("kubectl apply --dry-run=server -f {lowering}");
     prints(node, &dry_run, 0, BLOCKED);
     every_pod_answers_with_the_registered_certificate(node);
+    prints(node, "kubectl tidemark topics", 0, "ledger");
+    prints(node, "kubectl tidemark topics --by broker", 0, "invoices");
     prints(
         node,
         "kubectl tidemark readers -n tidemark --below 8d",

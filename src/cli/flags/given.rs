@@ -98,25 +98,25 @@ from_other_flags!(PlanWords);
 #[derive(Debug)]
 pub struct PlanWords {
     pub words: String,
+    /// Those of them that are about readers.
+    pub reader_words: String,
     /// Whether they say where the backend is, which a variable may do instead.
     pub names_backend: bool,
 }
 
 impl PlanWords {
     fn read(matches: &ArgMatches) -> Self {
+        const READER_FIELDS: [&str; 3] = ["ignore_group", "commit_last_read", "readers_file"];
         let ids = [
             "kafka",
             "command_config",
             "control",
             "control_token_file",
             "control_ca",
-            "ignore_group",
-            "commit_last_read",
-            "readers_file",
         ];
         let given = GivenFlags::read(matches);
-        let mut words = Vec::new();
-        for id in ids.into_iter().filter(|id| given.has(id)) {
+        let (mut words, mut reader_words) = (Vec::new(), Vec::new());
+        for id in ids.into_iter().chain(READER_FIELDS).filter(|id| given.has(id)) {
             for value in matches
                 .get_raw(id)
                 .into_iter()
@@ -131,10 +131,14 @@ impl PlanWords {
                 };
                 let flag = id.replace("readers_file", "readers").replace('_', "-");
                 words.push(flag_with(&flag, value));
+                if READER_FIELDS.contains(&id) {
+                    reader_words.push(flag_with(&flag, value));
+                }
             }
         }
         Self {
             words: words.join(" "),
+            reader_words: reader_words.join(" "),
             names_backend: ["kafka", "command_config", "control"]
                 .iter()
                 .any(|id| given.has(id)),

@@ -6,6 +6,7 @@ use clap::Args;
 use kube::api::{Api, DynamicObject, ListParams};
 use kube::config::Kubeconfig;
 use kube::{Client, Config};
+use tidemark_core::telemetry::text::flag_with;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::bounded::Bounded;
 use tidemark_operator::resource::kafka_cluster::KafkaCluster;
@@ -89,6 +90,16 @@ impl ClusterFlags {
             config.default_namespace.clone_from(namespace);
         }
         Ok(config)
+    }
+
+    /// `kubectl`, with the flags that lead it to the same Kubernetes cluster.
+    pub(crate) fn kubectl(&self) -> String {
+        let file = self
+            .kubeconfig
+            .iter()
+            .map(|file| flag_with("kubeconfig", &file.to_string_lossy()));
+        let context = self.context.iter().map(|name| flag_with("context", name));
+        Vec::from_iter(std::iter::once("kubectl".to_owned()).chain(file).chain(context)).join(" ")
     }
 
     /// A client of the read-only API at this URL.

@@ -12,6 +12,7 @@ use super::explain::Explain;
 use super::plan::PlanView;
 use super::readers::ReadersView;
 use super::status::StatusView;
+use super::topics::TopicsView;
 use super::{ExitStatus, VERSION, output};
 use crate::flags::backend::announce;
 use crate::flags::kubernetes::{COMPLETER, ClusterFlags};
@@ -24,6 +25,7 @@ mod kafka_topics;
 mod plan;
 mod readers;
 mod storages;
+mod topics;
 
 use storages::{Installation, SelectedStorages};
 
@@ -56,6 +58,9 @@ enum PluginCommand {
     /// Show Topics and why one is not ready, and KafkaTopics of Strimzi and why one is held
     #[command(after_help = "Example:\n  kubectl tidemark status orders -n shop -o yaml")]
     Status(StatusView),
+    /// Show size, retention and slowest reader of each topic, or what frees a broker's disk
+    #[command(after_help = "Example:\n  kubectl tidemark topics --by broker")]
+    Topics(TopicsView),
     /// Show the lag of readers, and how long they may stop before they lose a record
     #[command(after_help = "Example:\n  kubectl tidemark readers orders --below 1h")]
     Readers(ReadersView),
@@ -115,6 +120,10 @@ impl PluginCommand {
                     kafka_topics::show_status(&view, cluster).await?;
                 }
                 Ok(ExitStatus::Done)
+            }
+            Self::Topics(view) => {
+                let installation = Installation::find(cluster).await?.announced();
+                topics::show(&view, &installation, &cluster.kubectl()).await
             }
             Self::Readers(view) => {
                 let installation = Installation::find(cluster).await?.announced();

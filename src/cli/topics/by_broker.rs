@@ -3,63 +3,117 @@ use std::sync::Arc;
 
 use anyhow::bail;
 use serde_json::json;
-use tidemark_core::survey::{DirectorySurvey, FreeingStep, SharedStep, Survey, TopicOnDisk};
+use tidemark_core::survey::{CommandLines, DirectorySurvey, Survey, TopicOnDisk};
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock, millis};
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_bytes;
 use tidemark_kafka::survey::{SurveyDepth, SurveyRequest, Surveyor};
+use tidemark_operator::backend::engine_survey;
 
-use super::{TopicsCommand, TopicsFormat};
+use super::{TopicsCommand, TopicsFormat, TopicsView, steps};
 use crate::flags::backend::Backend;
-use crate::flags::rules::{note_unmatched, topics_of};
+use crate::flags::rules::{note_unmatched, topics_behind, topics_of};
 use crate::output::progress_line::ProgressLine;
 use crate::output::table::{fitted, headed, indented};
-use crate::output::{columns, show, wrapped};
+use crate::output::{columns, note, show, wrapped};
 use crate::plan::listed_topics;
 use crate::surveying::{has_pattern, keep_matching};
 
 /// The directories whose topics are listed without `--all`, and the largest topics of each.
 const MAX_DIRECTORIES: usize = 3;
 const MAX_TOPICS: usize = 5;
+/// From here on it matters that `df` counts differently, percent.
+const NEARLY_FULL_PERCENT: i64 = 95;
 
 /// Prints the log directories, and returns the survey that they rest on.
 pub(super) async fn run(command: &TopicsCommand, backend: Backend<'_>) -> anyhow::Result<Survey> {
-    let Backend::Kafka(address) = backend else {
-        bail!("--by broker asks the brokers of a Kafka cluster; name them with --kafka HOST:PORT");
+    let (view, rules) = (&command.view, command.rules.policies()?);
+    let address = match backend {
+        Backend::Kafka(address) => address,
+        Backend::Engine(address) => {
+            let api = address.client()?;
+            let Some(id) = engine_survey::cluster_id(&api).await else {
+                bail!("--by broker asks the brokers of a Kafka cluster; name them with --kafka HOST:PORT");
+            };
+            note_unmatched(&rules, topics_behind(&api)).await;
+            let page = view.ask(&api, rules).await?;
+            let flags = view.flags_for(page.address.as_deref());
+            view.show_directories(
+                &address.cluster_behind(&id),
+                &page.survey,
+                &page.directories,
+                (&flags).into(),
+            )?;
+            return Ok(page.survey);
+        }
     };
-    let (client, rules) = (address.client()?, command.rules.policies()?);
+    let client = address.client()?;
     note_unmatched(&rules, topics_of(&client)).await;
-    let mut named = command.topics.clone();
-    if has_pattern(&command.topics) {
+    let mut named = view.topics.clone();
+    if has_pattern(&view.topics) {
         named = listed_topics(&client).await?;
-        keep_matching(&mut named, &command.topics, |topic| topic)?;
+        keep_matching(&mut named, &view.topics, |topic| topic)?;
     }
     let (surveyor, clock) = (Surveyor::default(), SystemClock::new());
     let request = SurveyRequest {
         topics: (!named.is_empty()).then(|| named.into_iter().map(Arc::from).collect()),
-        trim_floor_ms: command.trim_older_than.map(millis),
+        trim_floor_ms: view.trim_older_than.map(millis),
         ..SurveyRequest::new(SurveyDepth::Full, clock.wall_ms())
     };
     let (step, source) = (surveyor.progress(), backend.to_string());
     let name = source.clone();
     let progress = ProgressLine::passing(move || format!("{} from {name}", step.get()));
-    let policy = command.last_read.over(command.ignored.policy());
+    let policy = command.last_read.over(view.ignored.policy());
     let policy = |topic: &str| rules.over(topic, policy.clone());
     let (survey, directories) = surveyor.read_disks(&client, request, policy, &clock).await?;
     drop(progress);
-    show(&match command.output {
-        TopicsFormat::Table => screen(&directories, &command.typed.words, columns(), command.all),
-        TopicsFormat::Json => {
-            let report = json!({
-                "source": source,
-                "readersComplete": survey.incomplete.is_empty(),
-                "problems": survey.all_problems(),
-                "directories": Vec::from_iter(directories.iter().map(entry)),
-            });
-            text::escaped_json(&serde_json::to_string_pretty(&report)?) + "\n"
-        }
-    })?;
+    view.show_directories(&source, &survey, &directories, (&view.typed.words).into())?;
     Ok(survey)
+}
+
+impl TopicsView {
+    /// Prints a row for each log directory, and what frees space.
+    pub(crate) fn show_directories(
+        &self,
+        source: &str,
+        survey: &Survey,
+        directories: &[DirectorySurvey],
+        lines: CommandLines<'_>,
+    ) -> anyhow::Result<()> {
+        if self.topics.is_empty() {
+            note_hidden_topics(directories);
+        }
+        show(&match self.output {
+            TopicsFormat::Table => screen(directories, lines, columns(), self.all),
+            TopicsFormat::Json => {
+                let report = json!({
+                    "source": source,
+                    "readersComplete": survey.incomplete.is_empty(),
+                    "problems": survey.all_problems(),
+                    "directories": Vec::from_iter(directories.iter().map(entry)),
+                });
+                text::escaped_json(&serde_json::to_string_pretty(&report)?) + "\n"
+            }
+        })?;
+        Ok(())
+    }
+}
+
+/// An operator shows only the topics that resources declare, so what fills a disk may be missing.
+fn note_hidden_topics(directories: &[DirectorySurvey]) {
+    let all = directories
+        .iter()
+        .map(|one| one.log_bytes)
+        .fold(0, i64::saturating_add);
+    let listed = directories.iter().flat_map(|one| &one.topics);
+    let hidden = listed.fold(all, |rest, topic| rest.saturating_sub(topic.bytes));
+    if hidden > all / 10 {
+        note(&format!(
+            "{} is in topics that no resource declares, which the operator does not show; to see them, ask the \
+             brokers directly, as docs/how-to/full-disk.md describes",
+            about_bytes(hidden)
+        ));
+    }
 }
 
 /// What has been read of its topics; unknown where it is so of all that have bytes.
@@ -81,6 +135,7 @@ fn entry(directory: &DirectorySurvey) -> serde_json::Value {
             "keptBy": topic.kept_by.as_ref().map(|(cause, _)| cause),
             "step": topic.step,
             "trimOlderThanMs": topic.step.as_ref().and_then(|step| step.trim_older_than_ms),
+            "lossyStep": topic.lossy_step,
             "noAdvice": topic.no_advice,
         })
     });
@@ -115,11 +170,21 @@ fn title(directory: &DirectorySurvey) -> String {
     format!("Broker {}{}", directory.broker, String::from_iter(path))
 }
 
-/// `typed` are the flags that a command needs to ask the same cluster about the same readers.
-fn screen(directories: &[DirectorySurvey], typed: &str, columns: Option<usize>, all: bool) -> String {
+fn screen(
+    directories: &[DirectorySurvey],
+    lines: CommandLines<'_>,
+    columns: Option<usize>,
+    all: bool,
+) -> String {
     let room = columns.filter(|_| !all).unwrap_or(usize::MAX);
     let line = |lead: &str, words: &str| wrapped(lead, words, columns.unwrap_or(usize::MAX)) + "\n";
     let mut page = directory_table(directories, room);
+    if directories
+        .iter()
+        .any(|one| one.used_percent() >= Some(NEARLY_FULL_PERCENT))
+    {
+        page.push_str(&format!("\n{}", line("", DirectorySurvey::RESERVED_BLOCKS)));
+    }
     for directory in directories {
         if let Some(why) = &directory.unknown {
             let words = format!("{} is unknown: {}", title(directory), text::escaped(why));
@@ -164,41 +229,8 @@ fn screen(directories: &[DirectorySurvey], typed: &str, columns: Option<usize>, 
     if is_cut {
         page.push_str("\n--all lists every directory with all its topics.\n");
     }
-    let steps = SharedStep::of_topics(shown.into_iter());
-    if !steps.is_empty() {
-        let words = "Run these from the top until enough is free. They delete nothing that a known reader has yet to read, but \
-                     what they delete cannot be read again:";
-        page.push_str(&format!("\n{}", line("", words)));
-    }
-    for shared in &steps {
-        let words = format!(
-            "Frees at least {}; {}.",
-            about_bytes(shared.freed_bytes),
-            shared.cautions()
-        );
-        page.push_str(&format!("\n{}", line("  ", &text::escaped(&words))));
-        for command in shared.step.commands(typed, &shared.names()) {
-            page.push_str(&format!("  {command}\n"));
-        }
-    }
-    let has_trim = steps
-        .iter()
-        .any(|shared| shared.step.trim_older_than_ms.is_some());
-    let has_volume = directories.iter().any(|one| one.volume.is_some());
-    let notes = [
-        (!steps.is_empty()).then(|| "Not checked: readers without commits, and expired groups.".to_owned()),
-        has_trim.then(FreeingStep::short_margin),
-        (!steps.is_empty()).then(|| {
-            "A deleted segment stays on disk for a minute (file.delete.delay.ms) but is no longer listed here, so wait that \
-             long before you delete more."
-                .to_owned()
-        }),
-        has_volume.then(|| DirectorySurvey::RESERVED_BLOCKS.to_owned()),
-    ];
-    for words in notes.into_iter().flatten() {
-        page.push_str(&format!("\n{}", line("", &words)));
-    }
-    page
+    let width = columns.unwrap_or(usize::MAX);
+    page + &steps::lossless(&shown, lines, width) + &steps::lossy(&shown, lines, width)
 }
 
 fn directory_table(directories: &[DirectorySurvey], room: usize) -> String {
@@ -267,7 +299,7 @@ mod tests {
         };
         assert!(entry(&down)["logBytes"].is_null() && entry(&old)["estimatedReadBytes"].is_null());
         assert_eq!(
-            screen(&[down, old], "", Some(80), false),
+            screen(&[down, old], "".into(), Some(80), false),
             "\
 BROKER   DIRECTORY   FULL   FREE   LOGS      READ   CAN FREE
 2        ?           ?      ?      ?         ?      ?

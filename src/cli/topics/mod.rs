@@ -4,10 +4,13 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, ValueEnum};
-use tidemark_core::survey::{Survey, SurveyProblem, TopicSurvey};
+use tidemark_core::contract::PolicyRules;
+use tidemark_core::survey::{CommandLines, Survey, SurveyPage, SurveyProblem, SurveyQuery, TopicSurvey};
 use tidemark_core::telemetry::clock::millis;
 use tidemark_core::telemetry::text;
 use tidemark_kafka::survey::SurveyDepth;
+use tidemark_operator::backend::engine::ControlClient;
+use tidemark_operator::backend::engine_survey;
 
 use self::report::TopicsReport;
 use crate::ExitStatus;
@@ -19,10 +22,11 @@ use crate::flags::readers::IgnoredGroups;
 use crate::flags::rules::RulesFile;
 use crate::flags::shared::runtime;
 use crate::output::{note, show};
-use crate::surveying::{AdviceTerms, LastReadGroups, SurveySource};
+use crate::surveying::{AdviceTerms, LastReadGroups, SurveySource, has_pattern, keep_matching};
 
 mod by_broker;
 mod report;
+mod steps;
 mod table;
 
 const EXAMPLES: &str = "\
@@ -83,10 +87,9 @@ enum TopicsFormat {
     Json,
 }
 
-/// Show size, retention, slowest reader and advised retention of each topic
+/// Which topics are shown, and how.
 #[derive(Debug, Args)]
-#[command(after_help = EXAMPLES)]
-pub struct TopicsCommand {
+pub struct TopicsView {
     // First: each later field takes its values out of the matches.
     #[command(flatten)]
     typed: PlanWords,
@@ -94,7 +97,7 @@ pub struct TopicsCommand {
     given: GivenFlags,
     /// The topics, in which * stands for any characters; all except internal topics when left out
     #[arg(value_name = "TOPIC", add = topic_names())]
-    topics: Vec<String>,
+    pub(crate) topics: Vec<String>,
     /// A row for each topic, or for each log directory of a broker
     #[arg(long, value_enum, default_value = "topic", value_name = "ROW")]
     by: TopicsBy,
@@ -115,6 +118,14 @@ pub struct TopicsCommand {
     output: TopicsFormat,
     #[command(flatten)]
     ignored: IgnoredGroups,
+}
+
+/// Show size, retention, slowest reader and advised retention of each topic
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct TopicsCommand {
+    #[command(flatten)]
+    view: TopicsView,
     #[command(flatten)]
     last_read: LastReadGroups,
     #[command(flatten)]
@@ -129,41 +140,97 @@ impl TopicsCommand {
     /// # Errors
     /// When the engine or the cluster does not answer or has no such topic, and where readers may be missing.
     pub fn run(self) -> anyhow::Result<ExitStatus> {
-        let backend = self.backend.backend();
+        let (view, backend) = (&self.view, self.backend.backend());
         backend.announce();
-        if self.by == TopicsBy::Broker {
-            self.given
-                .note_ignored_fields(&["sort", "outage"], "with --by broker");
-            return self.ended(&runtime()?.block_on(by_broker::run(&self, backend))?);
+        view.note_ignored();
+        if view.is_by_broker() {
+            return view.ended(&runtime()?.block_on(by_broker::run(&self, backend))?);
         }
         let (survey, source) = runtime()?.block_on(async {
-            let policy = self.last_read.over(self.ignored.policy());
+            let policy = self.last_read.over(view.ignored.policy());
             let terms = AdviceTerms {
-                trim_floor_ms: self.trim_older_than.map(millis),
-                outage_ms: self.outage.map(millis),
+                trim_floor_ms: view.trim_older_than.map(millis),
+                outage_ms: view.outage.map(millis),
             };
             let source = SurveySource::new(backend, SurveyDepth::Full, policy, &self.rules, terms).await?;
-            let survey = source.survey(&self.topics).await?;
+            let survey = source.survey(&view.topics).await?;
             anyhow::Ok((survey, source.name().to_owned()))
         })?;
-        let (topics, findings) = (self.sort.sorted(&survey), survey.findings(&self.typed.words));
+        view.show_topics(source, &survey, (&view.typed.words).into())?;
+        view.ended(&survey)
+    }
+}
+
+impl TopicsView {
+    pub(crate) fn is_by_broker(&self) -> bool {
+        self.by == TopicsBy::Broker
+    }
+
+    /// Names the typed flags that have no effect.
+    pub(crate) fn note_ignored(&self) {
+        if self.is_by_broker() {
+            self.given
+                .note_ignored_fields(&["sort", "outage"], "with --by broker");
+        }
+    }
+
+    /// The flags by which a command counts the same readers, on the brokers at `address` if there is one.
+    pub(crate) fn flags_for(&self, address: Option<&str>) -> String {
+        let kafka = address.map(|address| text::flag_with("kafka", address));
+        let words = format!("{} {}", kafka.unwrap_or_default(), self.typed.reader_words);
+        words.trim().to_owned()
+    }
+
+    /// Surveys the topics through a control API.
+    pub(crate) async fn ask(&self, api: &ControlClient, rules: PolicyRules) -> anyhow::Result<SurveyPage> {
+        let is_pattern = has_pattern(&self.topics);
+        let query = SurveyQuery {
+            topics: if is_pattern {
+                Vec::new()
+            } else {
+                self.topics.clone()
+            },
+            after: None,
+            advice: true,
+            ignored: self.ignored.ignored(),
+            trim_older_than_ms: self.trim_older_than.map(millis),
+            outage_ms: self.outage.map(millis),
+            rules,
+            directories: self.is_by_broker(),
+        };
+        let mut page = engine_survey::survey(api, &query).await?;
+        if is_pattern {
+            keep_matching(&mut page.survey.topics, &self.topics, |topic| &topic.name)?;
+            for directory in &mut page.directories {
+                directory.keep_topics_of(&page.survey);
+            }
+        }
+        Ok(page)
+    }
+
+    /// Prints a row for each topic, and the findings.
+    pub(crate) fn show_topics(
+        &self,
+        source: String,
+        survey: &Survey,
+        lines: CommandLines<'_>,
+    ) -> anyhow::Result<()> {
+        let (topics, findings) = (self.sort.sorted(survey), survey.findings(lines));
         show(&match self.output {
             TopicsFormat::Table => {
-                let full = survey
-                    .full_volume()
-                    .map(|problem| (problem, self.typed.words.as_str()));
+                let full = survey.full_volume().map(|_| lines);
                 table::text(&topics, &findings, full, survey.at_ms, self.sort, self.all)
             }
             TopicsFormat::Json => {
-                let report = TopicsReport::new(source, &survey, &topics, &findings);
+                let report = TopicsReport::new(source, survey, &topics, &findings);
                 text::escaped_json(&serde_json::to_string_pretty(&report)?) + "\n"
             }
         })?;
-        self.ended(&survey)
+        Ok(())
     }
 
     /// Names what the survey could not read.
-    fn ended(&self, survey: &Survey) -> anyhow::Result<ExitStatus> {
+    pub(crate) fn ended(&self, survey: &Survey) -> anyhow::Result<ExitStatus> {
         let readers = survey.topics.iter().flat_map(|topic| &topic.readers);
         self.ignored
             .note_unmatched(readers.map(|reader| reader.name.as_str()));

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use tidemark_core::deletion::describe_pending;
 use tidemark_core::survey::{
-    FindingKind, KeptBy, MIN_DIAGNOSED_BYTES, NoSafeValue, ReaderSurvey, RetentionAdvice, TopicFinding,
-    TopicSurvey, TrimAdvice, render,
+    CommandLines, FindingKind, KeptBy, MIN_DIAGNOSED_BYTES, NoSafeValue, ReaderSurvey, RetentionAdvice,
+    SurveyProblem, TopicFinding, TopicSurvey, TrimAdvice, render,
 };
 use tidemark_core::telemetry::short_names::ShortNames;
 use tidemark_core::telemetry::text;
@@ -44,11 +44,11 @@ const MAX_ROWS: usize = 20;
 const SAVING_ROWS: usize = 5;
 
 /// The table of `topics`, which are in the order of `sort`, and the lists below it. On a terminal both are cut to
-/// fit, unless `is_whole`. Where the volume is `full`, that has the sentence which says so, and the flags for commands.
+/// fit, unless `is_whole`. Where the volume is `full`, that says how its commands begin.
 pub(super) fn text(
     topics: &[&TopicSurvey],
     findings: &[TopicFinding],
-    full: Option<(&str, &str)>,
+    full: Option<CommandLines<'_>>,
     now_ms: i64,
     sort: TopicsSort,
     is_whole: bool,
@@ -112,7 +112,7 @@ pub(super) fn text(
     let lists = [
         (
             "Full volume",
-            full.map_or_else(Vec::new, |(problem, flags)| full_volume(topics, problem, flags)),
+            full.map_or_else(Vec::new, |lines| full_volume(topics, lines)),
         ),
         ("Pending deletions", deletions.map(Entry::from).collect()),
         ("Unknown", unknown.map(Entry::from).collect()),
@@ -300,7 +300,7 @@ fn retention(topic: &TopicSurvey) -> String {
 }
 
 /// The way out of a full volume, then the step of each large topic. Those that free most come first, unless they empty the topic.
-fn full_volume(topics: &[&TopicSurvey], problem: &str, flags: &str) -> Vec<Entry> {
+fn full_volume(topics: &[&TopicSurvey], lines: CommandLines<'_>) -> Vec<Entry> {
     let large = topics.iter();
     let mut large = Vec::from_iter(large.filter(|topic| topic.size_bytes() >= Some(MIN_DIAGNOSED_BYTES)));
     large.sort_by_cached_key(|topic| {
@@ -316,9 +316,11 @@ fn full_volume(topics: &[&TopicSurvey], problem: &str, flags: &str) -> Vec<Entry
             text::name(&topic.name),
             about_bytes(topic.size_bytes()?)
         );
-        Some(Entry::new(text, render::step_on_full_volume(topic, flags)?))
+        Some(Entry::new(text, render::step_on_full_volume(topic, lines)?))
     });
-    std::iter::once(problem.to_owned().into()).chain(steps).collect()
+    std::iter::once(SurveyProblem::full_volume_above_steps().into())
+        .chain(steps)
+        .collect()
 }
 
 /// What keeps the oldest bytes of the largest topics. The commands that free them are only under `--by broker`.

@@ -46,8 +46,11 @@ pub(crate) fn page(
                 h2 { "What frees space" }
                 p.note { "These steps delete nothing that a known reader has yet to read. What they delete cannot be read again." }
                 @for shared in &steps { (step(shared, flags)) }
-                @if steps.iter().any(|one| one.step.trim_older_than_ms.is_some() && !one.topics[0].is_declared) {
+                @if steps.iter().any(|one| one.step.trim_older_than_ms.is_some() && one.edited_in().is_none()) {
                     p.note { (FreeingStep::short_margin()) }
+                }
+                @if steps.iter().any(|one| one.step.trim_older_than_ms.is_some() && one.edited_in().is_some()) {
+                    p.note { (FreeingStep::DECLARED_TRIM) }
                 }
             }
         }
@@ -120,17 +123,15 @@ fn row(topic: &TopicOnDisk, address: &PageAddress, about: &str) -> Markup {
 }
 
 fn step(shared: &SharedStep<'_>, flags: &str) -> Markup {
-    let names = shared.names();
+    let next = shared.next_step(flags.into());
     html! {
         p {
-            strong { "At least " (about_bytes(shared.freed_bytes)) } " of " (widgets::sentence(&names.join(", "))) ": "
+            strong { "At least " (about_bytes(shared.freed_bytes)) } " of " (widgets::sentence(&shared.names().join(", "))) ": "
             (widgets::sentence(&shared.cautions())) "."
-            @if shared.topics[0].is_declared { " To take it, " (widgets::with_code(&shared.step.edit_of_topic())) "." }
+            @if !next.words.is_empty() { " To take it, " (widgets::with_code(&next.words)) "." }
         }
-        @if !shared.topics[0].is_declared {
-            @for command in shared.step.commands(flags, &names) {
-                div.copy { pre { (widgets::breakable(&command)) } button.scripted type="button" data-copy { "Copy command" } }
-            }
+        @if let Some(command) = &next.command {
+            div.copy { pre { (widgets::breakable(command)) } button.scripted type="button" data-copy { "Copy command" } }
         }
     }
 }

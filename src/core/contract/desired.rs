@@ -21,6 +21,14 @@ pub struct Owner {
 }
 
 impl Owner {
+    /// How the uid of a Topic begins that is a manifest in a directory.
+    pub const DIRECTORY_UID_PREFIX: &str = "directory/";
+
+    /// Whether it is a manifest that `tidemark run` reads.
+    pub fn is_in_directory(&self) -> bool {
+        self.uid.starts_with(Self::DIRECTORY_UID_PREFIX)
+    }
+
     /// `namespace/name`.
     pub fn qualified_name(&self) -> String {
         format!("{}/{}", self.namespace, self.name)

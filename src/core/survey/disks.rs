@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::diagnosis::COMPACTION_CURE;
-use super::{FreeingStep, KeptBy, PartitionSurvey, Survey, TopicSurvey, render};
+use super::{
+    CommandLines, DeclaringTopic, FreeingStep, KeptBy, LossyStep, NextStep, PartitionSurvey, Survey,
+    TopicSurvey, render,
+};
 use crate::contract::list_readers;
 use crate::units::scaled;
 
@@ -14,6 +17,7 @@ const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__share_group_state",
 
 /// One log directory of one broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct DirectorySurvey {
     pub broker: i32,
@@ -33,6 +37,7 @@ pub struct DirectorySurvey {
 
 /// The replicas of one topic in one log directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicOnDisk {
     pub name: String,
@@ -42,6 +47,9 @@ pub struct TopicOnDisk {
     pub is_kept_long: bool,
     /// Whether a Topic declares its settings, so that a command cannot change them.
     pub is_declared: bool,
+    /// The Topic that its steps are edits of.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub edited_in: Option<DeclaringTopic>,
     /// The cause of its diagnosis, and the same in words.
     pub kept_by: Option<(KeptBy, String)>,
     /// An estimate of the bytes that every counted reader has read; `None` where a reader may be missing.
@@ -56,6 +64,9 @@ pub struct TopicOnDisk {
     pub readers: String,
     /// Why there is no step.
     pub no_advice: Option<String>,
+    /// What frees more at a loss, with the bytes that it frees here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lossy_step: Option<LossyStep>,
 }
 
 /// One step for the topics that have the same limits and readers.
@@ -105,6 +116,13 @@ impl DirectorySurvey {
         directory
     }
 
+    /// Leaves out the topics that `survey` lacks, and what they free.
+    pub fn keep_topics_of(&mut self, survey: &Survey) {
+        self.topics.retain(|topic| survey.topic(&topic.name).is_some());
+        let freed = self.topics.iter().map(|topic| topic.freed_bytes);
+        self.freed_bytes = freed.fold(0, i64::saturating_add);
+    }
+
     /// How full its volume is, rounded up. Blocks that are reserved for root count as used.
     pub fn used_percent(&self) -> Option<i64> {
         let (total, free) = self.volume?;
@@ -139,7 +157,7 @@ impl<'a> SharedStep<'a> {
                     &first.limits,
                     &first.readers,
                 ) == (&step.settings, &step.condition, &topic.limits, &topic.readers)
-                    && (first.is_declared, shared.step.deletes_all) == (topic.is_declared, step.deletes_all)
+                    && (&first.edited_in, shared.step.deletes_all) == (&topic.edited_in, step.deletes_all)
             };
             let Some(shared) = steps.iter_mut().find(is_same) else {
                 steps.push(Self {
@@ -165,6 +183,19 @@ impl<'a> SharedStep<'a> {
         let mut names = Vec::from_iter(self.topics.iter().map(|topic| topic.name.as_str()));
         names.sort_unstable();
         names
+    }
+
+    /// The Topic of its one topic, if the step is an edit of that.
+    pub fn edited_in(&self) -> Option<&'a DeclaringTopic> {
+        self.topics[0].edited_in.as_ref()
+    }
+
+    /// How to take it. The words are empty where the command says it all.
+    pub fn next_step(&self, lines: CommandLines<'_>) -> NextStep {
+        match self.edited_in() {
+            Some(topic) => self.step.edit_of(topic, lines),
+            None => NextStep::with_command("", self.step.commands(lines, &self.names()).join(" && ")),
+        }
     }
 
     /// The limit of its topics, who has read them, and what else has to be known, as clauses.
@@ -220,6 +251,11 @@ impl TopicOnDisk {
                 sum(&|partition| Some(shares(partition)?.1)),
             ),
         };
+        let lossy_step = diagnosis.and_then(|found| found.lossy_step.as_ref());
+        let lossy_step = lossy_step.map(|step| LossyStep {
+            frees_bytes: sum(&|partition| step.by_partition.get(&partition.partition).copied()),
+            ..step.clone()
+        });
         let read_bytes = sum(&|partition| partition.bytes_before(topic.trimmable_to(partition)?));
         let is_local = topic.disk.as_ref().is_some_and(|disk| disk.remote.is_none());
         let mut readers = Vec::from_iter(topic.counted());
@@ -230,6 +266,8 @@ impl TopicOnDisk {
             limits: render::limits(topic, ""),
             is_kept_long: topic.is_kept_long(),
             is_declared: topic.disk.as_ref().is_some_and(|disk| disk.is_declared),
+            edited_in: topic.edited_in(),
+            lossy_step: lossy_step.filter(|step| step.frees_bytes > 0),
             kept_by: diagnosis.map(|found| (found.kept_by, found.summary.clone())),
             read_bytes: (survey.has_all_readers_of(topic) && is_local).then_some(read_bytes),
             due_bytes,

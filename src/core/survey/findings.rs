@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::diagnosis::{FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
 use super::{
-    GoesEarly, InternalTopic, KeptBy, NextStep, PartitionSurvey, ReaderSurvey, RetentionAdvice,
+    CommandLines, GoesEarly, InternalTopic, KeptBy, NextStep, PartitionSurvey, ReaderSurvey, RetentionAdvice,
     RetentionLimits, Survey, TopicSurvey, render,
 };
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
@@ -91,7 +91,7 @@ pub struct TopicFinding {
 }
 
 /// See [`Survey::findings`].
-pub(super) fn of_survey(survey: &Survey, flags: &str) -> Vec<TopicFinding> {
+pub(super) fn of_survey(survey: &Survey, flags: CommandLines<'_>) -> Vec<TopicFinding> {
     let (now_ms, is_full) = (survey.at_ms, survey.full_volume().is_some());
     let mut ranked = Vec::from_iter(
         of_internal_topics(survey)
@@ -131,7 +131,7 @@ struct Inspection<'a> {
     topic: &'a TopicSurvey,
     now_ms: i64,
     /// What a command needs to reach its backend.
-    flags: &'a str,
+    flags: CommandLines<'a>,
     /// Whether the engine's volume is full. It refuses records then, so no advice may wait for a write.
     is_full: bool,
 }
@@ -219,11 +219,8 @@ impl Inspection<'_> {
 
     /// `tidemark plan` or `tidemark apply` for this topic.
     fn command(&self, name: &str, arguments: &str) -> String {
-        let (lead, topic) = (
-            format!("tidemark {name} {}", self.flags),
-            text::shell_word(&self.topic.name),
-        );
-        format!("{} --topic {topic} {arguments}", lead.trim_end())
+        let topic = text::shell_word(&self.topic.name);
+        format!("{} --topic {topic} {arguments}", self.flags.lead(name))
     }
 
     /// A step that deletes records, or why none is advised.

@@ -4,6 +4,8 @@
 //! A figure that could not be read is absent, and has its cause beside it. No zero stands in for it.
 mod advice;
 mod alerts;
+mod command_lines;
+mod declaring_topic;
 mod diagnosis;
 mod disks;
 mod findings;
@@ -24,9 +26,11 @@ mod trim_advice;
 
 pub use advice::RetentionAdvice;
 pub use alerts::Alerts;
+pub use command_lines::CommandLines;
+pub use declaring_topic::{DeclaredSpec, DeclaringTopic, TopicEdit};
 pub use diagnosis::{
-    Diagnosis, DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, FreeingStep, GoesEarly, KeptBy,
-    MIN_DIAGNOSED_BYTES, RemoteStorage,
+    Diagnosis, DiagnosisTerms, DiskSettings, ExpectedLoss, FUTURE_FROM_MS, FreeingStep, GoesEarly, KeptBy,
+    LossyStep, MIN_DIAGNOSED_BYTES, RemoteStorage,
 };
 pub use disks::{DirectorySurvey, SharedStep, TopicOnDisk};
 pub use findings::{FindingKind, TopicFinding};
@@ -110,9 +114,9 @@ impl Survey {
 
     /// All findings, dangers first and then the most bytes; none where readers may be missing. `flags` is what a command needs
     /// to reach the same backend, such as `--kafka HOST:PORT`.
-    pub fn findings(&self, flags: &str) -> Vec<TopicFinding> {
+    pub fn findings<'a>(&self, flags: impl Into<CommandLines<'a>>) -> Vec<TopicFinding> {
         match self.incomplete.is_empty() {
-            true => findings::of_survey(self, flags),
+            true => findings::of_survey(self, flags.into()),
             false => Vec::new(),
         }
     }

@@ -1,7 +1,7 @@
 //! What a survey reports beside its topics.
 use serde::{Deserialize, Serialize};
 
-use crate::capacity::FULL_VOLUME_STEPS;
+use crate::capacity::{FULL_VOLUME_STEPS, FULL_VOLUME_STEPS_BELOW};
 
 /// How the JSON of every release begins [`SurveyProblem::FullVolume`].
 const FULL_VOLUME: &str = "the volume is full, so producers are refused; ";
@@ -23,6 +23,11 @@ pub enum SurveyProblem {
 impl SurveyProblem {
     pub fn full_volume() -> Self {
         Self::FullVolume(format!("{FULL_VOLUME}{FULL_VOLUME_STEPS}"))
+    }
+
+    /// The sentence of a full volume, for the view that lists the steps below it.
+    pub fn full_volume_above_steps() -> String {
+        format!("{FULL_VOLUME}{FULL_VOLUME_STEPS_BELOW}")
     }
 
     pub fn sentence(&self) -> &str {

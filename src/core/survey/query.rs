@@ -1,7 +1,7 @@
 //! A survey over the control API: `POST /v1/survey`, which every storage answers.
 use serde::{Deserialize, Serialize};
 
-use super::Survey;
+use super::{DirectorySurvey, Survey};
 use crate::contract::{IgnoredReader, PolicyRules, ReadersPolicy};
 use crate::retention::DEFAULT_OUTAGE_MS;
 
@@ -25,6 +25,9 @@ pub struct SurveyQuery {
     /// Defaults for the guard's settings of each topic, for this survey alone.
     #[serde(skip_serializing_if = "PolicyRules::is_empty")]
     pub rules: PolicyRules,
+    /// Whether the log directories of a Kafka cluster are wanted too. One page then has all topics.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub directories: bool,
 }
 
 impl SurveyQuery {
@@ -55,7 +58,13 @@ pub struct SurveyPage {
     /// The id of the Kafka cluster that has them; absent on the engine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
+    /// `HOST:PORT` of one of its brokers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
     pub survey: Survey,
+    /// The log directories of its brokers, the fullest first, if the query asks for them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub directories: Vec<DirectorySurvey>,
     /// Whether further topics follow.
     pub more: bool,
 }

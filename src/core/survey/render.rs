@@ -1,5 +1,5 @@
 //! A surveyed topic in words, for the command line and the console.
-use super::{KeptBy, NextStep, RetentionLimits, TopicSurvey};
+use super::{CommandLines, KeptBy, NextStep, RetentionLimits, TopicSurvey};
 use crate::keys::{CLEANUP_POLICY, RETENTION_BYTES, RETENTION_MS};
 use crate::units::{about_bytes, about_duration_ms, rounded_up, show_bytes, show_limit_ms};
 
@@ -97,7 +97,7 @@ pub fn diagnosis(topic: &TopicSurvey, now_ms: i64) -> Option<String> {
 
 /// The step of its diagnosis with what it frees and deletes, or why there is none. `flags` is what a command needs to
 /// reach the engine.
-pub fn step_on_full_volume(topic: &TopicSurvey, flags: &str) -> Option<NextStep> {
+pub fn step_on_full_volume(topic: &TopicSurvey, flags: CommandLines<'_>) -> Option<NextStep> {
     let diagnosis = topic.diagnosis.as_ref()?;
     let Some(step) = &diagnosis.step else {
         return diagnosis.no_step.clone().map(NextStep::from);
@@ -107,8 +107,17 @@ pub fn step_on_full_volume(topic: &TopicSurvey, flags: &str) -> Option<NextStep>
         about_bytes(step.frees_bytes),
         step.cautions().join("; ")
     );
-    Some(match topic.disk.as_ref()?.is_declared {
-        true => format!("{effect}: {}", step.edit_of_topic()).into(),
-        false => NextStep::with_command(effect, step.commands(flags, &[&topic.name]).join(" && ")),
+    Some(match topic.edited_in() {
+        Some(declared) => {
+            let NextStep { words, command } = step.edit_of(&declared, flags);
+            let trim = step
+                .trim_older_than_ms
+                .map(|_| ", whose trim begins after its readers.headroom and stays on");
+            NextStep {
+                words: format!("{effect}: {words}{}", trim.unwrap_or_default()),
+                command,
+            }
+        }
+        None => NextStep::with_command(effect, step.commands(flags, &[&topic.name]).join(" && ")),
     })
 }

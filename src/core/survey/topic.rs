@@ -2,8 +2,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Backlog, Diagnosis, DiskSettings, GoesEarly, ManagedBy, NoSafeValue, PartitionSurvey, ReaderSurvey,
-    RetentionAdvice, RetentionLimits, TrimAdvice, UnknownCause, least,
+    Backlog, DeclaredSpec, Diagnosis, DiskSettings, GoesEarly, ManagedBy, NoSafeValue, PartitionSurvey,
+    ReaderSurvey, RetentionAdvice, RetentionLimits, TrimAdvice, UnknownCause, least,
 };
 use crate::contract::{Urgency, Verdict};
 use crate::min_age::MinAgeCut;
@@ -46,9 +46,12 @@ pub struct TopicSurvey {
     /// A trim that it could have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trim_advice: Option<TrimAdvice>,
-    /// The resource that manages it on a Kafka cluster, where the source knows of one.
+    /// The resource that manages it, where the source knows of one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub managed_by: Option<ManagedBy>,
+    /// What that resource declares, in a survey with advice.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub declared_spec: Option<DeclaredSpec>,
     /// Its `minAge`, ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub min_age_ms: Option<i64>,
@@ -89,6 +92,7 @@ impl TopicSurvey {
             trim_older_than_ms: None,
             trim_advice: None,
             managed_by: None,
+            declared_spec: None,
             min_age_ms: None,
             offsets_retention_ms: None,
             resumes_expired_offsets: false,

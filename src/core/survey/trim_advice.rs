@@ -34,8 +34,15 @@ impl TrimAdvice {
         let least_ms = topic.min_age_ms.unwrap_or(0);
         let floor_ms = chosen_ms.unwrap_or(round_ms.unwrap_or(7 * DAY_MS).max(least_ms));
         let can_trim = topic.looks_like_state().is_none() && !topic.internal && topic.has_known_reader();
-        (can_trim && topic.trim_older_than_ms.is_none() && (least_ms..ceiling_ms).contains(&floor_ms))
-            .then_some(floor_ms)
+        let is_valid = topic
+            .declared_spec
+            .as_ref()
+            .is_none_or(|spec| spec.accepts_trim(floor_ms));
+        (can_trim
+            && is_valid
+            && topic.trim_older_than_ms.is_none()
+            && (least_ms..ceiling_ms).contains(&floor_ms))
+        .then_some(floor_ms)
     }
 
     /// The `segment.ms` that this trim needs, if the topic's is too long: only a closed segment leaves the disk.

@@ -22,6 +22,9 @@ use crate::units::show_duration_ms;
 /// [`DeletionReason`](crate::retention::DeletionReason): a metric label, and `deletable` of a segment.
 pub const DELETION_REASON: &str = "trim";
 
+/// The annotation that is `spec.trim.olderThan` on a KafkaTopic.
+pub const TRIM_ANNOTATION: &str = "tidemark.dev/trim-older-than";
+
 /// Why `spec.trim` is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTrim {

@@ -3,8 +3,9 @@ use tidemark_core::contract::{ObservedSegment, SegmentQuery, TrimPolicy};
 use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::spec_rules::trim_conflict;
 use tidemark_core::survey::{
-    Diagnosis, DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, LogDetails, NoSafeValue, RetentionAdvice,
-    SegmentEnd, Segments, SurveyQuery, TopicSurvey, TrimAdvice, safe_retention_ms,
+    DeclaredSpec, Diagnosis, DiagnosisTerms, DiskSettings, FUTURE_FROM_MS, LogDetails, ManagedBy,
+    NoSafeValue, ResourceKind, RetentionAdvice, SegmentEnd, Segments, SurveyQuery, TopicSurvey, TrimAdvice,
+    safe_retention_ms,
 };
 
 use super::observer::Observer;
@@ -26,6 +27,7 @@ pub(super) fn advise(
 ) -> Result<(), Refusal> {
     let (record, layers) = (&topic.record, &topic.record.layers);
     survey.disk = Some(disk_settings(record));
+    add_declaration(observer, record, survey);
     let ages = Diagnosis::ages_needed(survey, query.trim_older_than_ms);
     let joined = SegmentQuery {
         limit: Some(MAX_SEGMENTS),
@@ -123,6 +125,26 @@ fn disk_settings(record: &TopicRecord) -> DiskSettings {
         is_exact: true,
         ..DiskSettings::default()
     }
+}
+
+/// Adds the Topic that declares it.
+fn add_declaration(observer: &Observer, record: &TopicRecord, survey: &mut TopicSurvey) {
+    let Some(owner) = &record.owner else { return };
+    survey.managed_by = Some(ManagedBy {
+        kind: match owner.is_in_directory() {
+            true => ResourceKind::Manifest,
+            false => ResourceKind::Topic,
+        },
+        namespace: owner.namespace.clone(),
+        name: owner.name.clone(),
+        directory: None,
+        paused: record.paused,
+    });
+    let pending = observer.pending.get(&record.name);
+    let pending = pending.map(|pending| observer.pending_change(pending));
+    let partitions = record.layers.partition_overrides();
+    let applied = (&record.layers.config, partitions.as_slice());
+    survey.declared_spec = Some(DeclaredSpec::new(&record.policy(), applied, pending.as_ref()));
 }
 
 /// The details of a log with these segments, for the `ages` of a diagnosis and under a limit by age.

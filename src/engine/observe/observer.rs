@@ -212,7 +212,7 @@ impl Observer {
         }
     }
 
-    fn pending_change(&self, pending: Pending) -> PendingChange {
+    pub(super) fn pending_change(&self, pending: Pending) -> PendingChange {
         let layers = pending.record.target.layers(&self.config.defaults);
         PendingChange {
             request_id: pending.record.request_id,

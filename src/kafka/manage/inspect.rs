@@ -209,11 +209,10 @@ async fn surveyed_poll(manager: &Manager) -> Result<Arc<SurveyedPoll>, StorageEr
             .collect();
     }
     let brokers = &now.state.cluster.brokers;
-    let address = brokers.first().map(|one| format!("{}:{}", one.host, one.port));
     let survey = Arc::new(ClusterSurvey {
         cluster_id: now.state.cluster.id.clone(),
         brokers: brokers.len(),
-        address: address.unwrap_or_default(),
+        address: broker_address(&now.state).unwrap_or_default(),
         survey,
         directories,
         declared: declared_topics(cluster),
@@ -223,6 +222,11 @@ async fn surveyed_poll(manager: &Manager) -> Result<Arc<SurveyedPoll>, StorageEr
         records,
         cluster: survey,
     }))))
+}
+
+fn broker_address(state: &ClusterState) -> Option<String> {
+    let first = state.cluster.brokers.first()?;
+    Some(format!("{}:{}", first.host, first.port))
 }
 
 async fn page(manager: &Manager, query: &SurveyQuery) -> Result<SurveyPage, StorageError> {
@@ -237,7 +241,7 @@ async fn page(manager: &Manager, query: &SurveyQuery) -> Result<SurveyPage, Stor
     let mut entries = 0;
     let mut more = false;
     for topic in shown_names(cluster, state).filter(|topic| query.selects(topic)) {
-        if entries >= SurveyPage::MAX_ENTRIES {
+        if entries >= SurveyPage::MAX_ENTRIES && !query.directories {
             more = true;
             break;
         }
@@ -248,7 +252,14 @@ async fn page(manager: &Manager, query: &SurveyQuery) -> Result<SurveyPage, Stor
     for reader in survey.topics.iter_mut().flat_map(|topic| &mut topic.readers) {
         reader.state = reader.group_state();
     }
+    let lists_all = query.topics.is_empty() && cluster.declared().shows_all();
+    let directories = match query.directories {
+        true => Box::pin(directories(cluster.client(), state, &survey, lists_all)).await,
+        false => Vec::new(),
+    };
     Ok(SurveyPage {
+        address: broker_address(state),
+        directories,
         cluster_id: Some(state.cluster.id.clone()),
         survey,
         more,

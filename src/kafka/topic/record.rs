@@ -8,6 +8,7 @@ use tidemark_core::contract::{
 use tidemark_core::keys::effects::{LIMIT_KEYS, decide_alike, is_deciding, keeps_as_long};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::{Overrides, shared};
+use tidemark_core::survey::DeclaredSpec;
 use tidemark_core::write_intent::WriteIntent;
 
 use super::change::{Change, Phase};
@@ -103,6 +104,13 @@ impl TopicRecord {
 
     pub fn policy(&self) -> &TopicPolicy {
         &self.policy
+    }
+
+    /// What an edit of its Topic has to fit.
+    pub fn declared_spec(&self) -> Option<DeclaredSpec> {
+        self.owner()?;
+        let applied = (&*self.remembered.applied, &[][..]);
+        Some(DeclaredSpec::new(&self.policy, applied, self.change.pending()))
     }
 
     pub fn owned_keys(&self) -> &BTreeSet<String> {

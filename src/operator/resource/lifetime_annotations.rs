@@ -2,6 +2,7 @@
 use tidemark_core::contract::TrimPolicy;
 use tidemark_core::settings::Overrides;
 use tidemark_core::suggestions;
+pub(crate) use tidemark_core::trim::TRIM_ANNOTATION;
 
 use super::accepted_loss::ACCEPT_LOSS_ANNOTATION;
 use super::desired::{self, Path, Violation, Violations};
@@ -9,8 +10,6 @@ use super::document::Node;
 use super::kafka_topic::READERS_ANNOTATION;
 use super::topic::{ConfigValue, TopicSpec, Trim};
 
-/// Ours: `spec.trim.olderThan` of a Topic.
-pub(crate) const TRIM_ANNOTATION: &str = "tidemark.dev/trim-older-than";
 /// Ours: `spec.maxAge` of a Topic.
 pub(crate) const MAX_AGE_ANNOTATION: &str = "tidemark.dev/max-age";
 /// Ours: `spec.minAge` of a Topic.

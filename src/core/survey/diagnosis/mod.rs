@@ -1,13 +1,15 @@
 //! Why the oldest bytes of a topic are still on disk, when they will go, and the one step that makes it sooner.
 //!
-//! `cause` answers for one log, `step` finds what frees most, and `render` has the sentences. On the engine the segments
+//! `cause` answers for one log, `step` finds what frees most, `lossy` what unread records would, and `render` has the sentences. On the engine the segments
 //! are known and the answer is exact. On a Kafka cluster bytes and times are bounds.
 mod cause;
+mod lossy;
 mod render;
 mod step;
 
 use std::collections::BTreeMap;
 
+pub use lossy::{ExpectedLoss, LossyStep};
 pub(super) use render::{COMPACTION_CURE, FUTURE_CURE, IGNORE_FUTURE, SECONDS_CURE};
 use serde::{Deserialize, Serialize};
 pub use step::{FreeingStep, MIN_DIAGNOSED_BYTES};
@@ -143,6 +145,9 @@ pub struct Diagnosis {
     pub step: Option<FreeingStep>,
     /// Why there is no step, or what to do instead of one.
     pub no_step: Option<String>,
+    /// What frees more, at a loss.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lossy_step: Option<LossyStep>,
     /// By partition, its part of `due_bytes` and of what the step frees, on its largest replica.
     #[serde(skip)]
     pub by_partition: BTreeMap<i32, (i64, i64)>,
@@ -172,6 +177,7 @@ impl Diagnosis {
         let examined = Examined {
             topic,
             settings,
+            declared: topic.edited_in().map(|declared| declared.spec),
             terms,
             logs: logs.collect(),
         };
@@ -194,6 +200,7 @@ impl Diagnosis {
             due_bytes: due.fold(0, i64::saturating_add),
             step,
             no_step,
+            lossy_step: examined.lossy_step(cause.kept_by),
             by_partition: shares.collect(),
         })
     }

@@ -3,7 +3,7 @@ use super::step::{Examined, NoStep};
 use super::{FreeingStep, KeptBy, RemoteStorage};
 use crate::contract::list_readers;
 use crate::keys::{LOCAL_RETENTION_MS, RETENTION_BYTES, RETENTION_MS};
-use crate::survey::{PartitionSurvey, ReaderSurvey, TopicSurvey};
+use crate::survey::{CommandLines, DeclaringTopic, NextStep, PartitionSurvey, ReaderSurvey, TopicSurvey};
 use crate::telemetry::text;
 use crate::units::{about_duration_ms, show_duration_ms};
 
@@ -129,14 +129,26 @@ impl NoStep {
                     .to_owned()
             }
             Self::AgesUnknown => "nothing is advised: the age of its oldest record is unknown".to_owned(),
+            Self::BlockedChange => {
+                let keys = examined
+                    .declared
+                    .as_ref()
+                    .map(|spec| spec.blocked_keys.join(", "));
+                format!(
+                    "no edit fits beside the blocked change of {} in its Topic; take that change back first",
+                    keys.filter(|keys| !keys.is_empty())
+                        .as_deref()
+                        .unwrap_or("the settings")
+                )
+            }
         }
     }
 }
 
 impl FreeingStep {
     /// Its commands for topics that share it. `flags` is what a command needs to reach their storage.
-    pub fn commands(&self, flags: &str, topics: &[&str]) -> Vec<String> {
-        let mut lead = format!("tidemark apply {flags}").trim_end().to_owned();
+    pub fn commands<'a>(&self, flags: impl Into<CommandLines<'a>>, topics: &[&str]) -> Vec<String> {
+        let mut lead = flags.into().lead("apply");
         for topic in topics {
             lead = format!("{lead} {}", text::flag_with("topic", topic));
         }
@@ -148,17 +160,18 @@ impl FreeingStep {
         self.settings.iter().map(command).collect()
     }
 
-    /// How to take it where a Topic declares the settings, so that a command cannot change them.
-    pub fn edit_of_topic(&self) -> String {
-        let settings = self.settings.join(", then ");
-        match self.trim_older_than_ms {
-            Some(_) => format!(
-                "set `spec.{settings}` in the Topic; trim begins after `spec.readers.headroom` (5m by default; 10s is \
-                 enough here), and goes on until you undo the edit"
-            ),
-            None => format!("set `{settings}` in `spec.config` of the Topic"),
+    /// How to take it where `topic` declares the settings, so that `tidemark apply` cannot change them. The edit leaves
+    /// `readers.headroom` alone, because a shorter one could release a blocked change.
+    pub fn edit_of(&self, topic: &DeclaringTopic, lines: CommandLines<'_>) -> NextStep {
+        let edit = topic.edit(self.settings.first().map_or("", String::as_str));
+        match self.is_unread {
+            true => edit.without_readers().next_step(lines),
+            false => edit.next_step(lines),
         }
     }
+
+    /// What differs if a Topic declares the trim of a step.
+    pub const DECLARED_TRIM: &str = "A Topic's trim first watches the readers for spec.readers.headroom, and goes on until you take it out.";
 
     /// What has to be known before it is taken, as clauses.
     pub fn cautions(&self) -> Vec<String> {

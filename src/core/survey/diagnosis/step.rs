@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::cause::LogCause;
 use super::{DiagnosisTerms, DiskSettings, GoesEarly, KeptBy};
-use crate::keys::RETENTION_MS;
-use crate::survey::{PartitionSurvey, TopicSurvey};
+use crate::keys::{RETENTION_BYTES, RETENTION_MS};
+use crate::survey::{DeclaredSpec, PartitionSurvey, TopicSurvey};
 use crate::units::{DAY_MS, HOUR_MS, MINUTE_MS, rounded_up, scaled, show_bytes, show_duration_ms};
 
 const MIB: i64 = 1 << 20;
@@ -58,16 +58,20 @@ pub(super) enum NoStep {
     /// On a full volume: trim skips it.
     NoLastingReader,
     AgesUnknown,
+    /// The Topic has a blocked change, beside which the edit would be invalid or not applied.
+    BlockedChange,
 }
 
 /// By partition, the bytes of its largest replica.
-type Freed = BTreeMap<i32, i64>;
+pub(super) type Freed = BTreeMap<i32, i64>;
 type Found = Result<(FreeingStep, Freed), NoStep>;
 
 /// A topic whose settings are known, with the cause of each log that holds bytes.
 pub(super) struct Examined<'a> {
     pub topic: &'a TopicSurvey,
     pub settings: &'a DiskSettings,
+    /// The spec that a step is an edit of.
+    pub declared: Option<DeclaredSpec>,
     pub terms: DiagnosisTerms,
     pub logs: Vec<(&'a PartitionSurvey, LogCause)>,
 }
@@ -97,17 +101,29 @@ impl<'a> Examined<'a> {
 
     /// The step for a topic whose bytes have this cause.
     pub(super) fn step(&self, kept_by: KeptBy) -> Found {
-        use KeptBy::{ActiveSegment, FutureTimestamp, NoLimit, RetentionBytes, RetentionMs};
-        let topic = self.topic;
-        let has_step = match kept_by {
-            RetentionMs | RetentionBytes | NoLimit | ActiveSegment | FutureTimestamp => true,
-            KeptBy::OlderThan | KeptBy::Reader => self.terms.is_full,
-            _ => false,
+        use KeptBy::{
+            ActiveSegment, FutureTimestamp, NoLimit, OlderThan, Reader, RetentionBytes, RetentionMs,
         };
-        if !has_step {
-            return Err(NoStep::Cause(kept_by));
+        match kept_by {
+            RetentionMs | RetentionBytes | NoLimit | ActiveSegment | FutureTimestamp => {
+                self.best_step(kept_by)
+            }
+            OlderThan | Reader if self.terms.is_full => self.best_step(kept_by),
+            // Only a shorter trim adds to the one that is declared.
+            OlderThan if self.declared.is_some() => {
+                let is_shorter = |(step, _): &(FreeingStep, Freed)| {
+                    step.trim_older_than_ms.is_some()
+                        && step.trim_older_than_ms < self.topic.trim_older_than_ms
+                };
+                let found = self.best_step(kept_by).ok().filter(is_shorter);
+                found.ok_or(NoStep::Cause(kept_by))
+            }
+            _ => Err(NoStep::Cause(kept_by)),
         }
-        let lacks_age = |log: &PartitionSurvey| !log.is_empty() && log.oldest_ms.is_none();
+    }
+
+    fn best_step(&self, kept_by: KeptBy) -> Found {
+        let topic = self.topic;
         match topic.looks_like_state() {
             _ if !self.terms.has_all_readers => Err(NoStep::ReadersMissing),
             _ if topic.goes_early(self.terms.now_ms) == Some(GoesEarly::TimestampsInSeconds) => {
@@ -116,8 +132,8 @@ impl<'a> Examined<'a> {
             _ if topic.largest_replicas_bytes() < MIN_DIAGNOSED_BYTES => Err(NoStep::Small),
             Some(why) => Err(NoStep::State(why)),
             _ if topic.is_kept_long() => Err(NoStep::KeptLong),
-            _ if self.logs.iter().any(|(log, _)| lacks_age(log)) => Err(NoStep::AgesUnknown),
-            _ if kept_by == FutureTimestamp => {
+            _ if self.lacks_ages() => Err(NoStep::AgesUnknown),
+            _ if kept_by == KeptBy::FutureTimestamp => {
                 self.size_limit(Some(kept_by))
                     .map_err(|why| match self.terms.is_full {
                         true => NoStep::Cause(kept_by),
@@ -137,6 +153,25 @@ impl<'a> Examined<'a> {
             }
             _ => self.trim(),
         }
+    }
+
+    pub(super) fn lacks_ages(&self) -> bool {
+        let mut logs = self.logs.iter();
+        logs.any(|(log, _)| !log.is_empty() && log.oldest_ms.is_none())
+    }
+
+    /// Fails if an edit of this setting would be blocked together with another one.
+    fn check_editable(&self, key: &str) -> Result<(), NoStep> {
+        let blocked = self.declared.as_ref().and_then(|spec| spec.blocked_beside(key));
+        blocked.map_or(Ok(()), |_| Err(NoStep::BlockedChange))
+    }
+
+    pub(super) fn on_all_replicas(&self, freed: &Freed) -> i64 {
+        let each = freed.iter().filter_map(|(number, bytes)| {
+            let partition = self.topic.partition(*number)?;
+            Some(partition.on_all_replicas(*bytes).unwrap_or(*bytes))
+        });
+        each.fold(0, i64::saturating_add)
     }
 
     fn is_behind(&self) -> bool {
@@ -171,22 +206,14 @@ impl<'a> Examined<'a> {
                 None => empties,
             });
         }
-        let each = freed.iter().filter_map(|(number, bytes)| {
-            Some(
-                self.topic
-                    .partition(*number)?
-                    .on_all_replicas(*bytes)
-                    .unwrap_or(*bytes),
-            )
-        });
-        match each.fold(0, i64::saturating_add) {
+        match self.on_all_replicas(&freed) {
             0 => Err(NoStep::NoWholeSegment),
             frees_bytes => Ok((FreeingStep { frees_bytes, ..step }, freed)),
         }
     }
 
     /// The first of `floors` that frees nearly as much as any, because what a shorter one deletes is gone for good.
-    fn longest_floor(
+    pub(super) fn longest_floor(
         &self,
         floors: impl Iterator<Item = i64>,
         gone: impl Fn(&PartitionSurvey, i64) -> Option<i64>,
@@ -219,7 +246,16 @@ impl<'a> Examined<'a> {
 
     fn trim(&self) -> Found {
         let topic = self.topic;
-        let floors = floors_ms(topic, self.terms.trim_floor_ms).into_iter();
+        let floors = floors_ms(topic, self.terms.trim_floor_ms);
+        let is_valid = |ms: &i64| self.declared.as_ref().is_none_or(|spec| spec.accepts_trim(*ms));
+        match topic.min_age_ms {
+            Some(ms) if floors.is_empty() && !self.terms.is_full && self.terms.trim_floor_ms.is_none() => {
+                return Err(NoStep::MinAge(ms));
+            }
+            _ if !floors.is_empty() && !floors.iter().any(is_valid) => return Err(NoStep::BlockedChange),
+            _ => {}
+        }
+        let floors = floors.into_iter().filter(is_valid);
         let below = |log: &PartitionSurvey, floor_ms: i64| {
             Some(topic.trimmable_to(log)?.min(log.first_younger(floor_ms)?))
         };
@@ -294,6 +330,7 @@ impl<'a> Examined<'a> {
 
     /// A size limit for the logs that have this cause, or for all. The size rule takes no notice of timestamps.
     fn size_limit(&self, kept_by: Option<KeptBy>) -> Found {
+        self.check_editable(RETENTION_BYTES)?;
         match self.topic.min_age_ms {
             Some(ms) => return Err(NoStep::MinAge(ms)),
             None if !self.is_unread() && !self.topic.has_known_reader() => return Err(NoStep::Unread),
@@ -329,6 +366,7 @@ impl<'a> Examined<'a> {
     }
 
     fn shorter_retention(&self, least_ms: i64) -> Found {
+        self.check_editable(RETENTION_MS)?;
         let floors = floors_ms(self.topic, self.terms.trim_floor_ms).into_iter();
         let gone = |log: &PartitionSurvey, floor_ms: i64| {
             log.expiring_before(

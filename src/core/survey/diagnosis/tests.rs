@@ -1,8 +1,8 @@
 use super::*;
 use crate::contract::ReaderKind;
 use crate::survey::{
-    DirectorySurvey, LogDetails, OffsetSpan, PartitionSurvey, PositionSurvey, ReaderSurvey, RetentionLimits,
-    SegmentEnd, SharedStep, Survey, render,
+    DeclaredSpec, DirectorySurvey, LogDetails, ManagedBy, OffsetSpan, PartitionSurvey, PositionSurvey,
+    ReaderSurvey, ResourceKind, RetentionLimits, SegmentEnd, SharedStep, Survey, TrimAdvice, render,
 };
 use crate::units::DAY_MS;
 
@@ -182,4 +182,107 @@ fn no_trim_deletes_much_of_the_active_segment_for_a_small_closed_one() {
     };
     assert_eq!(grown(170).unwrap(), ["trim.olderThan=7d"]);
     assert!(!format!("{:?}", grown(160)).contains("trim."));
+}
+
+/// The same topic, whose Topic has a blocked change to this value.
+fn with_blocked(topic: TopicSurvey, key: &str, value: i64) -> TopicSurvey {
+    TopicSurvey {
+        managed_by: Some(ManagedBy {
+            kind: ResourceKind::Topic,
+            namespace: "shop".to_owned(),
+            name: topic.name.clone(),
+            directory: None,
+            paused: false,
+        }),
+        declared_spec: Some(DeclaredSpec {
+            config: [(key.to_owned(), value.to_string())].into(),
+            blocked_keys: vec![key.to_owned()],
+            ..DeclaredSpec::default()
+        }),
+        ..topic
+    }
+}
+
+#[test]
+fn a_trim_stays_below_the_retention_that_is_blocked() {
+    let lowered = |ms| with_blocked(topic("a", 400, 300, 30), RETENTION_MS, ms);
+    assert_eq!(step(topic("a", 400, 300, 30)).unwrap(), ["trim.olderThan=7d"]);
+    assert_eq!(step(lowered(DAY_MS)).unwrap(), ["trim.olderThan=1h"]);
+    assert_eq!(TrimAdvice::proposed_floor_ms(&lowered(DAY_MS), None), None);
+    assert_eq!(
+        TrimAdvice::proposed_floor_ms(&lowered(4 * DAY_MS), None),
+        Some(3 * DAY_MS)
+    );
+    assert!(
+        step(lowered(0))
+            .unwrap_err()
+            .contains("blocked change of retention.ms")
+    );
+
+    let mut paused = lowered(DAY_MS);
+    paused.managed_by.as_mut().unwrap().paused = true;
+    assert_eq!(step(paused).unwrap(), ["trim.olderThan=7d"]);
+}
+
+#[test]
+fn no_limit_is_advised_beside_a_blocked_change_of_another() {
+    let unread = |key| {
+        let mut unread = with_blocked(topic("a", 400, 0, 30), key, 1);
+        unread.readers.clear();
+        step(unread)
+    };
+    assert_eq!(unread(RETENTION_MS).unwrap(), ["retention.ms=3d"]);
+    assert!(
+        unread(SEGMENT_MS)
+            .unwrap_err()
+            .contains("blocked change of segment.ms")
+    );
+}
+
+#[test]
+fn a_declared_trim_is_only_shortened() {
+    let trimmed = |older_than_ms| {
+        step(TopicSurvey {
+            trim_older_than_ms: Some(older_than_ms),
+            ..with_blocked(topic("a", 20, 20, 30), SEGMENT_MS, 1)
+        })
+    };
+    assert_eq!(trimmed(DAY_MS).unwrap(), ["trim.olderThan=1h"]);
+    assert_eq!(
+        trimmed(HOUR_MS).unwrap_err(),
+        "a lower trim.olderThan frees it sooner"
+    );
+}
+
+#[test]
+fn what_unread_records_free_comes_with_the_loss_of_each_reader() {
+    let lossy = |topic| {
+        diagnosed(vec![topic])
+            .topics
+            .remove(0)
+            .diagnosis
+            .unwrap()
+            .lossy_step
+    };
+    let step = lossy(topic("a", 400, 100, 30)).unwrap();
+    assert_eq!((step.retention_ms, step.frees_bytes), (3 * DAY_MS, 228 * MIB));
+    assert_eq!(
+        Vec::from_iter(step.losses.iter().map(|loss| (&*loss.name, loss.records))),
+        [("billing", 228)]
+    );
+
+    assert_eq!(lossy(topic("a", 400, 400, 30)), None);
+    let compacted = TopicSurvey {
+        compacted: true,
+        ..topic("a", 400, 100, 30)
+    };
+    assert_eq!(lossy(compacted), None);
+    let kept = |days| {
+        lossy(TopicSurvey {
+            min_age_ms: Some(days * DAY_MS),
+            ..topic("a", 400, 100, 30)
+        })
+    };
+    assert_eq!(kept(7).unwrap().retention_ms, 7 * DAY_MS);
+    assert_eq!(kept(30), None);
 }

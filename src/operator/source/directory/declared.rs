@@ -9,7 +9,7 @@ use crate::reconcile::{Existence, Owners, Removal};
 
 /// The uid of a Topic from a directory: the same in every run.
 pub(crate) fn uid(key: &Key) -> String {
-    format!("directory/{}/{}", key.0, key.1)
+    format!("{}{}/{}", Owner::DIRECTORY_UID_PREFIX, key.0, key.1)
 }
 
 /// What is declared at present.

@@ -1,0 +1,157 @@
+//! The end of `--by broker`: the commands that free space, and last those by which readers lose records.
+use std::cmp::Reverse;
+
+use tidemark_core::keys::RETENTION_MS;
+use tidemark_core::survey::{
+    CommandLines, DeclaringTopic, ExpectedLoss, FreeingStep, LossyStep, NextStep, SharedStep, TopicOnDisk,
+};
+use tidemark_core::telemetry::text;
+use tidemark_core::units::{about_bytes, show_duration_ms};
+use tidemark_operator::resource::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
+
+use crate::output::wrapped;
+
+/// The readers of one topic whose losses are listed.
+const MAX_READERS: usize = 10;
+
+fn paragraph(lead: &str, words: &str, width: usize) -> String {
+    format!("\n{}\n", wrapped(lead, &text::escaped(words), width))
+}
+
+/// What a step does, and below it the command, which stays in one piece.
+fn entry(effect: &str, next: &NextStep, width: usize) -> String {
+    match &next.command {
+        Some(command) => format!("{}  {command}\n", paragraph("  ", effect, width)),
+        None => paragraph("  ", &format!("{effect} To do so, {}.", next.words), width),
+    }
+}
+
+/// The steps of these topics that lose nothing, and the notes that apply to them. A topic occurs once for each directory.
+pub(super) fn lossless(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usize) -> String {
+    let steps = SharedStep::of_topics(topics.iter().copied());
+    if steps.is_empty() {
+        return String::new();
+    }
+    let words = "Run these from the top until enough is free. They delete nothing that a known reader has yet to read, but \
+                 what they delete cannot be read again:";
+    let mut page = paragraph("", words, width);
+    for shared in &steps {
+        let effect = format!(
+            "Frees at least {}; {}.",
+            about_bytes(shared.freed_bytes),
+            shared.cautions()
+        );
+        page.push_str(&entry(&effect, &shared.next_step(lines), width));
+    }
+    let has_trim = |is_edit: bool| {
+        let mut steps = steps.iter();
+        steps.any(|one| one.step.trim_older_than_ms.is_some() && one.edited_in().is_some() == is_edit)
+    };
+    let is_unmanaged = steps.iter().any(|one| one.edited_in().is_none());
+    let notes = [
+        is_unmanaged.then(|| {
+            "Not checked where no resource declares the topic: readers without commits, and expired groups.".to_owned()
+        }),
+        has_trim(false).then(FreeingStep::short_margin),
+        has_trim(true).then(|| FreeingStep::DECLARED_TRIM.to_owned()),
+    ];
+    page.extend(notes.iter().flatten().map(|note| paragraph("", note, width)));
+    page
+}
+
+/// What the unread records of these topics would free, the most first.
+pub(super) fn lossy(topics: &[&TopicOnDisk], lines: CommandLines<'_>, width: usize) -> String {
+    let mut found: Vec<(&TopicOnDisk, &LossyStep, i64)> = Vec::new();
+    for &topic in topics {
+        let Some(step) = &topic.lossy_step else { continue };
+        match found.iter_mut().find(|(known, ..)| known.name == topic.name) {
+            Some((.., bytes)) => *bytes = bytes.saturating_add(step.frees_bytes),
+            None => found.push((topic, step, step.frees_bytes)),
+        }
+    }
+    if found.is_empty() {
+        return String::new();
+    }
+    found.sort_by_key(|(.., bytes)| Reverse(*bytes));
+    let words = "Only if that is not enough and the readers cannot catch up: these DELETE UNREAD RECORDS. A reader that stays \
+                 behind loses more until you restore the limit:";
+    let mut page = paragraph("", words, width);
+    for (topic, step, bytes) in found {
+        let mut losses = Vec::from_iter(step.losses.iter().take(MAX_READERS).map(loss));
+        let further = step.losses.len().saturating_sub(MAX_READERS);
+        losses.extend((further > 0).then(|| format!("-o json has {further} more")));
+        let effect = format!(
+            "{}: its unread records free at least {}; {}; the limit is {}.",
+            topic.name,
+            about_bytes(bytes),
+            losses.join(", "),
+            topic.limits.as_deref().unwrap_or("unknown")
+        );
+        let setting = format!("{RETENTION_MS}={}", show_duration_ms(step.retention_ms));
+        let next = match &topic.edited_in {
+            Some(declared) => accepted_edit(topic, declared, step, &setting, lines),
+            None => unguarded_change(&topic.name, step, &setting, lines),
+        };
+        page.push_str(&entry(&effect, &next, width));
+    }
+    page
+}
+
+fn loss(loss: &ExpectedLoss) -> String {
+    let reader = loss.kind.named(&loss.name);
+    match loss.records {
+        0 => format!("{reader} would lose none yet"),
+        records => format!("{reader} would lose up to {}", text::plural(records, "record")),
+    }
+}
+
+/// The edit that lowers the limit and accepts this one loss.
+fn accepted_edit(
+    topic: &TopicOnDisk,
+    declared: &DeclaringTopic,
+    step: &LossyStep,
+    setting: &str,
+    lines: CommandLines<'_>,
+) -> NextStep {
+    if let Some(key) = declared.spec.blocked_beside(RETENTION_MS) {
+        return format!(
+            "first take back the blocked change of {key} in the {}",
+            declared.resource
+        )
+        .into();
+    }
+    // The edit has to be valid after the lossless step too.
+    let advised_trim_ms = topic.step.as_ref().and_then(|step| step.trim_older_than_ms);
+    let declared = DeclaringTopic {
+        trim_older_than_ms: declared.trim_older_than_ms.max(advised_trim_ms),
+        ..declared.clone()
+    };
+    let mut config = declared.spec.config.clone();
+    config.insert(RETENTION_MS.to_owned(), step.retention_ms.to_string());
+    let accepted = AcceptedLoss::of_settings(&config).to_string();
+    let edit = declared.edit(setting);
+    edit.with_annotation(ACCEPT_LOSS_ANNOTATION, &accepted)
+        .next_step(lines)
+}
+
+/// The command that lowers the limit without regard to the readers that lose records, and to no other.
+fn unguarded_change(topic: &str, step: &LossyStep, setting: &str, lines: CommandLines<'_>) -> NextStep {
+    if let Some(reader) = step.losses.iter().find(|loss| !loss.can_be_ignored) {
+        let reader = reader.kind.named(&reader.name);
+        return format!("set {setting} once {reader} no longer counts as a reader").into();
+    }
+    let ignored = step
+        .losses
+        .iter()
+        .map(|loss| text::flag_with("ignore-group", &loss.name));
+    let command = format!(
+        "{} {} --set {setting} {} --when-none allow",
+        lines.lead("apply"),
+        text::flag_with("topic", topic),
+        Vec::from_iter(ignored).join(" ")
+    );
+    NextStep {
+        words: String::new(),
+        command: Some(command),
+    }
+}

@@ -1,0 +1,283 @@
+//! The resource that declares a surveyed topic. Advice for such a topic is an edit of that resource, so it has to be valid
+//! for the spec, which is ahead of the settings in force while a change is blocked.
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{CommandLines, ManagedBy, NextStep, ResourceKind, TopicSurvey};
+use crate::contract::{PartitionConfig, PendingChange, TopicPolicy, TrimPolicy, WhenNone};
+use crate::keys::effects::is_deciding;
+use crate::keys::{self, RETENTION_MS};
+use crate::settings::Overrides;
+use crate::spec_rules::trim_conflict;
+use crate::telemetry::text;
+use crate::trim::TRIM_ANNOTATION;
+use crate::units::parse_duration_ms;
+
+/// What an edit has to fit of a spec.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", default)]
+pub struct DeclaredSpec {
+    /// The settings of `spec.config` that decide what is deleted, whether they are in force or not.
+    #[serde(skip_serializing_if = "Overrides::is_empty")]
+    pub config: Overrides,
+    /// `spec.partitionConfig`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub partition_config: Vec<PartitionConfig>,
+    /// The keys of those settings whose change is blocked.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub blocked_keys: Vec<String>,
+    /// Whether a lowering is blocked while no reader is known.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub needs_reader: bool,
+}
+
+impl DeclaredSpec {
+    /// The spec with this policy, of which these settings were applied last.
+    pub fn new(
+        policy: &TopicPolicy,
+        applied: (&Overrides, &[PartitionConfig]),
+        pending: Option<&PendingChange>,
+    ) -> Self {
+        let pending = pending.filter(|pending| !pending.deletion);
+        let (config, partition_config) = pending.map_or(applied, |pending| {
+            (&pending.config, pending.partition_config.as_slice())
+        });
+        let mut config = config.clone();
+        config.retain(|key, _| is_deciding(key));
+        let changes = pending.iter().flat_map(|pending| &pending.verdict.changes);
+        let mut blocked_keys = Vec::from_iter(changes.map(|change| change.key.clone()));
+        blocked_keys.retain(|key| is_deciding(key));
+        blocked_keys.sort_unstable();
+        blocked_keys.dedup();
+        Self {
+            config,
+            partition_config: partition_config.to_vec(),
+            blocked_keys,
+            needs_reader: policy.readers.when_none == WhenNone::Refuse,
+        }
+    }
+
+    /// Whether it stays valid with this `olderThan`.
+    pub fn accepts_trim(&self, older_than_ms: i64) -> bool {
+        trim_conflict(TrimPolicy { older_than_ms }, &self.config, &self.partition_config).is_none()
+    }
+
+    /// A blocked key that an edit of `key` would leave as it is. A change is applied as a whole, so the edit would be
+    /// blocked with it, or release it.
+    pub fn blocked_beside(&self, key: &str) -> Option<&str> {
+        let mut keys = self.blocked_keys.iter().map(String::as_str);
+        keys.find(|blocked| *blocked != key)
+    }
+}
+
+/// The resource whose edit changes a topic.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct DeclaringTopic {
+    pub resource: ManagedBy,
+    pub spec: DeclaredSpec,
+    /// `spec.trim.olderThan`, ms.
+    pub trim_older_than_ms: Option<i64>,
+}
+
+impl TopicSurvey {
+    /// The resource that advice is an edit of. On a Kafka cluster, a paused one leaves its topic to `tidemark apply`.
+    pub fn edited_in(&self) -> Option<DeclaringTopic> {
+        let is_engine = self.disk.as_ref().is_some_and(|disk| disk.is_exact);
+        let resource = self
+            .managed_by
+            .as_ref()
+            .filter(|resource| is_engine || !resource.paused)?;
+        Some(DeclaringTopic {
+            resource: resource.clone(),
+            spec: self.declared_spec.clone().unwrap_or_default(),
+            trim_older_than_ms: self.trim_older_than_ms,
+        })
+    }
+}
+
+impl DeclaringTopic {
+    /// The edit that sets `KEY=VALUE`, which is `trim.olderThan` or a setting.
+    pub fn edit(&self, setting: &str) -> TopicEdit<'_> {
+        let (key, value) = setting.split_once('=').unwrap_or((setting, ""));
+        let mut edit = TopicEdit {
+            topic: self,
+            patch: json!({}),
+            clauses: Vec::new(),
+        };
+        if key.starts_with("trim.") {
+            edit.set_trim(Some(value));
+            return edit;
+        }
+        // Strimzi takes no units.
+        let number = keys::parse_with_units(key, value)
+            .ok()
+            .filter(|_| self.is_strimzi());
+        let written = number.as_deref().unwrap_or(value);
+        edit.patch["spec"]["config"][key] = written.into();
+        edit.clauses
+            .push(format!("set `{key}={written}` under `spec.config`"));
+        let limit_ms = parse_duration_ms(value).ok().filter(|_| key == RETENTION_MS);
+        if limit_ms.is_some() && self.trim_older_than_ms >= limit_ms {
+            // `olderThan` has to be below `retention.ms`.
+            edit.set_trim(None);
+        }
+        edit
+    }
+
+    fn is_strimzi(&self) -> bool {
+        self.resource.kind == ResourceKind::KafkaTopic
+    }
+}
+
+/// One edit of a resource, as a merge patch and in words.
+#[derive(Debug, Clone)]
+pub struct TopicEdit<'a> {
+    topic: &'a DeclaringTopic,
+    /// Null where no patch makes it.
+    patch: Value,
+    clauses: Vec<String>,
+}
+
+impl TopicEdit<'_> {
+    fn set_trim(&mut self, older_than: Option<&str>) {
+        if self.topic.is_strimzi() {
+            self.patch["metadata"]["annotations"][TRIM_ANNOTATION] = older_than.into();
+        } else {
+            self.patch["spec"]["trim"] = older_than.map(|age| json!({"olderThan": age})).into();
+        }
+        self.clauses.push(match older_than {
+            Some(age) => format!("set `spec.trim.olderThan={age}`"),
+            None => "remove the trim".to_owned(),
+        });
+    }
+
+    /// The same, which passes although no reader is known. It comes after all other parts of the edit.
+    #[must_use]
+    pub fn without_readers(mut self) -> Self {
+        if !self.topic.spec.needs_reader {
+            return self;
+        }
+        self.clauses
+            .push("set `whenNone: Allow` for its readers".to_owned());
+        if self.topic.is_strimzi() {
+            // One annotation has all rules for its readers, and a patch would replace them.
+            self.patch = Value::Null;
+        } else {
+            self.patch["spec"]["readers"]["whenNone"] = "Allow".into();
+        }
+        self
+    }
+
+    #[must_use]
+    pub fn with_annotation(mut self, key: &str, value: &str) -> Self {
+        self.patch["metadata"]["annotations"][key] = value.into();
+        let value = text::escaped(value);
+        self.clauses
+            .push(format!("add the annotation `{key}: \"{value}\"`"));
+        self
+    }
+
+    /// The edit as a command. It is described instead where kubectl cannot make it, as in a directory of manifests.
+    pub fn next_step(&self, lines: CommandLines<'_>) -> NextStep {
+        let resource = &self.topic.resource;
+        let plural = match resource.kind {
+            ResourceKind::Topic => Some("topics.tidemark.dev"),
+            ResourceKind::KafkaTopic => Some("kafkatopics.kafka.strimzi.io"),
+            ResourceKind::Manifest => None,
+        };
+        let resumed = if resource.paused { " and end its pause" } else { "" };
+        let Some(plural) = plural.filter(|_| !self.patch.is_null()) else {
+            return format!("{} in the {resource}{resumed}", self.clauses.join(" and ")).into();
+        };
+        let mut patch = self.patch.clone();
+        patch.sort_all_objects();
+        // Behind its resource, no name is taken for a flag.
+        let command = format!(
+            "{} {} patch {} --type merge -p {}",
+            lines.kubectl,
+            text::flag_with("namespace", &resource.namespace),
+            text::shell_word(&format!("{plural}/{}", resource.name)),
+            text::shell_word(&patch.to_string())
+        );
+        NextStep::with_command(format!("edit the {resource}{resumed}"), command)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::units::DAY_MS;
+
+    fn orders(kind: ResourceKind) -> DeclaringTopic {
+        DeclaringTopic {
+            resource: ManagedBy {
+                kind,
+                namespace: "shop".to_owned(),
+                name: "orders".to_owned(),
+                directory: None,
+                paused: false,
+            },
+            spec: DeclaredSpec {
+                needs_reader: true,
+                ..DeclaredSpec::default()
+            },
+            trim_older_than_ms: Some(DAY_MS),
+        }
+    }
+
+    #[test]
+    fn a_limit_that_reaches_the_trim_takes_it_off() {
+        let patch = |kind, setting| orders(kind).edit(setting).patch;
+        assert_eq!(
+            patch(ResourceKind::Topic, "retention.ms=1d"),
+            json!({"spec": {"config": {"retention.ms": "1d"}, "trim": null}})
+        );
+        assert_eq!(
+            patch(ResourceKind::Topic, "retention.ms=3d"),
+            json!({"spec": {"config": {"retention.ms": "3d"}}})
+        );
+        assert_eq!(
+            patch(ResourceKind::KafkaTopic, "retention.ms=1h"),
+            json!({"spec": {"config": {"retention.ms": "3600000"}}, "metadata": {"annotations": {TRIM_ANNOTATION: null}}})
+        );
+    }
+
+    #[test]
+    fn a_name_stays_one_word_of_the_command() {
+        let mut topic = orders(ResourceKind::Topic);
+        (topic.resource.namespace, topic.resource.name) = ("-A".to_owned(), "a; b".to_owned());
+        assert_eq!(
+            topic
+                .edit("trim.olderThan=1h")
+                .next_step("".into())
+                .command
+                .unwrap(),
+            r#"kubectl --namespace=-A patch 'topics.tidemark.dev/a; b' --type merge -p '{"spec":{"trim":{"olderThan":"1h"}}}'"#
+        );
+    }
+
+    #[test]
+    fn an_edit_that_kubectl_cannot_make_is_described() {
+        let step = |kind| {
+            let topic = orders(kind);
+            topic
+                .edit("retention.ms=3d")
+                .without_readers()
+                .next_step("".into())
+        };
+        assert!(
+            step(ResourceKind::Topic)
+                .command
+                .unwrap()
+                .contains(r#""whenNone":"Allow""#)
+        );
+        assert_eq!(step(ResourceKind::KafkaTopic).command, None);
+        assert_eq!(
+            step(ResourceKind::Manifest).to_string(),
+            "set `retention.ms=3d` under `spec.config` and set `whenNone: Allow` for its readers in the Topic shop/orders"
+        );
+    }
+}

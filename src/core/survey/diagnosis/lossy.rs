@@ -1,0 +1,91 @@
+//! The last resort on a Kafka cluster: a `retention.ms` that frees what readers have yet to read.
+use std::cmp::Reverse;
+
+use serde::{Deserialize, Serialize};
+
+use super::step::{Examined, Freed, MIN_DIAGNOSED_BYTES, floors_ms};
+use super::{GoesEarly, KeptBy};
+use crate::contract::ReaderKind;
+use crate::survey::{PartitionSurvey, ReaderSurvey};
+
+/// A lower `retention.ms` by which readers lose records. It respects `minAge`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", default)]
+pub struct LossyStep {
+    pub retention_ms: i64,
+    /// The bytes that it frees at least, beyond those that every reader has read.
+    pub frees_bytes: i64,
+    /// The readers that block it, those that lose most first.
+    pub losses: Vec<ExpectedLoss>,
+    /// By partition, what it frees of the largest replica.
+    #[serde(skip)]
+    pub by_partition: Freed,
+}
+
+/// What one reader loses by a [`LossyStep`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct ExpectedLoss {
+    pub kind: ReaderKind,
+    pub name: String,
+    /// The most unread records that are past the limit now. It is 0 for a stopped reader whose records are younger.
+    pub records: i64,
+    /// Whether it is a group that no rule requires, so that `--ignore-group` leaves out this reader and no other.
+    pub can_be_ignored: bool,
+}
+
+impl Examined<'_> {
+    /// There is none where no lossless step could be advised either, whatever the readers had read.
+    pub(super) fn lossy_step(&self, kept_by: KeptBy) -> Option<LossyStep> {
+        use KeptBy::{OlderThan, Reader, RetentionBytes, RetentionMs};
+        let topic = self.topic;
+        let is_advised = matches!(kept_by, RetentionMs | RetentionBytes | OlderThan | Reader)
+            && !self.settings.is_exact
+            && self.terms.has_all_readers
+            && topic.largest_replicas_bytes() >= MIN_DIAGNOSED_BYTES
+            && topic.looks_like_state().is_none()
+            && !topic.is_kept_long()
+            && topic.goes_early(self.terms.now_ms) != Some(GoesEarly::TimestampsInSeconds)
+            && !self.lacks_ages();
+        if !is_advised {
+            return None;
+        }
+        let floors = floors_ms(topic, self.terms.trim_floor_ms).into_iter();
+        let unread = |log: &PartitionSurvey, floor_ms: i64| {
+            let read = topic.read_to(log).and_then(|offset| log.expiring_before(offset));
+            let expiring = log.expiring_before(log.first_younger(floor_ms).filter(|_| !log.is_empty())?)?;
+            Some(expiring - read.unwrap_or(0))
+        };
+        let (retention_ms, by_partition) = self.longest_floor(floors.filter(|ms| *ms > 0), unread)?;
+        let losses = topic
+            .counted()
+            .filter_map(|reader| self.loss(reader, retention_ms));
+        let mut losses = Vec::from_iter(losses);
+        losses.sort_by_key(|loss| Reverse(loss.records));
+        (losses.first()?.records > 0).then(|| LossyStep {
+            retention_ms,
+            frees_bytes: self.on_all_replicas(&by_partition),
+            losses,
+            by_partition,
+        })
+    }
+
+    fn loss(&self, reader: &ReaderSurvey, retention_ms: i64) -> Option<ExpectedLoss> {
+        let expiring = self.logs.iter().filter_map(|(log, _)| {
+            let (offsets, position) = (log.offsets.as_ref().ok()?, reader.position_on(log)?);
+            let next = position.position.unwrap_or(0).max(offsets.log_start);
+            let first_kept = log.first_younger(retention_ms)?.min(offsets.high_watermark);
+            Some(first_kept.saturating_sub(next).min(position.unread).max(0))
+        });
+        let records = expiring.fold(0, i64::saturating_add);
+        let has_stopped_behind = reader.live != Some(true) && reader.unread() > 0;
+        (records > 0 || has_stopped_behind).then(|| ExpectedLoss {
+            kind: reader.kind,
+            name: reader.name.clone(),
+            records,
+            can_be_ignored: reader.kind.is_group() && !reader.required && !reader.name.contains('*'),
+        })
+    }
+}
