@@ -36,6 +36,8 @@ use evaluate::defaults::DefaultFlags;
 pub(crate) use evaluate::engine::RunningEngine;
 pub(crate) use evaluate::kafka::{ClusterPlanner, listed_topics};
 pub(crate) use evaluate::manifests::AppliedManifests;
+use evaluate::operator_cluster::OperatorCluster;
+pub(crate) use evaluate::operator_cluster::{defaults_on, with_defaults};
 pub(crate) use evaluate::planner::Planner;
 pub(crate) use evaluate::reader_flags::GivenReaders;
 use evaluate::reader_flags::WithReaderFlags;
@@ -194,8 +196,16 @@ impl PlanCommand {
                     }
                     let report = async {
                         let named = self.topics(&input, topics_of_engine(&client)).await?;
+                        let topics = topics_behind(&client);
+                        if cluster_id.is_some()
+                            && let Some(cluster) = OperatorCluster::at(engine, &client).await?
+                        {
+                            return self
+                                .evaluate(&cluster, &asked, input, &named, readers, topics)
+                                .await;
+                        }
                         let engine = RunningEngine(&client);
-                        self.evaluate(&engine, &asked, input, &named, readers, topics_behind(&client))
+                        self.evaluate(&engine, &asked, input, &named, readers, topics)
                             .await
                     };
                     let mut report = report.await.map_err(|error| helped(error, &asked))?;

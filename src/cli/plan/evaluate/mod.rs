@@ -3,6 +3,7 @@ pub(crate) mod defaults;
 pub(crate) mod engine;
 pub(crate) mod kafka;
 pub(crate) mod manifests;
+pub(crate) mod operator_cluster;
 mod operator_rules;
 pub(crate) mod planner;
 pub(crate) mod reader_flags;
