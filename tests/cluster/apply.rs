@@ -279,7 +279,8 @@ fn free_the_disk(scene: &Scene, volume: &Volume) {
     }
     let free = || file_system(volume.path()).unwrap().free_bytes as i64;
     let free_before = free();
-    let [look, trim] = steps("how-to/full-disk.md");
+    // The tests of the operator take the other steps.
+    let [look, trim, _, _, _] = steps("how-to/full-disk.md");
     let directory = || {
         let printed = scene.shell.run(&format!("{} -o json", look.trim()));
         serde_json::from_str::<Value>(&printed).unwrap()["directories"][0].take()

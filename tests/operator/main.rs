@@ -25,6 +25,7 @@ mod documented;
 mod faults;
 mod field_managers;
 mod first_manifests;
+mod full_disk;
 mod gitops;
 mod http_proxy;
 mod image;

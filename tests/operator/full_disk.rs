@@ -1,0 +1,324 @@
+//! A broker's disk fills up beside an operator, and its page is followed with the commands that are printed.
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
+use tidemark_core::units::{DAY_MS, HOUR_MS};
+use tidemark_engine::upkeep::health::file_system;
+use tidemark_kafka::{describe_topic, overrides};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, OffsetAt, TopicPartition};
+use tidemark_protocol::admin::NewTopic;
+use tidemark_protocol::client::{Client, ClientRecord};
+use tokio::runtime::Runtime;
+
+use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, event, events, install, manifest, ready};
+use crate::support::documentation::steps;
+use crate::support::kafka::{Kafka, NODE_ID};
+use crate::support::kube::KubeApi;
+use crate::support::peers;
+use crate::support::ports::free_port;
+use crate::support::shell::{Shell, ends_with};
+use crate::support::volume::Volume;
+use crate::support::wait::{eventually, until};
+
+/// Each topic has 1,000 records, of which the first 700 are old: its name, their age, the bytes of a record, and how many
+/// of them `billing` has read.
+const TOPICS: [(&str, i64, usize, i64); 6] = [
+    // Nothing declares these three.
+    ("clicks", 2 * HOUR_MS, 4_000, 700),
+    ("views", 2 * HOUR_MS, 4_000, 700),
+    ("logs", 5 * DAY_MS, 8_000, 0),
+    // Its reader is slow, and blocks a lowering.
+    ("orders", 5 * DAY_MS, 8_000, 500),
+    // Its other reader has expired at `ARCHIVED`.
+    ("payments", 5 * DAY_MS, 8_000, 1_000),
+    // It has a minAge.
+    ("ledger", 5 * DAY_MS, 8_000, 1_000),
+];
+const ARCHIVED: i64 = 300;
+
+struct Site {
+    runtime: Runtime,
+    client: KafkaClient,
+    shell: Shell,
+    kube: KubeApi,
+    kafka: Kafka,
+    volume: Volume,
+}
+
+impl Site {
+    fn start() -> Self {
+        let volume = Volume::new("filling", 48);
+        let kafka = Kafka::start_on(
+            Some(volume.path()),
+            &[
+                ("log.segment.bytes", "1048576"),
+                ("log.segment.delete.delay.ms", "1000"),
+                ("log.retention.hours", "720"),
+                ("offsets.retention.minutes", "1"),
+                ("offsets.retention.check.interval.ms", "1000"),
+            ],
+        );
+        Self {
+            runtime: Runtime::new().unwrap(),
+            client: KafkaClient::new(Connector::new([kafka.bootstrap()])),
+            shell: Shell::new("full-disk").with_programs(&peers::folder("kubectl")),
+            kube: KubeApi::start(),
+            kafka,
+            volume,
+        }
+    }
+
+    fn fill(&self, topic: &str, age_ms: i64, record_bytes: usize) {
+        let new = NewTopic {
+            name: topic.to_owned(),
+            partitions: Some(1),
+            config: Vec::new(),
+            made_by: None,
+        };
+        self.runtime
+            .block_on(self.client.create_topic(&new, Some(1)))
+            .unwrap();
+        let mut wire = self
+            .runtime
+            .block_on(Client::connect(self.kafka.bootstrap(), "test"))
+            .unwrap();
+        let now_ms = SystemClock::new().wall_ms();
+        for batch in 0..100 {
+            let at_ms = if batch < 70 { now_ms - age_ms } else { now_ms };
+            let records = Vec::from_iter((0..10).map(|_| ClientRecord::new(at_ms, vec![7; record_bytes])));
+            eventually("a batch to be taken", TIMEOUT, || {
+                self.runtime.block_on(wire.produce(topic, 0, &records))
+            });
+        }
+    }
+
+    fn commit(&self, group: &str, topic: &str, offset: i64) {
+        eventually("the commit to be taken", TIMEOUT, || {
+            self.runtime.block_on(async {
+                // The topic of all commits comes into being with the first question for a group.
+                let _offsets = self
+                    .client
+                    .committed_offsets(&BTreeSet::from([Arc::from(group)]))
+                    .await;
+                let mut wire = Client::connect(self.kafka.bootstrap(), "test").await?;
+                wire.commit(group, topic, 0, offset).await
+            })
+        });
+    }
+
+    fn billing_commits(&self) {
+        for (topic, _, _, read) in TOPICS {
+            self.commit("billing", topic, read);
+        }
+    }
+
+    fn log_start(&self, topic: &str) -> i64 {
+        let asked = BTreeMap::from([(TopicPartition::new(&Arc::from(topic), 0), OffsetAt::Earliest)]);
+        let (_, listed) = self
+            .runtime
+            .block_on(self.client.list_offsets(&asked))
+            .pop_first()
+            .unwrap();
+        listed.unwrap().unwrap().offset
+    }
+
+    fn retention_ms(&self, topic: &str) -> i64 {
+        let settings = describe_topic(&self.client, &[NODE_ID], topic, &[]);
+        overrides(&self.runtime.block_on(settings).unwrap())["retention.ms"]
+            .parse()
+            .unwrap()
+    }
+
+    fn free_bytes(&self) -> i64 {
+        i64::try_from(file_system(self.volume.path()).unwrap().free_bytes).unwrap()
+    }
+
+    /// What a script prints, if it ends with `code` and prints `text`.
+    fn try_run(&self, script: &str, code: i32, text: &str) -> Result<String, String> {
+        let start = self.shell.start(script).env("KUBECONFIG", self.kube.kubeconfig());
+        ends_with(&start.env("HOME", self.kube.home()), code, text)
+    }
+
+    #[track_caller]
+    fn run(&self, script: &str, code: i32, text: &str) -> String {
+        let printed = self
+            .try_run(script, code, text)
+            .unwrap_or_else(|why| panic!("{script}: {why}"));
+        println!("$ {script}\n{printed}");
+        printed
+    }
+}
+
+fn spec(fields: &str) -> String {
+    format!("{{clusterRef: {{name: prod}}, {fields}}}")
+}
+
+/// The commands that lose nothing, and those that come last.
+fn commands(printed: &str) -> [Vec<&str>; 2] {
+    let parts: [&str; 2] = printed
+        .split_once("DELETE UNREAD RECORDS")
+        .unwrap_or((printed, ""))
+        .into();
+    parts.map(|part| {
+        let lines = part.lines().map(str::trim);
+        lines
+            .filter(|line| line.starts_with("tidemark ") || line.starts_with("kubectl "))
+            .collect()
+    })
+}
+
+#[test]
+fn the_page_frees_the_disk_and_only_the_accepted_loss_happens() {
+    let site = &Site::start();
+    for (topic, age_ms, record_bytes, _) in TOPICS {
+        site.fill(topic, age_ms, record_bytes);
+    }
+    site.billing_commits();
+    std::thread::scope(|scope| {
+        // Its offsets would expire too. The sender is also dropped by a panic.
+        let (_running, ended) = channel::<()>();
+        scope.spawn(move || {
+            while ended.recv_timeout(Duration::from_secs(3)) == Err(RecvTimeoutError::Timeout) {
+                site.billing_commits();
+            }
+        });
+        let api = format!("127.0.0.1:{}", free_port());
+        let _operator = manage(site, &api);
+        let control = format!("--control http://{api}/api/clusters/{NAMESPACE}/prod");
+        manifests_are_planned_at_the_address_of_their_cluster(site, &control);
+        follow_the_page(site, &control);
+    });
+}
+
+fn manage(site: &Site, api: &str) -> Operator {
+    let kube = &site.kube;
+    install(kube);
+    let rights = kube.kubeconfig_of_service_account(NAMESPACE, "tidemark");
+    let operator = Operator::start_with(kube, "off", rights, "operator", &["--read-api", api]);
+    let cluster = json!({"apiVersion": "tidemark.dev/v1alpha1", "kind": "KafkaCluster",
+        "metadata": {"name": "prod", "namespace": NAMESPACE},
+        "spec": {"bootstrapServers": [site.kafka.bootstrap()], "mode": "Manage", "poll": "1s",
+            "readers": {"headroom": "3s"}, "rules": [{"topics": ["payments"], "minAge": "1d"}]}});
+    kube.apply(&cluster.to_string());
+    apply(kube, "payments", &spec("config: {retention.ms: 30d}"));
+    ready(kube, "payments", "True/Applied");
+    site.commit("archive", "payments", ARCHIVED);
+    apply(kube, "ledger", &spec("minAge: 30d, config: {retention.ms: 45d}"));
+    apply(kube, "orders", &spec("config: {retention.ms: 30d}"));
+    ready(kube, "ledger", "True/Applied");
+    ready(kube, "orders", "True/Applied");
+    apply(kube, "orders", &spec("config: {retention.ms: 1h}"));
+    ready(kube, "orders", "False/SlowReader");
+    operator
+}
+
+fn manifests_are_planned_at_the_address_of_their_cluster(site: &Site, control: &str) {
+    let plan = |spec: &str, code, text| {
+        std::fs::write(site.shell.join("payments.yaml"), manifest("payments", spec)).unwrap();
+        site.run(&format!("tidemark plan -f payments.yaml {control}"), code, text);
+    };
+    plan(&spec("config: {retention.ms: 40d}"), 0, "40d");
+    // Only the KafkaCluster has this rule.
+    plan(&spec("config: {retention.ms: 1h}"), 2, "minAge");
+    plan(
+        "{clusterRef: {name: test}}",
+        1,
+        "it is on the KafkaCluster tidemark/test",
+    );
+}
+
+fn follow_the_page(site: &Site, control: &str) {
+    let kube = &site.kube;
+    let [look, trim, edit, accept, restore] = steps("how-to/full-disk.md").map(|step| {
+        let step = step.trim().replace("localhost:9092", site.kafka.bootstrap());
+        step.replace("shop", NAMESPACE)
+    });
+    event(kube, "payments", "ReaderVanished");
+    let printed = eventually("the expired group to be published", TIMEOUT, || {
+        site.try_run(&look, 0, "group archive would lose up to 400 records")
+    });
+    println!("{printed}");
+    let [lossless, lossy] = commands(&printed);
+    assert!(lossless.contains(&&*trim) && lossless.contains(&&*edit) && lossy.contains(&&*accept));
+    assert_eq!((lossless.len(), lossy.len()), (3, 3));
+    assert!(printed.contains("group billing would lose up to 200 records"));
+    assert!(
+        lossless
+            .iter()
+            .chain(&lossy)
+            .all(|command| !command.contains("ledger"))
+    );
+
+    // The operator advises the same for its Topics, and names no other topic.
+    let shown = site.run(
+        &format!("tidemark topics --by broker {control}"),
+        0,
+        "no resource declares",
+    );
+    let edits = [&lossless, &lossy].map(|all| {
+        Vec::from_iter(
+            all.iter()
+                .copied()
+                .filter(|command| command.starts_with("kubectl")),
+        )
+    });
+    assert_eq!(commands(&shown), edits);
+    assert!(!shown.contains("clicks") && !shown.contains("--headroom"));
+
+    let report = site.shell.run(&format!("{look} -o json"));
+    let directory = serde_json::from_str::<Value>(&report).unwrap()["directories"][0].take();
+    let mut topics = directory["topics"].as_array().unwrap().iter();
+    let by_loss = &topics.find(|topic| topic["name"] == "orders").unwrap()["lossyStep"]["freesBytes"];
+    let [promised, by_loss] =
+        [&directory["estimatedSavingBytes"], by_loss].map(|bytes| bytes.as_i64().unwrap());
+    assert!(promised > 8 << 20 && by_loss > 1 << 20, "{directory:#}");
+    let free_before = site.free_bytes();
+    let has_freed = |bytes: i64| {
+        // Commits and published rules take a little meanwhile.
+        until("the space to be free", TIMEOUT, || {
+            site.free_bytes() - free_before >= bytes - (256 << 10)
+        });
+    };
+
+    for command in &lossless {
+        match command.starts_with("kubectl") {
+            true => site.run(command, 0, "patched"),
+            false => site.run(&format!("{command} --yes"), 0, "deleted 700 records"),
+        };
+    }
+    has_freed(promised);
+    let log_starts = || TOPICS.map(|(topic, ..)| site.log_start(topic));
+    assert_eq!(log_starts(), [700, 700, 0, 500, ARCHIVED, 0]);
+    ready(kube, "orders", "False/SlowReader");
+
+    // The losses that are not taken would pass too.
+    for command in lossy.iter().filter(|command| **command != accept) {
+        match command.starts_with("kubectl") {
+            true => site.run(&format!("{command} --dry-run=server"), 0, "patched"),
+            false => site.run(&command.replace(" apply ", " plan "), 0, "logs"),
+        };
+    }
+    site.run(&accept, 0, "patched");
+    event(kube, "orders", "LossAccepted");
+    has_freed(promised + by_loss);
+    assert_eq!(site.retention_ms("orders"), 3 * DAY_MS);
+
+    site.run(&restore, 0, "patched");
+    ready(kube, "orders", "True/Applied");
+    assert_eq!(site.retention_ms("orders"), 30 * DAY_MS);
+    let [clicks, views, logs, orders, payments, ledger] = log_starts();
+    assert_eq!(
+        [clicks, views, logs, payments, ledger],
+        [700, 700, 0, ARCHIVED, 0]
+    );
+    assert!((501..=700).contains(&orders), "{orders}");
+    for topic in ["orders", "payments", "ledger"] {
+        let reasons = events(kube, topic);
+        let is_foreign = |reason: &String| reason.contains("Drift") || reason == "LoweredBehindReader";
+        assert!(!reasons.iter().any(is_foreign), "{topic}: {reasons:?}");
+    }
+}
