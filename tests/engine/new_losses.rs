@@ -1,5 +1,6 @@
 //! `tidemark_new_loss` shows a loss until it has been scraped for a quarter of an hour, whatever restarts.
 use tidemark_core::contract::EventKind;
+use tidemark_core::storage::Storage as _;
 use tidemark_testkit::member::Member;
 
 use crate::doors::delete_topic;
@@ -57,6 +58,13 @@ async fn a_sink_that_fetches_and_does_not_commit_is_told_from_one_that_is_behind
         let mut scene = Scene::read_to("sink", 25, &desired).await;
         let _member = Member::join_consumer(&mut scene.kafka, "sink", "t").await;
         scene.kafka.fetch("t", 0, fetched, 0).await.unwrap();
+        let lower = desired.set("retention.ms", 3 * DAY);
+        let blocked = scene.control.plan("t", &lower.0).await.unwrap().message;
+        assert_eq!(
+            blocked.contains("group sink has fetched past those records"),
+            fetched == 100,
+            "{blocked}"
+        );
         scene.pass().await;
         for (kind, words) in [(EventKind::RecordsLost, loss), (EventKind::HeadroomLow, danger)] {
             let events = history(&scene, kind).await;

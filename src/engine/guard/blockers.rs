@@ -1,5 +1,7 @@
 //! What is known of the readers at risk beside their losses: whether they run, how far behind they are, and whether
-//! an open transaction stops them.
+//! an open transaction stops them or only their commits are missing.
+use std::cell::LazyCell;
+
 use tidemark_core::contract::{ReaderTotal, Remedy};
 use tidemark_core::decision::ReaderFacts;
 
@@ -47,4 +49,21 @@ pub(super) fn describe_readers(
         }
     }
     facts.remarks.remedies.extend(transaction);
+    let uncommitted = uncommitted_note(readers, topic, facts);
+    facts.remarks.notes.extend(uncommitted);
+}
+
+/// A note on the first group at risk whose members have fetched all that it would lose on a partition.
+fn uncommitted_note(readers: &TopicReaders, topic: &TopicState, facts: &ReaderFacts) -> Option<String> {
+    let fetched = LazyCell::new(|| readers.fetched_by_groups(topic));
+    let risk = facts.impact.at_risk.iter().find(|risk| {
+        risk.kind.is_group()
+            && !risk.lost.is_empty()
+            && fetched.offset(&risk.name, risk.partition) >= Some(risk.lost.end)
+    })?;
+    Some(format!(
+        "The {} has fetched past those records of partition {}, but they count as unread until it commits",
+        risk.kind.named(&risk.name),
+        risk.partition
+    ))
 }

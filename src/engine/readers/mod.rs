@@ -12,6 +12,7 @@ pub(crate) mod watch;
 use std::ops::Range;
 use std::sync::Arc;
 
+use tidemark_broker::groups::subscribers::FetchedByGroups;
 use tidemark_broker::groups::{Groups, fetchers};
 use tidemark_core::contract::{ReaderKind, ReadersPolicy};
 use tidemark_core::positions::{add_gone, recall_expired};
@@ -93,6 +94,11 @@ impl TopicReaders {
     pub fn is_live(&self, topic: &TopicState, kind: ReaderKind, name: &str) -> Option<bool> {
         kind.is_group()
             .then(|| self.groups.is_live_on(name, &topic.record.name) || self.is_moving(topic, name))
+    }
+
+    /// How far the members of groups have fetched a topic.
+    pub(crate) fn fetched_by_groups(&self, topic: &TopicState) -> FetchedByGroups {
+        self.groups.fetched_by_groups(&topic.record.name, topic.record.id)
     }
 
     /// Whether events and alerts are about a reader. They leave out a throw-away reader, unless it is a group that runs.

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemark_broker::groups::fetchers;
-use tidemark_broker::groups::subscribers::FetchedByGroups;
 use tidemark_core::contract::{EventKind, Owner, ReaderKind, offsets_expire};
 use tidemark_core::min_age::MinAgeCut;
 use tidemark_core::positions::add_gone;
@@ -101,7 +100,7 @@ impl ReaderWatch {
         readers.extend(declared);
         let readers = counted_readers(readers, &topic.record.readers);
         let mut new_losses = Vec::new();
-        let fetched = LazyCell::new(|| self.fetched(topic));
+        let fetched = LazyCell::new(|| self.readers.fetched_by_groups(topic));
         for counted in readers
             .iter()
             .filter(|counted| self.readers.is_reported(topic, counted))
@@ -180,12 +179,6 @@ impl ReaderWatch {
         }
     }
 
-    fn fetched(&self, topic: &TopicState) -> FetchedByGroups {
-        self.readers
-            .groups
-            .fetched_by_groups(&topic.record.name, topic.record.id)
-    }
-
     /// Adds to the metric of lost records.
     pub(super) fn count(&self, topic: &str, reader: &str, kind: ReaderKind, records: i64) {
         let label = TopicReader::new(topic, reader, kind.label());
@@ -212,7 +205,7 @@ impl ReaderWatch {
         let alert_ms = millis(self.alert_below);
         let trim = topic.record.trim;
         let trim_alert_ms = trim.map(|trim| alert_ms.min(trim.older_than_ms.max(fetchers::RETENTION_MS) / 4));
-        let fetched = LazyCell::new(|| self.fetched(topic));
+        let fetched = LazyCell::new(|| self.readers.fetched_by_groups(topic));
         for (partition, log) in topic.logs() {
             let bounds = log.bounds();
             for counted in &readers {

@@ -38,11 +38,7 @@ impl<'a> ReaderLimits<'a> {
             readers: LazyCell::new(Box::new(move || {
                 counted_readers(readers.under(topic, policy, now_ms), policy)
             })),
-            fetched: LazyCell::new(Box::new(move || {
-                readers
-                    .groups
-                    .fetched_by_groups(&topic.record.name, topic.record.id)
-            })),
+            fetched: LazyCell::new(Box::new(move || readers.fetched_by_groups(topic))),
         }
     }
 
