@@ -34,6 +34,10 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
+    - description: Topics that are deleted after a deletionDelay, and are still there
+      jsonPath: .status.pendingDeletionCount
+      name: Deletions
+      type: integer
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -748,6 +752,11 @@ spec:
                   type: object
                 maxItems: 20
                 type: array
+              pendingDeletionCount:
+                description: The number of pendingDeletions, if there are any.
+                format: int32
+                nullable: true
+                type: integer
               pendingDeletions:
                 additionalProperties:
                   description: A topic whose Topic is deleted, and which is deleted after a delay.
@@ -796,6 +805,19 @@ spec:
                 additionalProperties:
                   description: What is remembered of a topic of a Kafka cluster over a restart.
                   properties:
+                    acceptances:
+                      description: The values of the annotation tidemark.dev/accept-loss that cover the pending change, or are spent.
+                      properties:
+                        open:
+                          description: The acceptance that covers the pending change.
+                          nullable: true
+                          type: string
+                        spent:
+                          description: The last 32 whose changes came into force, the oldest first. They cover nothing any more.
+                          items:
+                            type: string
+                          type: array
+                      type: object
                     applied:
                       additionalProperties:
                         type: string

@@ -46,6 +46,10 @@ spec:
       jsonPath: .spec.clusterRef.name
       name: Cluster
       type: string
+    - description: For how long the deletion of this Topic has been waiting
+      jsonPath: .metadata.deletionTimestamp
+      name: Deleting
+      type: date
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -1942,6 +1946,19 @@ spec:
                 description: On a Kafka cluster, state that the brokers may discard, such as readers' positions, stored here to survive a restart of the operator.
                 nullable: true
                 properties:
+                  acceptances:
+                    description: The values of the annotation tidemark.dev/accept-loss that cover the pending change, or are spent.
+                    properties:
+                      open:
+                        description: The acceptance that covers the pending change.
+                        nullable: true
+                        type: string
+                      spent:
+                        description: The last 32 whose changes came into force, the oldest first. They cover nothing any more.
+                        items:
+                          type: string
+                        type: array
+                    type: object
                   applied:
                     additionalProperties:
                       type: string
@@ -2317,6 +2334,11 @@ spec:
                 description: segment.ms in force, human-readable.
                 nullable: true
                 type: string
+              spentAcceptances:
+                description: The last 32 values of the annotation tidemark.dev/accept-loss that are spent, and cover nothing any more.
+                items:
+                  type: string
+                type: array
               topicId:
                 description: Id of the topic; another id is another topic, even under the same name.
                 nullable: true

@@ -48,8 +48,8 @@ impl VolumeDemand {
         self
     }
 
-    /// Whether the limits exceed a volume of this size, and whether the segments alone do. A status says no more than
-    /// this of the other topics, so it has to be written again only when this changes.
+    /// Whether the limits exceed a volume of this size, and whether the segments alone do. A status has no other
+    /// figure of the other topics, so their edits seldom have it written again.
     pub fn exceeds(self, volume_bytes: i64) -> (bool, bool) {
         (
             self.worst_case_bytes > volume_bytes,
@@ -68,4 +68,15 @@ pub struct TopicOnVolume {
     /// What all topics together can take of the volume; present if this one has a size limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume_demand: Option<VolumeDemand>,
+    /// The topic with the largest part of that; present if the sum exceeds the volume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub largest_topic: Option<String>,
+}
+
+/// What a status says of the other topics on a volume.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AllTopics {
+    pub demand: VolumeDemand,
+    /// See [`TopicOnVolume::largest_topic`].
+    pub largest: Option<String>,
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::contract::Acceptances;
 use crate::positions::{SkippedOffsets, UncommittedReader};
 use crate::seen_logs::SeenLogs;
 use crate::settings::{Overrides, shared};
@@ -38,6 +39,9 @@ pub struct Remembered {
     /// Whether the pending deletion was blocked because no reader was known.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub deletion_awaits_reader: bool,
+    /// The values of the annotation tidemark.dev/accept-loss that cover the pending change, or are spent.
+    #[serde(default, skip_serializing_if = "Acceptances::is_empty")]
+    pub acceptances: Acceptances,
     /// The id that the topic had when its Topic was last valid. No other topic of that name is deleted for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub declared_topic_id: Option<String>,

@@ -18,7 +18,7 @@ use tidemark_broker::groups::Groups;
 use tidemark_broker::groups::commit_lock::CommitLock;
 use tidemark_broker::groups::config::GroupConfig;
 use tidemark_broker::groups::topics::TopicImage;
-use tidemark_core::contract::{DesiredTopic, PartitionConfig, ReadersPolicy, Verdict};
+use tidemark_core::contract::{ChangeHistory, DesiredTopic, PartitionConfig, ReadersPolicy, Verdict};
 use tidemark_core::decision::{UnknownFact, decide};
 use tidemark_core::names::collide;
 use tidemark_core::positions::{add_gone, forgotten_by_ignoring, recall_expired};
@@ -275,6 +275,13 @@ impl AtRest {
             let positions = reports.values().map(|report| first_unread(report, since_ms));
             Reader::declared(&declared.name, positions.map(PositionState::At))
         }));
+        let policy = &desired.readers.with_history(ChangeHistory {
+            accepts_loss: record
+                .acceptances
+                .unspent(desired.accept_loss.as_deref())
+                .is_some(),
+            ..ChangeHistory::default()
+        });
         let change = ProposedChange {
             logs: ProposedLogs {
                 record,
@@ -284,7 +291,7 @@ impl AtRest {
                     gaps: &gaps,
                 },
             },
-            policy: &desired.readers,
+            policy,
             readers: &readers,
             // No group runs while the engine does not, so all have the safety margin of stopped readers.
             activities: &Activities::default(),
@@ -301,8 +308,7 @@ impl AtRest {
                 .push(UnknownFact::Because(Reason::ReaderUnknown, why));
         }
         let has_records = |partition| log(partition).is_none_or(|offsets| !offsets.is_empty());
-        let adoption =
-            record.doubt_about_adoption(proposed, &desired.readers, || readers.clone(), has_records);
+        let adoption = record.doubt_about_adoption(proposed, policy, || readers.clone(), has_records);
         facts.unknown.extend(adoption);
         let mut verdict = decide(facts).verdict();
         record.describe(&mut verdict);
@@ -326,6 +332,13 @@ impl AtRest {
     /// The names of its topics.
     pub fn topic_names(&self) -> Vec<String> {
         self.records.keys().cloned().collect()
+    }
+
+    /// The acceptances of a loss that a topic has used up.
+    pub fn spent_acceptances(&self, topic: &str) -> &[String] {
+        self.records
+            .get(topic)
+            .map_or(&[], |record| &record.acceptances.spent)
     }
 
     /// The state that a topic has, as a desired state without an owner.

@@ -477,6 +477,7 @@ impl<'a> Wiring<'a> {
             stop: StopSignal::default(),
             findings: Mutex::default(),
             last_volume_bytes: Mutex::default(),
+            last_largest: Mutex::default(),
             closed_and_flushed: 0.into(),
             failed_ticks: 0.into(),
         }

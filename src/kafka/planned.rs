@@ -266,6 +266,10 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         let edits = edits(&before, &after);
         let mut policy = desired.readers.clone();
         policy.history.awaits_reader |= known.record.awaits_reader(&desired.config);
+        let acceptances = &known.record.remembered.acceptances;
+        if acceptances.unspent(desired.accept_loss.as_deref()).is_some() {
+            policy.accept_loss();
+        }
         let table = TableEdit {
             topic,
             before: &before,

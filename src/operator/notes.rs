@@ -7,7 +7,8 @@ use tidemark_core::settings::SettingValues;
 use tidemark_core::spec_rules::{self, StorageKind};
 use tidemark_core::telemetry::text;
 
-use crate::plan::ReconcilePlan;
+use crate::plan::{ReconcilePlan, is_pending};
+use crate::resource::accepted_loss::AcceptedLoss;
 use crate::resource::conditions::RETENTION_APPLIED;
 use crate::resource::status::StatusWeakenedMinAge;
 use crate::resource::stored_messages::BEFORE_NOTE;
@@ -28,6 +29,16 @@ pub(crate) fn appended(
         .chain(for_topic(storage, desired))
         .chain(single_copy.map(|warning| warning.to_string()));
     notes.map(|note| format!("{BEFORE_NOTE}{note}")).collect()
+}
+
+/// The note on how to accept the loss by which the declared settings are blocked; empty if that would not help.
+pub(crate) fn of_acceptance(topic: &Topic, found: &ObservedTopic, desired: &DesiredTopic) -> String {
+    let pending = found.pending.as_ref();
+    let edit = pending.filter(|pending| is_pending(desired, found) && !pending.origin().is_repair());
+    let step = edit.and_then(|edit| {
+        AcceptedLoss::of_declared(desired).step_for(topic, &found.acceptances.spent, &edit.verdict)
+    });
+    step.map_or_else(String::new, |step| format!("{BEFORE_NOTE}{step}"))
 }
 
 /// What the rules have to say about the trim of a topic, for as long as that is declared.

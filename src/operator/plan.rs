@@ -15,6 +15,7 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, SpecRejection};
 use tidemark_core::storage::blocked_by_storage;
 
+use crate::resource::accepted_loss::AcceptedLoss;
 use crate::resource::desired::{self, Violations};
 use crate::resource::topic::{FINALIZER, Topic};
 
@@ -137,7 +138,15 @@ pub(crate) fn decide(input: &PlanInput<'_>) -> ReconcilePlan {
     let Some(found) = observation.topic() else {
         plan.blocked = newly_missing(topic);
         if plan.blocked.is_none() {
-            plan.apply(desired, input.request_id.clone());
+            // An annotation that is older than the topic was meant for other records, so the creation spends it.
+            let accept_loss = AcceptedLoss::written_on(topic).map(|written| written.to_string());
+            plan.apply(
+                DesiredTopic {
+                    accept_loss,
+                    ..desired
+                },
+                input.request_id.clone(),
+            );
         }
         return plan;
     };
@@ -147,7 +156,7 @@ pub(crate) fn decide(input: &PlanInput<'_>) -> ReconcilePlan {
 
 /// Whether a repair is pending, and an edit has left the settings that decide what is deleted as they were. Such an edit
 /// must not set back a raise.
-fn continues_repair(desired: &DesiredTopic, found: &ObservedTopic) -> bool {
+pub(crate) fn continues_repair(desired: &DesiredTopic, found: &ObservedTopic) -> bool {
     found.pending.as_ref().is_some_and(|pending| {
         let [before, now] = [&pending.partition_config, &desired.partition_config]
             .map(|partitions| deciding_overrides(partitions.iter().map(|own| (&own.partition, &own.config))));
@@ -335,13 +344,18 @@ fn decide_deletion(input: &PlanInput<'_>) -> ReconcilePlan {
     let deleted = observation
         .topic()
         .filter(|_| owned && policy == DeletionPolicy::Delete && !topic.is_paused());
-    let readers = match deleted
+    let mut readers = match deleted
         .map(|found| desired::readers_of_deletion(topic, us, &found.readers_policy))
         .transpose()
     {
         Ok(readers) => readers,
         Err(violations) => return ReconcilePlan::blocked(Reason::Invalid, sentence(&violations)),
     };
+    if let (Some(readers), Some(found)) = (&mut readers, deleted)
+        && AcceptedLoss::of_deletion().is_open_on(topic, &found.acceptances.spent)
+    {
+        readers.accept_loss();
+    }
     let delete = || {
         PlannedAction::Delete(DeleteTopic {
             readers: readers.clone(),
@@ -435,13 +449,7 @@ fn records(topic: &ObservedTopic) -> i64 {
 /// Settings in force that differ from those declared.
 pub fn differences(desired: &DesiredTopic, found: &ObservedTopic) -> Vec<SettingChange> {
     let mut all = Vec::new();
-    compare(
-        &desired.config,
-        &found.in_force.config,
-        ValueSource::Topic,
-        None,
-        &mut all,
-    );
+    compare(&desired.config, &found.in_force.config, None, &mut all);
     let (no_overrides, no_values) = (Overrides::new(), EffectiveConfig::new());
     let declared = desired.partition_config.iter().map(|entry| entry.partition);
     let in_force = found
@@ -458,8 +466,11 @@ pub fn differences(desired: &DesiredTopic, found: &ObservedTopic) -> Vec<Setting
         compare(
             declared.map_or(&no_overrides, |entry| &entry.config),
             in_force.map_or(&no_values, |entry| &entry.config),
-            ValueSource::Partition,
-            Some(partition),
+            Some(Inherited {
+                partition,
+                declared: &desired.config,
+                in_force: &found.in_force.config,
+            }),
             &mut all,
         );
     }
@@ -477,15 +488,26 @@ pub fn is_in_force(desired: &DesiredTopic, found: &ObservedTopic) -> bool {
             .is_none_or(|count| count == found.partition_count())
 }
 
-/// Compares the overrides of one layer, whose values in force have this `source`.
+/// What a partition has of its topic where it overrides nothing.
+#[derive(Clone, Copy)]
+struct Inherited<'a> {
+    partition: i32,
+    declared: &'a Overrides,
+    in_force: &'a EffectiveConfig,
+}
+
+/// Compares the overrides of the topic, or those of a partition with what is `inherited` by it.
 fn compare(
     declared: &Overrides,
     in_force: &EffectiveConfig,
-    source: ValueSource,
-    partition: Option<i32>,
+    inherited: Option<Inherited<'_>>,
     all: &mut Vec<SettingChange>,
 ) {
+    let partition = inherited.map(|inherited| inherited.partition);
+    let source = partition.map_or(ValueSource::Topic, |_| ValueSource::Partition);
     let mut differs = |key: &str, from: Option<&String>, to: Option<&String>| {
+        let from = from.or_else(|| Some(&inherited?.in_force.get(key)?.value));
+        let to = to.or_else(|| inherited?.declared.get(key));
         let shown = |value: Option<&String>| value.cloned().unwrap_or_else(|| "default".to_owned());
         all.push(SettingChange {
             key: key.to_owned(),
@@ -535,6 +557,7 @@ fn needs_apply(
             .partitions
             .is_some_and(|count| count != found.partition_count())
         || TopicPolicy::from(desired) != TopicPolicy::from(found)
+        || found.acceptances.open.as_deref() != found.acceptances.unspent(desired.accept_loss.as_deref())
         || desired.access != found.access
         || desired.accepts_unenforced_access != found.accepts_unenforced_access
         || (!settings.is_empty() && !pending)

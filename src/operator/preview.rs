@@ -8,7 +8,8 @@ use tidemark_core::deletion::describe_delay;
 use tidemark_core::reason::Reason;
 use tidemark_core::storage::{Storage, StorageError};
 
-use crate::plan::PAUSED_MESSAGE;
+use crate::plan::{PAUSED_MESSAGE, continues_repair};
+use crate::resource::accepted_loss::AcceptedLoss;
 use crate::resource::desired;
 use crate::resource::topic::Topic;
 
@@ -37,7 +38,16 @@ pub fn owner(topic: &Topic) -> Owner {
 pub async fn verdict(storage: &impl Storage, change: ManifestChange<'_>) -> Result<Verdict, StorageError> {
     match change {
         ManifestChange::Declared(topic, desired) => {
-            storage.plan(topic.topic_name(), &requested(topic, desired)).await
+            let name = topic.topic_name();
+            let mut verdict = storage.plan(name, &requested(topic, desired)).await?;
+            // The verdict holds without the offer, so an observation that fails does not take it away.
+            if AcceptedLoss::can_lift(&verdict)
+                && let Ok(Some(found)) = storage.observe(name).await
+                && !continues_repair(desired, &found)
+            {
+                AcceptedLoss::of_declared(desired).offer_once(topic, &found.acceptances.spent, &mut verdict);
+            }
+            Ok(verdict)
         }
         ManifestChange::Deleted(topic) => match kept(topic) {
             Some(verdict) => Ok(verdict),
@@ -67,18 +77,25 @@ pub async fn deletion(
         return Ok(Verdict::applied(message));
     }
     // A manifest lacks the rules that the operator adds, so it can only add to what was applied.
+    let (applied, spent) = found
+        .map(|found| (found.readers_policy, found.acceptances.spent))
+        .unzip();
+    let mut readers = declared
+        .zip(applied)
+        .map(|(declared, applied)| applied.with_protection_of(declared));
+    let (acceptance, spent) = (AcceptedLoss::of_deletion(), spent.unwrap_or_default());
+    if let Some(readers) = readers.as_mut().filter(|_| acceptance.is_open_on(topic, &spent)) {
+        readers.accept_loss();
+    }
     let request = DeleteTopic {
         policy: Some(DeletionPolicy::Delete),
         dry_run: true,
-        readers: declared
-            .zip(found)
-            .map(|(declared, found)| found.readers_policy.with_protection_of(declared)),
+        readers,
         ..DeleteTopic::default()
     };
-    Ok(if_delayed(
-        topic,
-        storage.delete(topic.topic_name(), &request).await?,
-    ))
+    let mut verdict = if_delayed(topic, storage.delete(topic.topic_name(), &request).await?);
+    acceptance.offer_once(topic, &spent, &mut verdict);
+    Ok(verdict)
 }
 
 /// The verdict on the deletion of a Topic that may have `spec.deletionDelay`, from that on deleting its topic now. With

@@ -100,9 +100,9 @@ async fn question(State(api): State<ReadApi>, method: Method, uri: Uri, body: By
 }
 
 /// What the deletion of a topic would do, whatever the query asks for.
-async fn plan_deletion(State(api): State<ReadApi>, Path(topic): Path<String>) -> Response {
+async fn plan_deletion(State(api): State<ReadApi>, Path(topic): Path<String>, readers: Bytes) -> Response {
     let path = format!("/v1/topics/{}?policy=Delete&dryRun=true", segment(&topic));
-    api.relay(Method::DELETE, &path, Bytes::new()).await
+    api.relay(Method::DELETE, &path, readers).await
 }
 
 impl ReadApi {

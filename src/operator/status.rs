@@ -10,12 +10,12 @@ pub(crate) mod throttle;
 pub(crate) mod trim;
 
 use k8s_openapi::jiff::Timestamp;
-use tidemark_core::capacity::VolumeDemand;
+use tidemark_core::capacity::AllTopics;
 use tidemark_core::contract::{
     DesiredTopic, InForce, NotApplied, ObservedTopic, Outcome, PendingChange, ProblemCode, ValueSource,
     Verdict, list_readers,
 };
-use tidemark_core::reason::Reason;
+use tidemark_core::reason::{Progress, Reason};
 use tidemark_core::settings::CleanupPolicy;
 use tidemark_core::spec_rules::{self, StorageKind};
 use tidemark_core::storage::StorageError;
@@ -111,7 +111,7 @@ pub(crate) struct Brief {
 }
 
 /// The status, given what all topics can take of the engine's volume.
-pub(crate) fn status(facts: &Facts<'_>, demand: Option<VolumeDemand>) -> (TopicStatus, Brief) {
+pub(crate) fn status(facts: &Facts<'_>, demand: Option<AllTopics>) -> (TopicStatus, Brief) {
     let before = facts.topic.status.clone().unwrap_or_default();
     let unreachable = facts.is_unreachable();
     let mut status = TopicStatus {
@@ -178,6 +178,7 @@ fn observed(status: &mut TopicStatus, found: &ObservedTopic, facts: &Facts<'_>) 
     }
     status.segment = limit(found, "segment.ms", duration);
     status.access = found.access_summary();
+    status.spent_acceptances.clone_from(&found.acceptances.spent);
     status.in_force = Some(in_force(&found.in_force));
     status.unmanaged_config.clone_from(&found.unmanaged);
     status.plan = found
@@ -319,15 +320,22 @@ fn pending_change(pending: &PendingChange, found: &ObservedTopic, facts: &Facts<
 fn findings(
     facts: &Facts<'_>,
     [ready, retention, storage]: [Finding; 3],
-    demand: Option<VolumeDemand>,
+    demand: Option<AllTopics>,
 ) -> Vec<Finding> {
     let mut all = Vec::new();
     if ready.state != ConditionStatus::True {
-        all.extend(conditions::of_progress(ready.reason).map(|kind| Finding {
+        // Space on the volume would not release a blocked edit, so a pipeline must not wait for that.
+        let is_stalled =
+            retention.state == ConditionStatus::False && retention.reason.progress() == Progress::Stalled;
+        let reason = match ready.reason {
+            Reason::DiskFull if is_stalled => retention.reason,
+            reason => reason,
+        };
+        all.extend(conditions::of_progress(reason).map(|kind| Finding {
             kind,
             state: ConditionStatus::True,
-            reason: ready.reason,
-            message: blockers(facts, ready.reason).unwrap_or_else(|| ready.message.clone()),
+            reason,
+            message: blockers(facts, reason).unwrap_or_else(|| ready.message.clone()),
         }));
     }
     let not_ready = (ready.state != ConditionStatus::True).then_some(ready.reason);
@@ -382,6 +390,15 @@ fn ready(facts: &Facts<'_>, retention: &Retention, storage: &Finding) -> Finding
         }
         return Finding::new(READY, ConditionStatus::Unknown, blocked.reason, message);
     }
+    // A full volume stops producers, which is graver than an edit that is not in force.
+    if storage.reason == Reason::DiskFull && retention.finding.state == ConditionStatus::False {
+        let message = format!(
+            "{}. Also not applied: {}",
+            storage.message.trim_end_matches('.'),
+            retention.brief
+        );
+        return Finding::new(READY, ConditionStatus::False, Reason::DiskFull, message);
+    }
     let failed = [&retention.finding, storage]
         .into_iter()
         .find(|finding| finding.state != ConditionStatus::True);
@@ -429,7 +446,11 @@ pub fn readiness(found: &ObservedTopic) -> Finding {
         )
     };
     let health = health(found);
-    if let Some(PendingChange { verdict, .. }) = &found.pending {
+    let pending = found
+        .pending
+        .as_ref()
+        .filter(|_| health.reason != Reason::DiskFull);
+    if let Some(PendingChange { verdict, .. }) = pending {
         not_ready(pending_reason(verdict), &verdict.message)
     } else if health.state != ConditionStatus::True {
         ready(health.state, health.reason, &health.message)
@@ -516,6 +537,7 @@ fn retention(facts: &Facts<'_>) -> Retention {
     {
         let is_carried_over = matches!(source, Source::CarriedOver(_));
         min_age = notes::of_min_age(facts.topic, facts.plan, verdict, is_carried_over);
+        message.push_str(&notes::of_acceptance(facts.topic, found, desired));
         message.push_str(&notes::appended(facts.storage, found, desired, min_age.as_ref()));
     }
     // Without a verdict, the start is that of the status before.

@@ -193,7 +193,7 @@ async fn a_topic_is_woken_when_another_has_exceeded_the_volume_for_a_moment() {
         }
     }
     scene.observe("a").await;
-    assert!(scene.control.volume_demand().unwrap().worst_case_bytes < volume_bytes);
+    assert!(scene.control.volume_demand().unwrap().demand.worst_case_bytes < volume_bytes);
 }
 
 /// The operator's wake-ups: a refusal, and that the change went in by itself.

@@ -300,6 +300,21 @@ mod needs_root {
                 "with all other topics that have retention.bytes, that exceeds",
             );
         }
+        // The status of `b` follows the cause, although `b` is not edited and the sum stays too large.
+        site.declare("a", "config: {retention.bytes: 6Mi, segment.bytes: 2Mi}");
+        site.condition(
+            "b",
+            "CapacityOk",
+            "WorstCaseExceedsVolume",
+            "topic a can take the most",
+        );
+        site.declare("a", "config: {retention.bytes: 4608Ki, segment.bytes: 2Mi}");
+        site.condition(
+            "b",
+            "CapacityOk",
+            "WorstCaseExceedsVolume",
+            "this topic can take the most",
+        );
         site.fill("a");
         site.volume.grow(128);
         site.writes_again("a");

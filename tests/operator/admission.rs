@@ -163,6 +163,7 @@ fn a_change_that_would_be_blocked_is_reported_when_it_is_applied() {
         dry[1].starts_with("billing, partition 0: at offset 100"),
         "{dry:?}"
     );
+    assert!(dry.concat().contains("tidemark.dev/accept-loss=\""), "{dry:?}");
     let applied = scene.apply("orders", &spec("3000", ""), false);
     assert!(applied.status.success());
     // What follows the verdict has ages in it.
@@ -479,6 +480,25 @@ fn policies(scene: &Scene) {
     }
     // A Topic that is older than the rules can still lose its finalizers.
     patch(&scene.kube, "earlier", r#"{"metadata": {"finalizers": null}}"#);
+    // The annotation that accepts one loss counts as `onLoss: Allow`, also where no spec changes with it.
+    let accept = [
+        "annotate",
+        "--dry-run=server",
+        "topic",
+        "orders",
+        "tidemark.dev/accept-loss=defaults",
+    ];
+    let unnamed = kubectl(&scene.kube, accept).output();
+    let error = String::from_utf8_lossy(&unnamed.stderr);
+    assert!(
+        !unnamed.status.success() && error.contains("loss-accepted-by"),
+        "{unnamed:?}"
+    );
+    kubectl(
+        &scene.kube,
+        accept.into_iter().chain(["tidemark.dev/loss-accepted-by=Ada"]),
+    )
+    .run();
     // What breaks none of them goes through.
     let mut fine = topic(&scene.kube, "orders");
     fine["metadata"]["annotations"]["tidemark.dev/loss-accepted-by"] = "Ada Lovelace".into();

@@ -1,11 +1,12 @@
 //! `spec.deletionDelay` on a real API server: a prune, its revert, and the deletion after a restart.
 use serde_json::Value;
 
-use crate::running::{Operator, TIMEOUT, apply, delete, gone, kubectl, notes, ready};
+use crate::running::{NAMESPACE, Operator, TIMEOUT, apply, delete, gone, kubectl, notes, ready};
 use crate::support::kcat::produce;
 use crate::support::kube::KubeApi;
+use crate::support::process::Start;
 use crate::support::temp::TempDir;
-use crate::support::tidemark::Tidemark;
+use crate::support::tidemark::{Tidemark, binary};
 use crate::support::wait::until;
 use crate::with_engine::read;
 
@@ -62,6 +63,32 @@ pub fn a_prune_on_the_engine_can_be_undone(kube: &KubeApi) {
     assert_eq!(engine.get("/v1/topics/wanted")["partitions"][0]["logEnd"], 2);
 }
 
+/// The table of `kubectl tidemark status`.
+fn plugin_status(kube: &KubeApi) -> String {
+    let home = TempDir::new("plugin");
+    let plugin = home.join("kubectl-tidemark");
+    std::os::unix::fs::symlink(binary(), &plugin).unwrap();
+    let status = Start::new("plugin", plugin).args(["status", "-n", NAMESPACE]);
+    status.env("KUBECONFIG", kube.kubeconfig()).run()
+}
+
+/// Whether the row of `name` has something below this header.
+fn has_cell(table: &str, name: &str, header: &str) -> bool {
+    let column = table.lines().find_map(|line| line.find(header)).expect(table);
+    let row = table.lines().find(|line| line.split(' ').next() == Some(name));
+    row.expect(table)
+        .chars()
+        .nth(column)
+        .is_some_and(|first| first != ' ')
+}
+
+pub fn only_this_one_is_deleting(kube: &KubeApi, deleted: &str, other: &str) {
+    for table in [kubectl(kube, ["get", "topics"]).run(), plugin_status(kube)] {
+        let cells = [deleted, other].map(|name| has_cell(&table, name, "DELETING"));
+        assert_eq!(cells, [true, false], "{table}");
+    }
+}
+
 fn pending(kube: &KubeApi) -> Value {
     let cluster = kubectl(kube, ["get", "kafkacluster", "prod", "-o", "json"]).run();
     serde_json::from_str::<Value>(&cluster).unwrap()["status"]["pendingDeletions"].clone()
@@ -74,6 +101,15 @@ pub fn prune_on_a_cluster(kube: &KubeApi) -> Value {
     let stored = &pending(kube)["reverted"];
     assert_eq!(stored["owner"], "tidemark/reverted");
     assert_eq!(stored["readers"]["required"][0], "audit");
+    let clusters = kubectl(kube, ["get", "kafkaclusters"]).run();
+    let cells = ["prod", "away"].map(|name| has_cell(&clusters, name, "DELETIONS"));
+    assert_eq!(cells, [true, false], "{clusters}");
+    let shown = plugin_status(kube);
+    let is_row = |line: &str| line.contains("tidemark/reverted") && line.contains("deletionDelay, ");
+    assert!(
+        shown.starts_with("PENDING DELETION") && shown.lines().any(is_row),
+        "{shown}"
+    );
     prune(
         kube,
         "doomed",

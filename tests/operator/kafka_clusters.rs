@@ -275,6 +275,7 @@ fn topics_of_a_cluster_are_kept_beside_those_of_the_engine() {
     each_condition_of_a_blocked_change_names_the_reader(kube);
     deletion_delay::one_is_reverted_and_one_deleted(kube, &operator, &pruned, |name| cluster.has(name));
 
+    crate::accepted_loss::is_spent_once_on_a_cluster(kube, &mut operator, cluster.kafka.bootstrap());
     more_positions_than_are_stored_do_not_stop_trim(kube, &cluster);
     crate::unreadable::stored_positions_stay_until_they_are_corrected(kube, &mut operator);
 

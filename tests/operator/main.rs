@@ -11,6 +11,7 @@
     reason = "what a test needs it takes, or fails; it prints what it found"
 )]
 
+mod accepted_loss;
 mod access;
 mod admission;
 mod alerts;

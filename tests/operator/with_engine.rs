@@ -349,6 +349,7 @@ pub fn clamp_steps_down_allow_gives_up_and_a_deletion_waits(kube: &KubeApi) {
     delete(kube, "doomed");
     let doomed = ready(kube, "doomed", "False/SlowReader");
     assert_eq!(kstatus(&doomed), "Terminating");
+    crate::deletion_delay::only_this_one_is_deleting(kube, "doomed", "allowed");
     let reported = event(kube, "doomed", "DeletionHeld");
     assert!(
         reported.contains("billing") && reported.contains("300 unread records"),

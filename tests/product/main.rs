@@ -7,6 +7,7 @@
     reason = "what a test needs it takes, or fails; it prints what it found"
 )]
 
+mod accepted_loss;
 mod answers;
 mod apply;
 mod architecture;

@@ -9,8 +9,6 @@ use kube::{Client, Config};
 use tidemark_core::telemetry::text::flag_with;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::bounded::Bounded;
-use tidemark_operator::resource::kafka_cluster::KafkaCluster;
-use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
 use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::strimzi;
 
@@ -131,19 +129,5 @@ impl ClusterFlags {
         let mut topics = Vec::from_iter(listed.into_iter().map(|item| item.0));
         topics.iter_mut().for_each(mark_unobserved_edit);
         Ok(topics)
-    }
-
-    /// The overdue deletions in the statuses of the KafkaClusters; none if the user may not list these.
-    pub(crate) async fn overdue_deletions(&self) -> Vec<OverdueDeletion> {
-        let Ok(Ok(client)) = self.config().await.map(Client::try_from) else {
-            return Vec::new();
-        };
-        let api: Api<Bounded<KafkaCluster>> = match self.all_namespaces {
-            true => Api::all(client),
-            false => Api::default_namespaced(client),
-        };
-        let clusters = api.list(&ListParams::default()).await.into_iter().flatten();
-        let statuses = clusters.filter_map(|cluster| cluster.0.status);
-        statuses.flat_map(|status| status.overdue_deletions).collect()
     }
 }

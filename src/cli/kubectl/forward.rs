@@ -95,6 +95,12 @@ pub(super) async fn find(client: &Client, namespace: &str, name: Option<&str>) -
     Ok(found)
 }
 
+pub(super) fn has_engine(pod: &Pod) -> bool {
+    pod.labels()
+        .get("app.kubernetes.io/component")
+        .is_some_and(|component| component == "engine")
+}
+
 fn described(pod: &Pod) -> String {
     let instance = pod.labels().get("app.kubernetes.io/instance");
     let instance = instance.map_or_else(|| pod.name_any(), Clone::clone);

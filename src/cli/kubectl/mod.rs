@@ -20,6 +20,7 @@ use crate::flags::shared;
 use crate::flags::shared::runtime;
 
 mod console;
+mod deletions;
 mod forward;
 mod kafka_topics;
 mod plan;
@@ -116,7 +117,7 @@ impl PluginCommand {
                 let server = cluster.config().await?.cluster_url;
                 let host = server.host().unwrap_or_default();
                 announce(&format!("asking the API server at {host}"));
-                if !(view.is_for_people() && view.show_overdue(cluster.overdue_deletions().await)?) {
+                if !(view.is_for_people() && Box::pin(deletions::show(&view, cluster)).await?) {
                     kafka_topics::show_status(&view, cluster).await?;
                 }
                 Ok(ExitStatus::Done)

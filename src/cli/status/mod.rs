@@ -8,6 +8,7 @@ use anyhow::bail;
 use clap::{Args, ValueEnum};
 use kube::api::ObjectMeta;
 use tidemark_core::names::matches;
+use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_core::telemetry::text;
 use tidemark_operator::resource::overdue_deletion::OverdueDeletion;
 use tidemark_operator::resource::topic::Topic;
@@ -18,11 +19,13 @@ use crate::flags::backend::Backend;
 use crate::flags::given::GivenFlags;
 use crate::flags::shared::{ControlCredentials, DataFlag, EngineAddress, runtime};
 
+mod delayed;
 mod directory;
 mod engine;
 mod overdue;
 mod screen;
 
+pub(crate) use delayed::DelayedDeletion;
 use directory::StatusDirectory;
 use screen::{Screen, Shown};
 pub(crate) use screen::{json_list, shown};
@@ -199,16 +202,29 @@ impl StatusView {
     /// # Errors
     /// Standard output cannot be written.
     pub(crate) fn show_overdue(&self, mut deletions: Vec<OverdueDeletion>) -> anyhow::Result<bool> {
-        let is_named = |pattern: &str, deletion: &OverdueDeletion| {
-            let (namespace, name) = deletion.owner.split_once('/').unwrap_or_default();
-            matches(pattern, &deletion.topic) || selects(pattern, namespace, name)
-        };
-        deletions.retain(|one| self.names.is_empty() || self.names.iter().any(|name| is_named(name, one)));
-        if deletions.is_empty() || !self.is_for_people() {
-            return Ok(false);
-        }
+        deletions.retain(|one| self.wants_deletion(&one.topic, &one.owner));
+        Ok(!deletions.is_empty() && self.show_deletions(&overdue::screen(&deletions))?)
+    }
+
+    /// The same for deletions that no reader is known to block.
+    ///
+    /// # Errors
+    /// Standard output cannot be written.
+    pub(crate) fn show_delayed(&self, mut deletions: Vec<DelayedDeletion>) -> anyhow::Result<bool> {
+        deletions.retain(|one| self.wants_deletion(&one.topic, &one.owner));
+        let now_ms = SystemClock::new().wall_ms();
+        Ok(!deletions.is_empty() && self.show_deletions(&delayed::screen(&deletions, now_ms))?)
+    }
+
+    fn wants_deletion(&self, topic: &str, owner: &str) -> bool {
+        let (namespace, name) = owner.split_once('/').unwrap_or_default();
+        let is_named = |pattern: &String| matches(pattern, topic) || selects(pattern, namespace, name);
+        self.is_for_people() && (self.names.is_empty() || self.names.iter().any(is_named))
+    }
+
+    fn show_deletions(&self, table: &str) -> anyhow::Result<bool> {
         let is_all = self.is_of_one() && !self.watch;
-        output::show(&(overdue::screen(&deletions) + if is_all { "" } else { "\n" }))?;
+        output::show(&format!("{table}{}", if is_all { "" } else { "\n" }))?;
         Ok(is_all)
     }
 }

@@ -6,9 +6,9 @@ use serde_json::json;
 use tidemark_core::units::about_bytes;
 use tidemark_operator::resource::columns;
 use tidemark_operator::resource::columns::Column;
-use tidemark_operator::resource::conditions::{MAX_AGE_OK, STORAGE_HEALTHY, TRIM_ACTIVE};
+use tidemark_operator::resource::conditions::{MAX_AGE_OK, READY, STORAGE_HEALTHY, TRIM_ACTIVE};
 use tidemark_operator::resource::contents::key;
-use tidemark_operator::resource::status::TopicStatus;
+use tidemark_operator::resource::status::{Condition, TopicStatus};
 use tidemark_operator::resource::topic::Topic;
 
 use super::{StatusFormat, StatusView};
@@ -23,7 +23,7 @@ const OPTIONAL: [&str; 4] = ["Partitions", "Size", "Slowest reader", "Retention"
 const NAMES: [&str; 2] = ["NAME", "SLOWEST READER"];
 
 /// The columns that are left out while no Topic has something for them.
-const ONLY_IF_USED: [&str; 2] = ["Trim after", "Max age"];
+const ONLY_IF_USED: [&str; 3] = ["Deleting", "Trim after", "Max age"];
 
 /// Topics by namespace and name.
 pub type Shown = BTreeMap<(String, String), Topic>;
@@ -74,9 +74,12 @@ impl Screen {
     /// # Errors
     /// A Topic cannot be written, which no known one is.
     pub fn text(&mut self, topics: &Shown) -> anyhow::Result<String> {
+        if self.first.is_empty() && matches!(self.format, StatusFormat::Table | StatusFormat::Wide) {
+            self.drop_unused_columns(topics)?;
+        }
         Ok(match self.format {
             StatusFormat::Table => self.fitted_rows(topics)? + &reasons(topics, self) + &notes(topics, self),
-            StatusFormat::Wide => self.used_rows(topics)?,
+            StatusFormat::Wide => self.rows(topics)?,
             StatusFormat::Yaml => topics
                 .values()
                 .map(serde_saphyr::to_string)
@@ -138,17 +141,14 @@ impl Screen {
         }
     }
 
-    /// [`Self::rows`] without the columns that no Topic uses the first time.
-    fn used_rows(&mut self, topics: &Shown) -> anyhow::Result<String> {
-        if self.first.is_empty() {
-            let topics: Result<Vec<_>, _> = topics.values().map(serde_json::to_value).collect();
-            let topics = topics.context("read a Topic")?;
-            self.columns.retain(|column| {
-                !ONLY_IF_USED.contains(&column.name.as_str())
-                    || topics.iter().any(|topic| !column.cell(topic).is_empty())
-            });
-        }
-        self.rows(topics)
+    fn drop_unused_columns(&mut self, topics: &Shown) -> anyhow::Result<()> {
+        let topics: Result<Vec<_>, _> = topics.values().map(serde_json::to_value).collect();
+        let topics = topics.context("read a Topic")?;
+        self.columns.retain(|column| {
+            !ONLY_IF_USED.contains(&column.name.as_str())
+                || topics.iter().any(|topic| !column.cell(topic).is_empty())
+        });
+        Ok(())
     }
 
     /// Headers the first time, and rows in columns as wide as then.
@@ -242,9 +242,18 @@ fn notes(topics: &Shown, screen: &Screen) -> String {
         let failed = failed
             .filter(|condition| condition.status != "True")
             .map(|one| format!("{} is {} ({}): {}", one.kind, one.status, one.reason, one.message));
+        // `Ready` may be about an invalid edit or a blocked deletion instead.
+        let is_hidden_fault = |storage: &Condition| {
+            storage.status == "False"
+                && status
+                    .condition(READY)
+                    .is_some_and(|ready| ready.reason != storage.reason)
+        };
         let warnings = status
             .condition(STORAGE_HEALTHY)
-            .filter(|storage| storage.status == "True" && !storage.message.is_empty())
+            .filter(|storage| {
+                (storage.status == "True" || is_hidden_fault(storage)) && !storage.message.is_empty()
+            })
             .filter(|storage| warned.insert(&storage.message))
             .map(|storage| storage.message.clone());
         for sentence in trimmed(status)

@@ -24,7 +24,10 @@ impl Audience {
 
 /// What a KafkaTopic has in the place of the fields of a Topic.
 const ANNOTATIONS: [(&str, &str); 10] = [
-    ("spec.readers.onLoss is Allow", "an annotation accepts the loss"),
+    (
+        "spec.readers.onLoss or an annotation accepts the loss",
+        "an annotation accepts the loss",
+    ),
     (
         "spec.readers.required or declared",
         "required or declared in the annotation tidemark.dev/readers",
@@ -58,7 +61,7 @@ const FLAGS: [(&str, &str); 11] = [
         "acceptLoss in the file of --readers",
     ),
     (
-        "spec.readers.onLoss is Allow",
+        "spec.readers.onLoss or an annotation accepts the loss",
         "the file of --readers accepts the loss",
     ),
     ("under spec.readers.required or declared", "with --require-group"),

@@ -140,28 +140,36 @@ pub struct ReadersPolicy {
     pub history: ChangeHistory,
 }
 
-/// What is known of a change beside its values, and makes its check stricter.
+/// What is known of a change beside its values, and bears on its check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ChangeHistory {
     /// It was blocked for want of a reader. A group that has appeared since may not be a lasting reader.
     pub awaits_reader: bool,
     /// It takes back what another client has set, which may have been the rescue of a reader.
     pub sets_back: bool,
+    /// An [acceptance](super::Acceptances) covers it.
+    pub accepts_loss: bool,
 }
 
 impl ReadersPolicy {
     /// For the check of a change with this history. A rescue is never set back in part, or at a loss.
     #[must_use]
     pub fn with_history(&self, history: ChangeHistory) -> Self {
-        Self {
-            on_loss: if history.sets_back {
-                OnLoss::Refuse
-            } else {
-                self.on_loss
-            },
+        let mut policy = Self {
             history,
             ..self.clone()
+        };
+        if history.sets_back {
+            policy.on_loss = OnLoss::Refuse;
+        } else if history.accepts_loss {
+            policy.accept_loss();
         }
+        policy
+    }
+
+    /// Lets a change pass whatever its readers lose, and where none is known. `minAge` still holds.
+    pub fn accept_loss(&mut self) {
+        (self.on_loss, self.when_none) = (OnLoss::Allow, WhenNone::Allow);
     }
 
     /// Whether only a required or declared reader lets the change go on.
@@ -280,6 +288,10 @@ pub struct DesiredTopic {
     pub config: BTreeMap<String, String>,
     pub partition_config: Vec<PartitionConfig>,
     pub readers: ReadersPolicy,
+    /// Applies these settings although readers lose records, once: any text of up to 1,024 bytes, which is spent when
+    /// they are in force. A request with a spent text is checked like one without.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accept_loss: Option<String>,
     /// Deletes what is read before `retention.ms` does; absent is off.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trim: Option<TrimPolicy>,

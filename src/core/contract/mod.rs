@@ -4,6 +4,7 @@
 //! `curl`. Field names on the wire are camelCase; offsets, sizes and times are integers (bytes, milliseconds
 //! since 1970). A reader of these types ignores fields it does not know; a writer of [`DesiredTopic`] is
 //! refused on one.
+mod acceptances;
 mod as_desired;
 mod audience;
 mod compaction;
@@ -26,6 +27,7 @@ mod urgency;
 mod verdict;
 mod warning;
 
+pub use self::acceptances::{Acceptances, MAX_ACCEPTANCE_BYTES};
 pub use self::audience::Audience;
 pub use self::compaction::ObservedCompaction;
 pub use self::desired::{

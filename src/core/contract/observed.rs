@@ -1,6 +1,7 @@
 //! The present state of topics, partitions, segments, readers and storage.
 use serde::{Deserialize, Serialize};
 
+use super::acceptances::Acceptances;
 use super::compaction::ObservedCompaction;
 use super::desired::{DeletionPolicy, Owner, ReadersPolicy};
 use super::trim::{ObservedMaxAge, ObservedTrim};
@@ -137,6 +138,9 @@ pub struct ObservedTopic {
     pub retained_for: Option<Owner>,
     #[serde(default)]
     pub readers_policy: ReadersPolicy,
+    /// What has become of each `acceptLoss`.
+    #[serde(default, skip_serializing_if = "Acceptances::is_empty")]
+    pub acceptances: Acceptances,
     /// Who may do what.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub access: Vec<AccessRule>,

@@ -89,7 +89,11 @@ sentences! {
          way can apply the new limit under the former policy";
 
     // The loss is accepted.
-    AllowLoss => "Only spec.readers.onLoss: Allow applies it";
+    AllowLoss => "Only an accepted loss applies it, as with spec.readers.onLoss: Allow";
+    AcceptLossOnce { annotation: &'static str, value: String, may_be_bound: bool } => format!(
+        "To accept the loss once, annotate the Topic with {annotation}=\"{value}\"{}",
+        if may_be_bound { ", unless its KafkaCluster has spec.bindReaders" } else { "" }
+    );
     AcceptLossInFile { topic: String, change: String } => format!(
         "To accept the loss, add this to the file of --readers: - {{topics: [\"{topic}\"], acceptLoss: \"{change}\"}}"
     );

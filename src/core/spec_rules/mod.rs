@@ -19,7 +19,9 @@ pub use warnings::trim_summary;
 use std::sync::Arc;
 
 use crate::access::AccessRule;
-use crate::contract::{DesiredTopic, NotApplied, Owner, SettingChange, TopicPolicy, Verdict, Warning};
+use crate::contract::{
+    DesiredTopic, MAX_ACCEPTANCE_BYTES, NotApplied, Owner, SettingChange, TopicPolicy, Verdict, Warning,
+};
 use crate::reason::Reason;
 use crate::state_topics::StateOwner;
 
@@ -171,6 +173,7 @@ impl SpecFacts<'_> {
             trim::check_new(desired)?;
         }
         deletion::check_delay("deletionDelayMs", desired.deletion_delay_ms)?;
+        check_acceptance(desired)?;
         let not_applied = self.current.iter().flat_map(|current| {
             let decrease = partition_decrease(desired.partitions, current.partitions);
             decrease
@@ -316,6 +319,16 @@ pub fn would_be_created(name: &str, partitions: Option<i32>) -> Verdict {
 
 fn partitions_of(count: i32) -> String {
     format!("{count} partition{}", if count == 1 { "" } else { "s" })
+}
+
+fn check_acceptance(desired: &DesiredTopic) -> Result<(), SpecRejection> {
+    match desired.accept_loss.as_ref().map_or(0, String::len) {
+        ..=MAX_ACCEPTANCE_BYTES => Ok(()),
+        bytes => Err(SpecRejection::OutOfBounds {
+            field: "acceptLoss",
+            message: format!("acceptLoss has {bytes} bytes: it may have up to {MAX_ACCEPTANCE_BYTES}"),
+        }),
+    }
 }
 
 /// Rejects what only the engine can do.

@@ -9,7 +9,7 @@ use std::fmt::Debug;
 use futures::stream::BoxStream;
 use thiserror::Error;
 
-use crate::capacity::VolumeDemand;
+use crate::capacity::AllTopics;
 use crate::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, NotApplied, ObservedTopic, OwnedTopic, Owner, Problem,
     ProblemCode, Verdict,
@@ -138,7 +138,7 @@ pub trait Storage: Debug + Send + Sync + 'static {
     }
 
     /// What all its topics can take of its volume, as of the last observation of a topic with a size limit.
-    fn volume_demand(&self) -> Option<VolumeDemand> {
+    fn volume_demand(&self) -> Option<AllTopics> {
         None
     }
 

@@ -94,6 +94,7 @@ pub fn declaration(
     DeclaredTopic {
         owner: desired.owner.clone(),
         policy: desired.into(),
+        accept_loss: desired.accept_loss.clone(),
         access: desired.access.clone(),
         accepts_unenforced_access: desired.accepts_unenforced_access,
         paused: desired.paused,

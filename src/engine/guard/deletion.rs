@@ -168,6 +168,7 @@ fn without_owner(record: &TopicRecord) -> TopicRecord {
     // Part of a change was in force only as long as its resource followed it.
     released.layers = record.baseline().clone();
     released.before = None;
+    released.acceptances.open = None;
     released
 }
 

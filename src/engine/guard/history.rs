@@ -1,5 +1,5 @@
 //! What the pending change of a topic adds to the check of the next one, and what it has to remember for that. Pure.
-use tidemark_core::contract::{ChangeHistory, Outcome};
+use tidemark_core::contract::{Acceptances, ChangeHistory, Outcome};
 use tidemark_core::keys::effects::{decide_alike, deciding_overrides};
 use tidemark_core::origin::Origin;
 use tidemark_core::reason::Reason;
@@ -9,7 +9,11 @@ use super::transition::{Change, PendingUpdate, Transition};
 
 /// The history is reset only when the Topic declares new settings. Otherwise a Kafka client could apply the
 /// change that is blocked for the Topic.
-pub(super) fn change_history(change: &Change, pending: Option<&PendingRecord>) -> ChangeHistory {
+pub(super) fn change_history(
+    change: &Change,
+    pending: Option<&PendingRecord>,
+    acceptances: &Acceptances,
+) -> ChangeHistory {
     let is_repair = |request_id: &str| Origin::of_request(request_id).is_repair();
     let awaits_reader = pending.is_some_and(|pending| match change {
         Change::Declare(declared) => {
@@ -27,6 +31,11 @@ pub(super) fn change_history(change: &Change, pending: Option<&PendingRecord>) -
         sets_back: match change {
             Change::Declare(declared) => continues_repair || is_repair(&declared.request_id),
             Change::Resume(_) => continues_repair,
+            _ => false,
+        },
+        accepts_loss: match change {
+            Change::Declare(declared) => acceptances.unspent(declared.accept_loss.as_deref()).is_some(),
+            Change::Resume(_) => acceptances.open.is_some(),
             _ => false,
         },
     }

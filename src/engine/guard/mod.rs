@@ -231,7 +231,7 @@ impl Guard {
         };
         let pending = self.pending.get(&topic.record.name);
         let pending_record = pending.as_ref().map(|pending| &pending.record);
-        let history = history::change_history(change, pending_record);
+        let history = history::change_history(change, pending_record, &topic.record.acceptances);
         let policy = &policy.with_history(history);
         let before = BeforeCheck::capture(topic, self.checker.clock_guard.now_for_verdict());
         let mut evaluation = self.checker.check_from(at_ms, topic, proposal(change), policy);
@@ -323,6 +323,8 @@ impl Guard {
         record.access = declaration.access;
         record.accepts_unenforced_access = declaration.accepts_unenforced_access;
         record.paused = declaration.paused;
+        record.acceptances.declare(declaration.accept_loss.as_deref());
+        record.acceptances.spend();
         if is_dry_run {
             return Ok(declare::would_be_created(&record));
         }

@@ -41,6 +41,7 @@ pub(crate) enum Change {
 pub(crate) struct DeclaredTopic {
     pub owner: Option<Owner>,
     pub policy: TopicPolicy,
+    pub accept_loss: Option<String>,
     pub access: Vec<AccessRule>,
     pub accepts_unenforced_access: bool,
     pub paused: bool,
@@ -251,6 +252,9 @@ fn apply_allowed(record: &mut TopicRecord, proposed: &Layers, facts: &ChangeFact
         }
         note_promise(record, facts);
     }
+    if !verdict.pending {
+        record.acceptances.spend();
+    }
     verdict.in_force = record.layers.in_force();
     SettingsOutcome {
         is_pending: verdict.pending,
@@ -293,6 +297,7 @@ fn declare(declaration: DeclaredTopic, facts: &ChangeFacts<'_>) -> Transition {
     record.accepts_unenforced_access = declaration.accepts_unenforced_access;
     record.deletion_due_ms = None;
     record.paused = declaration.paused;
+    record.acceptances.declare(declaration.accept_loss.as_deref());
     let trim_changed = trim_spec::declare(&mut record, declaration.policy, facts.now_ms);
     let SettingsOutcome {
         mut verdict,
@@ -446,6 +451,8 @@ fn resume(proposed: &Layers, facts: &ChangeFacts<'_>) -> Transition {
 
 fn engine_defaults(target: PendingTarget, proposed: &Layers, facts: &ChangeFacts<'_>) -> Transition {
     let mut record = facts.record.clone();
+    // The acceptance of a change that was dropped does not cover this one.
+    record.acceptances.open = None;
     let SettingsOutcome {
         verdict, is_pending, ..
     } = apply_allowed(&mut record, proposed, facts);
@@ -540,6 +547,7 @@ fn pending_deletion(request_id: &str, verdict: Verdict, facts: &ChangeFacts<'_>)
     record.layers = facts.record.baseline().clone();
     record.before = None;
     (record.trim, record.trim_edited_ms) = (None, None);
+    record.acceptances.open = None;
     let event = (EventKind::Refused, verdict.message.clone());
     Transition {
         topic: TopicChange::Record(Box::new(record)),

@@ -142,9 +142,13 @@ impl Observer {
     /// No such topic.
     pub fn observe(&self, name: &str) -> Result<TopicOnVolume, Refusal> {
         let topic = self.catalog.known(name)?;
+        let observed = self.observe_topic(&topic);
+        let volume_demand = topic.has_size_limit().then(|| self.catalog.demand());
         Ok(TopicOnVolume {
-            topic: self.observe_topic(&topic),
-            volume_demand: topic.has_size_limit().then(|| self.catalog.demand()),
+            largest_topic: volume_demand
+                .and_then(|_| self.catalog.largest_beyond(observed.volume.total_bytes)),
+            topic: observed,
+            volume_demand,
         })
     }
 
@@ -190,6 +194,7 @@ impl Observer {
             unmanaged: std::collections::BTreeMap::new(),
             readers_policy: record.readers.clone(),
             access: record.access.clone(),
+            acceptances: record.acceptances.clone(),
             accepts_unenforced_access: record.accepts_unenforced_access,
             access_enforced: self.config.authorization.is_some(),
             deletion_policy: record.deletion_policy,

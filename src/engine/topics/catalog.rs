@@ -227,7 +227,14 @@ impl Catalog {
         self.current.read().demand.sum()
     }
 
-    /// What that has been since the last call.
+    /// The name of the topic with the largest part of that, if it exceeds a volume of this size.
+    pub(crate) fn largest_beyond(&self, volume_bytes: i64) -> Option<String> {
+        let current = self.current.read();
+        let largest = current.by_id(current.demand.largest_beyond(volume_bytes)?)?;
+        Some(largest.record.name.clone())
+    }
+
+    /// What the sum has been since the last call.
     pub(crate) fn take_demand_span(&self) -> DemandSpan {
         let current = self.current.read();
         std::mem::replace(

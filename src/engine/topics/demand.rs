@@ -1,5 +1,5 @@
 //! What the topics can take of the volume under the settings in force.
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use tidemark_core::capacity::VolumeDemand;
 use tidemark_core::retention::Rules;
@@ -22,6 +22,8 @@ impl TopicState {
 pub(super) struct TotalDemand {
     /// What each topic has added. Its logs have their next settings before it is removed.
     by_topic: HashMap<Uuid, VolumeDemand>,
+    /// The topics with a size limit, by their worst case.
+    by_size: BTreeSet<(i64, Uuid)>,
     /// The sums are wide, because one that had saturated could not be reduced again.
     worst_case_bytes: i128,
     segment_bytes: i128,
@@ -36,15 +38,25 @@ impl TotalDemand {
         self.worst_case_bytes += i128::from(demand.worst_case_bytes);
         self.segment_bytes += i128::from(demand.segment_bytes);
         self.unlimited_partitions += demand.unlimited_partitions;
+        if demand.worst_case_bytes > 0 {
+            self.by_size.insert((demand.worst_case_bytes, topic.record.id));
+        }
         self.by_topic.insert(topic.record.id, demand);
     }
 
     pub fn remove(&mut self, topic: &TopicState) {
         if let Some(demand) = self.by_topic.remove(&topic.record.id) {
+            self.by_size.remove(&(demand.worst_case_bytes, topic.record.id));
             self.worst_case_bytes -= i128::from(demand.worst_case_bytes);
             self.segment_bytes -= i128::from(demand.segment_bytes);
             self.unlimited_partitions -= demand.unlimited_partitions;
         }
+    }
+
+    /// The topic that can take the most, if all together exceed a volume of this size.
+    pub fn largest_beyond(&self, volume_bytes: i64) -> Option<Uuid> {
+        let (_, id) = self.by_size.last()?;
+        self.sum().exceeds(volume_bytes).0.then_some(*id)
     }
 
     pub fn sum(&self) -> VolumeDemand {

@@ -3,7 +3,9 @@ use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 use tidemark_core::access::AccessRule;
-use tidemark_core::contract::{DeletionPolicy, Owner, ReadersPolicy, TopicPolicy, TrimPolicy, Verdict};
+use tidemark_core::contract::{
+    Acceptances, DeletionPolicy, Owner, ReadersPolicy, TopicPolicy, TrimPolicy, Verdict,
+};
 use tidemark_core::retention::Promise;
 use tidemark_log::fs::checkpoints::format_id;
 use tidemark_protocol::creator::Creator;
@@ -55,6 +57,8 @@ pub struct TopicRecord {
     pub trim_edited_ms: Option<i64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_age_ms: Option<i64>,
+    #[serde(default, skip_serializing_if = "Acceptances::is_empty")]
+    pub acceptances: Acceptances,
     /// Whether it was compacted, and has kept every record since: its first limit is still `CompactedData`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub was_compacted: bool,
@@ -130,6 +134,7 @@ impl TopicRecord {
             trim: None,
             trim_edited_ms: None,
             max_age_ms: None,
+            acceptances: Acceptances::default(),
             was_compacted: false,
             adopted: false,
             access: Vec::new(),

@@ -57,6 +57,8 @@ pub(crate) struct Housekeeping {
     pub findings: Mutex<HashSet<(String, i32, String)>>,
     /// The size of the volume at the last tick.
     pub last_volume_bytes: Mutex<Option<i64>>,
+    /// The topic that could take the most at the last tick, if all together exceeded the volume.
+    pub last_largest: Mutex<Option<String>>,
     /// The sum of the offsets up to which the closed segments of each log were flushed at the last tick.
     pub closed_and_flushed: AtomicI64,
     /// For how many ticks in a row the store or a partition has been out of service.
@@ -228,14 +230,17 @@ impl Housekeeping {
     }
 
     /// Has the operator observe the topics with a size limit when they have begun or ceased to fit together, even if only
-    /// for a moment between two ticks.
+    /// for a moment between two ticks, and when another one has become the largest of those that do not.
     fn report_demand(&self) {
         let (span, volume_bytes) = (
             self.topics.catalog.take_demand_span(),
             self.health.volume().total_bytes,
         );
         let former_bytes = self.last_volume_bytes.lock().replace(volume_bytes);
-        if span.crosses(former_bytes.unwrap_or(volume_bytes), volume_bytes) {
+        let largest = self.topics.catalog.largest_beyond(volume_bytes);
+        let former = std::mem::replace(&mut *self.last_largest.lock(), largest.clone());
+        let has_other_cause = former.is_some() && former != largest;
+        if has_other_cause || span.crosses(former_bytes.unwrap_or(volume_bytes), volume_bytes) {
             let topics = self.topics.catalog.snapshot();
             let owned = topics.iter().filter(|topic| topic.record.owner.is_some());
             for topic in owned.filter(|topic| topic.has_size_limit()) {

@@ -402,7 +402,7 @@ impl<C: ClusterClient> Changing<'_, C> {
                 );
                 let lost = lost_by(readers, before, &state, self.topic, &record.policy.readers);
                 let overtaken = lost.into_iter().flatten().find(|lost| lost.moved_back);
-                match overtaken.filter(|_| record.policy.readers.on_loss != OnLoss::Allow) {
+                match overtaken.filter(|_| record.readers_for_check().on_loss != OnLoss::Allow) {
                     Some(lost) => {
                         changed.cause = Some(format!("a reader moved back and lost records: {lost}"))
                     }

@@ -136,7 +136,9 @@ impl Changes<'_> {
         record: &mut TopicRecord,
     ) -> Result<(), StorageError> {
         if let Some(intent) = record.change.intent.clone() {
+            record.change.history.accepts_loss = record.accepts_loss(&intent.request_id);
             let changed = self.run_change(topic, record, &intent, Apply::resume).await?;
+            record.change.history.accepts_loss = false;
             tracing::info!(%topic, outcome = ?changed.outcome, "finished an interrupted change");
         }
         Ok(())
@@ -193,7 +195,7 @@ impl Changes<'_> {
         }
         let of_table = (table == Some(KeyRetentionChange::FirstLimit)).then(|| {
             let action = Action::Alter(Alteration::between(&intent.before, &intent.after));
-            let mut facts = Facts::without_readers(topic, action, &record.policy.readers);
+            let mut facts = Facts::without_readers(topic, action, &record.readers_for_check());
             facts.logs.key_loss = Some(KeyLoss::AfterCompaction);
             Box::new(decide(facts))
         });

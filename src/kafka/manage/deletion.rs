@@ -106,7 +106,7 @@ pub(super) async fn delete(
     let is_clock_trusted = cluster.trusts_clock(&state);
     let policy = readers.with_history(ChangeHistory {
         awaits_reader: record.remembered.deletion_awaits_reader,
-        sets_back: false,
+        ..ChangeHistory::default()
     });
     let mut facts = Box::pin(gather(cluster.client(), &state, change, &policy, now_ms)).await?;
     facts

@@ -85,6 +85,7 @@ pub async fn observed(
         owner: record.owner().cloned(),
         retained_for: record.former_owner().cloned(),
         readers_policy: record.policy.readers.clone(),
+        acceptances: record.remembered.acceptances.clone(),
         access: Vec::new(),
         access_enforced: false,
         accepts_unenforced_access: false,

@@ -367,6 +367,10 @@ async fn write(mut changes: Changes<'_>, topic: &Arc<str>, change: OneChange<'_>
     // One of these that is not declared is removed.
     let keys = edits.iter().map(|edit| edit.name.clone()).collect();
     let mut record = TopicRecord::new(None, change.desired.into(), keys);
+    record
+        .remembered
+        .acceptances
+        .declare(change.desired.accept_loss.as_deref());
     let declared = DeclaredSettings {
         config: &change.applied_to(&Overrides::new()),
         request_id: "",

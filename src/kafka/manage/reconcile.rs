@@ -214,9 +214,14 @@ impl Manager {
         self.cluster.mode.identify(self.cluster.client(), &state).await?;
         self.cluster.forget_poll(topic);
         self.cluster.take_verdict(topic);
-        let repeated = record.change.pending().cloned().filter(|pending| {
-            pending.config == desired.config && record.policy.readers == desired.readers && !record.paused
-        });
+        let acceptances = &record.remembered.acceptances;
+        let is_guarded_alike = record.policy.readers == desired.readers
+            && acceptances.open.as_deref() == acceptances.unspent(desired.accept_loss.as_deref());
+        let repeated = record
+            .change
+            .pending()
+            .cloned()
+            .filter(|pending| pending.config == desired.config && is_guarded_alike && !record.paused);
         Box::pin(self.take_over(topic, &mut record, desired, metadata.is_some())).await?;
         let defaults = self
             .cluster

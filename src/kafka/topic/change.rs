@@ -14,7 +14,7 @@ pub(crate) struct Change {
     pub intent: Option<Box<WriteIntent>>,
     /// Why the pending change was last reported as blocked.
     pub reported: Option<Reason>,
-    /// What makes the check that is under way stricter.
+    /// What bears on the check that is under way.
     pub history: ChangeHistory,
 }
 

@@ -6,6 +6,7 @@ use tidemark_core::contract::{
     DesiredTopic, Owner, PendingChange, ReadersPolicy, SettingChange, TopicPolicy, Verdict,
 };
 use tidemark_core::keys::effects::{LIMIT_KEYS, decide_alike, is_deciding, keeps_as_long};
+use tidemark_core::origin::Origin;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::{Overrides, shared};
 use tidemark_core::survey::DeclaredSpec;
@@ -177,12 +178,16 @@ impl TopicRecord {
         self.deletion = DeletionCheck::default();
         self.remembered.min_age_ms = desired.readers.min_age_ms;
         self.remembered.deletion_awaits_reader = false;
+        self.remembered
+            .acceptances
+            .declare(desired.accept_loss.as_deref());
     }
 
     /// It is about to be created with these settings. No change of a former topic of its name goes on.
     pub(crate) fn create(&mut self, config: &Overrides, now_ms: i64) {
         debug_assert!(self.former_owner().is_none(), "{self:?}");
         self.own(config);
+        self.remembered.acceptances.spend();
         (self.remembered.was_compacted, self.remembered.declared_topic_id) = (false, None);
         (self.change, self.last_applied_ms) = (Change::default(), Some(now_ms));
     }
@@ -194,6 +199,7 @@ impl TopicRecord {
             self.lifecycle = Lifecycle::Retained(owner.clone());
         }
         (self.change.phase, self.deletion) = Default::default();
+        self.remembered.acceptances.open = None;
     }
 
     /// Its Topic is gone, and its deletion delay ends at `due_ms`.
@@ -226,6 +232,11 @@ impl TopicRecord {
     /// The guard's settings for the change that is being checked.
     pub(crate) fn readers_for_check(&self) -> ReadersPolicy {
         self.policy.readers.with_history(self.change.history)
+    }
+
+    /// Whether an acceptance covers the request with this id, which is that of the declared settings.
+    pub(crate) fn accepts_loss(&self, request_id: &str) -> bool {
+        self.remembered.acceptances.open.is_some() && !Origin::of_request(request_id).is_repair()
     }
 
     /// Whether the limits of these settings are pending, and were blocked for want of a reader.

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tidemark_core::capacity::{TopicOnVolume, VolumeDemand};
+use tidemark_core::capacity::{AllTopics, TopicOnVolume};
 use tidemark_core::contract::{
     DeleteTopic, DesiredTopic, EngineEvent, ObservedTopic, OwnedTopic, Problem, ProblemCode, TopicList,
     Verdict,
@@ -62,7 +62,7 @@ pub struct ControlClient {
     listened_within: Duration,
     hang: Arc<Hang>,
     /// That of the latest request which brought one, with the time at which the request began.
-    volume_demand: Arc<Mutex<Option<(Instant, VolumeDemand)>>>,
+    volume_demand: Arc<Mutex<Option<(Instant, AllTopics)>>>,
     http: HttpClient,
     /// What the API answers for, as far as the console is concerned.
     pub(super) kind: StorageKind,
@@ -472,13 +472,17 @@ impl Storage for ControlClient {
         });
         let Ok(answer) = answer else { return late() };
         match answer {
-            Ok(TopicOnVolume { topic, volume_demand }) => {
+            Ok(TopicOnVolume {
+                topic,
+                volume_demand,
+                largest_topic: largest,
+            }) => {
                 // Topics are observed side by side, so an outdated sum can arrive after the present one.
                 let mut latest = self.volume_demand.lock();
                 if let Some(demand) = volume_demand
-                    && latest.is_none_or(|(at, _)| at <= asked_at)
+                    && latest.as_ref().is_none_or(|(at, _)| *at <= asked_at)
                 {
-                    *latest = Some((asked_at, demand));
+                    *latest = Some((asked_at, AllTopics { demand, largest }));
                 }
                 Ok(Some(topic))
             }
@@ -487,8 +491,8 @@ impl Storage for ControlClient {
         }
     }
 
-    fn volume_demand(&self) -> Option<VolumeDemand> {
-        self.volume_demand.lock().map(|(_, demand)| demand)
+    fn volume_demand(&self) -> Option<AllTopics> {
+        self.volume_demand.lock().as_ref().map(|(_, all)| all.clone())
     }
 
     async fn plan(&self, topic: &str, desired: &DesiredTopic) -> Result<Verdict, StorageError> {

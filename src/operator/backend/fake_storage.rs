@@ -315,6 +315,7 @@ fn observed(name: &str, id: &str, desired: &DesiredTopic) -> ObservedTopic {
         unmanaged: BTreeMap::new(),
         readers_policy: desired.readers.clone(),
         access: desired.access.clone(),
+        acceptances: tidemark_core::contract::Acceptances::default(),
         access_enforced: false,
         accepts_unenforced_access: desired.accepts_unenforced_access,
         deletion_policy: desired.deletion_policy,

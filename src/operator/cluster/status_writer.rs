@@ -62,6 +62,9 @@ impl StatusWriter {
         let mut written = self.written.lock().await;
         let mut status = written.status.clone();
         change(&mut status)?;
+        status.pending_deletion_count = i32::try_from(status.pending_deletions.len())
+            .ok()
+            .filter(|count| *count > 0);
         if written.is_certain && status == written.status {
             return Ok(false);
         }

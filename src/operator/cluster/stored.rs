@@ -80,6 +80,12 @@ pub(super) fn of_topic(topic: &Topic, us: &Owner) -> TopicRecord {
             },
         }
     });
+    let mut remembered = status.remembered.unwrap_or_default();
+    // The annotation may have been removed while no operator ran.
+    remembered
+        .acceptances
+        .open
+        .take_if(|open| desired.accept_loss.as_ref() != Some(open));
     StoredTopic {
         owner: Some(us.clone()),
         readers: desired.readers,
@@ -90,7 +96,7 @@ pub(super) fn of_topic(topic: &Topic, us: &Owner) -> TopicRecord {
         paused: topic.is_paused(),
         owned_keys: status.owned_keys,
         note: status.note,
-        remembered: status.remembered.unwrap_or_default(),
+        remembered,
         clamped: status
             .clamped_from
             .map(|before| ClampedLimits { at_ms: 0, before }),

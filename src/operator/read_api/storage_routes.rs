@@ -161,8 +161,9 @@ async fn plan<S: Storage + InspectStorage>(
 }
 
 /// What the deletion of a topic would do, whatever the query asks for.
-async fn plan_deletion<S: Storage>(request: StorageRequest<S>) -> JsonOrProblem<Verdict> {
+async fn plan_deletion<S: Storage>(request: StorageRequest<S>, body: bytes::Bytes) -> JsonOrProblem<Verdict> {
     let dry_run = DeleteTopic {
+        readers: (!body.is_empty()).then(|| parsed(&body)).transpose()?,
         policy: Some(DeletionPolicy::Delete),
         dry_run: true,
         ..DeleteTopic::default()

@@ -2,7 +2,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use tidemark_core::contract::{DeletionPolicy, NotApplied, Owner};
+use tidemark_core::contract::{DeletionPolicy, NotApplied, Owner, Remedy};
 use tidemark_core::storage::Backend;
 use tidemark_core::telemetry::failpoints::fail_point;
 use tracing::{info, warn};
@@ -12,6 +12,7 @@ use super::observe::Observed;
 use super::owners::{Owners, Removal};
 use super::{Reconciler, Reconciliation};
 use crate::plan::{self, ReconcilePlan};
+use crate::resource::accepted_loss::AcceptedLoss;
 use crate::resource::conditions::with_ending;
 use crate::resource::topic::Topic;
 
@@ -48,7 +49,10 @@ impl<S: Backend> Reconciler<S> {
             };
         }
         if let Some(blocked) = &mut effects.deletion_event {
-            add_how_to_keep(&mut blocked.note, &declaration, owners);
+            if let (Some(Ok(verdict)), Some(found)) = (&effects.answer, observed.state.topic()) {
+                let step = AcceptedLoss::of_deletion().step_for(topic, &found.acceptances.spent, verdict);
+                add_ways_out(&mut blocked.note, step, &declaration, owners);
+            }
         }
 
         let after = self
@@ -125,17 +129,24 @@ fn plan_deletion(
         plan.delete_nothing(why);
     }
     if let Some(blocked) = &mut plan.blocked {
-        add_how_to_keep(&mut blocked.message, declaration, owners);
+        add_ways_out(&mut blocked.message, None, declaration, owners);
     }
     plan
 }
 
-/// A deletion without a delay is final once it is unblocked, so its message says how to keep the topic.
-fn add_how_to_keep(message: &mut String, declaration: &Declaration<'_>, owners: &impl Owners) {
-    if declaration.topic.spec.deletion_delay.is_none()
-        && let Some(advice) = owners.how_to_keep(declaration.us)
-    {
-        *message = with_ending(message, &advice);
+/// Ends the message on a blocked deletion with the `step` that releases it. A deletion without a delay is final then, so
+/// the message also says how to keep the topic.
+fn add_ways_out(
+    message: &mut String,
+    step: Option<Remedy>,
+    declaration: &Declaration<'_>,
+    owners: &impl Owners,
+) {
+    let is_final = declaration.topic.spec.deletion_delay.is_none();
+    let keeping = is_final.then(|| owners.how_to_keep(declaration.us)).flatten();
+    let ways = Vec::from_iter(step.map(|step| step.to_string()).into_iter().chain(keeping));
+    if !ways.is_empty() {
+        *message = with_ending(message, &ways.join(". "));
     }
 }
 

@@ -1,10 +1,13 @@
-//! The permission to lose records by a change of a KafkaTopic.
+//! The permission to lose records by a change of a Topic or a KafkaTopic.
 //!
-//! It names the values that it permits, so it does not cover a later edit to other values.
+//! It names the values that it permits, so it does not cover a later edit to other values. On a Topic it is also spent
+//! once those are in force; see `once`.
+mod once;
+
 use std::fmt;
 
 use kube::ResourceExt as _;
-use tidemark_core::contract::{Audience, OnLoss, Outcome, ReadersPolicy, Verdict, WhenNone};
+use tidemark_core::contract::{Audience, Outcome, ReadersPolicy, Verdict};
 use tidemark_core::keys::effects::{KeyEffect, effect};
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
@@ -63,8 +66,7 @@ impl AcceptedLoss {
 
     /// Makes `policy` accept all that an acceptance [can lift](Self::can_lift).
     pub fn lift(policy: &mut ReadersPolicy) {
-        policy.on_loss = OnLoss::Allow;
-        policy.when_none = WhenNone::Allow;
+        policy.accept_loss();
     }
 
     /// Words a verdict for a KafkaTopic, and names this acceptance if it would lift that.

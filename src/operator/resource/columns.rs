@@ -2,8 +2,10 @@
 //!
 //! The definition of the resource is the one place that names them: what is printed elsewhere is read from
 //! there.
+use k8s_openapi::jiff::Timestamp;
 use kube::CustomResourceExt as _;
 use serde_json::Value;
+use tidemark_core::units::about_duration_ms;
 
 use super::topic::Topic;
 
@@ -14,6 +16,8 @@ pub struct Column {
     /// Whether `kubectl` shows it only with `-o wide`.
     pub wide: bool,
     path: String,
+    /// Whether its field is a time, which is shown as an age.
+    is_age: bool,
 }
 
 /// Every column after the name, in order, except the age and the KafkaCluster, which a manifest in a
@@ -22,8 +26,9 @@ pub fn printed() -> Vec<Column> {
     let versions = Topic::crd().spec.versions.into_iter();
     versions
         .flat_map(|version| version.additional_printer_columns.unwrap_or_default())
-        .filter(|column| column.type_ != "date" && column.name != "Cluster")
+        .filter(|column| !["Age", "Cluster"].contains(&column.name.as_str()))
         .map(|column| Column {
+            is_age: column.type_ == "date",
             name: column.name,
             wide: column.priority.is_some_and(|priority| priority > 0),
             path: column.json_path,
@@ -36,10 +41,17 @@ impl Column {
     pub fn cell(&self, topic: &Value) -> String {
         match find(topic, &self.path) {
             None | Some(Value::Null) => String::new(),
+            Some(Value::String(time)) if self.is_age => age(time).unwrap_or_default(),
             Some(Value::String(text)) => text.clone(),
             Some(other) => other.to_string(),
         }
     }
+}
+
+/// One word, because scripts split a row at spaces.
+fn age(time: &str) -> Option<String> {
+    let ms = Timestamp::now().as_millisecond() - time.parse::<Timestamp>().ok()?.as_millisecond();
+    Some(about_duration_ms(ms.max(0)).replace(' ', ""))
 }
 
 /// The value at a path of the two forms that the definition uses: `.field`, and `.list[?(@.field=="value")]`.
@@ -85,6 +97,7 @@ mod tests {
             ("Ready", false, "False"),
             ("Reason", false, "SlowReader"),
             ("Slowest reader", false, "billing"),
+            ("Deleting", false, ""),
             ("Topic", true, "Orders.v1"),
             ("Rolls after", true, "1h"),
             ("Access", true, ""),

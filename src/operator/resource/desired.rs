@@ -16,6 +16,7 @@ use tidemark_core::telemetry::text::shortened;
 use tidemark_core::trim::InvalidTrim;
 use tidemark_core::{keys, names, settings, units};
 
+use super::accepted_loss::AcceptedLoss;
 use super::bounded::Readable as _;
 use super::schema;
 use super::target::Target;
@@ -204,7 +205,7 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
         let declared = topic.spec.readers.as_ref().and_then(|readers| readers.when_none);
         readers.when_none = declared.unwrap_or(WhenNone::Refuse);
     }
-    errors.into_result(DesiredTopic {
+    let mut desired = DesiredTopic {
         owner: Some(owner),
         partitions: topic.spec.partitions,
         replicas: topic.spec.replicas.and_then(|count| i16::try_from(count).ok()),
@@ -218,7 +219,9 @@ pub fn checked(topic: &Topic, owner: Owner) -> Result<DesiredTopic, Violations> 
         deletion_policy: topic.deletion_policy(),
         deletion_delay_ms,
         ..DesiredTopic::default()
-    })
+    };
+    desired.accept_loss = AcceptedLoss::of_declared(&desired).text_on(topic);
+    errors.into_result(desired)
 }
 
 fn overrides(

@@ -37,6 +37,7 @@ pub const GUARD_FINALIZER: &str = "tidemark.dev/guard";
     printcolumn(name = "Brokers", type_ = "integer", json_path = ".status.brokers", description = "Brokers that are up"),
     printcolumn(name = "Ready", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].status", description = "Whether the cluster answers"),
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].reason", description = "Why, or why not"),
+    printcolumn(name = "Deletions", type_ = "integer", json_path = ".status.pendingDeletionCount", description = "Topics that are deleted after a deletionDelay, and are still there"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].message", priority = 1),
     validation = Rule::new("!has(self.spec.sasl) || self.spec.sasl.mechanism == 'AWS_MSK_IAM' || (self.spec.sasl.mechanism == 'OAUTHBEARER' ? has(self.spec.sasl.tokenFile) != has(self.spec.sasl.oauth) : has(self.spec.sasl.username) && has(self.spec.sasl.passwordSecretRef))")
@@ -328,6 +329,9 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
     pub pending_deletions: BTreeMap<String, PendingDeletion>,
+    /// The number of pendingDeletions, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending_deletion_count: Option<i32>,
     /// The first 20 pending deletions whose delay is over, each with what blocks it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 20))]

@@ -94,6 +94,9 @@ pub struct TopicStatus {
     /// The warning that minAge was lowered or removed, while the message of RetentionApplied has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub weakened_min_age: Option<StatusWeakenedMinAge>,
+    /// The last 32 values of the annotation tidemark.dev/accept-loss that are spent, and cover nothing any more.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spent_acceptances: Vec<String>,
     /// When settings last came into force.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::date_time")]

@@ -6,6 +6,7 @@ use tidemark_core::names::matches;
 use tidemark_core::reason::Reason;
 use tidemark_core::telemetry::text::shortened;
 
+use super::accepted_loss::ACCEPT_LOSS_ANNOTATION;
 use super::bounded::Readable as _;
 use super::desired;
 use super::kafka_cluster::KafkaCluster;
@@ -45,8 +46,20 @@ impl KafkaCluster {
                 ))
             }
             Some(field) => refused(self.binding_message(&format!("spec.readers.{field}"))),
+            None if self.forbids_acceptance(topic) => refused(self.binding_message(ACCEPT_LOSS_ANNOTATION)),
             None => Ok(()),
         }
+    }
+
+    /// Whether a Topic has the annotation that accepts a loss, and binding readers do not allow as much.
+    fn forbids_acceptance(&self, topic: &Topic) -> bool {
+        let allows_as_much = || {
+            let bound = self.defaults_for(topic.topic_name()).readers;
+            (bound.on_loss, bound.when_none) == (Some(OnLoss::Allow), Some(WhenNone::Allow))
+        };
+        self.binds_readers_in(topic.metadata.namespace.as_deref())
+            && topic.annotations().contains_key(ACCEPT_LOSS_ANNOTATION)
+            && !allows_as_much()
     }
 
     /// Checks that no field was dropped when it was read: that one may have protected a reader.
@@ -154,5 +167,33 @@ impl KafkaCluster {
             Some(None) => self.metadata.namespace.as_deref() == Some(namespace),
             Some(Some(patterns)) => patterns.iter().any(|pattern| matches(pattern, topic)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::resource::topic::TopicSpec;
+
+    #[test]
+    fn binding_readers_leave_the_acceptance_of_a_loss_to_their_owner() {
+        let is_allowed = |spec: &str, namespace: &str| {
+            let spec = format!("{{bootstrapServers: ['k:1'], topicsFrom: All, {spec}}}");
+            let mut cluster = KafkaCluster::new("prod", serde_saphyr::from_str(&spec).unwrap());
+            let mut topic = Topic::new("orders", TopicSpec::default());
+            cluster.metadata.namespace = Some("kafka".to_owned());
+            topic.metadata.namespace = Some(namespace.to_owned());
+            topic.metadata.annotations =
+                Some([(ACCEPT_LOSS_ANNOTATION.to_owned(), "defaults".to_owned())].into());
+            cluster.check_allowed(&topic).is_ok()
+        };
+        assert!(!is_allowed("bindReaders: true", "shop"));
+        assert!(!is_allowed("bindReaders: true, readers: {onLoss: Allow}", "shop"));
+        assert!(is_allowed(
+            "bindReaders: true, readers: {onLoss: Allow, whenNone: Allow}",
+            "shop"
+        ));
+        assert!(is_allowed("bindReaders: true", "kafka"));
+        assert!(is_allowed("bindReaders: false", "shop"));
     }
 }

@@ -54,6 +54,7 @@ pub const FINALIZER: &str = "tidemark.dev/topic-data";
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].reason", description = "Why, or why not"),
     printcolumn(name = "Slowest reader", type_ = "string", json_path = ".status.readers.slowest", description = "The reader whose next record is oldest"),
     printcolumn(name = "Cluster", type_ = "string", json_path = ".spec.clusterRef.name", description = "The KafkaCluster that has the topic; empty for the engine"),
+    printcolumn(name = "Deleting", type_ = "date", json_path = ".metadata.deletionTimestamp", description = "For how long the deletion of this Topic has been waiting"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(name = "Topic", type_ = "string", json_path = ".status.topicName", description = "Name that Kafka clients use", priority = 1),
     printcolumn(name = "Rolls after", type_ = "string", json_path = ".status.segment", description = "Age at which a segment is closed and the next begun, in force", priority = 1),

@@ -1,5 +1,5 @@
 //! Whether the limits of a topic fit on the engine's volume, alone and with those of the other topics.
-use tidemark_core::capacity::VolumeDemand;
+use tidemark_core::capacity::AllTopics;
 use tidemark_core::contract::ObservedTopic;
 use tidemark_core::keys::{RETENTION_BYTES, SEGMENT_BYTES};
 use tidemark_core::reason::Reason;
@@ -35,11 +35,15 @@ fn segment_bytes(found: &ObservedTopic, partition: i32) -> i64 {
 
 /// The condition `CapacityOk`, given what `all` topics can take. A topic without a size limit has it only if its segments
 /// exceed the volume. The message has no figure of other topics, which each of their edits would outdate.
-pub(crate) fn fits(found: &ObservedTopic, all: Option<VolumeDemand>) -> Option<Finding> {
+pub(crate) fn fits(found: &ObservedTopic, all: Option<AllTopics>) -> Option<Finding> {
     let capacity = capacity(found)?;
     let (worst, volume) = (capacity.worst_case_bytes, capacity.volume_bytes);
     let all = all.filter(|_| worst.is_some());
-    let (all_exceed, their_segments_exceed) = all.unwrap_or_default().exceeds(volume);
+    let (all_exceed, their_segments_exceed) = all
+        .as_ref()
+        .map(|all| all.demand)
+        .unwrap_or_default()
+        .exceeds(volume);
     let partitions = found.partitions.iter();
     let segments = partitions.map(|one| segment_bytes(found, one.partition));
     let segments = segments.fold(0, i64::saturating_add);
@@ -69,6 +73,11 @@ pub(crate) fn fits(found: &ObservedTopic, all: Option<VolumeDemand>) -> Option<F
         true => "segment.bytes first",
         false => "retention.bytes or segment.bytes",
     };
+    let largest = all.and_then(|all| all.largest).filter(|_| !exceeds_alone);
+    let cause = largest.map_or_else(String::new, |largest| match largest == found.name {
+        true => "; this topic can take the most".to_owned(),
+        false => format!("; topic {largest} can take the most"),
+    });
     let (state, reason) = match is_full || exceeds_alone || all_exceed {
         true => (ConditionStatus::False, Reason::WorstCaseExceedsVolume),
         false => (ConditionStatus::True, Reason::Fits),
@@ -76,7 +85,7 @@ pub(crate) fn fits(found: &ObservedTopic, all: Option<VolumeDemand>) -> Option<F
     clauses.push(match reason {
         _ if is_full => format!("{size} is full; the condition StorageHealthy has the steps"),
         Reason::Fits => format!("{subject} fits on {size}"),
-        _ => format!("{subject} exceeds {size}; enlarge the volume, or lower {lowered}"),
+        _ => format!("{subject} exceeds {size}{cause}; enlarge the volume, or lower {lowered}"),
     });
     Some(Finding::new(CAPACITY_OK, state, reason, clauses.join("; ")))
 }

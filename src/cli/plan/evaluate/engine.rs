@@ -13,6 +13,7 @@ use tidemark_engine::offline::{AtRest, OfflineError};
 use tidemark_operator::plan::is_in_force;
 use tidemark_operator::preview;
 use tidemark_operator::preview::ManifestChange;
+use tidemark_operator::resource::accepted_loss::AcceptedLoss;
 
 use super::operator_rules;
 use super::planner::Planner;
@@ -84,12 +85,14 @@ pub(crate) fn at_rest(data: &Path, check_interval: Duration) -> anyhow::Result<A
 impl Planner for AtRest {
     async fn declared(&self, declared: &Declared) -> anyhow::Result<Verdict> {
         let Declared { topic, desired, .. } = declared;
-        let verdict = match self.plan(topic.topic_name(), &preview::requested(topic, desired)) {
+        let mut verdict = match self.plan(topic.topic_name(), &preview::requested(topic, desired)) {
             Err(OfflineError::Refused(refusal)) if refusal.problem().code == ProblemCode::Invalid => {
                 Verdict::blocked(Reason::Invalid, refusal.to_string())
             }
             verdict => verdict?,
         };
+        let spent = self.spent_acceptances(topic.topic_name());
+        AcceptedLoss::of_declared(desired).offer_once(topic, spent, &mut verdict);
         Ok(preview::if_paused(topic, verdict))
     }
 

@@ -17,7 +17,7 @@ pub(super) fn check(facts: &Facts, _: &Findings) -> Option<Finding> {
     let subject = subject(facts);
     if facts.policy.on_loss == OnLoss::Allow {
         let lead = format!("{subject} allowed");
-        let cause = format!("because spec.readers.onLoss is Allow: {loss}");
+        let cause = format!("because spec.readers.onLoss or an annotation accepts the loss: {loss}");
         return Some(Finding::rules(
             Outcome::Applied,
             Reason::LossAccepted,

@@ -304,6 +304,7 @@ impl Model {
             },
             access: Vec::new(),
             accepts_unenforced_access: false,
+            accept_loss: None,
 
             paused,
             layers: target.layers(&self.defaults.engine_defaults),

@@ -66,7 +66,7 @@ pub struct DeclaredSettings<'a> {
     pub request_id: &'a str,
 }
 
-/// What makes the check of declared settings stricter on a topic that has the overrides `present`. The end of a pin is
+/// What bears on the check of declared settings on a topic that has the overrides `present`. The end of a pin is
 /// drift too, but sets back nobody's raise.
 pub fn history(record: &TopicRecord, declared: DeclaredSettings<'_>, present: &Overrides) -> ChangeHistory {
     let mut differing = declared
@@ -77,6 +77,7 @@ pub fn history(record: &TopicRecord, declared: DeclaredSettings<'_>, present: &O
         awaits_reader: record.awaits_reader(declared.config),
         sets_back: Origin::of_request(declared.request_id).is_repair()
             && differing.any(|(key, _)| is_deciding(key)),
+        accepts_loss: record.accepts_loss(declared.request_id),
     }
 }
 
@@ -113,6 +114,7 @@ pub fn record_outcome(
     } else {
         (record.change.phase, record.change.clamp) = (Phase::InForce, None);
         record.own(declared.config);
+        record.remembered.acceptances.spend();
     }
     let is_queued = matches!(record.change.phase, Phase::Queued(_));
     // A broker that restarts is no news about a change that was blocked before.

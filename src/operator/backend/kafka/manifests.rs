@@ -14,7 +14,7 @@ use tidemark_kafka::planned::{Applier, KnownSpec, TopicPlanner, internal_deletio
 use tidemark_kafka_client::ClusterClient;
 
 use crate::preview;
-use crate::resource::accepted_loss::AcceptedLoss;
+use crate::resource::accepted_loss::{ACCEPT_LOSS_ANNOTATION, AcceptedLoss};
 use crate::resource::kafka_topic::MANAGED_ANNOTATION;
 use crate::resource::topic::Topic;
 
@@ -123,8 +123,9 @@ pub async fn declared<C: ClusterClient>(
     if !known.has_policies && !manifest.removes_others && !verdict.topic_id.is_empty() {
         note_policies(&mut verdict, record.policy(), &desired);
     }
-    if let Some(accepted_loss) = accepted_loss {
-        accepted_loss.offer(&mut verdict);
+    match accepted_loss {
+        Some(accepted_loss) => accepted_loss.offer(&mut verdict),
+        None => note_acceptance(&AcceptedLoss::of_declared(&desired), now.topic, &mut verdict),
     }
     Ok(verdict)
 }
@@ -137,20 +138,37 @@ pub async fn deleted<C: ClusterClient>(
     planner: &TopicPlanner<'_, C>,
     manifest: ManifestVersion<'_>,
 ) -> Result<Verdict, StorageError> {
-    match planner.unsupported_deletion(manifest.topic.topic_name()).await {
-        Some(refusal) => Ok(refusal),
-        None => deleted_by_anybody(planner, manifest).await,
+    if let Some(refusal) = planner.unsupported_deletion(manifest.topic.topic_name()).await {
+        return Ok(refusal);
+    }
+    let (accepted_loss, mut readers) = (AcceptedLoss::of_deletion(), manifest.readers());
+    if accepted_loss.is_open_on(manifest.topic, &[]) {
+        readers.accept_loss();
+    }
+    let mut verdict = deleted_by_anybody(planner, manifest.topic, &readers).await?;
+    note_acceptance(&accepted_loss, manifest.topic, &mut verdict);
+    Ok(verdict)
+}
+
+/// Names the acceptance of a Topic as a way out, or says that a verdict may rest on one that is spent.
+fn note_acceptance(accepted_loss: &AcceptedLoss, topic: &Topic, verdict: &mut Verdict) {
+    accepted_loss.offer_once(topic, &[], verdict);
+    let may_be_lifted = matches!(verdict.reason, Reason::LossAccepted | Reason::NoReadersKnown);
+    if may_be_lifted && accepted_loss.is_open_on(topic, &[]) {
+        verdict.add_not_checked(format!(
+            "whether {ACCEPT_LOSS_ANNOTATION} is spent, which only the Tidemark that manages the topic knows"
+        ));
     }
 }
 
 async fn deleted_by_anybody<C: ClusterClient>(
     planner: &TopicPlanner<'_, C>,
-    manifest: ManifestVersion<'_>,
+    topic: &Topic,
+    readers: &ReadersPolicy,
 ) -> Result<Verdict, StorageError> {
-    let topic = Arc::from(manifest.topic.topic_name());
-    let verdict = planner.deletion(&topic, &manifest.readers()).await;
+    let verdict = planner.deletion(&Arc::from(topic.topic_name()), readers).await;
     verdict
-        .map(|verdict| preview::if_delayed(manifest.topic, verdict))
+        .map(|verdict| preview::if_delayed(topic, verdict))
         .or_else(condition)
 }
 
@@ -170,7 +188,8 @@ pub async fn deleted_kafka_topic<C: ClusterClient>(
         AcceptedLoss::lift(&mut desired.readers);
     }
     let desired = &desired;
-    let mut verdict = deleted_by_anybody(planner, ManifestVersion { desired, ..manifest }).await?;
+    let readers = ManifestVersion { desired, ..manifest }.readers();
+    let mut verdict = deleted_by_anybody(planner, manifest.topic, &readers).await?;
     accepted_loss.offer(&mut verdict);
     Ok(verdict)
 }

@@ -538,6 +538,32 @@ async fn unhealthy_storage_is_reported() {
     assert_eq!(scene.condition("StorageHealthy"), "False/DiskFull");
     assert_eq!(scene.condition("Ready"), "False/DiskFull");
     assert_eq!(scene.condition("RetentionApplied"), "True/Applied");
+
+    scene.storage().behaviour.lock().reader_at = Some(40);
+    scene.edit("{config: {retention.ms: 1h}}");
+    scene.settle().await;
+    assert_eq!(scene.condition("Ready"), "False/DiskFull");
+    assert_eq!(scene.condition("RetentionApplied"), "False/SlowReader");
+    assert_eq!(scene.condition("Stalled"), "True/SlowReader");
+    assert_eq!(scene.condition("Reconciling"), "absent");
+}
+
+#[tokio::test]
+async fn a_pending_override_of_a_partition_starts_from_the_value_of_its_topic() {
+    let mut scene = Scene::new("{config: {retention.ms: 7d}}");
+    scene.settle().await;
+    scene.storage().behaviour.lock().reader_at = Some(40);
+    scene.edit("{config: {retention.ms: 6d}, partitionConfig: [{partition: 0, config: {retention.ms: 1m}}]}");
+    scene.settle().await;
+    let changes = scene
+        .topic
+        .status
+        .expect("a status")
+        .plan
+        .expect("a plan")
+        .changes;
+    let own = changes.iter().find(|change| change.partition == Some(0));
+    assert_eq!(own.map(|change| change.from.as_str()), Some("604800000"));
 }
 
 #[tokio::test]

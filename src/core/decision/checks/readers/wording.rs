@@ -94,7 +94,10 @@ fn verb_and_cause(facts: &Facts, sentence: Sentence) -> (&'static str, String) {
         (_, Reason::NoReadersKnown) => ("allowed without a check:", no_reader.to_owned()),
         (_, Reason::LossAccepted) => (
             "allowed although unread records are deleted,",
-            format!("because spec.readers.onLoss is Allow: {}", list(impact, sentence)),
+            format!(
+                "because spec.readers.onLoss or an annotation accepts the loss: {}",
+                list(impact, sentence)
+            ),
         ),
         _ => {
             let readers = text::plural(impact.readers_checked, "reader");
