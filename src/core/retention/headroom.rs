@@ -36,6 +36,20 @@ pub struct HeadroomLeft {
 }
 
 impl HeadroomLeft {
+    /// What `headroom` under `rules` comes to while the log grows by `bytes_per_second`.
+    pub fn of(headroom: Headroom, rules: &Rules, bytes_per_second: i64) -> Self {
+        // A reader at the end has no record that ages, but the arrivals that fill the log do.
+        let of_arrivals_ms = rules.age_limit_ms().filter(|_| headroom.ms.is_none());
+        let most_ms = of_arrivals_ms.map_or(i64::MAX, |limit_ms| limit_ms.max(1));
+        Self {
+            ms: headroom
+                .time_left(bytes_per_second)
+                .map(|(ms, _)| ms.min(most_ms)),
+            by_age: headroom.ms.zip(rules.age_limit_ms()),
+            by_size: headroom.bytes.zip(rules.size_limit_bytes()),
+        }
+    }
+
     /// Whether it is reported as `HeadroomLow`: it has less than `alert_ms`, and less than a quarter of either
     /// limit. Under a tight limit every reader is always close to the log start.
     pub fn is_low(self, alert_ms: i64) -> bool {

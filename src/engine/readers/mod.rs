@@ -229,11 +229,7 @@ fn left_under_settings(
     };
     let headroom = headroom_in(log, position, &rules, now_ms)?;
     let bytes_per_second = headroom.bytes.map_or(0, |_| log.bytes_per_second());
-    Some(HeadroomLeft {
-        ms: headroom.time_left(bytes_per_second).map(|(ms, _)| ms),
-        by_age: headroom.ms.zip(rules.age_limit_ms()),
-        by_size: headroom.bytes.zip(rules.size_limit_bytes()),
-    })
+    Some(HeadroomLeft::of(headroom, &rules, bytes_per_second))
 }
 
 /// The reader that is furthest behind on a partition with these offsets, after its next offset.

@@ -85,6 +85,24 @@ fn a_caught_up_reader_has_no_time_to_lose_and_an_overtaken_one_counts_from_the_s
 }
 
 #[test]
+fn arrivals_leave_a_caught_up_reader_no_more_than_the_limit_by_age() {
+    let left = |retention_ms, bytes_per_second| {
+        let rules = Rules {
+            retention_ms,
+            retention_bytes: 900,
+            ..Rules::default()
+        };
+        let headroom = PassView::new(&profile(), 0..10, NOW).headroom(&rules, 10);
+        HeadroomLeft::of(headroom, &rules, bytes_per_second)
+    };
+    assert_eq!(left(150, 1).ms, Some(150));
+    assert_eq!(left(150, 9_000).ms, Some(100), "the size limit comes first");
+    assert_eq!(left(-1, 1).ms, Some(900_000));
+    assert_eq!(left(150, 0).ms, None, "nothing arrives");
+    assert!(!left(150, 1).is_low(DAY_MS));
+}
+
+#[test]
 fn expiry_of_a_segment_waits_for_the_youngest_before_it() {
     let rules = Rules {
         retention_ms: 150,
