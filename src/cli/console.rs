@@ -14,9 +14,13 @@ use tidemark_console::access::ConsoleAccess;
 use tidemark_console::manifests::ManifestFolder;
 use tidemark_console::network::Cidr;
 use tidemark_console::serve::{ConsoleContent, ConsoleExtras, serve};
+use tidemark_console::topic_states::TopicStates;
 use tidemark_operator::backend::control_token::ControlToken;
 use tidemark_operator::read_api::ApiRoutes;
-use tidemark_operator::source::directory::scan;
+use tidemark_operator::resource::target::Target;
+use tidemark_operator::source::SourceReport;
+use tidemark_operator::source::directory::status_files::StatusFiles;
+use tidemark_operator::source::directory::{Reporter, scan};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -200,9 +204,21 @@ impl BoundConsole {
 
     /// The same with the invalid manifests of this directory, or of this file.
     #[must_use]
-    pub(crate) fn with_manifests(mut self, manifests: &Path) -> Self {
-        self.extras.manifests = Some(Arc::new(ManifestFolder::new(manifests)));
+    pub(crate) fn with_manifests(mut self, manifests: &Path, target: Target) -> Self {
+        self.extras.manifests = Some(Arc::new(ManifestFolder::new(manifests, target)));
         self
+    }
+
+    /// Makes it list the Topics that are not applied, whose statuses are in the directory `records`. Their source has
+    /// to report to the result, which passes each report on to `reporter`.
+    pub(crate) fn follow_topics(console: Option<&mut Self>, records: &Path, reporter: Reporter) -> Reporter {
+        let Some(console) = console else { return reporter };
+        let states = Arc::new(TopicStates::new(StatusFiles::new(records.to_owned())));
+        console.extras.states = Some(Arc::clone(&states));
+        Arc::new(move |report: SourceReport| {
+            states.note(&report);
+            reporter(report);
+        })
     }
 
     /// The same with the flags that its commands need to ask the main storage; without any they name a broker.
@@ -276,7 +292,11 @@ impl ConsoleCommand {
                 bail!("there is nothing to serve: choose another address with --console");
             };
             if let Some(topics) = &self.topics {
-                console = console.with_manifests(topics);
+                let target = match backend {
+                    Backend::Engine(_) => Target::Engine,
+                    Backend::Kafka(_) => Target::Kafka,
+                };
+                console = console.with_manifests(topics, target);
             }
             if self.typed.names_backend {
                 console = console.with_plan_flags(&self.typed.words);

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`serve`], [`access`], `live`, `assets` | HTTP: routes, who may read, notifications, static files |
 //! | `load` | fetches what a page shows, and no more |
-//! | [`manifests`] | reads a directory of manifests |
+//! | [`manifests`], [`topic_states`] | a directory of manifests, and which of them are not applied |
 //! | `pages` | pure: observations in, HTML out |
 //! | `address`, `precision`, `stops`, `timeline`, `topic_view`, `what_if` | pure: links, bounds, coordinates, the what-if question |
 //!
@@ -25,5 +25,6 @@ pub mod sandbox;
 pub mod serve;
 mod stops;
 mod timeline;
+pub mod topic_states;
 mod topic_view;
 mod what_if;

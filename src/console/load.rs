@@ -1,9 +1,11 @@
 //! Fetches what a page shows from a storage, and nothing else.
+use std::sync::Arc;
+
 use axum::http::StatusCode;
 use maud::Markup;
 use tidemark_core::contract::{
-    EventQuery, ObservedPartition, ObservedTopic, PlanQuery, ReaderOverviews, ReaderQuery, SegmentList,
-    SegmentQuery, TopicOrder, TopicQuery, is_found_by,
+    EventQuery, ObservedPartition, ObservedTopic, PlanQuery, ReaderList, ReaderOverviews, ReaderQuery,
+    SegmentList, SegmentQuery, TopicOrder, TopicQuery, is_found_by,
 };
 use tidemark_core::storage::StorageError;
 use tidemark_core::storage::inspect::{ClusterSurvey, InspectStorage};
@@ -17,6 +19,7 @@ use super::manifests::FolderReading;
 use super::pages::{self, Page, ROWS, error_pages};
 use super::precision::Precision;
 use super::timeline::MOST_BARS;
+use super::topic_states::{TopicStates, UnappliedTopic};
 use super::topic_view::{Backend, TopicView};
 use super::what_if::WhatIf;
 
@@ -54,6 +57,8 @@ pub struct PageLoader<'a> {
     pub address: &'a PageAddress,
     /// The directory of manifests, where there is one.
     pub folder: Option<&'a FolderReading>,
+    /// The states of its Topics, where this process applies them.
+    pub states: Option<&'a TopicStates>,
     /// Wall time, ms.
     pub now_ms: i64,
 }
@@ -62,6 +67,18 @@ impl PageLoader<'_> {
     /// # Errors
     /// The storage does not answer one of the calls; no page shows a part as empty because of that.
     pub async fn load(&self, kind: &PageKind) -> Result<Page, StorageError> {
+        // Events are in this process, and matter most while the cluster does not answer.
+        let cluster = match kind {
+            PageKind::Events => None,
+            _ => self.storage.survey().await?,
+        };
+        let polled_ms = cluster.as_ref().and_then(|cluster| cluster.polled_ms);
+        let mut page = self.page(kind, cluster).await?;
+        page.polled_ms = polled_ms;
+        Ok(page)
+    }
+
+    async fn page(&self, kind: &PageKind, cluster: Option<Arc<ClusterSurvey>>) -> Result<Page, StorageError> {
         let Self {
             storage,
             address,
@@ -73,9 +90,12 @@ impl PageLoader<'_> {
         let precision = Precision::of(storage.kind());
         Ok(match kind {
             PageKind::Topics => {
-                if let Some(cluster) = storage.survey().await? {
+                let unapplied = self.unapplied(cluster.as_deref()).await;
+                if let Some(cluster) = cluster {
                     let flags = self.flags(Some(&cluster));
-                    return Ok(pages::cluster::page(&cluster, folder, address, &flags));
+                    return Ok(pages::cluster::page(
+                        &cluster, folder, &unapplied, address, &flags,
+                    ));
                 }
                 let (q, sort) = (address.get("q").to_owned(), pages::topics::order(address));
                 let list = storage
@@ -92,10 +112,9 @@ impl PageLoader<'_> {
                     }
                     _ => None,
                 };
-                pages::topics::page(&list, findings.as_deref(), folder, address, now_ms)
+                pages::topics::page(&list, findings.as_deref(), folder, &unapplied, address, now_ms)
             }
             PageKind::Findings => {
-                let cluster = storage.survey().await?;
                 let survey = match &cluster {
                     Some(cluster) => &cluster.survey,
                     None => &self.survey_of_engine().await?,
@@ -103,7 +122,7 @@ impl PageLoader<'_> {
                 let findings = survey.findings(&self.flags(cluster.as_deref()));
                 pages::findings::page(&findings, &survey.incomplete, address)
             }
-            PageKind::Disks => match storage.survey().await? {
+            PageKind::Disks => match cluster {
                 Some(cluster) => {
                     let (problems, flags) = (cluster.survey.all_problems(), self.flags(Some(&cluster)));
                     pages::disks::page(&cluster.directories, &problems, None, address, &flags, false)
@@ -118,7 +137,15 @@ impl PageLoader<'_> {
             },
             PageKind::Readers => {
                 let list = match address.get("q") {
-                    "" => storage.all_readers(ReaderQuery { offset, limit }).await?,
+                    "" => {
+                        storage
+                            .all_readers(ReaderQuery {
+                                offset,
+                                limit,
+                                ignored: false,
+                            })
+                            .await?
+                    }
                     search => {
                         found_readers(storage.all_readers(ReaderQuery::default()).await?, search, offset)
                     }
@@ -139,8 +166,17 @@ impl PageLoader<'_> {
                 };
                 pages::events::page(&storage.events(&query).await?.events, address)
             }
-            PageKind::Topic(name, _) | PageKind::Fragment(name) => self.topic(name, kind).await?,
+            PageKind::Topic(name, _) | PageKind::Fragment(name) => self.topic(name, kind, cluster).await?,
         })
+    }
+
+    /// The Topics that are not applied as they are declared.
+    async fn unapplied(&self, cluster: Option<&ClusterSurvey>) -> Vec<UnappliedTopic> {
+        match (self.states, self.folder, cluster) {
+            (Some(states), Some(folder), _) => states.unapplied(folder).await,
+            (None, Some(folder), Some(cluster)) => UnappliedTopic::absent_from(&cluster.survey, folder),
+            _ => Vec::new(),
+        }
     }
 
     /// What a command needs to ask the same storage.
@@ -167,7 +203,12 @@ impl PageLoader<'_> {
         Ok(engine_survey::survey(engine, &query).await?.survey)
     }
 
-    async fn topic(&self, name: &str, kind: &PageKind) -> Result<Page, StorageError> {
+    async fn topic(
+        &self,
+        name: &str,
+        kind: &PageKind,
+        cluster: Option<Arc<ClusterSurvey>>,
+    ) -> Result<Page, StorageError> {
         let Some(topic) = self.storage.topic(name).await? else {
             let query = TopicQuery {
                 q: name.to_owned(),
@@ -193,7 +234,7 @@ impl PageLoader<'_> {
         let Some(partition) = partition.cloned() else {
             return Ok(error_pages::no_partition(&topic, self.address));
         };
-        let view = self.view(topic, partition).await?;
+        let view = self.view(topic, partition, cluster).await?;
         let PageKind::Topic(_, sandbox) = kind else {
             return Ok(Page::new(StatusCode::OK, name, pages::topic::fragment(&view)));
         };
@@ -211,6 +252,7 @@ impl PageLoader<'_> {
         &self,
         topic: ObservedTopic,
         partition: ObservedPartition,
+        cluster: Option<Arc<ClusterSurvey>>,
     ) -> Result<TopicView, StorageError> {
         let Self {
             storage,
@@ -234,7 +276,10 @@ impl PageLoader<'_> {
                 Some(verdict.map_err(|error| error.to_string()))
             }
         };
-        let cluster = storage.survey().await?;
+        let later_readers = match &question {
+            Ok(question) if question.later_ms > 0 => storage.readers(&topic.name, None).await?,
+            _ => ReaderList::default(),
+        };
         let mut view = TopicView {
             plan_flags: self.flags(cluster.as_deref()),
             address: address.clone(),
@@ -242,7 +287,9 @@ impl PageLoader<'_> {
                 || self.folder.is_some_and(|folder| {
                     folder.topics.contains_key(&topic.name) || folder.invalid.contains(&topic.name)
                 }),
+            manifest_path: self.folder.and_then(|folder| folder.path_of(&topic.name)),
             readers: storage.readers(&topic.name, Some(number)).await?,
+            later_readers,
             topic,
             partition,
             backend: cluster.map_or_else(|| Backend::Engine(SegmentList::default()), Backend::Kafka),
@@ -256,7 +303,7 @@ impl PageLoader<'_> {
             view.partition.log_end = -1;
         }
         if view.cluster().is_none() && view.partition.log_end >= 0 {
-            let mut apart: Vec<i64> = view.marks().iter().map(|(_, offset)| *offset).collect();
+            let mut apart: Vec<i64> = view.marks().iter().map(|(.., offset)| *offset).collect();
             if let Some(projected) = view.projected() {
                 apart.extend([projected.would_be_start, projected.would_be_start_in_force]);
             }
@@ -294,6 +341,7 @@ fn found_readers(mut all: ReaderOverviews, search: &str, offset: usize) -> Reade
     let page = ReaderQuery {
         offset,
         limit: Some(ROWS),
+        ignored: false,
     };
     ReaderOverviews {
         incomplete: all.incomplete,

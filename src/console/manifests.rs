@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidemark_operator::resource::target::Target;
 use tidemark_operator::resource::topic::Topic;
 use tidemark_operator::source::directory::scan;
 use tokio::sync::Mutex;
@@ -20,6 +21,7 @@ const NAMESPACE: &str = "default";
 #[derive(Debug)]
 pub struct ManifestFolder {
     path: PathBuf,
+    target: Target,
     /// The last reading, and until when it is used.
     last: Mutex<Option<(Instant, Arc<FolderReading>)>>,
 }
@@ -27,6 +29,8 @@ pub struct ManifestFolder {
 /// What a directory held.
 #[derive(Debug, Default)]
 pub struct FolderReading {
+    /// What the names of its files are relative to.
+    directory: PathBuf,
     /// By the name of its topic, each valid Topic with its file.
     pub topics: BTreeMap<String, (String, Topic)>,
     /// The names of the Topics that are invalid.
@@ -35,9 +39,19 @@ pub struct FolderReading {
     pub errors: Vec<(String, String)>,
 }
 
+impl FolderReading {
+    /// The path of the valid manifest of a topic, from the working directory of this process.
+    pub(crate) fn path_of(&self, topic: &str) -> Option<String> {
+        let (file, _) = self.topics.get(topic)?;
+        Some(self.directory.join(file).display().to_string())
+    }
+}
+
 impl ManifestFolder {
-    pub fn new(path: &Path) -> Self {
+    /// Its manifests are validated for `target`.
+    pub fn new(path: &Path, target: Target) -> Self {
         Self {
+            target,
             path: path.to_owned(),
             last: Mutex::default(),
         }
@@ -49,8 +63,8 @@ impl ManifestFolder {
         if let Some((_, reading)) = last.as_ref().filter(|(until, _)| Instant::now() < *until) {
             return Arc::clone(reading);
         }
-        let (began, path) = (Instant::now(), self.path.clone());
-        let read = tokio::task::spawn_blocking(move || read(&path)).await;
+        let (began, path, target) = (Instant::now(), self.path.clone(), self.target);
+        let read = tokio::task::spawn_blocking(move || read(&path, target)).await;
         let read = read.map_err(std::io::Error::other).and_then(|read| read);
         let reading = Arc::new(read.unwrap_or_else(|error| FolderReading {
             errors: vec![(
@@ -65,9 +79,12 @@ impl ManifestFolder {
     }
 }
 
-fn read(path: &Path) -> std::io::Result<FolderReading> {
-    let scan = scan::scan(path, NAMESPACE)?;
-    let mut reading = FolderReading::default();
+fn read(path: &Path, target: Target) -> std::io::Result<FolderReading> {
+    let scan = scan::scan_for(target, path, NAMESPACE)?;
+    let mut reading = FolderReading {
+        directory: scan::folder(path).to_owned(),
+        ..FolderReading::default()
+    };
     for ((_, name), files) in scan.declared {
         let mut valid = files
             .into_iter()

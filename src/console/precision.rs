@@ -27,9 +27,10 @@ impl Precision {
         }
     }
 
-    /// Whether a reader with this lag has a headroom. Without segments, one at the end has none to show.
-    pub fn has_headroom(self, lag: Option<i64>) -> bool {
-        self == Self::Exact || lag != Some(0)
+    /// Whether a reader with this lag and these figures has a headroom to show. One at the end has no record that
+    /// ages, which does not make its headroom unlimited.
+    pub fn has_headroom(self, lag: Option<i64>, ms: Option<i64>, bytes: Option<i64>) -> bool {
+        lag != Some(0) || (self == Self::Exact && ms.or(bytes).is_some())
     }
 
     /// How long a reader may stop, and how much may arrive, before it loses a record.

@@ -22,7 +22,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use super::access::{self, BrowserSessions, ConsoleAccess};
+use super::access::{self, BrowserSessions, ConsoleAccess, HasSession};
 use super::address::PageAddress;
 use super::assets;
 use super::live::{self, Live};
@@ -30,6 +30,7 @@ use super::load::{PageKind, PageLoader};
 use super::manifests::ManifestFolder;
 use super::pages::{self, Freshness, Page, PageFrame, error_pages};
 use super::sandbox::{self, Sandbox, SandboxForm};
+use super::topic_states::TopicStates;
 
 /// Connections at one time.
 const MAX_CONNECTIONS: usize = 512;
@@ -80,6 +81,8 @@ pub struct ConsoleExtras {
     pub api: Router,
     /// The directory that declares the topics of the main storage.
     pub manifests: Option<Arc<ManifestFolder>>,
+    /// The states of its Topics, where this process applies them.
+    pub states: Option<Arc<TopicStates>>,
     /// The flags by which `tidemark plan` reaches the main storage, as shell words.
     pub plan_flags: Option<String>,
 }
@@ -89,6 +92,7 @@ pub struct ConsoleExtras {
 struct Console {
     content: ConsoleContent,
     manifests: Option<Arc<ManifestFolder>>,
+    states: Option<Arc<TopicStates>>,
     plan_flags: Option<String>,
     /// The last version of pages by address, with its time in ms.
     kept: Cache<String, Arc<(i64, Page)>>,
@@ -98,6 +102,7 @@ struct Console {
 }
 
 type Served = State<Arc<Console>>;
+type Session = Extension<HasSession>;
 
 /// Serves until `stop`.
 pub async fn serve(
@@ -136,6 +141,7 @@ fn routes(
     let console = Console {
         content,
         manifests: extras.manifests,
+        states: extras.states,
         plan_flags: extras.plan_flags,
         kept: Cache::new(KEPT_PAGES),
         engine_loads: Semaphore::new(MOST_LOADS),
@@ -154,8 +160,14 @@ fn routes(
         .route("/live", get(live::stream).with_state(live))
         .route("/sandbox", post(act))
         .route(
-            "/sign-in",
-            post(access::sign_in).with_state(Arc::clone(&sessions)),
+            access::SIGN_IN,
+            get(access::sign_in_page)
+                .post(access::sign_in)
+                .with_state(Arc::clone(&sessions)),
+        )
+        .route(
+            access::SIGN_OUT,
+            post(access::sign_out).with_state(Arc::clone(&sessions)),
         )
         .route("/assets/{name}", get(assets::serve))
         .fallback(no_page)
@@ -179,7 +191,12 @@ async fn add_headers(mut response: Response) -> Response {
 }
 
 impl Console {
-    async fn show(&self, kind: PageKind, mut address: PageAddress) -> Response {
+    fn now_ms(&self) -> i64 {
+        let sandbox = self.content.sandbox.as_ref();
+        sandbox.map_or_else(|| SystemClock::new().wall_ms(), |sandbox| sandbox.now_ms())
+    }
+
+    async fn show(&self, kind: PageKind, mut address: PageAddress, session: HasSession) -> Response {
         if address.get("cluster").is_empty() {
             // Without an engine, the first cluster takes its place.
             address = address.with(
@@ -188,10 +205,8 @@ impl Console {
             );
         }
         let Some(storage) = self.content.storages.get(address.get("cluster")) else {
-            return self.framed(&error_pages::no_cluster(&address), address, None);
+            return self.framed(&error_pages::no_cluster(&address), address, None, session);
         };
-        let sandbox = self.content.sandbox.as_ref();
-        let now_ms = sandbox.map_or_else(|| SystemClock::new().wall_ms(), |sandbox| sandbox.now_ms());
         let (loads, engine) = match storage.kind() {
             StorageKind::Engine => (&self.engine_loads, self.content.engine.as_deref()),
             StorageKind::Kafka => (&self.cluster_loads, None),
@@ -201,7 +216,9 @@ impl Console {
             Some(manifests) => Some(manifests.read().await),
             None => None,
         };
+        let now_ms = self.now_ms();
         let loader = PageLoader {
+            states: self.states.as_deref(),
             folder: folder.as_deref(),
             storage: &*storage,
             engine,
@@ -215,21 +232,28 @@ impl Console {
                 return Html(page.content.into_string()).into_response();
             }
             Ok(page) => {
-                let shown = Arc::new((now_ms, page));
+                let shown = Arc::new((page.polled_ms.unwrap_or(now_ms), page));
                 self.kept.insert(key, Arc::clone(&shown));
                 (shown, None)
             }
             Err(error) => match self.kept.get(&key) {
                 Some(kept) => (kept, Some(error.to_string())),
-                None => return self.framed(&error_pages::unreachable(&error), address, None),
+                None => return self.framed(&error_pages::unreachable(&error), address, None, session),
             },
         };
         let (at_ms, page) = (shown.0, &shown.1);
-        let age_ms = now_ms.saturating_sub(at_ms);
-        self.framed(page, address, Some(Freshness { at_ms, age_ms, error }))
+        // A load that fails may have taken a minute.
+        let age_ms = self.now_ms().saturating_sub(at_ms).max(0);
+        self.framed(page, address, Some(Freshness { at_ms, age_ms, error }), session)
     }
 
-    fn framed(&self, page: &Page, address: PageAddress, freshness: Option<Freshness>) -> Response {
+    fn framed(
+        &self,
+        page: &Page,
+        address: PageAddress,
+        freshness: Option<Freshness>,
+        session: HasSession,
+    ) -> Response {
         let storages = self.content.storages.names();
         let html = pages::document(
             page,
@@ -237,6 +261,7 @@ impl Console {
                 address,
                 storages,
                 freshness,
+                has_session: session.0,
             },
         );
         (page.status, Html(html.into_string())).into_response()
@@ -247,7 +272,7 @@ fn address(uri: &Uri) -> PageAddress {
     PageAddress::new(uri.path(), uri.query().unwrap_or_default())
 }
 
-async fn list(State(console): Served, uri: Uri) -> Response {
+async fn list(State(console): Served, Extension(session): Session, uri: Uri) -> Response {
     let kind = match uri.path() {
         "/findings" => PageKind::Findings,
         "/disks" => PageKind::Disks,
@@ -255,11 +280,12 @@ async fn list(State(console): Served, uri: Uri) -> Response {
         "/events" => PageKind::Events,
         _ => PageKind::Topics,
     };
-    console.show(kind, address(&uri)).await
+    console.show(kind, address(&uri), session).await
 }
 
 async fn topic(
     State(console): Served,
+    Extension(session): Session,
     Path(path): Path<Vec<String>>,
     uri: Uri,
     headers: HeaderMap,
@@ -281,26 +307,36 @@ async fn topic(
         true => PageKind::Fragment(name),
         false => PageKind::Topic(name, controls),
     };
-    console.show(kind, address).await
+    console.show(kind, address, session).await
 }
 
-async fn group(State(console): Served, Path(name): Path<String>, uri: Uri) -> Response {
-    console.show(PageKind::Group(name), address(&uri)).await
+async fn group(
+    State(console): Served,
+    Extension(session): Session,
+    Path(name): Path<String>,
+    uri: Uri,
+) -> Response {
+    console.show(PageKind::Group(name), address(&uri), session).await
 }
 
-async fn reason(State(console): Served, Path(name): Path<String>, uri: Uri) -> Response {
+async fn reason(
+    State(console): Served,
+    Extension(session): Session,
+    Path(name): Path<String>,
+    uri: Uri,
+) -> Response {
     let page = pages::reason::page(&name).unwrap_or_else(error_pages::no_page);
-    console.framed(&page, address(&uri), None)
+    console.framed(&page, address(&uri), None, session)
 }
 
-async fn no_page(State(console): Served) -> Response {
-    console.framed(&error_pages::no_page(), PageAddress::default(), None)
+async fn no_page(State(console): Served, Extension(session): Session) -> Response {
+    console.framed(&error_pages::no_page(), PageAddress::default(), None, session)
 }
 
 /// The only route that changes anything, and only where there is a sandbox.
-async fn act(State(console): Served, uri: Uri, Form(form): Form<SandboxForm>) -> Response {
+async fn act(State(console): Served, session: Session, uri: Uri, Form(form): Form<SandboxForm>) -> Response {
     let Some(sandbox) = console.content.sandbox.clone() else {
-        return no_page(State(console)).await;
+        return no_page(State(console), session).await;
     };
     // In a task of its own: a browser that leaves must not end a step halfway.
     if tokio::spawn(async move { sandbox.submit(form).await })

@@ -31,11 +31,15 @@ pub struct TopicView {
     pub topic: ObservedTopic,
     /// Whether a Topic or a file declares it, valid or not.
     pub has_manifest: bool,
+    /// The path of the valid manifest that does, where it is known.
+    pub manifest_path: Option<String>,
     /// The partition that is drawn.
     pub partition: ObservedPartition,
     pub backend: Backend,
     /// The readers with their positions on the partition.
     pub readers: ReaderList,
+    /// For a question about a later time, the readers with their positions on all partitions.
+    pub later_readers: ReaderList,
     pub question: WhatIf,
     /// The verdict on the question or why there is none; `None` where nothing is asked.
     pub answer: Option<Result<Verdict, String>>,
@@ -145,11 +149,11 @@ impl TopicView {
     }
 
     /// The readers that the picture marks, with their offsets.
-    pub(crate) fn marks(&self) -> Vec<(&ObservedReader, i64)> {
+    pub(crate) fn marks(&self) -> Vec<(&ObservedReader, &ReaderPosition, i64)> {
         let known = self
             .positions()
             .into_iter()
-            .filter_map(|(reader, on)| Some((reader, on.position?)));
+            .filter_map(|(reader, on)| Some((reader, on, on.position?)));
         known
             .take(if self.shows("readers") { MOST_MARKS } else { 0 })
             .collect()

@@ -1,7 +1,10 @@
 //! The what-if question: other limits, at another time.
+use std::collections::BTreeMap;
+
 use tidemark_core::contract::{DesiredTopic, ObservedTopic, PartitionConfig};
 use tidemark_core::keys::{RETENTION_BYTES, RETENTION_MS};
 use tidemark_core::settings::SettingValues;
+use tidemark_core::telemetry::text::shell_word;
 use tidemark_core::{keys, units};
 use tidemark_operator::preview;
 
@@ -108,6 +111,39 @@ impl WhatIf {
             }
         }
         desired
+    }
+
+    /// The values of `--set` under which a command plans the same as the form: the question, and the rest of a pending
+    /// change. `None` where that takes an override of a partition, which `--set` lacks.
+    pub fn settings(&self, topic: &ObservedTopic, partition: i32) -> Option<Vec<String>> {
+        let (present, desired) = (topic.as_desired_without_clamp(), self.desired(topic, partition));
+        let overrides = |state: &DesiredTopic| {
+            let all = state.partition_config.iter().filter(|own| !own.config.is_empty());
+            BTreeMap::from_iter(all.map(|own| (own.partition, own.config.clone())))
+        };
+        if overrides(&present) != overrides(&desired)
+            || self.limits.iter().any(|(field, _)| field.is_override())
+        {
+            return None;
+        }
+        let is_asked = |key: &str| self.limits.iter().any(|(field, _)| field.key() == key);
+        let changed = desired
+            .config
+            .iter()
+            .filter(|(key, value)| is_asked(key) || present.config.get(*key) != Some(*value));
+        let changed = changed.map(|(key, value)| {
+            let value = keys::topic_key(key).map_or_else(|| value.clone(), |known| known.display(value));
+            format!("{}={}", shell_word(key), shell_word(&value))
+        });
+        let removed = present
+            .config
+            .keys()
+            .filter(|key| !desired.config.contains_key(*key) && !topic.unmanaged.contains_key(*key));
+        Some(
+            changed
+                .chain(removed.map(|key| format!("{}=default", shell_word(key))))
+                .collect(),
+        )
     }
 
     /// The lines to change in the manifest.

@@ -48,7 +48,7 @@ fn a_token_is_asked_for_and_other_sites_are_refused() {
         .lines()
         .find_map(|line| line.strip_prefix("set-cookie: "))
         .unwrap();
-    assert!(cookie.contains("HttpOnly; SameSite=Strict") && !cookie.contains("secret"));
+    assert!(cookie.contains("HttpOnly; SameSite=Lax") && !cookie.contains("secret"));
     let with = |more: &str| {
         let session = cookie.split(';').next().unwrap();
         status(&ask(
@@ -73,6 +73,27 @@ fn a_token_is_asked_for_and_other_sites_are_refused() {
     }
     let click = form.replace("/sign-in", "/sandbox") + "\r\nauthorization: Bearer secret";
     assert_eq!(status(&ask(address, &click, "button=Run+a+pass")), "404");
+    // Signing out ends one session, also for a copy of its cookie.
+    let other = ask(address, &form, "token=secret");
+    let other = other
+        .split_once("set-cookie: ")
+        .unwrap()
+        .1
+        .split(';')
+        .next()
+        .unwrap();
+    let as_other = |line: &str| {
+        status(&ask(
+            address,
+            &format!("{line} HTTP/1.1\r\nhost: {address}\r\ncookie: {other}"),
+            "",
+        ))
+    };
+    assert_eq!(
+        ["GET /", "POST /sign-out", "GET /"].map(as_other),
+        ["200", "303", "401"]
+    );
+    assert_eq!(with(&format!("host: {address}")), "200");
     std::fs::write(&token, "rotated").unwrap();
     assert_eq!(with(&format!("host: {address}")), "401");
     assert_eq!(

@@ -1,11 +1,16 @@
 //! Drives Chromium through `browser/browser.js`.
 use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout};
 
 use serde_json::{Value, json};
 
 use crate::support::peers;
 use crate::support::process::Start;
+use crate::support::tidemark::binary;
+
+/// The width of a phone's window, px.
+pub const PHONE: u32 = 375;
 
 pub struct Browser {
     child: Child,
@@ -44,6 +49,50 @@ impl Browser {
         how["command"] = json!("open");
         how["url"] = json!(format!("http://{}{path}", self.address));
         self.ask(how);
+    }
+
+    /// As [`Self::open`], in the window that is open.
+    #[track_caller]
+    pub fn go(&mut self, path: &str) {
+        self.ask(json!({"command": "go", "url": format!("http://{}{path}", self.address)}));
+    }
+
+    /// The text of the first element that a selector finds.
+    #[track_caller]
+    pub fn text(&mut self, selector: &str) -> String {
+        self.on("text", selector).as_str().unwrap().to_owned()
+    }
+
+    #[track_caller]
+    pub fn sign_in(&mut self, token: &str) {
+        self.fill("#token", token);
+        self.on("click", "button:text('Sign in')");
+    }
+
+    /// Runs the `tidemark plan` that the page offers as a shell in `directory` would. Returns its exit code and output.
+    #[track_caller]
+    pub fn run_offered_plan(&mut self, directory: &Path) -> (i32, String) {
+        let command = self.text("#copies pre:has-text('tidemark plan')");
+        let script = format!("tidemark() {{ \"$0\" \"$@\"; }}; {command}");
+        let ended = Start::new("plan", "sh")
+            .args(["-c", &script, binary()])
+            .directory(directory)
+            .output();
+        let said = String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned();
+        (ended.status.code().unwrap(), format!("{command}\n{said}"))
+    }
+
+    /// Each of these pages fits the window of a phone, which must be open. `TIDEMARK_PICTURES=DIR` keeps their pictures.
+    #[track_caller]
+    pub fn fits_a_phone(&mut self, scene: &str, paths: &[&str]) {
+        for (number, path) in paths.iter().enumerate() {
+            self.go(path);
+            assert_eq!(self.ask(json!({"command": "overflow"})), 0, "{path}");
+            if let Ok(folder) = std::env::var("TIDEMARK_PICTURES") {
+                let file = format!("{folder}/phone-{scene}-{number}.png");
+                self.ask(json!({"command": "picture", "file": file, "on": "#page"}));
+            }
+        }
     }
 
     #[track_caller]

@@ -1,7 +1,11 @@
 //! The same pages for a topic of an Apache Kafka cluster, with bounds instead of segments.
+mod secured;
+
+use serde_json::json;
 use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
 use tidemark_protocol::client::{Client, ClientRecord};
 
+use crate::chromium::{Browser, PHONE};
 use crate::scene::{DAY_MS, Scene, assert_shows, lowest_safe, serving};
 use crate::support::kafka::Kafka;
 use crate::support::kube::KubeApi;
@@ -148,6 +152,26 @@ fn the_operator_shows_it_beside_its_engine(kafka: &Kafka) {
     let of_cluster = "/topics/orders?cluster=default%2Fprod";
     shows("/?cluster=default/prod", of_cluster);
     shows(of_cluster, "would start at 6 at most");
+
+    let mut browser = Browser::start(&address);
+    browser.open(of_cluster, json!({"width": PHONE}));
+    browser.sign_in("secret");
+    browser.sees("would start at 6 at most");
+    browser.fill("#retention-ms", "20d");
+    browser.press("Enter");
+    browser.on("find", "#verdict .mark:has-text('applies')");
+    browser.is_accessible();
+    browser.on("click", "#readers a:text('billing')");
+    browser.on("find", "#totals div:has-text('Lag') strong:text-is('8')");
+    browser.on("click", "#storages a:text('Engine')");
+    browser.on("click", "tbody a:text('orders')");
+    browser.sees("billing (250)");
+    browser.fits_a_phone("operator", &["/?cluster=default/prod", of_cluster]);
+    // The open page follows an edit of the Topic.
+    kube.shell(
+        r#"kubectl patch topic orders --type merge -p '{"spec": {"config": {"retention.ms": "20d"}}}'"#,
+    );
+    browser.on("find", "#state .mark.good");
     kube.shell("kubectl delete kafkacluster prod --wait=false");
-    shows(of_cluster, "is not connected");
+    browser.sees("is not connected");
 }

@@ -15,6 +15,7 @@ mod access;
 mod api;
 mod browser;
 mod chromium;
+mod figures;
 mod kafka;
 mod long_names;
 mod pages;
@@ -22,6 +23,7 @@ mod promises;
 mod sandbox;
 mod scale;
 mod scene;
+mod sessions;
 mod whole_cluster;
 
 use tidemark_testkit as support;

@@ -56,6 +56,12 @@ impl Scene {
         scene
     }
 
+    /// Runs requests on a new connection.
+    pub fn with_client<T>(&self, requests: impl AsyncFnOnce(&mut Client) -> T) -> T {
+        self.runtime
+            .block_on(async { requests(&mut self.client().await).await })
+    }
+
     async fn client(&self) -> Client {
         Client::connect(self.tidemark.bootstrap(), "console-test")
             .await

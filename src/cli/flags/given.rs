@@ -100,6 +100,8 @@ pub struct PlanWords {
     pub words: String,
     /// Those of them that are about readers.
     pub reader_words: String,
+    /// All but those of the control API, which `run --kafka` serves itself.
+    pub of_cluster: String,
     /// Whether they say where the backend is, which a variable may do instead.
     pub names_backend: bool,
 }
@@ -136,9 +138,11 @@ impl PlanWords {
                 }
             }
         }
+        let of_cluster = words.iter().filter(|word| !word.starts_with("--control"));
         Self {
             words: words.join(" "),
             reader_words: reader_words.join(" "),
+            of_cluster: Vec::from_iter(of_cluster.cloned()).join(" "),
             names_backend: ["kafka", "command_config", "control"]
                 .iter()
                 .any(|id| given.has(id)),

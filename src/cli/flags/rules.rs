@@ -9,6 +9,7 @@ use tidemark_core::telemetry::text;
 use tidemark_kafka_client::ClusterClient;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::resource::reader_rules::ReaderRules;
+use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::scan;
 
 use crate::live_topics::topics_of_engine;
@@ -105,7 +106,7 @@ pub(crate) async fn topics_behind(client: &ControlClient) -> Option<Vec<String>>
 
 /// The topics of the valid manifests in a directory.
 pub(crate) async fn topics_in(manifests: &Path) -> Vec<String> {
-    ManifestFolder::new(manifests)
+    ManifestFolder::new(manifests, Target::Engine)
         .read()
         .await
         .topics

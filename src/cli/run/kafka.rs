@@ -23,6 +23,7 @@ use tidemark_operator::backend::control_token::ControlToken;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::backend::kafka::KafkaStorage;
 use tidemark_operator::read_api;
+use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::status_files::StatusFiles;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
 use tokio_util::sync::CancellationToken;
@@ -31,6 +32,7 @@ use super::kafka_api::ApiListener;
 use super::screen::{self, KafkaOpening};
 use super::{Run, SHARED_FLAGS, USUAL_CONTROL, reachable, reporter};
 use crate::ExitStatus;
+use crate::console::BoundConsole;
 use crate::flags::engine_flags::EngineFlags;
 use crate::flags::kafka::with_progress;
 use crate::flags::rules::{note_unmatched, topics_in, topics_of};
@@ -87,7 +89,7 @@ impl Run {
         // Several processes on one machine, each for a cluster, need not all be given an address.
         let is_chosen = self.given.has("control") || self.engine.control != USUAL_CONTROL;
         let api = ApiListener::bind(self.engine.control, is_chosen, &config).await?;
-        let console = self.console.bind().await?;
+        let mut console = self.console.bind().await?;
         let data = &config.data;
         let mut signals = StopSignals::watch()?;
         let described = with_progress(bootstrap, client.describe_cluster());
@@ -132,18 +134,22 @@ impl Run {
             tracing::warn!(%error, "cannot write the control address; `tidemark status` will not detect that this process hangs");
         }
         let stop = CancellationToken::new();
+        let reporter = BoundConsole::follow_topics(console.as_mut(), &settings.records, reporter());
         if let Some(console) = console {
             let content = ConsoleContent::default();
             content.storages.insert("", &storage, &stop);
             let console = console.with_api(read_api::routes_of(Arc::clone(&storage)));
             let token = config.control_token.clone().map(ControlToken::Fixed);
-            let console = console.with_manifests(&self.topics).with_control_token(token);
+            let console = console
+                .with_manifests(&self.topics, Target::Kafka)
+                .with_control_token(token);
+            let console = console.with_plan_flags(&self.typed.of_cluster);
             console.spawn(content, &stop);
         }
         api.spawn(Arc::clone(&storage), settings.metrics.clone(), &stop);
         let ended = CancellationToken::new();
         let storing = tokio::spawn(store_events(Arc::clone(&storage), event_file, ended.clone()));
-        let source = DirectorySource::new(settings, Arc::clone(&storage), clock, reporter());
+        let source = DirectorySource::new(settings, Arc::clone(&storage), clock, reporter);
         let polling = {
             let (storage, stop) = (Arc::clone(&storage), stop.clone());
             tokio::spawn(async move { storage.run(stop).await })

@@ -16,6 +16,7 @@ use tidemark_engine::{Engine, EngineError, Platform, Starting};
 use tidemark_operator::backend::control_token::ControlToken;
 use tidemark_operator::backend::engine::ControlClient;
 use tidemark_operator::metrics::OperatorMetrics;
+use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::status_files::StatusFiles;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
 use tokio::sync::watch;
@@ -24,10 +25,10 @@ use tokio_util::sync::CancellationToken;
 use self::kafka::ManagingFlags;
 use self::reports::reporter;
 use super::ExitStatus;
-use super::console::ConsoleFlags;
+use super::console::{BoundConsole, ConsoleFlags};
 use super::output::{Tip, show};
 use crate::flags::engine_flags::EngineFlags;
-use crate::flags::given::GivenFlags;
+use crate::flags::given::{GivenFlags, PlanWords};
 use crate::flags::kafka::KafkaConnection;
 use crate::flags::rules::{RulesFile, note_undeclared};
 use crate::flags::shared::{StopSignals, runtime};
@@ -74,6 +75,8 @@ Beside the first example, in another terminal:
 pub struct Run {
     #[command(flatten)]
     given: GivenFlags,
+    #[command(flatten)]
+    typed: PlanWords,
     #[command(flatten)]
     engine: EngineFlags,
     /// The directory of Topic manifests, or one file of them, watched for changes
@@ -136,7 +139,7 @@ impl Run {
         note_undeclared(rules.policies(), &self.topics).await;
         let config = self.engine.config()?;
         let console = self.console.bind().await?;
-        let console = console.map(|console| console.with_manifests(&self.topics));
+        let mut console = console.map(|console| console.with_manifests(&self.topics, Target::Engine));
         let (data, clock) = (config.data.clone(), Arc::clone(&config.clock));
         let safety_margin = config.check_interval;
         let platform = Platform::of(&config);
@@ -164,6 +167,7 @@ impl Run {
             }
         };
         let stop = CancellationToken::new();
+        let reporter = BoundConsole::follow_topics(console.as_mut(), &settings.records, reporter());
         let browse = console.as_ref().map(|console| console.address);
         let console = console.map(|console| match control {
             USUAL_CONTROL => console,
@@ -173,7 +177,7 @@ impl Run {
             )),
         });
         let browsing = console.map(|console| console.spawn(ConsoleContent::of(Arc::clone(&client)), &stop));
-        let source = DirectorySource::new(settings, client, clock, reporter());
+        let source = DirectorySource::new(settings, client, clock, reporter);
         let rules = source.rules();
         let reconcile = source.run(stop.clone());
         let loading = async {

@@ -30,17 +30,48 @@ function morph(node, fresh) {
   while (node.childNodes.length > children.length) node.lastChild.remove();
 }
 
+// A frozen broker fails a request only after a long deadline, so the page itself counts the age of its data.
+// It is not live while an answer is overdue, nor with data that is older than a few polls.
+const MAX_WAIT_MS = 4000;
+const MAX_LIVE_AGE_MS = 30000;
+let observedAt, waitingSince;
+
+function duration(ms) {
+  const seconds = Math.max(Math.floor(ms / 1000), 0);
+  const parts = [[seconds / 86400, "d"], [(seconds / 3600) % 24, "h"], [(seconds / 60) % 60, "m"], [seconds % 60, "s"]];
+  const first = parts.findIndex(([count]) => count >= 1);
+  const shown = parts.slice(first).slice(0, 2).filter(([count], index) => !index || count >= 1);
+  return shown.map(([count, unit]) => Math.floor(count) + unit).join(" ");
+}
+
+function showAge() {
+  const now = Date.now();
+  const isOverdue = now - waitingSince > MAX_WAIT_MS || now - observedAt > MAX_LIVE_AGE_MS;
+  root.classList.toggle("overdue", isOverdue && "live" in document.body.dataset);
+  for (const age of document.querySelectorAll(".age")) age.textContent = duration(now - observedAt);
+}
+
+function noteAge() {
+  observedAt = Date.now() - byId("as-of").dataset.ageMs;
+  showAge();
+}
+noteAge();
+setInterval(showAge, 1000);
+
 // Shows a page or a fragment. A later request ends an earlier one, whose answer is dropped.
 let loading;
 async function load(url, options = {}) {
   loading?.abort();
   const request = (loading = new AbortController());
+  waitingSince ??= Date.now();
   try {
     const answer = await fetch(url, { ...options, signal: request.signal });
     const page = new DOMParser().parseFromString(await answer.text(), "text/html");
     const parts = page.querySelectorAll("#as-of, #content, body > section");
     if (!parts.length) throw new Error(answer.statusText);
     for (const part of parts) if (byId(part.id)) morph(byId(part.id), part);
+    waitingSince = undefined;
+    if (page.getElementById("as-of")) noteAge();
   } catch {
     if (!request.signal.aborted) disconnected();
   } finally {

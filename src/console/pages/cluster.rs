@@ -14,6 +14,7 @@ use super::{Page, ROWS, findings, first_row, manifests, max_age, pager, trim};
 use crate::address::PageAddress;
 use crate::manifests::FolderReading;
 use crate::precision::Precision;
+use crate::topic_states::UnappliedTopic;
 
 /// The first is the default.
 const ORDERS: [&str; 6] = ["headroom", "lag", "size", "saving", "trim", "name"];
@@ -22,6 +23,7 @@ const ORDERS: [&str; 6] = ["headroom", "lag", "size", "saving", "trim", "name"];
 pub(crate) fn page(
     cluster: &ClusterSurvey,
     folder: Option<&FolderReading>,
+    unapplied: &[UnappliedTopic],
     address: &PageAddress,
     flags: &str,
 ) -> Page {
@@ -34,6 +36,7 @@ pub(crate) fn page(
         p.note { "Kafka cluster " (widgets::name(&cluster.cluster_id)) " · " (plural(cluster.brokers, "broker")) }
         (totals(cluster, folder, address))
         (manifests::invalid(folder))
+        (manifests::unapplied(unapplied, address))
         (findings::section(Some(&survey.findings(flags)), address))
         div.card {
             (widgets::incomplete(&survey.all_problems()))

@@ -95,29 +95,29 @@ pub(crate) fn no_page() -> Page {
     )
 }
 
-/// Asks for the token.
-pub(crate) fn sign_in(is_wrong: bool) -> Page {
+/// Asks for the token, and posts it to `action`.
+pub(crate) fn sign_in(action: &str, is_wrong: bool) -> Page {
     let place = html! {
         "It is in the file that " code { "--console-token-file" } " names; on Kubernetes, in the Secret "
         "of the console."
     };
-    sign_in_form(is_wrong, &place)
+    sign_in_form(action, is_wrong, &place)
 }
 
 /// Asks for the control token, because the console has none of its own.
-pub(crate) fn sign_in_with_control_token(is_wrong: bool) -> Page {
+pub(crate) fn sign_in_with_control_token(action: &str, is_wrong: bool) -> Page {
     let place = html! {
         "It is the control token: in the file that " code { "--control-token-file" } " names, or else in "
         code { "control-token" } " in the engine's data directory. For " code { "kubectl tidemark" }
         ", it is in the file of " code { "--token-file" } "."
     };
-    sign_in_form(is_wrong, &place)
+    sign_in_form(action, is_wrong, &place)
 }
 
-fn sign_in_form(is_wrong: bool, place: &maud::Markup) -> Page {
+fn sign_in_form(action: &str, is_wrong: bool, place: &maud::Markup) -> Page {
     let form = html! {
         @if is_wrong { p.banner.bad role="alert" { "This is not the token of the console." } }
-        form.row method="post" action="/sign-in" {
+        form.row method="post" action=(action) {
             label for="token" { "Token" }
             input #token type="password" name="token" autocomplete="current-password" required autofocus;
             button.primary { "Sign in" }

@@ -103,7 +103,7 @@ fn tiles(found: &ReaderTopics, positions: &[&ReaderPosition], precision: Precisi
             }, &html! { "age of its oldest unread record" }))
             (widgets::tile("Least headroom", &html! {
                 @if each().any(readers::is_headroom_unknown) { "unknown" }
-                @else if !precision.has_headroom(lag) && without_lag == 0 { "–" }
+                @else if !precision.has_headroom(lag, headroom_ms, headroom_bytes) && without_lag == 0 { "–" }
                 @else { (precision.headroom(headroom_ms, headroom_bytes.filter(|_| headroom_ms.is_none()))) }
             }, &html! { "until it may lose a record" }))
             @if kept_bytes.is_some() {

@@ -58,6 +58,8 @@ pub struct Page {
     pub content: Markup,
     /// The topic whose changes update it, empty for all; `None` for a page that does not change.
     follows: Option<String>,
+    /// When a Kafka cluster was polled for it, ms.
+    pub polled_ms: Option<i64>,
 }
 
 impl Page {
@@ -68,6 +70,7 @@ impl Page {
             title: text::name(title),
             content,
             follows: None,
+            polled_ms: None,
         }
     }
 
@@ -82,7 +85,7 @@ impl Page {
 /// How old the data of a page is.
 #[derive(Debug)]
 pub struct Freshness {
-    /// When it was fetched, ms.
+    /// When it was read from the storage, ms.
     pub at_ms: i64,
     pub age_ms: i64,
     /// Why there is none that is newer.
@@ -96,6 +99,8 @@ pub struct PageFrame {
     /// The names of all storages.
     pub storages: Vec<String>,
     pub freshness: Option<Freshness>,
+    /// Whether the browser has a session that it can end.
+    pub has_session: bool,
 }
 
 /// The whole document.
@@ -130,7 +135,7 @@ pub fn document(page: &Page, frame: &PageFrame) -> Markup {
                         @if let Some((data, error)) = stale {
                             p.banner.partly {
                                 "The storage does not answer (" (widgets::sentence(error)) "). This data is "
-                                (units::about_duration_ms(data.age_ms)) " old."
+                                (age(data)) " old."
                             }
                         }
                     }
@@ -146,6 +151,11 @@ pub fn document(page: &Page, frame: &PageFrame) -> Markup {
             }
         }
     }
+}
+
+/// The script keeps it up to date, which a screen reader must not announce each time.
+fn age(data: &Freshness) -> Markup {
+    html! { span.age aria-live="off" { (units::about_duration_ms(data.age_ms)) } }
 }
 
 fn header(frame: &PageFrame) -> Markup {
@@ -167,9 +177,10 @@ fn header(frame: &PageFrame) -> Markup {
                     }
                 }
             }
-            p #as-of {
+            p #as-of data-age-ms=[frame.freshness.as_ref().map(|data| data.age_ms)] {
                 @if let Some(data) = &frame.freshness {
                     @if data.error.is_none() { span.live { "live" } " " }
+                    span.late { (age(data)) " old" } " "
                     a href="" title="Reload" { (widgets::time(data.at_ms, "%-d %b %H:%M:%S UTC")) }
                 }
             }
@@ -179,6 +190,7 @@ fn header(frame: &PageFrame) -> Markup {
                 input #search type="search" name="q" value=(address.get("q")) placeholder=(label) aria-label=(label);
             }
             button.scripted popovertarget="help" aria-label="Keys" { "?" }
+            @if frame.has_session { form method="post" action="/sign-out" { button { "Sign out" } } }
         }
     }
 }

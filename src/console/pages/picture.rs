@@ -239,14 +239,17 @@ fn marks(view: &TopicView, timeline: &Timeline<'_>) -> Vec<(f64, &'static str, S
     for (offset, text) in borders(view) {
         marks.push((timeline.place(offset), "border", text));
     }
-    let names = widgets::short_names(view.marks().into_iter().map(|(reader, _)| reader.name.as_str()));
-    for (reader, offset) in view.marks() {
+    let names = widgets::short_names(view.marks().into_iter().map(|(reader, ..)| reader.name.as_str()));
+    for (reader, on, offset) in view.marks() {
         // `at_risk` has only the first ten partitions of all readers.
         let is_listed = view
             .verdict()
             .is_some_and(|verdict| verdict.readers.iter().any(|one| one.name == reader.name));
-        let loses = offset < view.partition.log_start
+        // Below the log start there may have been only a marker, and so may there be before the log end.
+        let loses = on.already_lost > 0
+            || (offset < view.partition.log_start && on.headroom_ms == Some(0))
             || (is_listed
+                && on.lag != Some(0)
                 && view
                     .projected()
                     .is_some_and(|projected| offset < projected.would_be_start))

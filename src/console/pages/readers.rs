@@ -46,7 +46,7 @@ pub(crate) fn page(list: &ReaderOverviews, address: &PageAddress, precision: Pre
                                 td.number.wide { @if reader.unknown.is_some() { "≥ " } (reader.lag) }
                                 td.number {
                                     @if reader.unknown.is_some() { "unknown" }
-                                    @else if !precision.has_headroom(Some(reader.lag)) { span.quiet { "–" } }
+                                    @else if !precision.has_headroom(Some(reader.lag), reader.headroom_ms, reader.headroom_bytes) { span.quiet { "–" } }
                                     @else { (precision.headroom(reader.headroom_ms, reader.headroom_bytes)) }
                                 }
                                 td.number.wide { (reader.partition) }
@@ -156,7 +156,7 @@ pub(super) fn figures(on: &ReaderPosition, precision: Precision, is_compacted: b
         td.number { @if let Some(behind) = on.behind_ms { @if on.is_age_bound { "≤ " } (units::about_duration_ms(behind)) } }
         td.number {
             @if is_headroom_unknown(on) { "unknown" }
-            @else if !precision.has_headroom(on.lag) { span.quiet { "–" } }
+            @else if !precision.has_headroom(on.lag, on.headroom_ms, on.headroom_bytes) { span.quiet { "–" } }
             @else { (precision.headroom(on.headroom_ms, on.headroom_bytes)) }
         }
     }
@@ -172,7 +172,7 @@ fn row(view: &TopicView, reader: &ObservedReader, on: &ReaderPosition) -> Markup
             (figures(on, precision, view.is_compacted()))
             @if view.topic.trim.is_some() { td.number { (precision.kept(on.kept_bytes)) } }
             td {
-                @match on.headroom_ms.filter(|_| !is_headroom_unknown(on)) {
+                @match on.headroom_ms.filter(|_| !is_headroom_unknown(on) && on.lag != Some(0)) {
                     Some(0) if precision == Precision::Exact => "at the next pass",
                     Some(ms) => {
                         (precision.hedge("not before "))

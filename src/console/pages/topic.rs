@@ -156,6 +156,7 @@ fn settings(view: &TopicView) -> Markup {
             Backend::Kafka(_) => "default of the brokers",
         },
         ValueSource::Topic => "topic",
+        ValueSource::Partition if view.topic.clamped_value(number, key).is_some() => "onLoss: Clamp",
         ValueSource::Partition => "this partition",
     };
     html! {
@@ -167,7 +168,13 @@ fn settings(view: &TopicView) -> Markup {
                     tr {
                         th scope="row" { code { (widgets::name(key)) } }
                         td {
-                            (widgets::setting(key, &value.value))
+                            @match requested(view, key).filter(|requested| *requested != value.value) {
+                                Some(requested) => {
+                                    (widgets::rounded_setting(key, &value.value))
+                                    small { (widgets::setting(key, requested)) " requested" }
+                                },
+                                None => (widgets::setting(key, &value.value)),
+                            }
                             @if key.starts_with("retention.") && !view.deletes() { span.quiet { " (unused)" } }
                         }
                         td.quiet { (source(key, value.source)) }
@@ -176,6 +183,17 @@ fn settings(view: &TopicView) -> Markup {
             } }
         }
     }
+}
+
+/// The value that the pending change has for the partition.
+fn requested<'a>(view: &'a TopicView, key: &str) -> Option<&'a str> {
+    let pending = view.topic.pending.as_ref().filter(|pending| !pending.deletion)?;
+    let mut overrides = pending.partition_config.iter();
+    let own = overrides.find(|own| own.partition == view.partition.partition);
+    let value = own
+        .and_then(|own| own.config.get(key))
+        .or(pending.config.get(key));
+    value.map(String::as_str)
 }
 
 /// The rules of `spec.access`. A Kafka cluster has its own ACLs, which are not read.

@@ -2,6 +2,7 @@
 use axum::http::StatusCode;
 use maud::{Markup, html};
 use tidemark_core::contract::{ObservedTopic, TopicOrder, TopicOverview, TopicOverviews};
+use tidemark_core::keys::RETENTION_MS;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::{CleanupPolicy, SettingValues};
 use tidemark_core::survey::TopicFinding;
@@ -12,6 +13,7 @@ use super::{Page, findings, manifests, max_age, pager, trim};
 use crate::address::PageAddress;
 use crate::manifests::FolderReading;
 use crate::precision::Precision;
+use crate::topic_states::UnappliedTopic;
 
 const ORDERS: [(TopicOrder, &str); 4] = [
     (TopicOrder::Headroom, "headroom"),
@@ -33,6 +35,7 @@ pub(crate) fn page(
     list: &TopicOverviews,
     found: Option<&[TopicFinding]>,
     folder: Option<&FolderReading>,
+    unapplied: &[UnappliedTopic],
     address: &PageAddress,
     now_ms: i64,
 ) -> Page {
@@ -45,6 +48,7 @@ pub(crate) fn page(
         h1 { "Topics" }
         (totals(list, address, now_ms))
         (manifests::invalid(folder))
+        (manifests::unapplied(unapplied, address))
         (findings::section(found, address))
         div.card {
             (widgets::incomplete(&list.incomplete))
@@ -112,8 +116,16 @@ fn row(overview: &TopicOverview, address: &PageAddress) -> Markup {
         .slowest
         .as_ref()
         .map(|slowest| slowest.name.as_str());
-    let headroom_ms = topic.readers.least_headroom_ms;
-    let retention_ms = topic.in_force.config.number("retention.ms");
+    let retention_ms = limit_in_force(topic, RETENTION_MS).and_then(|ms| ms.parse::<i64>().ok());
+    let deletes = topic
+        .in_force
+        .config
+        .cleanup_policy()
+        .is_none_or(|policy| policy.delete);
+    // As in `tidemark topics`, readers at the end have the whole retention.
+    let at_the_end_ms =
+        retention_ms.filter(|ms| *ms >= 0 && deletes && overview.position.is_some() && slowest.is_none());
+    let headroom_ms = topic.readers.least_headroom_ms.or(at_the_end_ms);
     html! {
         tr {
             th.name scope="row" {
@@ -187,11 +199,19 @@ fn strip(overview: &TopicOverview) -> Markup {
     }
 }
 
+/// A limit of the topic. Under a clamp it is that of the partition which keeps most.
+fn limit_in_force<'a>(topic: &'a ObservedTopic, key: &str) -> Option<&'a str> {
+    let partitions = topic.in_force.partition_config.iter();
+    let clamped = partitions.filter_map(|own| topic.clamped_value(own.partition, key));
+    let most = clamped.max_by_key(|value| value.parse::<u64>().unwrap_or(u64::MAX));
+    most.or_else(|| topic.in_force.config.value(key))
+}
+
 /// `30d → 5d / 2Gi`: the limits in effect, and the pending ones. Without `delete`, neither is in effect.
 pub fn limits(topic: &ObservedTopic) -> String {
     let config = &topic.in_force.config;
     let pending = topic.pending.as_ref().map(|pending| &pending.config);
-    let limit = |key: &str| widgets::limit(key, config.value(key)?, pending);
+    let limit = |key: &str| widgets::limit(key, limit_in_force(topic, key)?, pending);
     let policy = config.cleanup_policy().unwrap_or(CleanupPolicy::DELETE);
     let keys: &[&str] = if policy.delete {
         &["retention.ms", "retention.bytes"]

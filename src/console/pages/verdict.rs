@@ -1,6 +1,6 @@
 //! The guard's answer to the what-if question.
 use maud::{Markup, html};
-use tidemark_core::contract::{Attention, Outcome, SafeLimit, Verdict};
+use tidemark_core::contract::{Attention, OnLoss, Outcome, SafeLimit, Verdict, WhenNone};
 use tidemark_core::reason::Reason;
 use tidemark_core::retention::DEFAULT_OUTAGE_MS;
 use tidemark_core::telemetry::text::shell_word;
@@ -9,7 +9,6 @@ use tidemark_core::{keys, units};
 
 use super::widgets::{self, MOMENT, Tone, plural};
 use crate::topic_view::TopicView;
-use crate::what_if::LimitField;
 
 /// The verdict, or why there is none.
 pub fn answer(view: &TopicView) -> Markup {
@@ -43,11 +42,13 @@ pub fn answer(view: &TopicView) -> Markup {
 
 fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
     let (attention, words) = verdict.summary();
+    let overtaken = overtaken(view);
     let tone = match attention {
         _ if verdict.verdict == Outcome::Clamped => Tone::Partly,
         _ if verdict.reason == Reason::LossAccepted => Tone::Bad,
         Attention::Blocked => Tone::Bad,
         Attention::Deletion | Attention::Warning => Tone::Partly,
+        _ if !overtaken.is_empty() => Tone::Partly,
         Attention::Safe | Attention::Unchanged => Tone::Good,
     };
     let at_risk = verdict.readers.len() + verdict.more_readers as usize;
@@ -72,7 +73,7 @@ fn summary(view: &TopicView, verdict: &Verdict) -> Markup {
                     @if projected.exact { ", " (plural(gone, "segment")) " deleted" }
                 }
             }
-            @if view.question.later_ms > 0 { (by_then(view)) }
+            @if view.question.later_ms > 0 { (by_then(view, &overtaken)) }
             @if let Some(ms) = advised_retention_ms(view, verdict) {
                 @let value = units::show_duration_ms(ms);
                 p {
@@ -136,24 +137,36 @@ fn totals(view: &TopicView, verdict: &Verdict) -> Markup {
     }
 }
 
-/// The guard does not count what the settings in effect delete anyway, so that is shown beside its verdict.
-fn by_then(view: &TopicView) -> Markup {
-    let later_ms = view.question.later_ms;
-    let positions = view.positions();
-    let mut losing = positions
+/// The readers of which the settings in effect delete unread records by the time that is asked about, each with the
+/// partition on which that happens first. The first to lose comes first.
+fn overtaken(view: &TopicView) -> Vec<(i64, &str, i32)> {
+    let counted = view
+        .later_readers
+        .readers
         .iter()
-        .filter(|(_, on)| on.headroom_ms.is_some_and(|ms| ms <= later_ms));
-    let first = losing.next();
-    let others = losing.count();
+        .filter(|reader| reader.ignored.is_none());
+    let mut losing = Vec::from_iter(counted.filter_map(|reader| {
+        let behind = reader.positions.iter().filter(|on| on.lag != Some(0));
+        let (ms, partition) = behind
+            .filter_map(|on| Some((on.headroom_ms?, on.partition)))
+            .min()?;
+        (ms <= view.question.later_ms).then_some((ms, reader.name.as_str(), partition))
+    }));
+    losing.sort_unstable();
+    losing
+}
+
+/// The guard does not count what the settings in effect delete anyway, so that is shown beside its verdict.
+fn by_then(view: &TopicView, overtaken: &[(i64, &str, i32)]) -> Markup {
     html! {
         p {
-            "Seen at " (widgets::time(view.now_ms.saturating_add(later_ms), MOMENT))
+            "Seen at " (widgets::time(view.now_ms.saturating_add(view.question.later_ms), MOMENT))
             " UTC, as if no record came and no reader moved. "
-            @if let Some((reader, _)) = first {
-                strong {
+            @if let [(_, reader, partition), others @ ..] = overtaken {
+                strong #overtaken .warning {
                     "By then the settings in effect " (view.precision().hedge("may ")) "delete"
-                    " unread records of " (widgets::name(&reader.name))
-                    @if others > 0 { " and " (plural(others, "other reader")) } "."
+                    " unread records of " (widgets::name(reader)) " on partition " (partition)
+                    @if !others.is_empty() { ", and of " (plural(others.len(), "other reader")) } "."
                 }
             }
         }
@@ -238,33 +251,42 @@ fn readers_at_risk(view: &TopicView, verdict: &Verdict) -> Markup {
     }
 }
 
+/// Whether the verdict rests on something in the manifest that a command which asks the brokers does not know.
+fn has_own_policy(view: &TopicView) -> bool {
+    let policy = &view.topic.readers_policy;
+    let has_own_readers =
+        !(policy.required.is_empty() && policy.ignored.is_empty() && policy.declared.is_empty());
+    let has_own_rules = policy.on_loss != OnLoss::Refuse
+        || policy.when_none != WhenNone::Refuse
+        || policy.headroom_ms.or(policy.min_age_ms).is_some()
+        || !policy.commit_last_read.is_empty();
+    view.cluster().is_some() && view.has_manifest && (has_own_readers || has_own_rules)
+}
+
 /// The lines for the manifest, the command that checks the change, and the one that makes it.
 fn next_steps(view: &TopicView) -> Markup {
     let flags = &view.plan_flags;
-    let limits = &view.question.limits;
-    let policy = &view.topic.readers_policy;
-    // `--set` has no partitions, and Kafka does not know what a manifest says of readers.
-    let has_own_readers =
-        !(policy.required.is_empty() && policy.ignored.is_empty() && policy.declared.is_empty());
-    let needs_manifest = limits.is_empty()
-        || limits.iter().any(|(field, _)| field.is_override())
-        || (view.cluster().is_some() && view.has_manifest && has_own_readers);
-    let subject = if needs_manifest {
-        let name = view
-            .topic
-            .owner
-            .as_ref()
-            .map_or(&view.topic.name, |owner| &owner.name);
-        format!("-f {}", shell_word(&format!("{name}.yaml")))
-    } else {
-        let set = |(field, value): &(LimitField, String)| {
-            format!(" --set {}={}", field.key(), keys::shown(field.key(), value))
-        };
-        format!(
-            "--topic {}{}",
+    let settings = view.question.settings(&view.topic, view.partition.partition);
+    let settings = settings.filter(|_| !has_own_policy(view));
+    let needs_manifest = settings.is_none();
+    let subject = match settings {
+        Some(settings) => format!(
+            "--topic {} --set {}",
             shell_word(&view.topic.name),
-            limits.iter().map(set).collect::<String>()
-        )
+            settings.join(" --set ")
+        ),
+        None => {
+            let name = view
+                .topic
+                .owner
+                .as_ref()
+                .map_or(&view.topic.name, |owner| &owner.name);
+            let path = view
+                .manifest_path
+                .clone()
+                .unwrap_or_else(|| format!("{name}.yaml"));
+            format!("-f {}", shell_word(&path))
+        }
     };
     let command = |verb: &str| format!("{} {subject}", format!("tidemark {verb} {flags}").trim_end());
     let mut texts = vec![
@@ -283,9 +305,12 @@ fn next_steps(view: &TopicView) -> Markup {
     {
         texts.truncate(1);
     }
+    let has_command = texts.len() > 1;
     html! {
         div #copies .columns { @for (what, text) in texts {
             div.copy { pre { (widgets::breakable(&text)) } button.scripted type="button" data-copy { "Copy " (what) } }
         } }
+        @if has_command && needs_manifest { p.note { "The command checks the manifest, so put these lines into it first." } }
+        @if has_command && view.question.later_ms > 0 { p.note { "The command checks the change as of now, not as seen later." } }
     }
 }

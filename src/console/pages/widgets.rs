@@ -236,10 +236,28 @@ pub fn ready(topic: &ObservedTopic) -> (Tone, Reason, String) {
 
 /// `30d → 5d`: a limit in effect, and its value in a pending change. `None` where there is no limit in either.
 pub(crate) fn limit(key: &str, effective: &str, pending: Option<&Overrides>) -> Option<String> {
-    let shown = setting(key, effective);
     match pending.and_then(|config| config.get(key)) {
-        Some(pending) if pending != effective => Some(format!("{shown} → {}", setting(key, pending))),
-        _ => (effective != "-1").then_some(shown),
+        Some(pending) if pending != effective => Some(format!(
+            "{} → {}",
+            rounded_setting(key, effective),
+            setting(key, pending)
+        )),
+        _ => (effective != "-1").then(|| setting(key, effective)),
+    }
+}
+
+/// As [`setting`], for a value that a clamp may have computed to the millisecond.
+pub(crate) fn rounded_setting(key: &str, value: &str) -> String {
+    match value.parse::<i64>() {
+        Ok(ms)
+            if key == keys::RETENTION_MS
+                && ms > units::HOUR_MS
+                && ms % units::HOUR_MS != 0
+                && ms < i64::MAX =>
+        {
+            units::about_duration_ms(ms)
+        }
+        _ => setting(key, value),
     }
 }
 

@@ -36,6 +36,8 @@ pub struct ReaderQuery {
     pub offset: usize,
     /// How many to list; 10,000 at most, and by default.
     pub limit: Option<usize>,
+    /// Whether ignored readers are listed too.
+    pub ignored: bool,
 }
 
 impl ReaderQuery {

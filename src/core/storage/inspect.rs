@@ -29,6 +29,9 @@ pub struct ClusterSurvey {
     pub brokers: usize,
     /// `HOST:PORT` of one of them, for commands.
     pub address: String,
+    /// When the poll that the positions are from was made, ms. The survey can be much later.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub polled_ms: Option<i64>,
     pub survey: Survey,
     /// By topic.
     pub declared: BTreeMap<String, TopicDeclaration>,
@@ -107,7 +110,11 @@ pub trait InspectStorage: Debug + Send + Sync + 'static {
             if let Some(cluster) = self.survey().await? {
                 return Ok(surveyed_reader(&cluster.survey, name));
             }
-            let mut all = self.all_readers(ReaderQuery::default()).await?;
+            let query = ReaderQuery {
+                ignored: true,
+                ..ReaderQuery::default()
+            };
+            let mut all = self.all_readers(query).await?;
             all.readers.retain(|reader| reader.name == name);
             if all.omitted > 0 {
                 let omitted = all.omitted;

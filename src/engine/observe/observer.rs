@@ -347,9 +347,16 @@ impl Observer {
     /// The readers of all topics that count, those with least headroom first.
     pub(crate) fn observe_all_readers(&self, query: ReaderQuery) -> ReaderOverviews {
         let topics = self.catalog.snapshot();
+        let mut readers = Vec::new();
+        for topic in self.listed(&topics) {
+            readers.extend(topic.readers());
+            if query.ignored {
+                readers.extend(topic.ignored_readers());
+            }
+        }
         ReaderOverviews {
             incomplete: self.incomplete(topics.iter()),
-            ..query.select(self.listed(&topics).flat_map(|topic| topic.readers()).collect())
+            ..query.select(readers)
         }
     }
 

@@ -1,6 +1,6 @@
 //! Topics and readers in short, for lists over all topics. Files are read for declared readers only.
 use tidemark_core::contract::{ObservedTopic, ReaderOverview, TopicFigures, TopicOverview};
-use tidemark_core::retention::{CountedReader, Reader};
+use tidemark_core::retention::{CountedReader, Reader, Role};
 use tidemark_core::survey::ReaderSurvey;
 
 use crate::guard::pending::PendingChanges;
@@ -37,6 +37,34 @@ impl ListedTopic<'_> {
         }
         overview
     }
+
+    /// The readers that the policy of the topic leaves out.
+    pub fn ignored_readers(&self) -> Vec<ReaderOverview> {
+        let (policy, all) = (&self.topic.record.readers, self.readers.all(self.topic));
+        let ignored = all
+            .iter()
+            .filter(|reader| matches!(Role::of(reader, policy), Role::Ignored(_)));
+        let ignored = ignored.map(|reader| CountedReader {
+            reader: reader.under(policy).into_owned(),
+            required: false,
+        });
+        self.reader_overviews(&Vec::from_iter(ignored))
+    }
+
+    fn reader_overviews(&self, readers: &[CountedReader]) -> Vec<ReaderOverview> {
+        let pending = self.pending.get(self.name());
+        let at_risk = pending.map_or_else(Vec::new, |pending| pending.verdict.readers_at_risk);
+        let overview = |counted: &CountedReader| {
+            let Reader { kind, name, .. } = &counted.reader;
+            let partitions = 0..self.topic.record.partitions;
+            let positions = partitions
+                .filter_map(|number| position_of(self.readers, self.topic, number, counted, self.now_ms));
+            let mut reader = ReaderSurvey::new(*kind, name, positions.collect());
+            reader.at_risk = at_risk.iter().any(|blocking| blocking.name == reader.name);
+            reader.overview(self.name())
+        };
+        readers.iter().map(overview).collect()
+    }
 }
 
 impl TopicFigures for ListedTopic<'_> {
@@ -57,18 +85,6 @@ impl TopicFigures for ListedTopic<'_> {
     }
 
     fn readers(&self) -> Vec<ReaderOverview> {
-        let pending = self.pending.get(self.name());
-        let at_risk = pending.map_or_else(Vec::new, |pending| pending.verdict.readers_at_risk);
-        let overview = |counted: &CountedReader| {
-            let Reader { kind, name, .. } = &counted.reader;
-            let partitions = 0..self.topic.record.partitions;
-            let positions = partitions
-                .filter_map(|number| position_of(self.readers, self.topic, number, counted, self.now_ms));
-            let mut reader = ReaderSurvey::new(*kind, name, positions.collect());
-            reader.at_risk = at_risk.iter().any(|blocking| blocking.name == reader.name);
-            reader.overview(self.name())
-        };
-        let counted = self.readers.counted(self.topic);
-        counted.iter().map(overview).collect()
+        self.reader_overviews(&self.readers.counted(self.topic))
     }
 }

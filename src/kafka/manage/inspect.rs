@@ -213,6 +213,7 @@ async fn surveyed_poll(manager: &Manager) -> Result<Arc<SurveyedPoll>, StorageEr
         cluster_id: now.state.cluster.id.clone(),
         brokers: brokers.len(),
         address: broker_address(&now.state).unwrap_or_default(),
+        polled_ms: Some(now.state.groups.located_ms),
         survey,
         directories,
         declared: declared_topics(cluster),
@@ -386,7 +387,13 @@ impl InspectStorage for Manager {
     fn all_readers(&self, query: ReaderQuery) -> Inspected<'_, ReaderOverviews> {
         Box::pin(async move {
             let polled = surveyed_poll(self).await?;
-            let readers = polled.topics().flat_map(|topic| topic.readers());
+            let readers = polled.cluster.survey.topics.iter().flat_map(|topic| {
+                let listed = topic
+                    .readers
+                    .iter()
+                    .filter(move |reader| query.ignored || reader.ignored.is_none());
+                listed.map(move |reader| reader.overview(&topic.name))
+            });
             Ok(ReaderOverviews {
                 incomplete: polled.cluster.survey.all_problems(),
                 ..query.select(readers.collect())

@@ -4,7 +4,7 @@ const modules = process.argv[2];
 const { chromium } = require(`${modules}/playwright-core`);
 const axe = require(`${modules}/axe-core`).source;
 
-let context, page;
+let context, page, hosts;
 const problems = [];
 
 const commands = {
@@ -15,16 +15,27 @@ const commands = {
       viewport: { width, height: 800 }, deviceScaleFactor: scale, colorScheme: scheme, javaScriptEnabled: scripts,
     });
     page = await context.newPage();
-    const host = new URL(url).host;
-    page.on("request", (request) => new URL(request.url()).host === host || problems.push(`asked ${request.url()}`));
+    hosts = new Set([new URL(url).host]);
+    page.on("request", (request) => hosts.has(new URL(request.url()).host) || problems.push(`asked ${request.url()}`));
     page.setDefaultTimeout(120000);
     page.on("pageerror", (error) => problems.push(error.message));
     page.on("console", (message) => message.type() === "error" && problems.push(message.text()));
     await page.goto(url, { waitUntil: "load" });
   },
+  // Another address in the same window, with its cookies.
+  async go({ url }) {
+    hosts.add(new URL(url).host);
+    await page.goto(url, { waitUntil: "load" });
+  },
+  url: async () => page.url(),
+  reload: () => page.reload().then((answer) => answer.status()),
   // Waits until the page shows a text, without loading it again.
   see: ({ text }) => page.getByText(text).filter({ visible: true }).first().waitFor(),
   find: ({ on }) => page.locator(on).first().waitFor(),
+  hidden: ({ on }) => page.locator(on).waitFor({ state: "hidden" }),
+  text: ({ on }) => page.locator(on).first().textContent(),
+  attribute: ({ on, name }) => page.locator(on).first().getAttribute(name),
+  overflow: () => page.evaluate(() => document.documentElement.scrollWidth - window.innerWidth),
   focus: ({ on }) => page.focus(on),
   click: ({ on }) => page.click(on).then(() => page.waitForLoadState()),
   fill: ({ on, text }) => page.fill(on, text),

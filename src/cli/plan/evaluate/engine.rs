@@ -56,7 +56,11 @@ impl<S: Storage> Planner for RunningEngine<'_, S> {
 
 impl<S: Storage> SettingsPlanner for RunningEngine<'_, S> {
     async fn in_force(&self, topic: &str) -> anyhow::Result<Option<DesiredTopic>> {
-        Ok(self.0.observe(topic).await?.as_ref().map(preview::in_force))
+        Ok(self
+            .0
+            .observe(topic)
+            .await?
+            .map(|found| found.as_desired_without_clamp()))
     }
 
     async fn settings(&self, topic: &str, _: &Overrides, desired: &DesiredTopic) -> anyhow::Result<Verdict> {

@@ -58,7 +58,15 @@ pub struct Declaration {
 /// # Errors
 /// When the directory cannot be listed.
 pub fn scan(directory: &Path, namespace: &str) -> io::Result<Scan> {
-    let mut reader = DirectoryReader::new(directory.to_owned(), namespace.to_owned(), Target::Engine);
+    scan_for(Target::Engine, directory, namespace)
+}
+
+/// As [`scan`], with the settings that `target` takes.
+///
+/// # Errors
+/// When the directory cannot be listed.
+pub fn scan_for(target: Target, directory: &Path, namespace: &str) -> io::Result<Scan> {
+    let mut reader = DirectoryReader::new(directory.to_owned(), namespace.to_owned(), target);
     Ok(reader.read()?.scan)
 }
 

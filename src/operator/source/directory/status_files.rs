@@ -177,6 +177,12 @@ impl StatusFiles {
         self.replace(&path, &serde_json::to_vec_pretty(errors)?)
     }
 
+    /// The validation errors of the last reading, by file.
+    pub fn errors(&self) -> BTreeMap<String, Vec<ValidationError>> {
+        let text = fs::read(self.root.join(VALIDATION_ERRORS)).unwrap_or_default();
+        serde_json::from_slice(&text).unwrap_or_default()
+    }
+
     /// Replaces the list of overdue deletions; without any there is no file.
     pub(super) fn write_overdue(&self, deletions: &[OverdueDeletion]) -> io::Result<()> {
         let path = self.root.join(OVERDUE_DELETIONS);
