@@ -7,6 +7,8 @@ pub const MAX_LENGTH: usize = 249;
 /// The rule as a regular expression, for schemas; `.` and `..` are refused besides.
 pub const PATTERN: &str = "^[a-zA-Z0-9._-]+$";
 
+/// The topic in which managers publish their rules on a Kafka cluster. MirrorMaker copies no topic that begins with `__`.
+pub const REGISTER_TOPIC: &str = "__tidemark_rules";
 /// Topics that Kafka keeps for itself.
 pub(crate) const INTERNAL: &[&str] = &[
     "__consumer_offsets",

@@ -41,6 +41,7 @@ impl NeededAcl<'_> {
             Self::Cluster(operation) => (operation, "Cluster"),
             Self::Groups(operation) => (operation, "Group"),
             Self::Topic("Read", _) => return "ReadData".to_owned(),
+            Self::Topic("Write", _) => return "WriteData".to_owned(),
             Self::Topic(operation, _) => (operation, "Topic"),
         };
         match operation.strip_suffix("Configs") {

@@ -256,6 +256,7 @@ impl ClusterClient for BatchingClient {
         fn validate_topic(topic: &NewTopic, replicas: Option<i16>) -> Result<(), ClusterError>;
         fn create_partitions(topic: &str, count: i32) -> Result<(), ClusterError>;
         fn delete_topic(id: Uuid) -> Result<(), ClusterError>;
+        fn produce(partition: &TopicPartition, batch: &[u8]) -> Result<(), ClusterError>;
         fn last_stable_offsets(partitions: &BTreeSet<TopicPartition>) -> Answers<TopicPartition, i64>;
         fn delete_records(below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()>;
         fn delete_records_at(leader: i32, below: &BTreeMap<TopicPartition, i64>) -> Answers<TopicPartition, ()>;

@@ -3,6 +3,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{
     DescribeClusterRequest, DescribeClusterResponse, DescribeLogDirsRequest, FetchRequest, MetadataRequest,
@@ -36,7 +37,8 @@ pub(super) struct BrokerClient {
     /// The node id by which the cluster advertises this address.
     id: Option<i32>,
     connection: Mutex<Option<BrokerConnection>>,
-    /// Fetches have their own, so that a quota on bytes or a slow remote read does not hold up a rollback.
+    /// Records have their own, so that a quota on bytes, a slow remote read or a slow follower does not hold up a
+    /// rollback.
     fetch_connection: Mutex<Option<BrokerConnection>>,
     /// So have sizes, which some services never report.
     size_connection: Mutex<Option<BrokerConnection>>,
@@ -139,7 +141,7 @@ impl BrokerClient {
         requests: &[R],
     ) -> Result<Vec<RawResponse>, ClusterError> {
         let slot = match api.key {
-            FetchRequest::KEY => &self.fetch_connection,
+            FetchRequest::KEY | ProduceRequest::KEY => &self.fetch_connection,
             DescribeLogDirsRequest::KEY => &self.size_connection,
             _ => &self.connection,
         };
@@ -194,7 +196,11 @@ impl BrokerClient {
         for later in (0..requests.len()).rev() {
             let response = connection.receive::<R>(&api, later).await?;
             connector.traffic.received(response.body.len());
-            let muted = throttle_time(&response.body);
+            let muted = match api.key {
+                // Only this response has it at its end.
+                ProduceRequest::KEY => throttle_time(response.body.last_chunk::<4>().unwrap_or(&[0; 4])),
+                _ => throttle_time(&response.body),
+            };
             if !muted.is_zero() {
                 tracing::debug!(
                     broker = self.address,

@@ -61,6 +61,7 @@ dyn_client! {
     async fn validate_topic(topic: &'a NewTopic, replicas: Option<i16>) -> Response<()>;
     async fn create_partitions(topic: &'a str, count: i32) -> Response<()>;
     async fn delete_topic(id: Uuid) -> Response<()>;
+    async fn produce(partition: &'a TopicPartition, batch: &'a [u8]) -> Response<()>;
     async fn last_stable_offsets(partitions: &'a BTreeSet<TopicPartition>) -> Answers<TopicPartition, i64>;
     async fn delete_records(below: &'a ByPartition<i64>) -> Answers<TopicPartition, ()>;
     async fn delete_records_at(leader: i32, below: &'a ByPartition<i64>) -> Answers<TopicPartition, ()>;

@@ -22,7 +22,7 @@ use super::{
     Answers, Cache, ChangeRequest, ClusterClient, ClusterDescription, ClusterError, ClusterErrorKind,
     Connector, FetchedBatches, GroupDescription, GroupListing, GroupType, ListedOffset, NeededAcl, OffsetAt,
     Positions, ReplicaOnDisk, Setting, ShareProgress, TopicMetadata, TopicPartition, Traffic, changes,
-    commits, loaded, map_answers, record_deletion, share_groups, streams_groups,
+    commits, loaded, map_answers, produce, record_deletion, share_groups, streams_groups,
 };
 
 /// Groups, and topics or brokers in one request.
@@ -454,6 +454,10 @@ impl ClusterClient for KafkaClient {
 
     async fn delete_topic(&self, id: Uuid) -> Result<(), ClusterError> {
         changes::delete_topic(&self.routing, id).await
+    }
+
+    async fn produce(&self, partition: &TopicPartition, batch: &[u8]) -> Result<(), ClusterError> {
+        produce::produce(&self.routing, partition, batch).await
     }
 
     async fn last_stable_offsets(

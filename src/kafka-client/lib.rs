@@ -24,6 +24,7 @@ mod kafka_client;
 mod loaded;
 mod login;
 mod offsets;
+mod produce;
 mod race;
 mod record_deletion;
 mod requests;
@@ -323,6 +324,16 @@ pub trait ClusterClient: Debug + Send + Sync + 'static {
 
     /// Deletes the topic with this id, whatever its name is by now.
     fn delete_topic(&self, id: Uuid) -> impl Future<Output = Result<(), ClusterError>> + Send;
+
+    /// Appends one record batch, and waits for the replicas that are in sync. It may be appended twice. Needs Write on the
+    /// topic.
+    fn produce(
+        &self,
+        _partition: &TopicPartition,
+        _batch: &[u8],
+    ) -> impl Future<Output = Result<(), ClusterError>> + Send {
+        async { Err(ErrorCode::UnsupportedVersion.into()) }
+    }
 
     /// The last stable offset of each partition: the first offset of its oldest open transaction, or the high
     /// watermark.

@@ -202,6 +202,7 @@ requests! {
     "OffsetFetch" OffsetFetchRequest 5 9 OFFSET_FETCH,
     "OffsetForLeaderEpoch" OffsetForLeaderEpochRequest 3 4 OFFSET_FOR_LEADER_EPOCH,
     "Fetch" FetchRequest 11 11 FETCH,
+    "Produce" ProduceRequest 3 8 PRODUCE,
     "IncrementalAlterConfigs" IncrementalAlterConfigsRequest 0 1 INCREMENTAL_ALTER_CONFIGS,
     "CreatePartitions" CreatePartitionsRequest 1 3 CREATE_PARTITIONS,
     "DeleteTopics" DeleteTopicsRequest 6 6 DELETE_TOPICS,

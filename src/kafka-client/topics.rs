@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafka_protocol::messages::{BrokerId, DescribeClusterResponse, MetadataResponse};
+use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_core::sorted_map::SortedMap;
 use tidemark_protocol::byte_reader::{ByteReader, MalformedRequest};
 use tidemark_protocol::error_code::ErrorCode;
@@ -70,7 +71,7 @@ impl From<DescribeClusterResponse> for ClusterDescription {
 pub struct TopicMetadata {
     /// Its id; another topic of the same name has another. Nil on a cluster without topic ids.
     pub id: Uuid,
-    /// Kafka's own, such as `__consumer_offsets`.
+    /// Kafka's own, such as `__consumer_offsets`, or Tidemark's register.
     pub internal: bool,
     /// Its partitions by number.
     pub partitions: SortedMap<i32, PartitionMetadata>,
@@ -130,7 +131,7 @@ impl TopicMetadata {
             let name: Arc<str> = Arc::from(topic.name?.as_str());
             let metadata = ClusterError::check(topic.error_code, None).map(|()| Self {
                 id: topic.topic_id,
-                internal: topic.is_internal,
+                internal: topic.is_internal || *name == *REGISTER_TOPIC,
                 partitions: topic
                     .partitions
                     .into_iter()

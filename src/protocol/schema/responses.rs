@@ -130,6 +130,21 @@ schemas! {
         throttle_time_ms: INT32,
         results: [{ name: STRING, error_code: INT16, error_message: STRING }],
     }
+    PRODUCE {
+        responses: [{
+            name: STRING,
+            partition_responses: [{
+                index: INT32,
+                error_code: INT16,
+                base_offset: INT64,
+                log_append_time_ms: INT64,
+                log_start_offset since 5: INT64,
+                record_errors since 8: [{ batch_index: INT32, batch_index_error_message: STRING }],
+                error_message since 8: STRING,
+            }],
+        }],
+        throttle_time_ms: INT32,
+    }
     DELETE_RECORDS {
         throttle_time_ms: INT32,
         topics: [{
