@@ -1997,6 +1997,9 @@ spec:
                         hasComeBack:
                           description: Whether it has a UUID for a name and has run more than once, so that it is no throw-away group.
                           type: boolean
+                        isInherited:
+                          description: Whether only another process has seen it, and published it on the Kafka cluster.
+                          type: boolean
                         lastSeenMs:
                           description: When a poll last showed the offsets of a group that has stopped or is gone, in ms since 1970.
                           format: int64

@@ -24,3 +24,6 @@ spec:
       # allows deleting the topic.
       # - resource: {type: topic, name: orders}
       #   operations: [Delete]
+      # Only for mode: Manage, which publishes the rules of the topics for the commands of Tidemark.
+      # - resource: {type: topic, name: __tidemark_rules}
+      #   operations: [Create, Write]

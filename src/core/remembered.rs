@@ -208,6 +208,9 @@ pub struct GroupTimes {
     /// Whether it has a UUID for a name and has run more than once, so that it is no throw-away group.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_come_back: bool,
+    /// Whether only another process has seen it, and published it on the Kafka cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_inherited: bool,
 }
 
 /// Between which offsets some groups were. A partition that the lists lack has no bounds.

@@ -7,6 +7,7 @@
 //!
 //! | module | job |
 //! |---|---|
+//! | `register` | reads what managers have published on the cluster |
 //! | `observe` | one poll: groups, logs, settings, sizes and the records that readers read next |
 //! | `memory` | what a cluster forgets between two polls |
 //! | `check` | the proof that a change deletes no unread record |
@@ -31,6 +32,7 @@ mod memory;
 mod observe;
 mod outside;
 pub mod planned;
+pub mod register;
 pub mod survey;
 mod topic;
 mod trim;
@@ -51,6 +53,7 @@ pub use leadership::Leadership;
 pub use observe::assumptions::{Assumption, assumptions};
 pub(crate) use observe::groups::ClusterGroups;
 pub use observe::groups::ReadersIncomplete;
+pub use observe::published::{Protection, Published};
 pub use observe::settings::fallback::{FALLBACK_RETENTION_MS, FALLBACK_WARNING, FallbackRisk};
 pub use observe::settings::{describe, describe_broker, describe_topic, overrides};
 pub use observe::snapshot::{POLL_INTERVAL, until_next_poll};

@@ -5,7 +5,7 @@ mod trim;
 use std::sync::Arc;
 
 use tidemark_core::contract::{
-    DesiredTopic, Disposition, EffectiveConfig, EffectiveValue, NotApplied, Outcome, ReadersPolicy,
+    DesiredTopic, Disposition, EffectiveConfig, EffectiveValue, NotApplied, Outcome, Owner, ReadersPolicy,
     SettingChange, Verdict, Warning,
 };
 use tidemark_core::decision::{Action, Alteration, Facts, KeyLoss, decide};
@@ -17,6 +17,7 @@ use tidemark_core::retention::KeyRetentionChange;
 use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules::{self, CurrentTopic, Review, SpecFacts, StorageKind};
 use tidemark_core::telemetry::text;
+use tidemark_core::trim::check_min_age;
 use tidemark_kafka_client::{
     ChangeRequest, ClusterClient, ClusterError, OFFSETS_TOPIC, Setting, TopicMetadata,
 };
@@ -194,7 +195,13 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
     ) -> Result<Verdict, PlanError> {
         let planned = Box::pin(self.plan_readable(topic, known, desired)).await;
         let action = Action::Alter(Alteration::default());
-        planned.or_else(|error| self.blocked_as_unknown(topic, action, &desired.readers, error))
+        let mut verdict =
+            planned.or_else(|error| self.blocked_as_unknown(topic, action, &desired.readers, error))?;
+        let protection = self
+            .state
+            .protection(topic, &desired.readers, desired.owner.as_ref());
+        protection.explain(&mut verdict);
+        Ok(verdict)
     }
 
     /// The verdict that blocks an action whose topic cannot be checked now. It hides no other topic's, as an error would.
@@ -252,6 +259,19 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             Box::pin(self.add_trim_and_max_age(&mut verdict, (topic, &edits), (desired, known))).await?;
             return Ok(review.planned(verdict));
         }
+        // The review is of the spec alone, and the guard has the published rules too.
+        let protection = self
+            .state
+            .protection(topic, &desired.readers, desired.owner.as_ref());
+        let replaced_min_age_ms = protection.replaced_min_age_ms();
+        let desired = &DesiredTopic {
+            readers: protection.policy.into_owned(),
+            ..desired.clone()
+        };
+        if let Some(Err(invalid)) = desired.trim.map(|trim| check_min_age(trim, &desired.readers)) {
+            let message = format!("{topic}: trim blocked: {invalid}");
+            return Ok(Verdict::blocked(Reason::BelowMinAge, message));
+        }
         let settings = describe_topic(self.client, &self.state.broker_ids(), topic, &[]).await;
         let settings = settings.map_err(|error| PlanError::Topic(topic.to_string(), error))?;
         let before = overrides(&settings);
@@ -285,7 +305,10 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             Ok(mut facts) => {
                 offsets_retention_ms = facts.readers.offsets_retention_ms;
                 let former = &known.record.policy.readers;
-                facts.former_min_age_ms = former.min_age_ms.filter(|_| known.has_policies);
+                facts.former_min_age_ms = match known.has_policies {
+                    true => former.min_age_ms,
+                    false => replaced_min_age_ms,
+                };
                 if is_table {
                     facts.logs.key_loss.get_or_insert(KeyLoss::AfterCompaction);
                 }
@@ -362,11 +385,16 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         ))
     }
 
-    /// The verdict on the deletion of a topic.
+    /// The verdict on the deletion of a topic, for a resource `owner` or for none.
     ///
     /// # Errors
     /// A broker that has to be asked does not answer.
-    pub async fn deletion(&self, topic: &Arc<str>, policy: &ReadersPolicy) -> Result<Verdict, PlanError> {
+    pub async fn deletion(
+        &self,
+        topic: &Arc<str>,
+        policy: &ReadersPolicy,
+        owner: Option<&Owner>,
+    ) -> Result<Verdict, PlanError> {
         if let Some(verdict) = internal_deletion(topic) {
             return Ok(verdict);
         }
@@ -374,10 +402,16 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             let message = format!("there is no topic {topic}");
             return Ok(Verdict::unchanged(message));
         }
-        match self.facts(topic, CheckedChange::Deletion, policy).await {
-            Ok(facts) => Ok(verdict_on(&decide(facts), self.state)),
-            Err(error) => self.blocked_as_unknown(topic, Action::DeleteTopic, policy, error),
-        }
+        let protection = self.state.protection(topic, policy, owner);
+        let mut verdict = match self
+            .facts(topic, CheckedChange::Deletion, &protection.policy)
+            .await
+        {
+            Ok(facts) => verdict_on(&decide(facts), self.state),
+            Err(error) => self.blocked_as_unknown(topic, Action::DeleteTopic, policy, error)?,
+        };
+        protection.explain(&mut verdict);
+        Ok(verdict)
     }
 
     async fn facts(

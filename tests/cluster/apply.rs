@@ -236,7 +236,6 @@ fn change_settings(scene: &Scene, change: &str) {
 
     scene.commit("shop.orders", 700);
     let said = [
-        "apply reads no manifest",
         "may set its settings back",
         "shop.orders: retention.ms=7d is in force and verified",
     ];

@@ -29,6 +29,7 @@ mod on_disk;
 mod orders;
 mod plan_rules;
 mod readers;
+mod register;
 mod releases;
 mod rights;
 mod run_api;

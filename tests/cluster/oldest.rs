@@ -32,6 +32,8 @@ async fn the_oldest_release_is_asked_changed_and_watched() {
     orders.commit(FIRST_NEW - 5).await;
     let verdict = orders.retain(&storage, 12 * HOUR).await;
     assert_eq!(verdict.verdict, Outcome::Refused, "{}", verdict.message);
+    crate::register::a_min_age_is_published(kafka.bootstrap()).await;
+
     tokio::task::spawn_blocking(move || exporter(&mut kafka))
         .await
         .unwrap();

@@ -19,6 +19,7 @@ use crate::support::manual_clock::ManualClock;
 use crate::support::process::Start;
 use crate::support::temp::TempDir;
 use crate::support::tidemark::tidemark;
+use crate::support::wait::{TIMEOUT, eventually};
 
 const ACLS: &str = "org.apache.kafka.tools.AclCommand";
 /// It deletes the old records, and leaves the stopped group its own for over a day.
@@ -59,6 +60,7 @@ pub async fn each_is_named_and_enough(admin: &str, scram: Login<'_>, mutual_tls:
         (PLAN, 2, "Describe --topic '__consumer_offsets'"),
         (PLAN, 2, "Describe --group '*'"),
         // Proved without reading a record.
+        (PLAN, 0, "Read --topic '__tidemark_rules'"),
         (PLAN, 0, "DescribeConfigs --cluster"),
         ("readers orders --below 1h", 1, "Read --topic 'orders'"),
     ] {
@@ -90,7 +92,29 @@ pub async fn each_is_named_and_enough(admin: &str, scram: Login<'_>, mutual_tls:
     beside_a_mirror(admin, &orders, |line| command(line, scram, &file)).await;
 
     let client = KafkaClient::new(ClientProperties::read(scram.0, &file).unwrap().connector);
+    to_publish(admin, &home, |line| command(line, scram, &file));
     to_manage(admin, &orders, client).await;
+}
+
+/// A manager goes on without the register, and names what it lacks for it.
+fn to_publish(admin: &str, home: &TempDir, command: impl Fn(&str) -> Start) {
+    let topic =
+        "{apiVersion: tidemark.dev/v1alpha1, kind: Topic, metadata: {name: orders}, spec: {minAge: 2d}}";
+    std::fs::write(home.join("orders.yaml"), topic).unwrap();
+    let run = command("run --topics orders.yaml --control 127.0.0.1:0").directory(home.path());
+    let mut running = run.spawn(home.path());
+    until_printed(&tidemark(["status"]).directory(home.path()), 0, "True");
+    for operation in ["Create", "Write"] {
+        let acl = format!("{operation} --topic '__tidemark_rules'");
+        let log = eventually(&acl, TIMEOUT, || {
+            Some(running.log())
+                .filter(|log| log.contains(&acl))
+                .ok_or("not yet")
+        });
+        grant(admin, &log, &acl);
+    }
+    until_printed(&command(PLAN), 2, "has published minAge 2d");
+    assert!(running.stop().success());
 }
 
 /// Kafka shows the members of a KIP-848 group only to those who may Describe all of its topics, and such a member

@@ -46,6 +46,7 @@ mod overlays;
 mod permissions;
 mod power_loss;
 mod previous_manifests;
+mod register;
 mod releases;
 mod rules;
 mod scale;

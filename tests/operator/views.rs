@@ -365,9 +365,9 @@ fn agree_on_the_lowest_safe_value(views: &Views, scene: &Scene, home: &TempDir) 
     }
 }
 
-/// `--kafka` knows no Topics, and so no such reader.
+/// `--kafka` has it from the register.
 fn a_required_group_has_its_cause_once(views: &Views) {
-    for flag in &views.flags[1..] {
+    for flag in &views.flags {
         let row = json_of(&["readers", "required", "--group=mirror", flag])[0].clone();
         let cause = row["unknown"].as_str().unwrap_or_default();
         assert_eq!(cause.matches("counted from the log start").count(), 1, "{row}");

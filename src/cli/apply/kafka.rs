@@ -10,6 +10,7 @@ use tidemark_log::fs::checkpoints::format_id;
 use tidemark_operator::resource::target::Target;
 use tokio_util::sync::CancellationToken;
 
+use super::managed::refuse_if_managed;
 use super::{Applier, Asking, Candidate};
 use crate::flags::backend::KafkaAddress;
 use crate::flags::kafka::with_progress;
@@ -43,7 +44,7 @@ impl Applier for ClusterApplier<'_> {
 
     async fn plan(&self, asking: &Asking<'_>, topics: &[String]) -> anyhow::Result<Vec<Candidate>> {
         let client = self.manager.batching_client();
-        let polling = ClusterPlanner::poll(client, topics.iter().map(String::as_str));
+        let polling = ClusterPlanner::poll(client, topics.iter().map(String::as_str), &asking.readers);
         let planner = with_progress(self.bootstrap, polling).await?.for_command();
         let state = planner.state();
         self.manager.bind_to(&state.cluster.id).await?;
@@ -56,7 +57,14 @@ impl Applier for ClusterApplier<'_> {
             }
         }
         let plans = asking.plan(&planner, topics).await?;
-        let candidates = plans.into_iter().map(|plan| {
+        let candidates = plans.into_iter().map(|mut plan| {
+            let name = Arc::from(plan.planned.topic.as_str());
+            // The checks around the change go by the same rules as the plan.
+            let protection = state.protection(&name, &plan.desired.readers, plan.desired.owner.as_ref());
+            plan.desired.readers = protection.policy.into_owned();
+            if let Some(manager) = state.published.manager(&name) {
+                refuse_if_managed(manager, &mut plan);
+            }
             let topic = plan.planned.topic.as_str();
             let found = state.topics.get(topic).and_then(|found| found.as_ref().ok());
             ensure!(

@@ -33,6 +33,7 @@ use crate::plan::{
 
 mod engine;
 mod kafka;
+mod managed;
 mod progress;
 mod render;
 
@@ -353,12 +354,6 @@ impl ApplyCommand {
             let tip = Tip("add --yes to apply this plan".to_owned());
             return Err(anyhow!("nothing was applied: there is no terminal to ask on").context(tip));
         }
-        if A::TARGET == Target::Kafka && asking.readers.rules().is_none() && asking.manifests.is_none() {
-            note(
-                "apply reads no manifest, so it ignores the minAge and the readers of a Topic or KafkaTopic; \
-                 give them with --readers FILE",
-            );
-        }
         if !self.yes {
             confirm(&question(&due))?;
             let blocked;
@@ -375,9 +370,7 @@ impl ApplyCommand {
         }
         narrator.way_back(&self.repeated, A::TARGET, &due)?;
         if A::TARGET == Target::Kafka && due.iter().any(Candidate::changes_settings) {
-            note(
-                "whatever manages a topic, such as Strimzi, Terraform or a Topic, may set its settings back",
-            );
+            note("whatever manages a topic, such as Strimzi or Terraform, may set its settings back");
         }
         let progress = Progress::new(&narrator, self.skip_blocked);
         Ok(match progress.run(applier, &due).await? {

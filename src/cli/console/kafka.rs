@@ -37,6 +37,7 @@ pub(super) async fn serve(
     let storage = ClusterStorage::read_only(client, Some(cluster.id), Arc::new(SystemClock::new()));
     let storage = Arc::new(
         storage
+            .with_register(None)
             .showing_all_topics(defaults.clone())
             .with_rules(rules.policies().clone()),
     );

@@ -80,6 +80,9 @@ pub struct ReaderFlags {
     /// allow on an engine and refuse on a Kafka cluster when left out
     #[arg(long, value_enum, ignore_case = true, value_name = "POLICY")]
     when_none: Option<WithoutReaders>,
+    /// With --kafka: leave out who manages a topic, its minAge and its readers, as managers have published them
+    #[arg(long)]
+    pub ignore_published: bool,
 }
 
 fn headroom_ms(text: &str) -> anyhow::Result<i64> {
@@ -89,7 +92,7 @@ fn headroom_ms(text: &str) -> anyhow::Result<i64> {
 }
 
 impl ReaderFlags {
-    /// Whether none is given.
+    /// Whether no field is given.
     pub fn is_empty(&self) -> bool {
         self.ignored.ignore_group.is_empty()
             && self.require_group.is_empty()

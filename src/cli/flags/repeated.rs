@@ -15,13 +15,14 @@ use crate::flags::backend::without_user;
 pub const DEFAULT: &str = "default";
 const OF_KAFKA: [&str; 3] = ["kafka", "command_config", "assume_apache_kafka"];
 const OF_ENGINE: [&str; 3] = ["control", "control_token_file", "control_ca"];
-const OF_READERS: [&str; 6] = [
+const OF_READERS: [&str; 7] = [
     "readers_file",
     "ignore_group",
     "require_group",
     "commit_last_read",
     "headroom",
     "when_none",
+    "ignore_published",
 ];
 
 /// The flags that say where the topics are and who reads them, as shell words by their fields. Those of variables are
@@ -95,7 +96,9 @@ impl RepeatedFlags {
                 .map(|value| value.to_string_lossy())
                 .filter(|value| !value.is_empty());
             let words = values.filter_map(|value| match field {
-                "assume_apache_kafka" => matches.get_flag(field).then(|| format!("--{flag}")),
+                "assume_apache_kafka" | "ignore_published" => {
+                    matches.get_flag(field).then(|| format!("--{flag}"))
+                }
                 // A URL can hold a password.
                 "control" => Some(flag_with(&flag, &without_user(&value))),
                 _ => Some(flag_with(&flag, &value)),

@@ -8,6 +8,7 @@ use tidemark_core::contract::{DesiredTopic, ObservedTopic, Outcome, TopicList};
 use tidemark_core::names::{self, matches};
 use tidemark_core::telemetry::text;
 use tidemark_kafka::planned::replicas;
+use tidemark_kafka::register::Register;
 use tidemark_kafka::{describe, overrides};
 use tidemark_kafka_client::ClusterClient;
 use tidemark_operator::backend::engine::ControlClient;
@@ -121,6 +122,8 @@ async fn of_kafka(
         anyhow::Ok((cluster, client.metadata((!needs_all).then_some(&named)).await?))
     };
     let (cluster, listed) = with_progress(bootstrap, listing).await?;
+    let register = Register::default();
+    register.read(client).await;
     let mut topics = Vec::new();
     for (name, metadata) in listed.into_iter().filter(|(name, _)| is_wanted(name, names)) {
         match metadata {
@@ -134,6 +137,13 @@ async fn of_kafka(
                 // The name becomes that of a file.
                 names::check(&name)
                     .with_context(|| format!("the cluster lists a topic {}", text::name(&name)))?;
+                // They are not copied, because any client may have published them.
+                if let Some(entry) = register.entry_with_rules(&name, metadata.id) {
+                    output::note(&format!(
+                        "{name}: the manifest lacks the minAge and the readers that {} has published for {}",
+                        entry.writer, entry.resource
+                    ));
+                }
                 let state = DesiredTopic {
                     partitions: i32::try_from(metadata.partitions.len()).ok(),
                     replicas: replicas(&metadata),

@@ -251,7 +251,7 @@ impl PlanCommand {
         let client = BatchingClient::new(std::sync::Arc::new(cluster.client()?));
         let named = self.topics(&input, listed_topics(&client)).await?;
         let planned = input.items.iter().flat_map(PlanItem::topics);
-        let polling = ClusterPlanner::poll(&client, planned.chain(named.iter().map(String::as_str)));
+        let polling = ClusterPlanner::poll(&client, planned.chain(named.iter().map(String::as_str)), readers);
         let planner = with_progress(cluster.bootstrap, polling).await?;
         self.evaluate(&planner, &asked, input, &named, readers, topics_of(&client))
             .await

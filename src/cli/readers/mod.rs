@@ -40,8 +40,7 @@ A terminal gets a row for each reader and topic; a pipe and JSON get one for eac
 age of the next record. HEADROOM is how long a reader may stop, or how many bytes may arrive meanwhile,
 before it loses a record. The time accounts for retention.ms and, at the present produce rate, for
 retention.bytes. On an Apache Kafka cluster bytes are an estimate. KEPT, for topics with spec.trim, is the
-data older than olderThan that is kept for the reader; --kafka reads no Topic resources and does not show
-it.
+data older than olderThan that is kept for the reader; --kafka does not show it.
 
 Exit code: 0 done, 2 a reader is below the headroom that --below names, 1 error, or --below cannot be checked for every reader.";
 

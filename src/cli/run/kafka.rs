@@ -16,6 +16,7 @@ use tidemark_engine::events::event_file::EventFile;
 use tidemark_kafka::TopicRecords;
 use tidemark_kafka::exporter::metrics::{ClusterMetrics, ClustersCollector};
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
+use tidemark_kafka::register::RegisterWriter;
 use tidemark_kafka::{ChangeError, confirm_cluster};
 use tidemark_kafka_client::ClusterClient;
 use tidemark_log::fs::private;
@@ -27,6 +28,7 @@ use tidemark_operator::resource::target::Target;
 use tidemark_operator::source::directory::status_files::StatusFiles;
 use tidemark_operator::source::directory::{DirectorySettings, DirectorySource};
 use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
 
 use super::kafka_api::ApiListener;
 use super::screen::{self, KafkaOpening};
@@ -96,6 +98,8 @@ impl Run {
         let cluster = signals.exit_during(described).await?;
         private::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
         let _in_use = lock(data).with_context(|| format!("--data {}", data.display()))?;
+        let writer =
+            register_writer(data, &self.topics).with_context(|| format!("--data {}", data.display()))?;
         let managed = open_records(data, &cluster.id).await?;
         private::close_data_directory(data);
 
@@ -115,6 +119,7 @@ impl Run {
             .with_metrics(metrics)
             .with_headroom_alert(config.headroom_alert)
             .with_event_history(history)
+            .with_register(Some(writer))
             .with_rules(rules.policies().clone())
             .showing_all_topics(Default::default());
         let storage = Arc::new(storage);
@@ -162,6 +167,7 @@ impl Run {
         polling
             .await
             .context("polling of the cluster stopped unexpectedly")?;
+        storage.resign().await;
         ended.cancel();
         storing.await.context("storing events stopped unexpectedly")?;
         Ok(ExitStatus::Done)
@@ -192,13 +198,40 @@ impl Run {
     }
 }
 
+fn store_file(data: &Path) -> PathBuf {
+    data.join("cluster.store")
+}
+
+/// This process as the register names it. With new records it is a new writer, which inherits from the former one.
+fn register_writer(data: &Path, topics: &Path) -> anyhow::Result<RegisterWriter> {
+    let file = data.join("writer-id");
+    let stored = fs::read_to_string(&file)
+        .ok()
+        .filter(|_| store_file(data).exists());
+    let id = match stored.and_then(|text| Uuid::parse_str(text.trim()).ok()) {
+        Some(id) => id,
+        None => {
+            let id = Uuid::new_v4();
+            // Not through a link that was left in its place.
+            let _absent = fs::remove_file(&file);
+            private::create_file(&file)?.write_all(format!("{id}\n").as_bytes())?;
+            id
+        }
+    };
+    Ok(RegisterWriter {
+        id: id.to_string(),
+        name: format!("`tidemark run` on {}", tidemark_platform::host_name()),
+        directory: Some(std::path::absolute(topics)?.display().to_string()),
+    })
+}
+
 /// The records in a data directory, unless they are of another cluster.
 async fn open_records(data: &Path, cluster_id: &str) -> anyhow::Result<TopicRecords> {
-    let store = data.join("cluster.store");
+    let store = store_file(data);
     if !store.exists() {
         tracing::warn!(
-            "the data directory {} is new, so no group whose offsets have expired is known or blocks a change; if \
-             Tidemark has run for this cluster before, give its directory with --data",
+            "the data directory {} is new, so a group whose offsets have expired blocks a change only if it is \
+             published on the cluster; if Tidemark has run for this cluster before, give its directory with --data",
             std::path::absolute(data)?.display()
         );
     }

@@ -1,7 +1,9 @@
 //! The JSON of `tidemark topics`. A figure that is unknown is `null`, and `unknown` has its cause.
 use serde::Serialize;
 use tidemark_core::contract::ReaderKind;
-use tidemark_core::survey::{Diagnosis, GoesEarly, ReaderSurvey, Survey, TopicFinding, TopicSurvey};
+use tidemark_core::survey::{
+    Diagnosis, GoesEarly, ManagedBy, ReaderSurvey, Survey, TopicFinding, TopicSurvey,
+};
 
 /// All topics and findings.
 #[derive(Debug, Serialize)]
@@ -49,6 +51,8 @@ struct TopicEntry<'a> {
     /// `spec.trim.olderThan`, where the source knows of one.
     #[serde(skip_serializing_if = "Option::is_none")]
     trim_older_than_ms: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    managed_by: Option<&'a ManagedBy>,
     /// When the `spec.deletionDelay` of its deleted Topic ends, ms since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     deletion_due_ms: Option<i64>,
@@ -136,6 +140,7 @@ impl<'a> TopicEntry<'a> {
             advised_saving_bytes: topic.advice.and_then(|advice| advice.saving_bytes),
             looks_like_state: topic.looks_like_state(),
             trim_older_than_ms: topic.trim_older_than_ms,
+            managed_by: topic.managed_by.as_ref(),
             deletion_due_ms: topic.deletion_due_ms,
             proposed_trim: topic.trim_advice.map(|advice| TrimEntry {
                 older_than_ms: advice.older_than_ms,

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::trim::TrimPolicy;
+use super::verdict::ReaderKind;
 use crate::access::AccessRule;
 
 /// The resource that a topic belongs to.
@@ -138,6 +139,10 @@ pub struct ReadersPolicy {
     /// Set for one check by the storage that has the pending change; no part of a declaration.
     #[serde(skip)]
     pub history: ChangeHistory,
+    /// Set for one check on a Kafka cluster: the readers that are known only from its register. Any client may write
+    /// there, so they keep records, and are no lasting readers.
+    #[serde(skip)]
+    pub published: Vec<(ReaderKind, String)>,
 }
 
 /// What is known of a change beside its values, and bears on its check.
@@ -170,6 +175,14 @@ impl ReadersPolicy {
     /// Lets a change pass whatever its readers lose, and where none is known. `minAge` still holds.
     pub fn accept_loss(&mut self) {
         (self.on_loss, self.when_none) = (OnLoss::Allow, WhenNone::Allow);
+    }
+
+    /// Whether a reader is among the [`published`](Self::published) ones. All kinds that can be listed share their names.
+    pub fn is_published(&self, kind: ReaderKind, name: &str) -> bool {
+        let mut published = self.published.iter();
+        published.any(|(other, other_name)| {
+            other.can_be_listed() == kind.or_group().can_be_listed() && other_name == name
+        })
     }
 
     /// Whether only a required or declared reader lets the change go on.

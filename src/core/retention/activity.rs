@@ -155,7 +155,7 @@ pub struct Activities {
 
 impl Activities {
     /// A declared or throw-away reader counts as running, because nobody waits for it to come back.
-    pub fn for_reader(&self, CountedReader { reader, required }: &CountedReader) -> Activity {
+    pub fn for_reader(&self, CountedReader { reader, required, .. }: &CountedReader) -> Activity {
         match reader.kind {
             ReaderKind::Declared => Activity::Running,
             _ if reader.is_gone() => Activity::Stopped,

@@ -353,12 +353,14 @@ pub struct CountedReader {
     pub reader: Reader,
     /// Whether it must have a known position on every partition.
     pub required: bool,
+    /// See [`ReadersPolicy::published`].
+    pub is_published: bool,
 }
 
 impl CountedReader {
     /// See [`is_lasting_reader`].
     pub fn is_lasting(&self) -> bool {
-        self.required || self.reader.is_lasting()
+        (self.required || self.reader.is_lasting()) && !self.is_published
     }
 
     /// Whether a verdict means it by this kind and name. A required group without a position has a kind of its own there.
@@ -400,7 +402,8 @@ pub fn has_known_reader<'a>(
 ) -> bool {
     readers.any(|(reader, required)| {
         let is_named = required || reader.kind == ReaderKind::Declared;
-        is_named || (!policy.awaits_reader() && reader.is_lasting())
+        (is_named || (!policy.awaits_reader() && reader.is_lasting()))
+            && !policy.is_published(reader.kind, &reader.name)
     })
 }
 
@@ -415,9 +418,14 @@ pub fn counted_readers(readers: Vec<Reader>, policy: &ReadersPolicy) -> Vec<Coun
             Cow::Owned(moved) => moved,
             Cow::Borrowed(_) => reader,
         };
-        role.counts(&reader).then_some(CountedReader { reader, required })
+        role.counts(&reader).then(|| CountedReader {
+            is_published: policy.is_published(reader.kind, &reader.name),
+            reader,
+            required,
+        })
     });
     let missing = missing.into_iter().map(|reader| CountedReader {
+        is_published: policy.is_published(reader.kind, &reader.name),
         reader,
         required: true,
     });

@@ -43,7 +43,7 @@ impl RetentionAdvice {
                 .filter_map(PositionSurvey::expiring_age_ms)
                 .max();
             let away_ms = match reader.live {
-                Some(false) if reader.is_lasting() => {
+                Some(false) if reader.is_lasting() || reader.is_published => {
                     topic.offsets_retention_ms.unwrap_or(ABANDONED_AFTER_MS)
                 }
                 _ => 0,

@@ -101,30 +101,12 @@ impl TopicSurvey {
 impl DeclaringTopic {
     /// The edit that sets `KEY=VALUE`, which is `trim.olderThan` or a setting.
     pub fn edit(&self, setting: &str) -> TopicEdit<'_> {
-        let (key, value) = setting.split_once('=').unwrap_or((setting, ""));
-        let mut edit = TopicEdit {
+        let edit = TopicEdit {
             topic: self,
             patch: json!({}),
             clauses: Vec::new(),
         };
-        if key.starts_with("trim.") {
-            edit.set_trim(Some(value));
-            return edit;
-        }
-        // Strimzi takes no units.
-        let number = keys::parse_with_units(key, value)
-            .ok()
-            .filter(|_| self.is_strimzi());
-        let written = number.as_deref().unwrap_or(value);
-        edit.patch["spec"]["config"][key] = written.into();
-        edit.clauses
-            .push(format!("set `{key}={written}` under `spec.config`"));
-        let limit_ms = parse_duration_ms(value).ok().filter(|_| key == RETENTION_MS);
-        if limit_ms.is_some() && self.trim_older_than_ms >= limit_ms {
-            // `olderThan` has to be below `retention.ms`.
-            edit.set_trim(None);
-        }
-        edit
+        edit.and(setting)
     }
 
     fn is_strimzi(&self) -> bool {
@@ -142,6 +124,30 @@ pub struct TopicEdit<'a> {
 }
 
 impl TopicEdit<'_> {
+    /// The same, which sets `KEY=VALUE` too.
+    #[must_use]
+    pub fn and(mut self, setting: &str) -> Self {
+        let (key, value) = setting.split_once('=').unwrap_or((setting, ""));
+        if key.starts_with("trim.") {
+            self.set_trim(Some(value));
+            return self;
+        }
+        // Strimzi takes no units.
+        let number = keys::parse_with_units(key, value)
+            .ok()
+            .filter(|_| self.topic.is_strimzi());
+        let written = number.as_deref().unwrap_or(value);
+        self.patch["spec"]["config"][key] = written.into();
+        self.clauses
+            .push(format!("set `{key}={written}` under `spec.config`"));
+        let limit_ms = parse_duration_ms(value).ok().filter(|_| key == RETENTION_MS);
+        if limit_ms.is_some() && self.topic.trim_older_than_ms >= limit_ms {
+            // `olderThan` has to be below `retention.ms`.
+            self.set_trim(None);
+        }
+        self
+    }
+
     fn set_trim(&mut self, older_than: Option<&str>) {
         if self.topic.is_strimzi() {
             self.patch["metadata"]["annotations"][TRIM_ANNOTATION] = older_than.into();

@@ -375,7 +375,7 @@ impl Inspection<'_> {
 
     /// Compacted topics are left out: they are state, which is read without commits.
     fn no_readers(&self) -> Option<TopicFinding> {
-        if self.topic.compacted {
+        if self.topic.compacted || self.topic.counted().any(|reader| reader.is_published) {
             return None;
         }
         let partition = self.topic.partition_without_reader()?;

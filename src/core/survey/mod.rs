@@ -131,7 +131,12 @@ impl Survey {
 
     /// Whether no reader and no headroom is missing, as far as its problems tell.
     pub fn is_conclusive(&self) -> bool {
-        let hides_nothing = |one: &SurveyProblem| matches!(one, SurveyProblem::DoubtfulDefault(_));
+        let hides_nothing = |one: &SurveyProblem| {
+            matches!(
+                one,
+                SurveyProblem::DoubtfulDefault(_) | SurveyProblem::UnreadRegister(_)
+            )
+        };
         self.incomplete.is_empty() && self.problems.iter().all(hides_nothing)
     }
 

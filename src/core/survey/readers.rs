@@ -277,6 +277,9 @@ pub struct ReaderSurvey {
     /// Whether it is a group with a UUID for a name that was seen to run more than once, and so is no throw-away group.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_come_back: bool,
+    /// Whether only the register of a Kafka cluster shows it. It keeps records, and is no lasting reader.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_published: bool,
     /// `offsets.retention.minutes` in ms, where this group has unread records, is not required, and may have been
     /// stopped for half of that time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -300,6 +303,7 @@ impl ReaderSurvey {
             ignored: None,
             required: false,
             has_come_back: false,
+            is_published: false,
             expires_after_ms: None,
             positions,
         }
@@ -321,7 +325,7 @@ impl ReaderSurvey {
 
     /// See [`is_lasting_reader`].
     pub fn is_lasting(&self) -> bool {
-        self.required || is_lasting_reader(self.kind, &self.name, self.has_come_back)
+        (self.required || is_lasting_reader(self.kind, &self.name, self.has_come_back)) && !self.is_published
     }
 
     /// Whether events and alerts are about it. They leave out a throw-away reader, unless it is a group that runs.

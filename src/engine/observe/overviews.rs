@@ -47,6 +47,7 @@ impl ListedTopic<'_> {
         let ignored = ignored.map(|reader| CountedReader {
             reader: reader.under(policy).into_owned(),
             required: false,
+            is_published: false,
         });
         self.reader_overviews(&Vec::from_iter(ignored))
     }

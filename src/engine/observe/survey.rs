@@ -92,6 +92,7 @@ pub(super) fn survey_readers(
             let left_out = CountedReader {
                 reader: reader.under(policy).into_owned(),
                 required: false,
+                is_published: false,
             };
             readers.push(ReaderSurvey {
                 ignored: policy.ignored.get(pattern).map(|ignored| ignored.reason.clone()),

@@ -174,7 +174,7 @@ impl<C: ClusterClient> Changing<'_, C> {
                 let (decision, state) = self
                     .decision(polls, CheckedChange::Proposed(&edits), record, now_ms)
                     .await?;
-                let verdict = verdict_on(&decision, &state);
+                let verdict = self.verdict(&decision, &state, record);
                 changed.logs = checked_logs(&state, self.topic, &verdict);
                 run.permit = Permit::lower(&decision, &state, &change.intent().before, checked_at);
                 changed.verdict = Some(verdict);
@@ -319,7 +319,14 @@ impl<C: ClusterClient> Changing<'_, C> {
         let (decision, state) = self
             .decision(polls, change, record, || self.clock.wall_ms())
             .await?;
-        Ok((verdict_on(&decision, &state), state))
+        Ok((self.verdict(&decision, &state, record), state))
+    }
+
+    fn verdict(&self, decision: &Decision, state: &ClusterState, record: &TopicRecord) -> Verdict {
+        let mut verdict = verdict_on(decision, state);
+        let protection = state.protection(self.topic, &record.policy.readers, record.guarded_for());
+        protection.explain(&mut verdict);
+        verdict
     }
 
     /// Decides on a change by a poll that begins after this call, and by the time at its end.
@@ -335,14 +342,9 @@ impl<C: ClusterClient> Changing<'_, C> {
             .call(Arc::clone(self.topic), |topics| self.observe(topics))
             .await?;
         let (asked, now_ms) = ((self.topic, change), now_ms());
-        let facts = Box::pin(gather(
-            self.client,
-            &state,
-            asked,
-            &record.readers_for_check(),
-            now_ms,
-        ))
-        .await?;
+        let own = record.readers_for_check();
+        let policy = state.protection(self.topic, &own, record.guarded_for()).policy;
+        let facts = Box::pin(gather(self.client, &state, asked, &policy, now_ms)).await?;
         Ok((decide(facts), state))
     }
 

@@ -121,6 +121,7 @@ pub(crate) async fn gather(
 ) -> Result<Facts, PlanError> {
     let metadata =
         answer(&state.topics, topic).map_err(|error| PlanError::Topic(topic.to_string(), error))?;
+    let policy = &*state.marking_published(topic, policy);
     let edits = match change {
         CheckedChange::Proposed(edits) | CheckedChange::Made(edits) | CheckedChange::MadeByOthers(edits) => {
             edits

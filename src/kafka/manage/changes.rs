@@ -419,14 +419,12 @@ impl Changes<'_> {
     ) -> Result<Verdict, StorageError> {
         let edits = edits(&intent.before, &intent.after);
         let (change, now_ms) = ((topic, CheckedChange::Proposed(&edits)), self.cluster.now_ms());
-        Ok(Box::pin(check(
-            self.cluster.client(),
-            state,
-            change,
-            &record.readers_for_check(),
-            now_ms,
-        ))
-        .await?)
+        let own = record.readers_for_check();
+        let protection = state.protection(topic, &own, record.guarded_for());
+        let checked = check(self.cluster.client(), state, change, &protection.policy, now_ms);
+        let mut verdict = Box::pin(checked).await?;
+        protection.explain(&mut verdict);
+        Ok(verdict)
     }
 
     /// Runs a lowering to completion, starting at `begin`.

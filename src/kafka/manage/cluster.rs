@@ -18,6 +18,7 @@ use super::declarations::DeclaredTopics;
 use super::events::ClusterEvents;
 use super::mode::ManagingMode;
 use super::observer::Observer;
+use super::publisher::PublisherState;
 use crate::ClusterState;
 use crate::apply::change::{Changing, SharedPolls, disagreement};
 use crate::event_facts::{EventFacts, EventListener, TopicEvent};
@@ -66,6 +67,7 @@ pub(super) struct Cluster {
     pub metrics: Arc<ClusterMetrics>,
     /// Whether the metrics are served. Only then are readers and ages measured with each poll.
     pub is_measured: bool,
+    pub publisher: PublisherState,
     /// `None` where it only answers questions.
     pub writer: Option<Writer>,
 }
@@ -84,6 +86,7 @@ impl Cluster {
             listener: None,
             metrics: Arc::default(),
             is_measured: false,
+            publisher: PublisherState::default(),
             writer: Some(Writer::default()),
         }
     }

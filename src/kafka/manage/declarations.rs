@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidemark_core::contract::{DeclaredReader, FollowedRules, ReadersPolicy, TopicPolicy};
+use tidemark_core::contract::{DeclaredReader, FollowedRules, ReadersPolicy, TopicPolicy, TrimPolicy};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
 
@@ -132,9 +132,13 @@ impl DeclaredTopics {
         }
     }
 
-    /// Whether `trim` is declared, whatever stands in its way.
+    /// The `trim` that is declared, whatever stands in its way.
+    pub fn trim(&self, topic: &str, record: &TopicRecord) -> Option<TrimPolicy> {
+        self.declared(topic, record, |policy| policy.trim)
+    }
+
     pub fn has_trim(&self, topic: &str, record: &TopicRecord) -> bool {
-        self.declared(topic, record, |policy| policy.trim).is_some()
+        self.trim(topic, record).is_some()
     }
 
     pub fn max_age_ms(&self, topic: &str, record: &TopicRecord) -> Option<i64> {
@@ -196,6 +200,23 @@ impl DeclaredTopics {
         let records = self.records.all();
         let keys = BTreeSet::from_iter(records.values().flat_map(|record| &record.owned_keys));
         keys.into_iter().cloned().collect()
+    }
+
+    /// The declared readers of those topics of a poll that have published ones, and no resource in this process.
+    pub(super) fn with_published_readers(&self, state: &ClusterState) -> DeclaredByTopic {
+        let mut declared = DeclaredByTopic::new();
+        for topic in state.published.topics.keys() {
+            let record = self.get(topic);
+            let (own, has_resource) = (
+                &record.policy.readers,
+                record.owner().is_some() || self.is_watched(topic),
+            );
+            let policy = state.protection(topic, own, None).policy;
+            if !has_resource && policy.declared != own.declared {
+                declared.insert(Arc::clone(topic), policy.declared.clone());
+            }
+        }
+        declared
     }
 
     pub(super) fn declared_readers(&self, topic: &str) -> Vec<DeclaredReader> {

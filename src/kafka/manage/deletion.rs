@@ -108,12 +108,22 @@ pub(super) async fn delete(
         awaits_reader: record.remembered.deletion_awaits_reader,
         ..ChangeHistory::default()
     });
-    let mut facts = Box::pin(gather(cluster.client(), &state, change, &policy, now_ms)).await?;
+    let protection = state.protection(topic, &policy, record.guarded_for());
+    let mut facts = Box::pin(gather(
+        cluster.client(),
+        &state,
+        change,
+        &protection.policy,
+        now_ms,
+    ))
+    .await?;
     facts
         .unknown
         .extend((!is_clock_trusted).then_some(UnknownFact::Clock));
     let decision = decide(facts);
     let mut verdict = verdict_on(&decision, &state);
+    protection.explain(&mut verdict);
+    drop(protection);
     if request.dry_run {
         return Ok(verdict);
     }

@@ -27,7 +27,9 @@ pub struct Exporter<C> {
 impl<C: ClusterClient> Exporter<C> {
     /// Polls with the first call of [`poll`](Self::poll).
     pub fn new(client: C, metrics: Arc<ClusterMetrics>, clock: Arc<dyn Clock>) -> Self {
-        let storage = ClusterStorage::read_only(client, None, clock).with_metrics(metrics);
+        let storage = ClusterStorage::read_only(client, None, clock)
+            .with_metrics(metrics)
+            .with_register(None);
         storage.set_manages(false);
         let exporter = Self {
             storage,

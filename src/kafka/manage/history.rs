@@ -112,6 +112,9 @@ pub async fn take_poll(cluster: &Cluster, topics: &PolledTopics, now: &Snapshot,
                 true => known.observe(poll),
                 false => known.observe_retained(poll, &record.remembered),
             };
+            if is_guarded {
+                known.inherit(poll);
+            }
             if clock_doubt.is_none() && !now.state.groups.may_hide_groups() {
                 known.expire(poll.ended_ms);
             }

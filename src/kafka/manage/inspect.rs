@@ -21,6 +21,7 @@ use super::blockers::held_back;
 use super::cluster::Cluster;
 use super::declarations::PolledTopics;
 use super::observed::{Sizes, observed};
+use super::publisher::declared_spec;
 use crate::ClusterState;
 use crate::check::clamp::clamp_floor;
 use crate::observe::snapshot::Snapshot;
@@ -143,12 +144,20 @@ async fn survey_topics(
     manager
         .trim_controller()
         .complete(&mut survey, &now.state, &records);
-    // Trim is known only now.
+    for topic in &mut survey.topics {
+        let record = records.get(topic.name.as_str());
+        if let Some(record) = record.filter(|record| record.guarded_for() == record.owner())
+            && let Some(resource) = cluster.managed_by(&topic.name, record)
+        {
+            (topic.managed_by, topic.declared_spec) = (Some(resource), Some(declared_spec(record)));
+        }
+    }
+    // Trim and the resources are known only now.
     survey.diagnose(query.trim_older_than_ms);
     for topic in &mut survey.topics {
         let record = records.get(topic.name.as_str()).cloned().unwrap_or_default();
         if let Some(disk) = &mut topic.disk {
-            disk.is_declared = record.owner().is_some();
+            disk.is_declared |= record.owner().is_some();
         }
         topic.deletion_due_ms = record.deletion_due_ms();
         let Some(pending) = shown_pending(cluster, &topic.name, &record, record.change.pending().cloned())

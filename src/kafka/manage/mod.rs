@@ -15,6 +15,7 @@
 //! | what others have changed | `drift` |
 //! | trim and `maxAge` | `trimming`, over `trimmer` and `age_watch` |
 //! | what the cluster forgets: groups, topics, arrivals | `history` |
+//! | its entries in the register | `publisher` |
 //! | metrics and events of readers | `reader_events` |
 //! | when a poll is made, and its steps | `observer`, `poller` |
 //! | a topic as its status shows it | `observed` |
@@ -42,6 +43,7 @@ mod observed;
 mod observer;
 pub mod once;
 mod poller;
+mod publisher;
 mod queue;
 mod reader_events;
 mod reconcile;

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::OptionFuture;
 use parking_lot::Mutex;
 use tidemark_core::storage::StorageError;
 use tidemark_core::telemetry::clock::Clock;
@@ -17,6 +18,7 @@ use crate::observe::snapshot::{POLL_INTERVAL, Snapshot};
 use crate::observe::state::{ClusterState, Polled};
 use crate::observe::transactions::may_have_transactions;
 use crate::observe::verdict_counts::VerdictCounts;
+use crate::register::Register;
 use crate::write::error::confirm_cluster;
 
 /// How long a failed poll answers for those that come after it: a cluster that is away costs its deadline
@@ -189,7 +191,9 @@ impl Observer {
             declared.entry(Arc::clone(topic)).or_default();
         }
         let polled = async {
-            let mut state = self.observe(declared, is_wide).await?;
+            let mut state = self
+                .observe(declared, is_wide, self.scope.records.states.register())
+                .await?;
             state.may_have_transactions = may_have_transactions(&self.client, &state.cluster).await?;
             self.with_settings(Arc::new(state)).await
         };
@@ -207,17 +211,25 @@ impl Observer {
     async fn look_up(&self, topics: Vec<Arc<str>>) -> Vec<StateOrError> {
         let declared = |topic: &Arc<str>| (Arc::clone(topic), self.scope.declared_readers(topic));
         let declared: DeclaredByTopic = topics.iter().map(declared).collect();
-        vec![self.observe(declared, false).await.map(Arc::new); topics.len()]
+        vec![self.observe(declared, false, None).await.map(Arc::new); topics.len()]
     }
 
-    async fn observe(&self, declared: DeclaredByTopic, is_wide: bool) -> Result<ClusterState, StorageError> {
+    /// It reads the `register` meanwhile. Without one, the last read counts.
+    async fn observe(
+        &self,
+        mut declared: DeclaredByTopic,
+        is_wide: bool,
+        register: Option<&Register>,
+    ) -> Result<ClusterState, StorageError> {
         let topics: BTreeSet<Arc<str>> = declared.keys().cloned().collect();
         let polled = match is_wide {
             true => Polled::ExternalAnd(&topics),
             false => Polled::Named(&topics),
         };
         let states = &self.scope.records.states;
-        let mut state = Box::pin(ClusterState::read(&self.client, polled, Some(states))).await?;
+        let polling = Box::pin(ClusterState::read(&self.client, polled, Some(states)));
+        let reading = OptionFuture::from(register.map(|register| register.read(&self.client)));
+        let mut state = futures::future::join(polling, reading).await.0?;
         // Who declares nothing has no topics that could be mistaken for those of another cluster.
         if !self.scope.is_wide() {
             confirm_cluster(&self.scope.records, &state.cluster.id).await?;
@@ -226,6 +238,7 @@ impl Observer {
         let now_ms = self.clock.wall_ms();
         state.groups.located_ms = now_ms;
         states.complete(&mut state, now_ms);
+        declared.extend(self.scope.with_published_readers(&state));
         state.read_declared(&self.client, &declared, now_ms).await;
         Ok(state)
     }

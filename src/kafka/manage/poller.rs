@@ -51,6 +51,7 @@ impl Poller<'_> {
         }
         Box::pin(history::take_poll(self.cluster, &topics, &now, start.wall_ms)).await;
         Box::pin(self.measure(&mut *self.state.readers.lock().await, &topics, &now)).await;
+        self.cluster.publish_after_poll();
         Ok(now.state)
     }
 
@@ -88,6 +89,7 @@ impl Poller<'_> {
         let has_repaired = Box::pin(self.repair_all(&topics, &now)).await;
         Box::pin(history::take_poll(self.cluster, &topics, &now, start.wall_ms)).await;
         Box::pin(history::store(self.cluster, &topics)).await;
+        self.cluster.publish_after_poll();
         let has_resumed = Box::pin(self.resume_all(&topics, &now)).await;
         if has_repaired || has_resumed {
             match Box::pin(self.cluster.observer.with_settings(Arc::clone(&now.state))).await {

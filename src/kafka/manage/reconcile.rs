@@ -22,6 +22,7 @@ use super::decide::DeclaredSettings;
 use super::inspect::LastSurvey;
 use super::observed::{Sizes, observed};
 use super::poller::{PollState, Poller};
+use super::publisher::Publisher;
 use super::queue::LoweringQueue;
 use super::trimming::{TrimController, TrimState};
 use super::{clamp, deletion, drift, history, known_topic};
@@ -70,6 +71,10 @@ impl Manager {
             cluster: &self.cluster,
             memory: &self.trim,
         }
+    }
+
+    pub fn publisher(&self) -> Publisher<'_> {
+        Publisher(&self.cluster)
     }
 
     pub fn poller(&self) -> Poller<'_> {

@@ -29,7 +29,9 @@ use super::trimmer::Trimmer;
 use super::{Manager, history, inspect};
 use crate::exporter::metrics::ClusterMetrics;
 use crate::observe::snapshot::{POLL_INTERVAL, until_next_poll};
+use crate::register::RegisterWriter;
 use crate::topic::reported::TrimAndMaxAge;
+use crate::topic::settings::SettingsHistory;
 use crate::topic::store::{NotDurable, TopicRecords, Unstored};
 use crate::{ClusterState, EventListener, Leadership};
 
@@ -85,6 +87,19 @@ impl<C: ClusterClient> ClusterStorage<C> {
         self.manager.cluster.metrics = metrics;
         self.manager.cluster.is_measured = true;
         self
+    }
+
+    /// The same, which reads the register of the cluster with each poll. As a `writer` in the mode `Manage`, it also
+    /// [publishes](Self::publish) there.
+    #[must_use]
+    pub fn with_register(self, writer: Option<RegisterWriter>) -> Self {
+        self.cluster().states().use_register(writer);
+        self
+    }
+
+    /// Why the register cannot be read or written, if that does not pass by itself.
+    pub fn register_problem(&self) -> Option<String> {
+        self.cluster().register_problem()
     }
 
     /// The same, which writes only while it holds the lease.
@@ -300,7 +315,7 @@ impl<C: ClusterClient> ClusterStorage<C> {
                 }
             }
         };
-        tokio::join!(self.run_lowerings(stop.clone()), polling);
+        tokio::join!(self.run_lowerings(stop.clone()), polling, self.publish(&stop));
     }
 
     boxed! {
@@ -329,6 +344,10 @@ impl<C: ClusterClient> ClusterStorage<C> {
         /// Remembers the readers that block a change of a watched topic.
         pub async fn remember_blockers(topic: &str, verdict: &Verdict) -> ();
 
+        /// Keeps its entries in the register up to date until `stop`. [`run`](Self::run) includes this.
+        pub async fn publish(stop: &CancellationToken) -> () where publisher;
+        /// Publishes a last time, and ends its ownership of its topics.
+        pub async fn resign() -> () where publisher;
         async fn run_queue(stop: &CancellationToken) -> () where changes;
     }
 }
@@ -357,7 +376,10 @@ impl<C: ClusterClient> Backend for ClusterStorage<C> {
     }
 
     fn set_paused(&self, topic: &str, paused: bool) {
-        self.cluster().settings(topic, |history| history.paused = paused);
+        let replace = |history: &mut SettingsHistory| std::mem::replace(&mut history.paused, paused);
+        if self.cluster().settings(topic, replace) != paused {
+            self.cluster().states().changed.notify_one();
+        }
     }
 
     fn confirm_trim(&self, topic: &str, owner: &Owner, desired: Option<&DesiredTopic>) {

@@ -229,7 +229,18 @@ impl Trimmer<'_> {
         let cause =
             "the wall clock jumped ahead; trim goes on when it is back or confirmed, or after an hour";
         let doubted_until_ms = self.0.clock_watch.lock().doubted_until_ms();
-        readers.obstacle(doubted_until_ms.map(|_| NotApplied::new(Reason::ClockInDoubt, cause)))
+        let own = readers.obstacle(doubted_until_ms.map(|_| NotApplied::new(Reason::ClockInDoubt, cause)));
+        let TrimReaders {
+            state,
+            topic,
+            trimmed,
+            ..
+        } = *readers;
+        own.or_else(|| {
+            state
+                .protection(topic, &trimmed.readers, None)
+                .obstacle_to(trimmed.policy)
+        })
     }
 
     fn note_examined(

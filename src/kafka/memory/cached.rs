@@ -75,6 +75,11 @@ impl CachedReaders {
         }
         gone.extend(assigned);
         state.groups.gone.insert(Arc::clone(topic), gone);
+        let inherited = Vec::from_iter(self.positions.inherited());
+        state
+            .groups
+            .inherited
+            .extend((!inherited.is_empty()).then(|| (Arc::clone(topic), inherited)));
         state.groups.uncommitted.insert(Arc::clone(topic), groups);
         state.groups.activities.insert(Arc::clone(topic), activities);
         state

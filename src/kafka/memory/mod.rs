@@ -7,6 +7,7 @@ mod losses;
 pub(crate) mod markers;
 pub(crate) mod mirrors;
 pub(crate) mod positions;
+pub(crate) mod published;
 pub(crate) mod purges;
 mod reported;
 
@@ -92,6 +93,8 @@ pub struct TopicMemory {
     logs: LogsMemory,
     pub(crate) purges: Option<Box<TopicPurges>>,
     restored: Restored,
+    /// Whether it has taken in the gone groups of the register.
+    has_inherited: bool,
     /// The hash of what was last seen to be stored, and since when, ms.
     stored: Option<(u64, i64)>,
     offsets_retention_ms: Option<i64>,

@@ -328,6 +328,12 @@ impl LastPositions {
         returned.map(|(name, _)| Arc::clone(name))
     }
 
+    /// The groups that only another process has seen.
+    pub(crate) fn inherited(&self) -> impl Iterator<Item = Arc<str>> {
+        let inherited = self.groups.iter().filter(|(_, group)| group.is_inherited);
+        inherited.map(|(name, _)| Arc::clone(name))
+    }
+
     fn bounds_of(&self, poll: PolledPositions<'_>) -> BTreeMap<i32, LogBounds> {
         let bounds = |(partition, log): &(i32, LogOffsets)| {
             let intact_end = match self.epochs.get(partition) {

@@ -122,6 +122,8 @@ pub struct ClusterGroups {
     pub(crate) uncommitted: BTreeMap<Arc<str>, BTreeSet<String>>,
     /// By such a topic, the groups with a UUID for a name that were seen to run more than once.
     pub(crate) returned: BTreeMap<Arc<str>, BTreeSet<Arc<str>>>,
+    /// By such a topic, the gone groups that only another process has seen.
+    pub(crate) inherited: BTreeMap<Arc<str>, Vec<Arc<str>>>,
     /// By such a topic, what groups that were gone may have skipped.
     pub(crate) skipped: BTreeMap<Arc<str>, Vec<SkippedOffsets>>,
     /// The wall time by which gone and declared readers were located, ms.

@@ -15,6 +15,7 @@ pub(crate) mod next_records;
 mod outdated_epochs;
 pub(crate) mod positions;
 pub(crate) mod progress;
+pub(crate) mod published;
 pub(crate) mod samples;
 pub(crate) mod settings;
 mod settled_ids;

@@ -45,7 +45,7 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
     topic.partitions = partitions.collect();
     let nobody_ignored = ReadersPolicy {
         ignored: Vec::new(),
-        ..policy.clone()
+        ..state.marking_published(name, policy).into_owned()
     };
     let activities = state.groups.activities(name);
     let readers = counted_readers(state.readers(name), &nobody_ignored)
@@ -86,6 +86,7 @@ pub fn topic(state: &ClusterState, name: &Arc<str>, policy: &ReadersPolicy) -> T
                 activity: activities.for_reader(&counted),
                 has_come_back: reader.has_come_back,
                 required: counted.required,
+                is_published: counted.is_published,
                 ignored: ignored.map(|ignored| ignored.reason.clone()),
                 ..ReaderSurvey::new(reader.kind, &reader.name, positions)
             }

@@ -22,6 +22,7 @@ use super::declared::{DeclaredByTopic, locate};
 use super::groups::{ClusterGroups, CoordinatorsOrError, ReadersIncomplete, coordinators};
 use super::memory::LogMemory;
 use super::mirrors::{ClusterMirrors, is_sync_topic};
+use super::published::Published;
 use super::settled_ids::SettledIds;
 use super::starting::confirm_absent;
 use super::truncation::{GoneCommits, mark_truncated};
@@ -52,6 +53,8 @@ pub struct ClusterState {
     pub logs: Answers<TopicPartition, LogOffsets>,
     /// Readers that their resources declare, once [`read_declared`](Self::read_declared) was called.
     pub declared: Answers<Arc<str>, Vec<Reader>>,
+    /// What other processes have published, once [`add_published`](Self::add_published) was called.
+    pub published: Published,
     /// What checks of changes found since.
     pub verdicts: Arc<VerdictCounts>,
     /// Whether its logs can hold transaction markers. Only a poll that is surveyed asks for that.
@@ -143,6 +146,7 @@ impl ClusterState {
                 topics: after.topics,
                 logs,
                 declared: Answers::new(),
+                published: Published::default(),
                 verdicts: Arc::default(),
                 may_have_transactions: true,
             });
@@ -214,6 +218,9 @@ impl ClusterState {
             &mut readers,
             self.groups.gone.get(topic).map_or(&[], Vec::as_slice),
         );
+        for published in self.published.of(topic) {
+            add_gone(&mut readers, &published.gone);
+        }
         readers
     }
 
@@ -236,7 +243,9 @@ impl ClusterState {
     /// Whether a group is remembered on a topic only by its assignment.
     pub(crate) fn has_never_committed(&self, topic: &str, group: &str) -> bool {
         let groups = self.groups.uncommitted.get(topic);
+        let mut published = self.published.of(topic).iter().map(|one| &one.entry.readers);
         groups.is_some_and(|groups| groups.contains(group))
+            || published.any(|readers| readers.uncommitted.iter().any(|one| one.name == group))
     }
 
     /// The offsets of a topic that groups may have skipped.

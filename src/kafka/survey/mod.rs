@@ -53,6 +53,7 @@ use crate::observe::sizes::{PartitionSizes, Replicas};
 use crate::observe::snapshot::Snapshot;
 use crate::observe::state::{ClusterState, Polled, partition_keys};
 use crate::observe::transactions::may_have_transactions;
+use crate::register::Register;
 
 /// The period for which arrivals are rounded to whole records, seconds.
 const RATE_PERIOD_S: i64 = 600;
@@ -114,6 +115,8 @@ impl SurveyRequest {
 pub struct Surveyor {
     progress: SurveyProgress,
     memory: Mutex<SurveyMemory>,
+    /// For the polls that it makes itself.
+    register: Register,
     /// Read once, when they first matter.
     assumptions: OnceCell<Vec<Assumption>>,
 }
@@ -184,7 +187,10 @@ impl Surveyor {
             .topics
             .as_ref()
             .map_or(Polled::ExternalAnd(&none), Polled::Named);
-        let mut state = Box::pin(ClusterState::settled(|| ClusterState::read(client, topics, None))).await?;
+        let polling = Box::pin(ClusterState::settled(|| ClusterState::read(client, topics, None)));
+        let (state, ()) = futures::join!(polling, self.register.read(client));
+        let mut state = state?;
+        state.add_published(&self.register, clock.wall_ms());
         let polled_at = Instant::now();
         state.may_have_transactions = may_have_transactions(client, &state.cluster).await?;
         for topic in request.topics.iter().flatten() {
@@ -194,10 +200,12 @@ impl Surveyor {
                 _ => {}
             }
         }
-        let declared = state
-            .topics
-            .keys()
-            .map(|topic| (Arc::clone(topic), policy(topic).declared));
+        let declared = state.topics.keys().map(|topic| {
+            (
+                Arc::clone(topic),
+                protected(&state, topic, &policy(topic)).declared,
+            )
+        });
         let declared = declared.filter(|(_, readers)| !readers.is_empty()).collect();
         state.read_declared(client, &declared, clock.wall_ms()).await;
         self.progress
@@ -231,7 +239,10 @@ impl Surveyor {
         names.retain(|name| {
             !state.lacks(name) && request.topics.as_ref().is_none_or(|only| only.contains(name))
         });
-        let policies: Vec<ReadersPolicy> = names.iter().map(|name| policy(name)).collect();
+        let policies: Vec<ReadersPolicy> = names
+            .iter()
+            .map(|name| protected(state, name, &policy(name)))
+            .collect();
         let limits = TopicLimits::from_settings(&now.settings, &names);
         let mut survey = Survey {
             at_ms: request.now_ms,
@@ -251,6 +262,7 @@ impl Surveyor {
                 let settings = TopicAgeSettings::polled(&now.settings, name);
                 topic.offsets_retention_ms = settings.ok().and_then(|settings| settings.offsets_retention_ms);
             }
+            state.published.describe(&mut topic);
             survey.topics.push(topic);
         }
         // A poll reads positions before logs, so a group that commits and then deletes what it has read, as Kafka
@@ -274,6 +286,7 @@ impl Surveyor {
             .await;
         Box::pin(self.add_tombstone_headroom(client, now, request, &mut survey)).await;
         survey.problems = problems(&survey, &limits, unfetched, &sizes);
+        survey.problems.extend(state.published.problem(&names));
         let settings = names.iter().filter_map(|name| now.settings.for_topic(name).ok());
         if settings
             .flat_map(|settings| &settings.brokers)
@@ -515,6 +528,11 @@ pub enum SurveyError {
     /// A topic that was named cannot be described.
     #[error("{0}: {1}")]
     Topic(String, ClusterError),
+}
+
+/// A policy with the rules that are published for its topic.
+fn protected(state: &ClusterState, topic: &Arc<str>, own: &ReadersPolicy) -> ReadersPolicy {
+    state.protection(topic, own, None).policy.into_owned()
 }
 
 async fn add_sizes(

@@ -1,12 +1,13 @@
 //! One state for each topic, in one map under one lock.
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
-use tidemark_core::contract::{ReadersPolicy, Verdict};
+use tidemark_core::contract::{Owner, ReadersPolicy, Verdict};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::telemetry::clock::Clock;
 use tidemark_kafka_client::{ClusterClient, ClusterError, TopicMetadata};
+use tokio::sync::Notify;
 use uuid::Uuid;
 
 use super::record::TopicRecord;
@@ -15,9 +16,11 @@ use super::settings::{CompetingWriter, SettingsHistory};
 use crate::ages::TopicAges;
 use crate::memory::TopicMemory;
 use crate::memory::cached::CachedReaders;
+use crate::memory::published::OwnKnowledge;
 use crate::observe::groups::ClusterGroups;
 use crate::observe::state::{ClusterState, Polled};
 use crate::observe::truncation::GoneCommits;
+use crate::register::{Register, RegisterWriter};
 use crate::trim::TrimCounters;
 use crate::trim::memory::TrimMemory;
 
@@ -115,6 +118,16 @@ impl TopicState {
         of_strimzi.or_else(|| self.settings.as_ref()?.competitor(now_ms))
     }
 
+    fn own_knowledge(&self) -> OwnKnowledge {
+        let owner = self.record.as_deref().and_then(TopicRecord::guarded_for);
+        OwnKnowledge {
+            resource: owner
+                .map(Owner::qualified_name)
+                .or_else(|| self.kafka_topic.clone()),
+            has_inherited: self.readers.as_ref().is_some_and(|known| known.has_inherited()),
+        }
+    }
+
     fn is_vacant(&self) -> bool {
         matches!(self, Self {
             record: None, kafka_topic: None, settings: None, readers: None, cached: None, trim_counters: None, last_poll: None,
@@ -125,11 +138,26 @@ impl TopicState {
 
 /// The topics of one cluster by name. Code that runs under its lock takes no other lock and emits no event.
 #[derive(Debug, Default)]
-pub(crate) struct TopicStates(Mutex<BTreeMap<Arc<str>, TopicState>>);
+pub(crate) struct TopicStates {
+    topics: Mutex<BTreeMap<Arc<str>, TopicState>>,
+    /// Where it is read, it completes every poll.
+    register: OnceLock<Register>,
+    /// Notified when what is published of a topic may have changed.
+    pub changed: Notify,
+}
 
 impl TopicStates {
     pub fn lock(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, TopicState>> {
-        self.0.lock()
+        self.topics.lock()
+    }
+
+    /// The register is read from now on. Only the first call counts.
+    pub fn use_register(&self, writer: Option<RegisterWriter>) {
+        self.register.get_or_init(|| Register::new(writer));
+    }
+
+    pub fn register(&self) -> Option<&Register> {
+        self.register.get()
     }
 
     pub fn read<T>(&self, topic: &str, read: impl FnOnce(&TopicState) -> T) -> T {
@@ -172,6 +200,15 @@ impl TopicStates {
             if let Some(cached) = states.get(&topic).and_then(|state| state.cached.as_ref()) {
                 cached.add_to(poll, &topic, now_ms);
             }
+        }
+        if let Some(register) = self.register() {
+            let own = |topic: &str| {
+                states
+                    .get(topic)
+                    .map(TopicState::own_knowledge)
+                    .unwrap_or_default()
+            };
+            poll.add_published_beside(register, now_ms, own);
         }
     }
 

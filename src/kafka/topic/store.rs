@@ -204,6 +204,7 @@ impl TopicRecords {
     fn set(&self, topic: &str, record: Option<TopicRecord>) {
         self.states
             .update(topic, |state| state.record = record.map(Arc::new));
+        self.states.changed.notify_one();
     }
 
     /// A copy of the record of a topic, to be changed and stored.
@@ -214,6 +215,7 @@ impl TopicRecords {
     fn edit(&self, topic: &str, edit: impl FnOnce(&mut TopicRecord)) {
         self.states
             .update(topic, |state| state.record.as_mut().map(Arc::make_mut).map(edit));
+        self.states.changed.notify_one();
     }
 
     pub(crate) fn find(&self, topic: &str) -> Option<Arc<TopicRecord>> {

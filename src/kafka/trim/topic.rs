@@ -215,7 +215,10 @@ impl<'a> TrimReaders<'a> {
             topic,
             state,
             trimmed,
-            counted: counted_readers(trimmed.all_readers(state, topic, located), &trimmed.readers),
+            counted: counted_readers(
+                trimmed.all_readers(state, topic, located),
+                &state.marking_published(topic, &trimmed.readers),
+            ),
             not_located: located.and_then(|located| located.as_ref().err()),
         }
     }

@@ -6,6 +6,7 @@
 #![allow(clippy::disallowed_methods, reason = "this is where writes are sent")]
 pub(crate) mod error;
 pub(crate) mod permit;
+pub(crate) mod register;
 mod replaced;
 pub(crate) mod retry;
 pub(crate) mod sent;

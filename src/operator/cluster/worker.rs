@@ -14,6 +14,7 @@ use tidemark_kafka::ClusterState;
 use tidemark_kafka::TopicRecords;
 use tidemark_kafka::exporter::metrics::ClusterMetrics;
 use tidemark_kafka::manage::{ClusterStorage, Declarations};
+use tidemark_kafka::register::RegisterWriter;
 use tidemark_kafka::{POLL_INTERVAL, until_next_poll};
 use tidemark_kafka_client::KafkaClient;
 use tokio::sync::watch;
@@ -65,7 +66,8 @@ pub struct Worker {
     /// The specs that Topics were last reconciled under: its own, then those of other KafkaClusters of its brokers.
     configured_as: Vec<KafkaClusterSpec>,
     connected: Option<Arc<ConnectedCluster>>,
-    /// Takes lowerings to their end. It is aborted with the worker, so that none goes on without the lease.
+    /// Takes lowerings to their end, and publishes. It is aborted with the worker, so that neither goes on without the
+    /// lease.
     lowering: Option<AbortOnDropHandle<()>>,
     /// What the storage was last given.
     declarations: Declarations,
@@ -451,8 +453,13 @@ impl Worker {
         stop: &CancellationToken,
     ) -> Arc<ConnectedCluster> {
         let (clock, resource) = (Arc::clone(&self.shared.clock), self.resource.clone());
+        let writer = Some(RegisterWriter {
+            id: owner(cluster).uid,
+            name: format!("KafkaCluster {}", self.name()),
+            directory: None,
+        });
         if self.shared.role == WorkerRole::Standby {
-            let storage = ClusterStorage::read_only(client, known, clock);
+            let storage = ClusterStorage::read_only(client, known, clock).with_register(writer);
             return Arc::new(ConnectedCluster::new(storage, resource, &self.shared));
         }
         let records = StatusRecords {
@@ -466,6 +473,7 @@ impl Worker {
         self.metrics = Some(Arc::clone(&metrics));
         let storage = ClusterStorage::new(client, topics, clock)
             .with_metrics(metrics)
+            .with_register(writer)
             .with_leadership(self.shared.leadership.clone());
         let connected = Arc::new(ConnectedCluster::new(storage, resource, &self.shared));
         connected.restore(&self.status.get().await, self.own_topics(cluster));
@@ -473,7 +481,9 @@ impl Worker {
             .storages
             .insert(&self.name(), connected.storage(), stop);
         let (lowering, until) = (Arc::clone(connected.storage()), stop.clone());
-        let lowering = tokio::spawn(async move { lowering.run_lowerings(until).await });
+        let lowering = tokio::spawn(async move {
+            tokio::join!(lowering.run_lowerings(until.clone()), lowering.publish(&until));
+        });
         self.lowering = Some(AbortOnDropHandle::new(lowering));
         if let Ok(mut events) = connected.storage().watch().await {
             let (key, sender, stop) = (self.key.clone(), self.shared.events.clone(), stop.clone());
@@ -534,6 +544,10 @@ impl Worker {
         if polled.is_ok() {
             status.missing_rights.extend(self.kafka_topics_denied.clone());
             status.missing_rights.extend(self.finalizer.missing_right.clone());
+            let storages = self.connected.iter().map(|connected| connected.storage());
+            status
+                .missing_rights
+                .extend(storages.filter_map(|storage| storage.register_problem()));
             let denied = guarding
                 .and_then(Result::err)
                 .filter(|why| why.reason == Reason::NotAuthorized);

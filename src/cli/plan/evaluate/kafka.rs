@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use futures::future::join_all;
+use futures::future::{OptionFuture, join, join_all};
 use tidemark_core::contract::{DesiredTopic, Outcome, TopicPolicy, Verdict};
 use tidemark_core::decision::WITHOUT_COMMITS;
 use tidemark_core::keys::TopicKey;
@@ -11,6 +11,7 @@ use tidemark_core::settings::Overrides;
 use tidemark_core::spec_rules;
 use tidemark_core::telemetry::clock::{Clock, SystemClock};
 use tidemark_kafka::planned::{Applier, KnownSpec, TopicPlanner, is_missing, replicas};
+use tidemark_kafka::register::Register;
 use tidemark_kafka::{
     ClusterState, FallbackRisk, PlanError, TopicRecord, describe_broker, describe_topic, overrides,
 };
@@ -21,6 +22,7 @@ use tidemark_protocol::error_code::ErrorCode;
 
 use super::defaults::BrokerDefaults;
 use super::planner::Planner;
+use super::reader_flags::GivenReaders;
 use super::settings::SettingsPlanner;
 use crate::plan::declared::{Declared, EarlierVersion, Origin, Resets, TopicPresence};
 use crate::plan::input::PlanItem;
@@ -37,13 +39,21 @@ pub struct ClusterPlanner<'a, C> {
 }
 
 impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
-    /// Polls the cluster for these topics.
+    /// Polls the cluster for these topics, and reads its register unless the flags on `readers` leave that out.
     ///
     /// # Errors
     /// The cluster does not answer.
-    pub(crate) async fn poll(client: &'a C, topics: impl Iterator<Item = &str>) -> anyhow::Result<Self> {
+    pub(crate) async fn poll(
+        client: &'a C,
+        topics: impl Iterator<Item = &str>,
+        readers: &GivenReaders<'_>,
+    ) -> anyhow::Result<Self> {
         let topics: BTreeSet<Arc<str>> = topics.map(Arc::from).collect();
-        let state = ClusterState::settled(|| ClusterState::observe(client, Some(&topics))).await?;
+        let register = Register::default();
+        let polling = ClusterState::settled(|| ClusterState::observe(client, Some(&topics)));
+        let reading = OptionFuture::from(readers.uses_register().then(|| register.read(client)));
+        let mut state = join(polling, reading).await.0?;
+        state.add_published(&register, SystemClock::new().wall_ms());
         Ok(Self {
             client,
             state,
@@ -96,6 +106,15 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
         Ok(self.planner().plan(&topic, known, &declared.desired).await?)
     }
 
+    /// Adds to a verdict that rests on the readers of a single poll what that cannot show, and no manager publishes.
+    fn with_expiry_caveat(&self, topic: &str, mut verdict: Verdict) -> Verdict {
+        let is_followed = self.state.published.manager(topic).is_some();
+        if !is_followed && verdict.not_checked.iter().any(|what| what == WITHOUT_COMMITS) {
+            verdict.add_caveat(EXPIRED_GROUPS);
+        }
+        verdict
+    }
+
     fn planner(&self) -> TopicPlanner<'_, C> {
         TopicPlanner {
             client: self.client,
@@ -103,14 +122,6 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
             now_ms: SystemClock::new().wall_ms(),
         }
     }
-}
-
-/// Adds to a verdict that rests on the readers of a single poll what that cannot show.
-fn with_expiry_caveat(mut verdict: Verdict) -> Verdict {
-    if verdict.not_checked.iter().any(|what| what == WITHOUT_COMMITS) {
-        verdict.add_caveat(EXPIRED_GROUPS);
-    }
-    verdict
 }
 
 fn version(manifest: &Declared) -> ManifestVersion<'_> {
@@ -148,16 +159,19 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
             Origin::Topic | Origin::KafkaTopic => manifests::declared(&self.planner(), manifest).await?,
         };
         self.check_replicas(&declared, &mut verdict);
-        Ok(with_expiry_caveat(verdict))
+        Ok(self.with_expiry_caveat(declared.topic.topic_name(), verdict))
     }
 
     async fn deleted(&self, deleted: &Declared) -> anyhow::Result<Verdict> {
-        Ok(with_expiry_caveat(match &deleted.origin {
+        let verdict = match &deleted.origin {
             Origin::Topic => manifests::deleted(&self.planner(), version(deleted)).await?,
             Origin::KafkaTopic => manifests::deleted_kafka_topic(&self.planner(), version(deleted)).await?,
             Origin::Terraform(facts) => {
                 let topic = Arc::from(deleted.topic.topic_name());
-                let mut verdict = self.planner().deletion(&topic, &deleted.desired.readers).await?;
+                let mut verdict = self
+                    .planner()
+                    .deletion(&topic, &deleted.desired.readers, None)
+                    .await?;
                 if facts.presence == TopicPresence::Possible {
                     verdict.add_not_checked(
                         "whether this is its cluster; a plan does not say that of a removed resource",
@@ -165,7 +179,8 @@ impl<C: ClusterClient> Planner for ClusterPlanner<'_, C> {
                 }
                 verdict
             }
-        }))
+        };
+        Ok(self.with_expiry_caveat(deleted.topic.topic_name(), verdict))
     }
 
     fn cannot_plan(&self, item: &PlanItem) -> Option<String> {
@@ -269,9 +284,8 @@ impl<C: ClusterClient> SettingsPlanner for ClusterPlanner<'_, C> {
         let is_asked = |key: &String, value: &String| known.removes_others || former.get(key) != Some(value);
         desired.config.retain(|key, value| is_asked(key, value));
         let topic = Arc::from(topic);
-        Ok(with_expiry_caveat(
-            self.planner().plan(&topic, known, &desired).await?,
-        ))
+        let verdict = self.planner().plan(&topic, known, &desired).await?;
+        Ok(self.with_expiry_caveat(&topic, verdict))
     }
 }
 

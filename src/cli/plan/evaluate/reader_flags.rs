@@ -68,6 +68,11 @@ impl<'a> GivenReaders<'a> {
         self.flags.is_empty() && self.rules.is_none()
     }
 
+    /// Whether the register of a Kafka cluster counts.
+    pub(crate) fn uses_register(&self) -> bool {
+        !self.flags.ignore_published
+    }
+
     pub(crate) fn rules(&self) -> Option<&ReaderRules> {
         self.rules.as_ref()
     }

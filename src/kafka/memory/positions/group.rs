@@ -61,6 +61,8 @@ pub(super) struct GroupMemory {
     pub expiries: NextExpiries,
     /// Whether it may be a job that assigns its partitions itself. The cluster shows a job only where it has committed.
     pub is_job: bool,
+    /// Whether it is from the register, and no poll has shown a commit of it since.
+    pub is_inherited: bool,
     /// The partitions on which a job that is gone counts although it has never committed there. No message has an offset
     /// to restore for them, because nobody might ever advance it.
     pub never_begun: BTreeSet<i32>,
@@ -206,7 +208,7 @@ impl GroupMemory {
         if has_moved {
             self.expiries = NextExpiries::default();
         }
-        self.last_seen_ms = Some(poll.topic.now_ms);
+        (self.last_seen_ms, self.is_inherited) = (Some(poll.topic.now_ms), false);
         self.is_job = poll.topic.groups.only_commits(poll.name)
             || (0..poll.topic.partitions()).any(|partition| poll.lacks(partition));
         self.activity = self.activity_after(poll, has_moved);

@@ -35,7 +35,7 @@ const MAX_RESTORED: usize = 2_000_000;
 /// The most bytes of JSON for the times of groups, and the bytes of one beside its name.
 const MAX_TIMES_BYTES: usize = 12 << 10;
 const TIMES_BYTES: usize = 72;
-const COME_BACK_BYTES: usize = 20;
+const FLAG_BYTES: usize = 20;
 
 /// A position in the terms of what is stored, where every offset is a commit.
 #[derive(Debug, Clone, Copy)]
@@ -105,6 +105,7 @@ impl LastPositions {
                 false => Runs::First,
             },
             is_job: true,
+            is_inherited: times.get(name).is_some_and(|times| times.is_inherited),
             never_begun: Default::default(),
             last_seen_ms: times
                 .get(name)
@@ -211,10 +212,18 @@ impl LastPositions {
         let epochs = partitions.map(|partition| self.epochs.get(&partition).copied().unwrap_or(-1));
         let (exact, bounds) = fit(needed, released);
         // A status can only say when a group was last seen if that is stored.
-        times.sort_by_key(|times| (!times.has_come_back, times.last_seen_ms.is_none()));
+        times.sort_by_key(|times| {
+            (
+                !times.has_come_back,
+                !times.is_inherited,
+                times.last_seen_ms.is_none(),
+            )
+        });
         let mut bytes = 0;
         times.retain(|times| {
-            bytes += TIMES_BYTES + times.name.len() + usize::from(times.has_come_back) * COME_BACK_BYTES;
+            bytes += TIMES_BYTES
+                + times.name.len()
+                + (usize::from(times.has_come_back) + usize::from(times.is_inherited)) * FLAG_BYTES;
             bytes <= MAX_TIMES_BYTES
         });
         StoredPositions {
@@ -263,13 +272,15 @@ impl GroupMemory {
             Some(ms) => (ms >= 0).then_some(ms),
             None => self.last_seen_ms.filter(|_| self.activity == Activity::Stopped),
         };
-        let is_needed = last_seen_ms.or(self.renewed_after_ms).is_some() || self.has_come_back();
+        let is_needed =
+            last_seen_ms.or(self.renewed_after_ms).is_some() || self.has_come_back() || self.is_inherited;
         is_needed.then(|| GroupTimes {
             name: name.to_owned(),
             last_seen_ms,
             committed_after_ms: None,
             renewed_after_ms: self.renewed_after_ms,
             has_come_back: self.has_come_back(),
+            is_inherited: self.is_inherited,
         })
     }
 }

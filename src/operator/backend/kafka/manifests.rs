@@ -166,7 +166,8 @@ async fn deleted_by_anybody<C: ClusterClient>(
     topic: &Topic,
     readers: &ReadersPolicy,
 ) -> Result<Verdict, StorageError> {
-    let verdict = planner.deletion(&Arc::from(topic.topic_name()), readers).await;
+    let (name, owner) = (Arc::from(topic.topic_name()), preview::owner(topic));
+    let verdict = planner.deletion(&name, readers, Some(&owner)).await;
     verdict
         .map(|verdict| preview::if_delayed(topic, verdict))
         .or_else(condition)

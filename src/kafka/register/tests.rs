@@ -1,0 +1,329 @@
+use serde_json::{Value, json};
+use tidemark_core::contract::{IgnoredReader, Outcome, Owner, ReadersPolicy, TrimPolicy, Verdict, WhenNone};
+use tidemark_core::reason::Reason;
+use tidemark_core::remembered::Remembered;
+use tidemark_core::settings::Overrides;
+use tidemark_core::units::{HOUR_MS, MINUTE_MS};
+
+use super::entry::published_readers;
+use super::*;
+use crate::fake_client::{FakeClient, FakeGroup, group};
+use crate::memory::{PolledTopic, TopicMemory};
+use crate::trim::topic::{TrimReaders, TrimmedTopic};
+use crate::{CheckedChange, ClusterState, check, edits};
+
+const NOW: i64 = 1_700_000_000_000;
+
+/// The entry of the Topic `shop/orders` with these further fields.
+fn entry(fields: Value) -> Value {
+    let mut entry = json!({"topicId": format_id(Uuid::nil()), "writer": "KafkaCluster tidemark/prod",
+        "resource": {"kind": "Topic", "namespace": "shop", "name": "orders"}});
+    entry
+        .as_object_mut()
+        .unwrap()
+        .extend(fields.as_object().unwrap().clone());
+    entry
+}
+
+fn gone_at(offset: i64) -> Value {
+    let position =
+        json!({"group": "archive", "partition": 0, "offset": offset, "end": 10, "standing": "Vanished"});
+    json!({"readers": {"positions": [position]}})
+}
+
+/// A register that was read, with these keys and values. Null removes a key.
+fn register(records: &[(&str, Value)]) -> Register {
+    let register = Register::default();
+    for (offset, (key, value)) in (0..).zip(records) {
+        let value = (!value.is_null()).then(|| value.to_string().into_bytes());
+        let key = Key::parse(key.as_bytes()).unwrap();
+        let taken = register.view().contents.take(offset, key, value.as_deref(), None);
+        assert_eq!(taken, Ok(()));
+    }
+    register.view().exists = Some(Ok(true));
+    register
+}
+
+fn with_entry(fields: Value) -> Register {
+    register(&[("/a", json!({"atMs": NOW})), ("orders/a", entry(fields))])
+}
+
+/// A poll of ten records, one an hour, the last one an hour old.
+async fn poll(groups: Vec<FakeGroup>, register: &Register) -> (FakeClient, ClusterState) {
+    let client = FakeClient::new(
+        (0..10).map(|offset| NOW - (10 - offset) * HOUR_MS).collect(),
+        groups,
+    );
+    let mut state = ClusterState::observe(&client, None).await.unwrap();
+    state.add_published(register, NOW);
+    (client, state)
+}
+
+fn policy() -> ReadersPolicy {
+    ReadersPolicy {
+        when_none: WhenNone::Refuse,
+        headroom_ms: Some(MINUTE_MS),
+        ..ReadersPolicy::default()
+    }
+}
+
+/// The verdict on a `retention.ms` of three hours.
+async fn lowering(
+    polled: &(FakeClient, ClusterState),
+    own: &ReadersPolicy,
+    owner: Option<&Owner>,
+) -> Verdict {
+    let ((client, state), topic) = (polled, Arc::from("orders"));
+    let after = Overrides::from([("retention.ms".to_owned(), (3 * HOUR_MS).to_string())]);
+    let edits = edits(&Overrides::new(), &after);
+    let protection = state.protection(&topic, own, owner);
+    let change = (&topic, CheckedChange::Proposed(&edits));
+    let mut verdict = check(client, state, change, &protection.policy, NOW)
+        .await
+        .unwrap();
+    protection.explain(&mut verdict);
+    verdict
+}
+
+fn trims_to(state: &ClusterState) -> i64 {
+    let (topic, own) = (Arc::from("orders"), policy());
+    let readers = state.protection(&topic, &own, None).policy.into_owned();
+    let trimmed = TrimmedTopic::new(TrimPolicy { older_than_ms: 0 }, readers);
+    TrimReaders::new(state, &topic, &trimmed).least(0, 10)
+}
+
+fn owner(name: &str) -> Owner {
+    Owner {
+        uid: String::new(),
+        namespace: "shop".to_owned(),
+        name: name.to_owned(),
+    }
+}
+
+#[tokio::test]
+async fn each_rule_blocks_and_names_its_writer_unless_it_is_replaced_or_ignored() {
+    let spark = json!({"declared": [{"name": "spark", "behindAtMostMs": 8 * HOUR_MS}]});
+    for (fields, reason, rule) in [
+        (json!({"minAgeMs": 5 * HOUR_MS}), Reason::BelowMinAge, "minAge 5h"),
+        (
+            json!({"required": ["audit"]}),
+            Reason::ReaderUnknown,
+            "the required group audit",
+        ),
+        (spark, Reason::SlowReader, "the declared reader spark"),
+        (
+            gone_at(2),
+            Reason::SlowReader,
+            "the last position of group archive",
+        ),
+    ] {
+        let is_gone = fields.get("readers").is_some();
+        let polled = poll(vec![group("billing", 10)], &with_entry(fields)).await;
+        let verdict = lowering(&polled, &policy(), Some(&owner("another"))).await;
+        let named = format!("KafkaCluster tidemark/prod has published {rule} for Topic shop/orders");
+        assert_eq!(
+            (verdict.verdict, verdict.reason),
+            (Outcome::Refused, reason),
+            "{rule}"
+        );
+        assert!(verdict.message.contains(&named), "{}", verdict.message);
+        assert!(
+            verdict.message.contains("--ignore-published"),
+            "{}",
+            verdict.message
+        );
+
+        let replaced = lowering(&polled, &policy(), Some(&owner("orders"))).await;
+        assert_eq!(replaced.verdict == Outcome::Refused, is_gone, "{rule}");
+        let mut ignoring = policy();
+        ignoring.ignored = Vec::from(["audit", "spark", "archive"].map(|name| IgnoredReader {
+            group: name.to_owned(),
+            reason: String::new(),
+        }));
+        let ignored = lowering(&polled, &ignoring, None).await;
+        assert_eq!(
+            ignored.verdict == Outcome::Refused,
+            reason == Reason::BelowMinAge,
+            "{rule}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_block_of_its_own_names_no_entry() {
+    let register = with_entry(json!({"minAgeMs": HOUR_MS, "required": ["billing"]}));
+    let verdict = lowering(&poll(vec![group("billing", 2)], &register).await, &policy(), None).await;
+    assert_eq!(verdict.reason, Reason::SlowReader);
+    assert!(!verdict.message.contains("published"), "{}", verdict.message);
+}
+
+#[tokio::test]
+async fn no_published_reader_lifts_when_none_or_starts_trim() {
+    let spark = json!({"declared": [{"name": "spark", "behindAtMostMs": 0}]});
+    for fields in [spark, gone_at(10), json!({"required": ["console-consumer-1"]})] {
+        let register = with_entry(fields.clone());
+        let alone = poll(vec![group("console-consumer-1", 10)], &register).await;
+        let verdict = lowering(&alone, &policy(), None).await;
+        assert_eq!(
+            (verdict.verdict, verdict.reason),
+            (Outcome::Refused, Reason::NoReadersKnown),
+            "{fields}"
+        );
+        assert_eq!(trims_to(&alone.1), 0, "{fields}");
+
+        let groups = vec![group("billing", 10), group("console-consumer-1", 10)];
+        let beside_reader = poll(groups, &register).await;
+        assert_eq!(
+            lowering(&beside_reader, &policy(), None).await.verdict,
+            Outcome::Applied
+        );
+        assert_eq!(trims_to(&beside_reader.1), 10, "{fields}");
+    }
+}
+
+#[tokio::test]
+async fn only_ownership_lapses_and_an_entry_ends_with_its_topic_or_its_tombstone() {
+    let rules = entry(json!({"minAgeMs": 5 * HOUR_MS}));
+    let of_former_topic = entry(json!({"minAgeMs": 5 * HOUR_MS, "topicId": "former"}));
+    let beat = |age_ms: i64| ("/a", json!({"atMs": NOW - age_ms}));
+    let own = ("orders/a", rules);
+    for (records, is_managed, blocks) in [
+        (vec![beat(4 * MINUTE_MS), own.clone()], true, true),
+        (vec![beat(6 * MINUTE_MS), own.clone()], false, true),
+        (vec![beat(-HOUR_MS), own.clone()], false, true),
+        (vec![own.clone(), ("/b", json!({"atMs": NOW}))], false, true),
+        (vec![beat(0), own.clone(), ("orders/b", Value::Null)], true, true),
+        (
+            vec![beat(0), own.clone(), ("orders/b", entry(json!({})))],
+            true,
+            true,
+        ),
+        (
+            vec![beat(0), own.clone(), ("orders/a", Value::Null)],
+            false,
+            false,
+        ),
+        (vec![beat(0), ("orders/a", of_former_topic)], false, false),
+    ] {
+        let polled = poll(vec![group("billing", 10)], &register(&records)).await;
+        assert_eq!(
+            polled.1.published.manager("orders").is_some(),
+            is_managed,
+            "{records:?}"
+        );
+        let verdict = lowering(&polled, &policy(), None).await;
+        assert_eq!(verdict.verdict == Outcome::Refused, blocks, "{records:?}");
+    }
+}
+
+#[tokio::test]
+async fn what_cannot_be_read_is_named_and_blocks_nothing() {
+    let denied = Register::default();
+    denied.view().exists = Some(Err(ErrorCode::TopicAuthorizationFailed.into()));
+    let everywhere =
+        json!([{"standing": "Vanished", "groups": [{"name": "a", "partitions": "0-2000000000"}]}]);
+    for (register, why) in [
+        (denied, "cannot be read"),
+        (register(&[("orders/a", json!("text"))]), "has an invalid entry"),
+        (with_entry(json!({"minAgeMs": -1})), "has an invalid entry"),
+        (
+            with_entry(json!({"writer": "w".repeat(5_000)})),
+            "has an invalid entry",
+        ),
+        (
+            with_entry(json!({"readers": {"positionBounds": everywhere}})),
+            "has an invalid entry",
+        ),
+    ] {
+        let verdict = lowering(
+            &poll(vec![group("billing", 10)], &register).await,
+            &policy(),
+            None,
+        )
+        .await;
+        assert_eq!(verdict.verdict, Outcome::Applied);
+        assert!(
+            verdict.message.contains(&format!("{REGISTER_TOPIC} {why}")),
+            "{}",
+            verdict.message
+        );
+    }
+    let absent = Register::default();
+    absent.read(&FakeClient::default()).await;
+    let verdict = lowering(&poll(vec![group("billing", 10)], &absent).await, &policy(), None).await;
+    assert!(!verdict.message.contains(REGISTER_TOPIC), "{}", verdict.message);
+}
+
+#[tokio::test]
+async fn its_text_stays_text() {
+    let hostile = "a\u{1b}[2J\nb";
+    let register = with_entry(json!({
+        "writer": hostile,
+        "resource": {"kind": "Manifest", "namespace": hostile, "name": hostile, "directory": hostile},
+        "required": [hostile],
+        "declared": [{"name": hostile, "behindAtMostMs": -1}],
+    }));
+    let verdict = lowering(
+        &poll(vec![group("billing", 10)], &register).await,
+        &policy(),
+        None,
+    )
+    .await;
+    assert!(verdict.message.contains("has published"), "{}", verdict.message);
+    assert!(
+        !verdict.message.contains(char::is_control),
+        "{:?}",
+        verdict.message
+    );
+}
+
+#[test]
+fn memory_is_bounded_and_keys_are_validated() {
+    let value = entry(json!({"required": vec!["g".repeat(100); 4_000]})).to_string();
+    let mut contents = Contents::default();
+    let mut take = |writer: i64| {
+        let key = Key::entry("orders", &writer.to_string());
+        contents.take(writer, key, Some(value.as_bytes()), None)
+    };
+    assert!((0..200).any(|writer| take(writer) == Err(Full)));
+    assert_eq!(take(0), Ok(()), "a key that is written again takes no more");
+    for key in [&b"orders"[..], b"orders/", b"a b/w", b"\xff/w"] {
+        assert_eq!(Key::parse(key), None);
+    }
+}
+
+#[test]
+fn a_stopped_group_is_published_without_the_times_that_advance() {
+    let stored = |last_seen_ms: i64, standing: &str| {
+        let mut readers = gone_at(2)["readers"].take();
+        readers["positions"][0]["standing"] = standing.into();
+        readers["groupTimes"] = json!([{"name": "archive", "lastSeenMs": last_seen_ms}]);
+        published_readers(&serde_json::from_value(readers).unwrap())
+    };
+    assert_eq!(stored(1, "Committed"), stored(2, "Committed"));
+    assert_ne!(stored(1, "Vanished"), stored(2, "Vanished"));
+    assert!(stored(1, "Committed").has_positions() && !stored(1, "Released").has_positions());
+}
+
+#[tokio::test]
+async fn an_inherited_group_blocks_and_is_no_known_reader_after_a_restart_either() {
+    let (topic, policy) = (Arc::from("orders"), policy());
+    for (offset, reason) in [(2, Reason::SlowReader), (10, Reason::NoReadersKnown)] {
+        let (_, state) = poll(Vec::new(), &with_entry(gone_at(offset))).await;
+        let (mut memory, first) = (
+            TopicMemory::default(),
+            PolledTopic::at(&topic, &state, &policy, NOW),
+        );
+        memory.observe(first);
+        memory.inherit(first);
+        let stored = memory.due(&Remembered::default(), &policy, (true, false), NOW);
+
+        let mut later = poll(Vec::new(), &Register::default()).await;
+        let restarted = TopicMemory::restored(None, &stored, &policy);
+        let cached = restarted.cached(&Arc::new(policy.clone().into()));
+        cached.add_to(&mut later.1, &topic, NOW);
+        let verdict = lowering(&later, &policy, None).await;
+        assert_eq!((verdict.verdict, verdict.reason), (Outcome::Refused, reason));
+        assert_eq!(trims_to(&later.1), 0);
+    }
+}
