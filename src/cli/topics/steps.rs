@@ -128,7 +128,9 @@ fn accepted_edit(
     };
     let mut config = declared.spec.config.clone();
     config.insert(RETENTION_MS.to_owned(), step.retention_ms.to_string());
-    let accepted = AcceptedLoss::of_settings(&config).to_string();
+    let accepted = AcceptedLoss::of_settings(&config)
+        .unspent(&declared.spec.spent_acceptances)
+        .to_string();
     let edit = declared.edit(setting);
     edit.with_annotation(ACCEPT_LOSS_ANNOTATION, &accepted)
         .next_step(lines)
@@ -153,5 +155,98 @@ fn unguarded_change(topic: &str, step: &LossyStep, setting: &str, lines: Command
     NextStep {
         words: String::new(),
         command: Some(command),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tidemark_core::contract::ReaderKind;
+    use tidemark_core::survey::{DeclaredSpec, ManagedBy, ResourceKind};
+    use tidemark_core::units::HOUR_MS;
+
+    use super::*;
+
+    /// A topic with a lossless trim after two hours, and a loss under one.
+    fn orders(spec: Option<DeclaredSpec>, can_be_ignored: bool) -> TopicOnDisk {
+        let resource = ManagedBy {
+            kind: ResourceKind::Topic,
+            namespace: "shop".to_owned(),
+            name: "orders".to_owned(),
+            directory: None,
+            paused: false,
+        };
+        TopicOnDisk {
+            name: "orders".to_owned(),
+            edited_in: spec.map(|spec| DeclaringTopic {
+                resource,
+                spec,
+                trim_older_than_ms: None,
+            }),
+            step: Some(FreeingStep {
+                settings: vec!["trim.olderThan=2h".to_owned()],
+                trim_older_than_ms: Some(2 * HOUR_MS),
+                ..FreeingStep::default()
+            }),
+            lossy_step: Some(LossyStep {
+                retention_ms: HOUR_MS,
+                frees_bytes: 1 << 20,
+                losses: vec![ExpectedLoss {
+                    kind: ReaderKind::Group,
+                    name: "billing".to_owned(),
+                    records: 7,
+                    can_be_ignored,
+                }],
+                ..LossyStep::default()
+            }),
+            ..TopicOnDisk::default()
+        }
+    }
+
+    fn last(topic: &TopicOnDisk) -> String {
+        lossy(&[topic, topic], "".into(), usize::MAX)
+    }
+
+    #[test]
+    fn the_edit_that_accepts_a_loss_is_valid_after_the_trim_and_after_an_earlier_loss() {
+        let spec = DeclaredSpec {
+            config: [("segment.ms".to_owned(), "600000".to_owned())].into(),
+            spent_acceptances: vec!["retention.ms=3600000 segment.ms=600000".to_owned()],
+            ..DeclaredSpec::default()
+        };
+        let page = last(&orders(Some(spec), true));
+        for part in [
+            "at least 2.0 MiB; group billing would lose up to 7 records",
+            "retention.ms=3600000 segment.ms=600000",
+            "again=2",
+            r#""trim":null"#,
+        ] {
+            assert!(page.contains(part), "{part}: {page}");
+        }
+    }
+
+    #[test]
+    fn no_command_accepts_more_than_the_loss_that_is_listed() {
+        let spec = DeclaredSpec {
+            blocked_keys: vec!["retention.bytes".to_owned()],
+            ..DeclaredSpec::default()
+        };
+        let page = last(&orders(Some(spec), true));
+        assert!(
+            page.contains("blocked change of retention.bytes") && !page.contains("kubectl"),
+            "{page}"
+        );
+        assert!(last(&orders(None, true)).contains("--set retention.ms=1h --ignore-group billing"));
+        assert!(!last(&orders(None, false)).contains("tidemark apply"));
+    }
+
+    #[test]
+    fn each_note_is_for_its_kind_of_step() {
+        let notes = |spec| {
+            let page = lossless(&[&orders(spec, true)], "".into(), usize::MAX);
+            ["Not checked", "instead of six minutes", "until you take it out"].map(|note| page.contains(note))
+        };
+        assert_eq!(notes(None), [true, true, false]);
+        assert_eq!(notes(Some(DeclaredSpec::default())), [false, false, true]);
+        assert_eq!(lossless(&[], "".into(), usize::MAX), "");
     }
 }

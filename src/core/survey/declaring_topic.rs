@@ -30,6 +30,9 @@ pub struct DeclaredSpec {
     /// Whether a lowering is blocked while no reader is known.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_reader: bool,
+    /// The values of the annotation tidemark.dev/accept-loss that cover nothing any more.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub spent_acceptances: Vec<String>,
 }
 
 impl DeclaredSpec {
@@ -55,6 +58,7 @@ impl DeclaredSpec {
             partition_config: partition_config.to_vec(),
             blocked_keys,
             needs_reader: policy.readers.when_none == WhenNone::Refuse,
+            spent_acceptances: Vec::new(),
         }
     }
 

@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use tidemark_core::contract::{DeclaredReader, FollowedRules, ReadersPolicy, TopicPolicy, TrimPolicy};
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::Overrides;
+use tidemark_core::survey::DeclaredSpec;
 
 use crate::observe::declared::DeclaredByTopic;
 use crate::observe::state::ClusterState;
@@ -135,6 +136,23 @@ impl DeclaredTopics {
     /// The `trim` that is declared, whatever stands in its way.
     pub fn trim(&self, topic: &str, record: &TopicRecord) -> Option<TrimPolicy> {
         self.declared(topic, record, |policy| policy.trim)
+    }
+
+    /// What an edit of the resource that declares a topic has to fit.
+    pub fn spec(&self, topic: &str, record: &TopicRecord) -> DeclaredSpec {
+        if record.owner().is_none() {
+            let admitted = self
+                .watched
+                .lock()
+                .get(topic)
+                .and_then(|watched| watched.admitted.clone());
+            return DeclaredSpec::new(&record.policy, (&admitted.unwrap_or_default(), &[]), None);
+        }
+        let applied = (&*record.remembered.applied, &[][..]);
+        DeclaredSpec {
+            spent_acceptances: record.remembered.acceptances.spent.clone(),
+            ..DeclaredSpec::new(&record.policy, applied, record.change.pending())
+        }
     }
 
     pub fn has_trim(&self, topic: &str, record: &TopicRecord) -> bool {

@@ -21,7 +21,6 @@ use super::blockers::held_back;
 use super::cluster::Cluster;
 use super::declarations::PolledTopics;
 use super::observed::{Sizes, observed};
-use super::publisher::declared_spec;
 use crate::ClusterState;
 use crate::check::clamp::clamp_floor;
 use crate::observe::snapshot::Snapshot;
@@ -149,7 +148,11 @@ async fn survey_topics(
         if let Some(record) = record.filter(|record| record.guarded_for() == record.owner())
             && let Some(resource) = cluster.managed_by(&topic.name, record)
         {
-            (topic.managed_by, topic.declared_spec) = (Some(resource), Some(declared_spec(record)));
+            let spec = declared.spec(&topic.name, record);
+            topic.trim_advice = topic
+                .trim_advice
+                .filter(|advice| spec.accepts_trim(advice.older_than_ms));
+            (topic.managed_by, topic.declared_spec) = (Some(resource), Some(spec));
         }
     }
     // Trim and the resources are known only now.

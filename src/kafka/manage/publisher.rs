@@ -8,7 +8,6 @@ use parking_lot::Mutex;
 use tidemark_core::contract::TrimPolicy;
 use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_core::remembered::Remembered;
-use tidemark_core::settings::Overrides;
 use tidemark_core::survey::{DeclaredSpec, ManagedBy, ResourceKind};
 use tidemark_kafka_client::{ClusterClient as _, ClusterError};
 use tidemark_log::fs::checkpoints::format_id;
@@ -230,7 +229,8 @@ impl Publisher<'_> {
                     (None, _) => return None,
                 };
                 let trim = self.0.declared().trim(&topic, &record);
-                let entry = entry_of(writer, resource, topic_id, &record, trim);
+                let spec = self.0.declared().spec(&topic, &record);
+                let entry = entry_of(writer, (resource, spec), topic_id, &record, trim);
                 Some((topic, entry))
             });
         Ok(entries.collect())
@@ -302,15 +302,9 @@ impl Publisher<'_> {
     }
 }
 
-/// What an edit of the resource of a topic has to fit. Strimzi has the settings of a KafkaTopic.
-pub(super) fn declared_spec(record: &TopicRecord) -> DeclaredSpec {
-    let without_settings = || DeclaredSpec::new(&record.policy, (&Overrides::new(), &[]), None);
-    record.declared_spec().unwrap_or_else(without_settings)
-}
-
 fn entry_of(
     writer: &RegisterWriter,
-    resource: ManagedBy,
+    (resource, spec): (ManagedBy, DeclaredSpec),
     topic_id: String,
     record: &TopicRecord,
     trim: Option<TrimPolicy>,
@@ -325,7 +319,7 @@ fn entry_of(
         topic_id,
         writer: writer.name.clone(),
         resource,
-        spec: declared_spec(record),
+        spec,
         owned_keys: record.owned_keys.clone(),
         trim_older_than_ms: trim.map(|trim| trim.older_than_ms),
         min_age_ms: policy.min_age_ms,

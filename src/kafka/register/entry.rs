@@ -124,6 +124,7 @@ impl TopicEntry {
         let readers = &self.readers;
         let bounded = readers.position_bounds.iter().map(|bounds| bounds.groups.len());
         let lists = [
+            self.spec.spent_acceptances.len(),
             readers.positions.len(),
             self.required.len(),
             self.commit_last_read.len(),

@@ -9,7 +9,6 @@ use tidemark_core::keys::effects::{LIMIT_KEYS, decide_alike, is_deciding, keeps_
 use tidemark_core::origin::Origin;
 use tidemark_core::remembered::Remembered;
 use tidemark_core::settings::{Overrides, shared};
-use tidemark_core::survey::DeclaredSpec;
 use tidemark_core::write_intent::WriteIntent;
 
 use super::change::{Change, Phase};
@@ -105,13 +104,6 @@ impl TopicRecord {
 
     pub fn policy(&self) -> &TopicPolicy {
         &self.policy
-    }
-
-    /// What an edit of its Topic has to fit.
-    pub fn declared_spec(&self) -> Option<DeclaredSpec> {
-        self.owner()?;
-        let applied = (&*self.remembered.applied, &[][..]);
-        Some(DeclaredSpec::new(&self.policy, applied, self.change.pending()))
     }
 
     pub fn owned_keys(&self) -> &BTreeSet<String> {
