@@ -159,6 +159,7 @@ fn one_guarded_change_and_the_way_from_a_full_disk() {
     manifests::are_applied_once(&scene, directory.trim());
     on_other_brokers(&scene);
     without_permissions(&scene);
+    manifests::are_left_to_their_manager(&scene);
 }
 
 fn on_other_brokers(scene: &Scene) {

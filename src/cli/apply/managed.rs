@@ -11,16 +11,23 @@ use tidemark_operator::resource::topic::PAUSED_ANNOTATION;
 use crate::plan::PlannedSettings;
 
 /// Blocks a change that belongs into the resource of its topic. A raise goes in, because it may be the rescue of a
-/// reader, and so does a setting that the resource leaves alone.
+/// reader, and so does a setting that the resource leaves alone. Of a manifest, nothing goes in.
 pub(super) fn refuse_if_managed(manager: &TopicEntry, plan: &mut PlannedSettings) {
     let TopicEntry { resource, writer, .. } = manager;
     let (topic, verdict) = (&plan.planned.topic, &mut plan.planned.verdict);
-    let changes_settings = plan.former.config != plan.desired.config;
+    let is_manifest = plan.desired.owner.is_some();
+    // The plan of a manifest also has the settings that its manager would reset.
+    let resets = is_manifest
+        && verdict
+            .changes
+            .iter()
+            .any(|change| manager.owned_keys.contains(&change.key));
+    let changes_settings = plan.former.config != plan.desired.config || resets;
     let is_blocked = verdict.verdict == Outcome::Refused;
     let trim_ms = plan.desired.trim.map(|trim| trim.older_than_ms).filter(|ms| {
         plan.is_trim_asked
             && (is_blocked || verdict.trims_records())
-            && Some(*ms) != manager.trim_older_than_ms
+            && (is_manifest || Some(*ms) != manager.trim_older_than_ms)
     });
     if resource.paused || !(changes_settings || plan.addition.is_some() || trim_ms.is_some()) {
         return;
@@ -32,7 +39,7 @@ pub(super) fn refuse_if_managed(manager: &TopicEntry, plan: &mut PlannedSettings
         true => !keeps_as_long(&change.key, Some(&change.from), Some(&change.to)),
         false => is_set_back(change),
     };
-    if trim_ms.is_none() && plan.addition.is_none() && !verdict.changes.iter().any(belongs_there) {
+    if !is_manifest && trim_ms.is_none() && !verdict.changes.iter().any(belongs_there) {
         if verdict.changes.iter().any(is_set_back) {
             verdict.add_warning(format!("{resource} declares another value, and may set it back"));
         }

@@ -3,6 +3,7 @@ use serde_json::Value;
 use tidemark_kafka_client::ClusterClient as _;
 
 use super::{DAY, Scene, commands};
+use crate::support::wait::{TIMEOUT, until};
 
 const KAFKA: &str = "--kafka localhost:9092";
 
@@ -181,4 +182,50 @@ fn trims_once(scene: &Scene) {
         (700, Some(3))
     );
     scene.run(&apply, 0, "There is nothing to apply");
+}
+
+pub(super) fn are_left_to_their_manager(scene: &Scene) {
+    scene.declare("invoices", "{config: {retention.ms: 20d}}");
+    scene.shell.run("cp -r topics managed");
+    let run = format!("tidemark run {KAFKA} --topics managed --control 127.0.0.1:9097");
+    let mut running = scene.shell.serve(&run);
+    until("the manifest to be applied", TIMEOUT, || {
+        scene.days("invoices") == Some(20)
+    });
+
+    // Without a base, the plan knows the removed key from its manager.
+    scene.declare("invoices", "{}");
+    let plan = format!("tidemark plan {KAFKA} -f topics");
+    let printed = scene.shell.until(&plan, "retention.ms 20d → 30d");
+    assert!(!printed.contains("removed from the manifest"), "{printed}");
+    let apply = format!("tidemark apply {KAFKA} -f topics --yes");
+    for spec in [
+        "{}",
+        "{config: {retention.ms: 15d}}",
+        "{config: {retention.ms: 25d}}",
+        "{partitions: 4, config: {retention.ms: 20d}}",
+    ] {
+        scene.declare("invoices", spec);
+        scene.run(&apply, 2, "manages the topic");
+    }
+    assert_eq!(
+        (scene.days("invoices"), scene.partitions("invoices")),
+        (Some(20), Some(3))
+    );
+    scene.run(
+        &format!("tidemark apply {KAFKA} -f managed"),
+        0,
+        "There is nothing to apply",
+    );
+
+    scene.declare("invoices", "{}");
+    scene.shell.run("cp topics/* managed");
+    until("the manager to do as planned", TIMEOUT, || {
+        scene.days("invoices").is_none()
+    });
+    assert_eq!(
+        Vec::from_iter(scene.overrides("invoices").into_keys()),
+        ["segment.ms"]
+    );
+    assert!(running.stop().success());
 }

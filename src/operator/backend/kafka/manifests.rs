@@ -1,5 +1,6 @@
 //! The verdict on a manifest from a Kafka cluster and from its earlier version alone, without what an operator
 //! has stored: for `tidemark plan --kafka`, and for resources that another operator applies.
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidemark_core::contract::{
@@ -8,9 +9,8 @@ use tidemark_core::contract::{
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules;
 use tidemark_core::storage::StorageError;
-use tidemark_kafka::PlanError;
-use tidemark_kafka::TopicRecord;
 use tidemark_kafka::planned::{Applier, KnownSpec, TopicPlanner, internal_deletion};
+use tidemark_kafka::{ClusterState, PlanError, TopicRecord};
 use tidemark_kafka_client::ClusterClient;
 
 use crate::preview;
@@ -104,12 +104,12 @@ pub async fn declared<C: ClusterClient>(
         // A KafkaTopic has no such field, so no change of it is shown.
         policy.deletion_policy = desired.deletion_policy;
     }
-    // What an operator would have stored after applying the earlier version.
-    let keys = was
-        .iter()
-        .flat_map(|was| was.desired.config.keys().cloned())
-        .collect();
-    let record = TopicRecord::new(was.and_then(|was| was.desired.owner.clone()), policy, keys);
+    // What an operator would have stored after applying the earlier version, and what one publishes that it has.
+    let published = published_keys(planner.state, name, &desired).filter(|_| !manifest.removes_others);
+    let keys = was.iter().flat_map(|was| was.desired.config.keys());
+    let keys = keys.chain(published.into_iter().flatten()).cloned().collect();
+    let owner = was.map(|was| was.desired).or(published.and(Some(&desired)));
+    let record = TopicRecord::new(owner.and_then(|of| of.owner.clone()), policy, keys);
     let earlier_name = was.map_or(name, |was| was.topic.topic_name());
     let known = KnownSpec {
         record: &record,
@@ -128,6 +128,17 @@ pub async fn declared<C: ClusterClient>(
         None => note_acceptance(&AcceptedLoss::of_declared(&desired), now.topic, &mut verdict),
     }
     Ok(verdict)
+}
+
+/// The settings that a running manager has set for this very Topic, and resets once the manifest lacks them. Other
+/// clients can write an entry, so none counts where `tidemark apply` would go on to change the topic.
+fn published_keys<'a>(
+    state: &'a ClusterState,
+    topic: &str,
+    desired: &DesiredTopic,
+) -> Option<&'a BTreeSet<String>> {
+    let (entry, owner) = (state.published.manager(topic)?, desired.owner.as_ref()?);
+    (!entry.resource.paused && entry.resource.is(owner)).then_some(&entry.owned_keys)
 }
 
 /// The verdict on the deletion of the topic of a manifest.
