@@ -254,11 +254,6 @@ fn follow_the_page(site: &Site, control: &str) {
     );
 
     // The operator advises the same for its Topics, and names no other topic.
-    let shown = site.run(
-        &format!("tidemark topics --by broker {control}"),
-        0,
-        "no resource declares",
-    );
     let edits = [&lossless, &lossy].map(|all| {
         Vec::from_iter(
             all.iter()
@@ -266,7 +261,16 @@ fn follow_the_page(site: &Site, control: &str) {
                 .filter(|command| command.starts_with("kubectl")),
         )
     });
-    assert_eq!(commands(&shown), edits);
+    // It fetches only for a few seconds, and promises less if that is not enough.
+    let shown = eventually("the same edits", TIMEOUT, || {
+        let shown = site.try_run(
+            &format!("tidemark topics --by broker {control}"),
+            0,
+            "no resource declares",
+        )?;
+        let is_same = commands(&shown) == edits;
+        if is_same { Ok(shown) } else { Err(shown) }
+    });
     assert!(!shown.contains("clicks") && !shown.contains("--headroom"));
 
     let report = site.shell.run(&format!("{look} -o json"));
