@@ -67,7 +67,7 @@ pub enum PlannedAction {
     AddFinalizer,
     RemoveFinalizer,
     Apply(Box<DesiredTopic>),
-    Delete(DeleteTopic),
+    Delete(Box<DeleteTopic>),
 }
 
 /// The steps of a reconciliation, and why something declared is not applied.
@@ -357,7 +357,7 @@ fn decide_deletion(input: &PlanInput<'_>) -> ReconcilePlan {
         readers.accept_loss();
     }
     let delete = || {
-        PlannedAction::Delete(DeleteTopic {
+        PlannedAction::Delete(Box::new(DeleteTopic {
             readers: readers.clone(),
             owner: us.uid.clone(),
             // An engine that knows no delay then keeps the topic.
@@ -365,7 +365,7 @@ fn decide_deletion(input: &PlanInput<'_>) -> ReconcilePlan {
             delay_ms,
             request_id: input.request_id.clone(),
             ..DeleteTopic::default()
-        })
+        }))
     };
     match (policy, observation) {
         // Retain depends on storage only where that may have begun a delay.

@@ -87,8 +87,8 @@ impl Site {
         topics.contains_key(REGISTER_TOPIC)
     }
 
-    /// The key of each record of the register about `topic`, and whether it has a value.
-    async fn records(&self, topic: &str) -> Vec<(String, bool)> {
+    /// The key of each record of the register about `topic`, with its value.
+    async fn records(&self, topic: &str) -> Vec<(String, Option<Vec<u8>>)> {
         let partition = TopicPartition::new(&Arc::from(REGISTER_TOPIC), 0);
         let fetched = self.client.fetch(&partition, 0, 1 << 20).await.unwrap();
         let mut records = Vec::new();
@@ -96,7 +96,7 @@ impl Site {
             let opened = OpenBatch::open(&batch.unwrap(), 1 << 20).unwrap();
             for record in opened.records().map(Result::unwrap) {
                 let key = String::from_utf8_lossy(record.key.unwrap()).into_owned();
-                records.push((key, record.value.is_some()));
+                records.push((key, record.value.map(<[u8]>::to_vec)));
             }
         }
         records.retain(|(key, _)| key.starts_with(&format!("{topic}/")));
@@ -111,7 +111,11 @@ pub async fn a_min_age_is_published(bootstrap: &str) {
     let mut running = site.run("--data data");
     site.prints(BELOW_MIN_AGE, 2, "has published minAge 30d");
     assert!(running.stop().success());
-    site.prints(BELOW_MIN_AGE, 2, "which is not running, has published minAge 30d");
+    site.prints(
+        BELOW_MIN_AGE,
+        2,
+        "which sends no heartbeat, has published minAge 30d",
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -170,22 +174,21 @@ async fn commands_and_a_successor_know_what_a_manager_knows() {
         site.records("jobs")
             .await
             .iter()
-            .any(|(_, has_value)| !has_value)
+            .any(|(_, value)| value.is_none())
             .then_some(())
     };
     until("the entry of the first to be removed", is_replaced).await;
     let printed = site.prints(lowering, 2, "has published the last position of group archive");
-    assert!(!printed.contains("not running"), "{printed}");
+    assert!(!printed.contains("no heartbeat"), "{printed}");
     assert_eq!(site.broker.retention_ms("jobs").await, Some(45 * DAY));
 
     another_manager_has_entries_of_its_own(&site).await;
     assert!(successor.stop().success());
-    let mut written = site.records("feed").await;
-    written.retain(|(_, has_value)| *has_value);
-    assert_eq!(
-        (written.len(), BTreeSet::from_iter(&written).len()),
-        (2, 2),
-        "{written:?}"
+    let written = site.records("feed").await;
+    let distinct = BTreeSet::from_iter(&written);
+    assert!(
+        written.len() >= 2 && distinct.len() == written.len(),
+        "no poll writes an entry again"
     );
 }
 
@@ -217,6 +220,11 @@ fn rules_block_and_are_not_advised_against(site: &Site) {
     site.prints("plan -f edited.yaml", 2, "(BelowMinAge)");
 
     site.prints("import ledger --out imported", 0, "the manifest lacks the minAge");
+    let by_broker = site.command("topics --by broker -o json").run();
+    assert!(
+        by_broker.contains("ledger") && !by_broker.contains(REGISTER_TOPIC),
+        "{by_broker}"
+    );
     let report: Value = serde_json::from_str(&site.command("topics -o json").run()).unwrap();
     let topics = report["topics"].as_array().unwrap();
     let ledger = topics.iter().find(|topic| topic["name"] == "ledger").unwrap();

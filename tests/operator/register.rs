@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use kafka_protocol::messages::{DeleteGroupsRequest, GroupId};
 use serde_json::json;
+use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_core::telemetry::clock::{Clock as _, SystemClock};
 use tidemark_core::units::DAY_MS;
-use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient};
+use tidemark_kafka_client::{ClusterClient as _, Connector, KafkaClient, TopicPartition};
 use tidemark_protocol::admin::NewTopic;
 use tidemark_protocol::client::{Client, ClientRecord};
 use tokio::runtime::Runtime;
@@ -16,7 +17,7 @@ use crate::support::kafka::Kafka;
 use crate::support::kube::KubeApi;
 use crate::support::shell::ends_with;
 use crate::support::tidemark::tidemark;
-use crate::support::wait::eventually;
+use crate::support::wait::{eventually, until};
 
 fn spec(fields: &str) -> String {
     format!("{{clusterRef: {{name: prod}}, {fields}}}")
@@ -72,6 +73,12 @@ fn commands_and_a_restored_operator_know_what_the_operator_knew() {
         r#"patch topics.tidemark.dev/orders --type merge -p '{"spec":{"config":{"retention.ms":"20d"}}}'"#;
     prints("apply --set retention.ms=20d --yes", 2, edit);
 
+    let client = KafkaClient::new(Connector::new([bootstrap]));
+    until("the stopped group to be published", TIMEOUT, || {
+        let fetched =
+            runtime.block_on(client.fetch(&TopicPartition::new(&REGISTER_TOPIC.into(), 0), 0, 1 << 20));
+        fetched.is_ok_and(|fetched| String::from_utf8_lossy(&fetched.batches).contains("archive"))
+    });
     // Its offsets go while no operator runs, and so does all that is not in Git.
     operator.stop();
     let deletion = DeleteGroupsRequest::default().with_groups_names(vec![GroupId("archive".into())]);
@@ -99,4 +106,10 @@ fn commands_and_a_restored_operator_know_what_the_operator_knew() {
     let ignoring = "config: {retention.ms: 2d}, readers: {ignored: [{group: archive, reason: ended}]}";
     apply(kube, "orders", &spec(ignoring));
     ready(kube, "orders", "True/Applied");
+
+    // An entry ends when its Topic lets go. That of the former operator stays while its heartbeat lasts.
+    apply(kube, "orders", &spec("minAge: 36h, config: {retention.ms: 2d}"));
+    prints("plan --set retention.ms=30h", 2, "has published minAge 36h");
+    delete(kube, "orders");
+    prints("plan --set retention.ms=30h --ignore-group archive", 0, "orders");
 }

@@ -10,6 +10,7 @@ use super::{
     TopicSurvey, render,
 };
 use crate::contract::list_readers;
+use crate::names::REGISTER_TOPIC;
 use crate::units::scaled;
 
 /// Kafka's own compacted topics, which a survey of all topics leaves out.
@@ -103,7 +104,7 @@ impl DirectorySurvey {
             directory.log_bytes = directory.log_bytes.saturating_add(bytes);
             let topic = match survey.topic(name) {
                 Some(topic) => TopicOnDisk::surveyed(survey, topic, &replicas),
-                None if lists_all => TopicOnDisk::unsurveyed(name),
+                None if lists_all && name != REGISTER_TOPIC => TopicOnDisk::unsurveyed(name),
                 None => continue,
             };
             directory.freed_bytes = directory.freed_bytes.saturating_add(topic.freed_bytes);

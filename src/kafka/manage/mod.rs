@@ -56,6 +56,7 @@ use std::collections::BTreeSet;
 
 use futures::{StreamExt as _, stream};
 use tidemark_core::keys;
+use tidemark_core::names::REGISTER_TOPIC;
 use tidemark_core::reason::Reason;
 use tidemark_core::settings::Overrides;
 use tidemark_core::storage::StorageError;
@@ -75,6 +76,11 @@ pub use crate::trim::topic::TrimTerms;
 /// The topic, if the cluster has it. One that cannot be looked up is an error, and never counts as missing.
 fn known_topic<'a>(state: &'a ClusterState, topic: &str) -> Result<Option<&'a TopicMetadata>, StorageError> {
     match state.topics.get(topic) {
+        // Also before it exists.
+        _ if topic == REGISTER_TOPIC => Err(StorageError::refused_for(
+            Reason::Unsupported,
+            format!("{topic} is the topic in which Tidemark publishes its rules"),
+        )),
         Some(Ok(metadata)) if metadata.internal => Err(StorageError::refused_for(
             Reason::Unsupported,
             format!("{topic} is an internal topic of the cluster"),

@@ -3,7 +3,7 @@
 //! An entry allows nothing. Its `minAge` and its readers keep records, but none of those readers satisfies `whenNone` or
 //! starts trim, and nothing that it says is ignored or accepted.
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidemark_core::contract::{NotApplied, Outcome, Owner, ReaderKind, ReadersPolicy, TrimPolicy, Verdict};
@@ -98,13 +98,13 @@ impl Published {
 }
 
 impl Publication {
-    /// `KafkaCluster tidemark/prod publishes minAge 30d for Topic shop/orders`.
+    /// `KafkaCluster tidemark/prod has published minAge 30d for Topic shop/orders`.
     fn publishes(&self, rules: Vec<String>) -> String {
         let TopicEntry { writer, resource, .. } = &*self.entry;
         let state = if self.is_live {
             ""
         } else {
-            ", which is not running,"
+            ", which sends no heartbeat,"
         };
         let rules = text::first_of(rules, MAX_NAMED);
         format!("{writer}{state} has published {rules} for {resource}")
@@ -273,7 +273,12 @@ impl Protection<'_> {
             .retain(|group| blocks(group) && verdict.reason != Reason::SlowReader);
         let gone = one.gone.iter().filter(|reader| blocks(&reader.name));
         let gone = gone.map(|reader| format!("the last position of {}", reader.kind.named(&reader.name)));
-        in_words(&rules).into_iter().chain(gone).collect()
+        let skipped = one.entry.readers.skipped.iter().map(|one| one.group.as_str());
+        let skipped = BTreeSet::from_iter(skipped.filter(|group| is_blocked && blocks(group)));
+        let skipped = skipped
+            .into_iter()
+            .map(|group| format!("what group {} may have skipped", text::name(group)));
+        in_words(&rules).into_iter().chain(gone).chain(skipped).collect()
     }
 
     fn way_out(&self) -> String {
