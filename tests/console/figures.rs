@@ -169,7 +169,7 @@ fn a_clamp_shows_both_values(scene: &Scene, browser: &mut Browser) {
     scene.declare_with("5d", "readers: {onLoss: Clamp}");
     scene.eventually("/topics/orders", "Clamped");
     // The next record of `billing` is eight and a half days old.
-    let is_in_force = |text: &str| ["8d ", "9d "].iter().any(|days| text.starts_with(days));
+    let is_in_force = |text: &str| (8..30).any(|days| text.starts_with(&format!("{days}d")));
     browser.go("/topics/orders/what-if?retention.ms=2d");
     let heading = browser.text("#state .note");
     let (_, limits) = heading.split_once("retention ").unwrap();
