@@ -90,7 +90,7 @@ fn creates_grows_and_lowers(scene: &Scene, apply: &str) {
         "invoices",
         "{partitions: 2, config: {retention.ms: 7d}, minAge: 8d}",
     );
-    scene.run(&skipping, 1, "minAge");
+    scene.apply_as_planned("", 2, "minAge");
     scene.declare(
         "invoices",
         "{partitions: 2, config: {retention.ms: 7d}, readers: {required: [ledger]}}",
