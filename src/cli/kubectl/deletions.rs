@@ -45,7 +45,7 @@ impl Deletions {
 pub(super) async fn show(view: &StatusView, flags: &ClusterFlags) -> anyhow::Result<bool> {
     let config = flags.config().await?;
     let namespace = config.default_namespace.clone();
-    let asked = Some(namespace.as_str()).filter(|_| !flags.all_namespaces);
+    let asked = (!flags.all_namespaces).then_some(namespace.as_str());
     // The listing of the Topics reports a client that cannot be made.
     let Ok(client) = Client::try_from(config) else {
         return Ok(false);

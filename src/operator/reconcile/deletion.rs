@@ -48,11 +48,11 @@ impl<S: Backend> Reconciler<S> {
                 ..Reconciliation::quiet("deleted")
             };
         }
-        if let Some(blocked) = &mut effects.deletion_event {
-            if let (Some(Ok(verdict)), Some(found)) = (&effects.answer, observed.state.topic()) {
-                let step = AcceptedLoss::of_deletion().step_for(topic, &found.acceptances.spent, verdict);
-                add_ways_out(&mut blocked.note, step, &declaration, owners);
-            }
+        if let Some(blocked) = &mut effects.deletion_event
+            && let (Some(Ok(verdict)), Some(found)) = (&effects.answer, observed.state.topic())
+        {
+            let step = AcceptedLoss::of_deletion().step_for(topic, &found.acceptances.spent, verdict);
+            add_ways_out(&mut blocked.note, step, &declaration, owners);
         }
 
         let after = self
