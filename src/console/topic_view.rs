@@ -7,7 +7,7 @@ use tidemark_core::contract::{
 };
 use tidemark_core::settings::SettingValues;
 use tidemark_core::storage::inspect::ClusterSurvey;
-use tidemark_core::survey::TopicSurvey;
+use tidemark_core::survey::{ManagedBy, TopicSurvey};
 
 use super::address::PageAddress;
 use super::precision::Precision;
@@ -79,6 +79,11 @@ impl TopicView {
     /// The topic in the survey of its cluster.
     pub fn surveyed(&self) -> Option<&TopicSurvey> {
         self.cluster()?.survey.topic(&self.topic.name)
+    }
+
+    /// The resource that manages it, in this process or by the register.
+    pub fn managed_by(&self) -> Option<&ManagedBy> {
+        self.surveyed()?.managed_by.as_ref()
     }
 
     /// Whether `retention.ms` and `retention.bytes` apply.

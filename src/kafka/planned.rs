@@ -75,6 +75,14 @@ impl<'a> KnownSpec<'a> {
         }
     }
 
+    /// The resource whose published rules `desired` replaces. A command publishes nothing, so it replaces none.
+    fn successor(self, desired: &DesiredTopic) -> Option<&Owner> {
+        desired
+            .owner
+            .as_ref()
+            .filter(|_| self.applier != Applier::Command)
+    }
+
     /// Whether this answer to a validation shows that the change itself would fail.
     fn is_ruled_out_by(self, error: &ClusterError) -> bool {
         is_rejection(error) || (self.applier != Applier::Other && is_unsupported(error))
@@ -199,7 +207,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
             planned.or_else(|error| self.blocked_as_unknown(topic, action, &desired.readers, error))?;
         let protection = self
             .state
-            .protection(topic, &desired.readers, desired.owner.as_ref());
+            .protection(topic, &desired.readers, known.successor(desired));
         protection.explain(&mut verdict);
         Ok(verdict)
     }
@@ -262,7 +270,7 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         // The review is of the spec alone, and the guard has the published rules too.
         let protection = self
             .state
-            .protection(topic, &desired.readers, desired.owner.as_ref());
+            .protection(topic, &desired.readers, known.successor(desired));
         let replaced_min_age_ms = protection.replaced_min_age_ms();
         let desired = &DesiredTopic {
             readers: protection.policy.into_owned(),
@@ -338,7 +346,9 @@ impl<C: ClusterClient> TopicPlanner<'_, C> {
         if let Some(ms) = offsets_retention_ms {
             verdict.note_offsets_retention(ms);
         }
-        review.warnings.extend(self.forgotten(topic, &policy));
+        if known.successor(desired).is_some() || self.state.published.of(topic).is_empty() {
+            review.warnings.extend(self.forgotten(topic, &policy));
+        }
         match Box::pin(self.stateful_streams(topic, review.partitions)).await {
             Ok(warning) => review.warnings.extend(warning),
             Err(error) => verdict.add_not_checked(format!(

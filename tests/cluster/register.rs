@@ -156,12 +156,16 @@ async fn commands_and_a_successor_know_what_a_manager_knows() {
     site.prints(lowering, 2, "has published the last position of group archive");
     site.prints(&format!("{lowering} --ignore-group archive"), 0, "applies");
     site.prints("readers jobs", 0, "archive");
+    a_spent_acceptance_lifts_no_plan(&site).await;
     assert!(running.stop().success());
     site.prints(
         "apply --topic feed --set retention.ms=40d --yes",
         0,
         "in force and verified",
     );
+    // A command publishes nothing, so its manifest replaces no rule.
+    site.write("edited.yaml", "name: ledger", "{config: {retention.ms: 5d}}");
+    site.prints("apply -f edited.yaml --yes", 2, "(BelowMinAge)");
 
     let mut successor = site.run("--data second");
     assert!(
@@ -201,7 +205,14 @@ fn rules_block_and_are_not_advised_against(site: &Site) {
     for words in ["(BelowMinAge)", "`tidemark run` on", "--ignore-published"] {
         assert!(printed.contains(words), "{printed}");
     }
-    site.prints(&format!("{BELOW_MIN_AGE} --ignore-published"), 0, "applies");
+    let printed = site.prints(&format!("{BELOW_MIN_AGE} --ignore-published"), 0, "applies");
+    assert!(printed.contains("has published minAge 30d"), "{printed}");
+    let printed = site.prints(
+        "apply --topic ledger --set retention.ms=5d",
+        2,
+        "make any change there",
+    );
+    assert!(!printed.contains("Instead"), "{printed}");
     site.prints(
         "apply --topic ledger --set trim.olderThan=3d --yes",
         2,
@@ -219,7 +230,14 @@ fn rules_block_and_are_not_advised_against(site: &Site) {
     site.write("edited.yaml", "name: another", lowered);
     site.prints("plan -f edited.yaml", 2, "(BelowMinAge)");
 
-    site.prints("import ledger --out imported", 0, "the manifest lacks the minAge");
+    site.prints("import ledger feed --out imported", 0, "copy its spec.readers");
+    let imported = |topic| std::fs::read_to_string(site.home.join(format!("imported/{topic}.yaml"))).unwrap();
+    assert!(
+        imported("ledger").contains("minAge: 30d"),
+        "{}",
+        imported("ledger")
+    );
+    assert!(!imported("feed").contains("spark"), "{}", imported("feed"));
     let by_broker = site.command("topics --by broker -o json").run();
     assert!(
         by_broker.contains("ledger") && !by_broker.contains(REGISTER_TOPIC),
@@ -266,13 +284,34 @@ async fn a_managed_topic_is_edited_or_paused(site: &Site) {
     );
 }
 
-/// Its Topic has another name and no `minAge`.
+/// The manager spends it on a change that loses nothing.
+async fn a_spent_acceptance_lifts_no_plan(site: &Site) {
+    let accepting = "name: feed, annotations: {tidemark.dev/accept-loss: retention.ms=44d}";
+    let spec = |days: u8| format!("{{config: {{retention.ms: {days}d}}, readers: {{required: [audit]}}}}");
+    let former = std::fs::read(site.home.join("topics/feed.yaml")).unwrap();
+    site.write("edited.yaml", accepting, &spec(44));
+    site.prints("plan -f edited.yaml", 0, "audit");
+    site.write("topics/feed.yaml", accepting, &spec(44));
+    site.status("first", "feed", "spentAcceptances").await;
+    site.write("topics/feed.yaml", accepting, &spec(45));
+    let is_raised = async || (site.broker.retention_ms("feed").await == Some(45 * DAY)).then_some(());
+    until("the raise", is_raised).await;
+    site.prints("plan -f edited.yaml", 2, "again=2");
+    std::fs::write(site.home.join("topics/feed.yaml"), former).unwrap();
+    site.prints(
+        "plan --topic feed --set retention.ms=5d",
+        2,
+        "the declared reader spark",
+    );
+}
+
+/// Its Topic has the same name and no `minAge`.
 async fn another_manager_has_entries_of_its_own(site: &Site) {
     std::fs::create_dir(site.home.join("others")).unwrap();
     let spec = "{topicName: ledger, config: {retention.ms: 5d}}";
-    site.write("others/ledger.yaml", "name: another", spec);
+    site.write("others/ledger.yaml", "name: ledger", spec);
     let mut other = site.run("--data other --topics others");
-    site.status("other", "another", "BelowMinAge").await;
+    site.status("other", "ledger", "BelowMinAge").await;
     assert!(other.stop().success());
     site.prints(
         BELOW_MIN_AGE,

@@ -60,7 +60,7 @@ impl Applier for ClusterApplier<'_> {
         let candidates = plans.into_iter().map(|mut plan| {
             let name = Arc::from(plan.planned.topic.as_str());
             // The checks around the change go by the same rules as the plan.
-            let protection = state.protection(&name, &plan.desired.readers, plan.desired.owner.as_ref());
+            let protection = state.protection(&name, &plan.desired.readers, None);
             plan.desired.readers = protection.policy.into_owned();
             if let Some(manager) = state.published.manager(&name) {
                 refuse_if_managed(manager, &mut plan);

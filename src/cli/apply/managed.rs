@@ -45,27 +45,28 @@ pub(super) fn refuse_if_managed(manager: &TopicEntry, plan: &mut PlannedSettings
         }
         return;
     }
+    let managed = format!("{resource} manages the topic, through {writer}");
+    if is_blocked {
+        // As an edit of the resource, these values would be blocked too.
+        return verdict.add_sentence(&format!("{managed}, so make any change there"));
+    }
     let edit = match plan.desired.owner {
         Some(_) => format!("have {writer} apply the manifest"),
         None => edit(manager, &verdict.changes, trim_ms),
     };
-    let managed = format!("{resource} manages the topic, through {writer}");
-    if is_blocked {
-        verdict.add_sentence(&managed);
-    } else {
-        // No figure of the plan comes about.
-        *verdict = Verdict {
-            changes: std::mem::take(&mut verdict.changes),
-            topic_id: std::mem::take(&mut verdict.topic_id),
-            ..Verdict::blocked(Reason::Conflict, format!("{topic}: {managed}"))
-        };
-    }
+    // No figure of the plan comes about.
+    *verdict = Verdict {
+        changes: std::mem::take(&mut verdict.changes),
+        topic_id: std::mem::take(&mut verdict.topic_id),
+        ..Verdict::blocked(Reason::Conflict, format!("{topic}: {managed}"))
+    };
     verdict.add_next_step(format!("Instead, {edit}"));
     verdict.add_next_step(match resource.kind {
-        ResourceKind::KafkaTopic => "To change the topic all the same, add --ignore-published".to_owned(),
+        ResourceKind::KafkaTopic => "To change the topic all the same, add --ignore-published, which leaves out its minAge and \
+             readers too".to_owned(),
         ResourceKind::Topic | ResourceKind::Manifest => format!(
-            "To change the topic directly, first annotate the Topic with {PAUSED_ANNOTATION}: \"true\", or add \
-             --ignore-published"
+            "To change the topic directly, first annotate the Topic with {PAUSED_ANNOTATION}: \"true\". The flag \
+             --ignore-published would leave out its minAge and readers too"
         ),
     });
 }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, bail, ensure};
-use tidemark_core::contract::{DesiredTopic, ObservedTopic, Outcome, TopicList};
+use tidemark_core::contract::{DesiredTopic, ObservedTopic, Outcome, ReadersPolicy, TopicList};
 use tidemark_core::names::{self, matches};
 use tidemark_core::telemetry::text;
 use tidemark_kafka::planned::replicas;
-use tidemark_kafka::register::Register;
+use tidemark_kafka::register::{Register, TopicEntry};
 use tidemark_kafka::{describe, overrides};
 use tidemark_kafka_client::ClusterClient;
 use tidemark_operator::backend::engine::ControlClient;
@@ -110,6 +110,23 @@ fn of_observed(found: ObservedTopic) -> anyhow::Result<ExistingTopic> {
     })
 }
 
+/// What a manifest takes from the register. Any client may have written there, so that is only `minAge`, which allows
+/// nothing, whereas a reader would satisfy `whenNone`.
+fn published_rules(topic: &str, entries: &[Arc<TopicEntry>]) -> ReadersPolicy {
+    for entry in entries {
+        let TopicEntry { writer, resource, .. } = &**entry;
+        let lacks = match entry.required.is_empty() && entry.declared.is_empty() {
+            true => "",
+            false => "; copy its spec.readers, which this manifest lacks",
+        };
+        output::note(&format!("{topic}: {writer} has it as {resource}{lacks}"));
+    }
+    ReadersPolicy {
+        min_age_ms: entries.iter().filter_map(|entry| entry.min_age_ms).max(),
+        ..ReadersPolicy::default()
+    }
+}
+
 async fn of_kafka(
     client: &impl ClusterClient,
     bootstrap: &str,
@@ -137,14 +154,8 @@ async fn of_kafka(
                 // The name becomes that of a file.
                 names::check(&name)
                     .with_context(|| format!("the cluster lists a topic {}", text::name(&name)))?;
-                // They are not copied, because any client may have published them.
-                if let Some(entry) = register.entry_with_rules(&name, metadata.id) {
-                    output::note(&format!(
-                        "{name}: the manifest lacks the minAge and the readers that {} has published for {}",
-                        entry.writer, entry.resource
-                    ));
-                }
                 let state = DesiredTopic {
+                    readers: published_rules(&name, &register.entries(&name, metadata.id)),
                     partitions: i32::try_from(metadata.partitions.len()).ok(),
                     replicas: replicas(&metadata),
                     ..DesiredTopic::default()

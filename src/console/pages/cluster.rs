@@ -161,6 +161,7 @@ fn row(
                     None if !has_manifest && folder.is_some_and(|folder| folder.invalid.contains(&topic.name)) => (Tone::Bad.mark("invalid manifest")),
                     None if !has_manifest && folder.is_some() && declared.is_some_and(|one| one.owner.is_some()) => (Tone::Partly.mark("manifest is gone")),
                     None if declared.is_some() || has_manifest => span.mark.plain { "declared" },
+                    None if topic.managed_by.is_some() => span.mark.plain { "declared elsewhere" },
                     None => span.quiet { "not declared" },
                 }
             }

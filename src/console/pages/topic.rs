@@ -81,7 +81,10 @@ fn heading(view: &TopicView, manifest: Option<&(String, Topic)>) -> Markup {
                         Some((file, _)) => code { (widgets::name(file)) },
                         None if view.has_manifest => a href=(view.address.page("/")) { "its manifest is invalid" },
                         None if is_watched => "declared by a KafkaTopic",
-                        None => { "not declared; " code { "tidemark import" } " writes its manifest" },
+                        None => @match view.managed_by() {
+                            Some(resource) => { "managed by another process, as " (resource) },
+                            None => { "not declared; " code { "tidemark import" } " writes its manifest" },
+                        },
                     },
                     None => "no Topic resource, so changes by Kafka clients are not guarded",
                 }

@@ -294,7 +294,8 @@ fn next_steps(view: &TopicView) -> Markup {
         ("command", command("plan")),
     ];
     // A Topic would set back what a command changes.
-    if !needs_manifest && !view.has_manifest && view.topic.owner.is_none() {
+    let is_declared = view.has_manifest || view.topic.owner.is_some() || view.managed_by().is_some();
+    if !needs_manifest && !is_declared {
         texts.push(("apply", command("apply")));
     }
     // A command that asks the brokers knows no gone reader, and would call the change safe.

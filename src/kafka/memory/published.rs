@@ -12,7 +12,7 @@ use tidemark_log::fs::checkpoints::format_id;
 use super::positions::LastPositions;
 use super::{DEFAULT_OFFSETS_RETENTION_MS, PolledTopic, TopicMemory};
 use crate::ClusterState;
-use crate::observe::published::{Publication, PublishedTopic};
+use crate::observe::published::{Publication, Published, PublishedTopic};
 use crate::register::contents::ForeignEntry;
 use crate::register::{Register, TopicEntry};
 
@@ -36,6 +36,17 @@ impl ClusterState {
     /// Adds what `register` has of the topics of this poll. Call it before declared readers are located.
     pub fn add_published(&mut self, register: &Register, now_ms: i64) {
         self.add_published_beside(register, now_ms, |_| OwnKnowledge::default());
+    }
+
+    /// Notes what `register` has of the topics of this poll, none of which counts.
+    pub fn add_overridden(&mut self, register: &Register, now_ms: i64) {
+        let skipped = self.groups.skipped.clone();
+        self.add_published(register, now_ms);
+        self.groups.skipped = skipped;
+        self.published = Published {
+            overridden: std::mem::take(&mut self.published.topics),
+            ..Published::default()
+        };
     }
 
     pub(crate) fn add_published_beside(
@@ -85,7 +96,7 @@ impl ClusterState {
         };
         gone.extend(self.gone_without_commits(topic, &one.entry, &gone, now_ms));
         Publication {
-            is_replaced: own.resource == Some(qualified_name(&one.entry.resource)),
+            is_replaced: !one.is_live && own.resource == Some(qualified_name(&one.entry.resource)),
             is_live: one.is_live,
             entry: one.entry,
             gone,
@@ -104,11 +115,11 @@ impl ClusterState {
             partitions: i32::try_from(partitions).ok(),
             ..one.entry.readers.clone()
         };
-        // No writer is left to release a group whose next record has been deleted.
+        // No writer is left to release a group. It counts while the log has a record that it is known not to have read.
         stored.positions.retain(|position| {
             let log_start = self.offsets(topic, position.partition).map_or(0, |log| log.start);
             let last = position.offset.saturating_add(position.spread.unwrap_or(0));
-            one.is_live || last.saturating_add(1) >= log_start
+            one.is_live || last.saturating_add(1) >= log_start || position.end > log_start
         });
         let policy = ReadersPolicy {
             commit_last_read: one.entry.commit_last_read.clone(),

@@ -28,7 +28,7 @@ pub(crate) struct Publication {
     pub entry: Arc<TopicEntry>,
     /// Whether its writer has a recent heartbeat.
     pub is_live: bool,
-    /// Whether this process has a resource of the same name, whose rules count instead.
+    /// Whether this process has a resource of the same name, and the writer has ended, so that it is its successor.
     pub is_replaced: bool,
     /// Its readers that count where the cluster does not show them.
     pub gone: Vec<Reader>,
@@ -49,6 +49,8 @@ pub struct Published {
     pub(crate) read: Option<Result<(), ClusterError>>,
     /// Whether a manager has read it, which has no flags.
     pub(crate) is_for_manager: bool,
+    /// The entries that a command was told to leave out. They are only named.
+    pub(crate) overridden: BTreeMap<Arc<str>, PublishedTopic>,
 }
 
 impl Published {
@@ -58,12 +60,15 @@ impl Published {
 
     /// The entry of a running process that manages a topic. One that is not paused goes first.
     pub fn manager(&self, topic: &str) -> Option<&TopicEntry> {
-        let live = self
-            .of(topic)
-            .iter()
-            .filter(|one| one.is_live && !one.is_replaced);
+        let live = self.of(topic).iter().filter(|one| one.is_live);
         live.map(|one| &*one.entry)
             .min_by_key(|entry| entry.resource.paused)
+    }
+
+    /// The acceptances of a loss that any writer has used up on a topic.
+    pub fn spent_acceptances(&self, topic: &str) -> Vec<String> {
+        let entries = self.of(topic).iter();
+        Vec::from_iter(entries.flat_map(|one| one.entry.spec.spent_acceptances.iter().cloned()))
     }
 
     /// Why entries of a topic may be missing.
@@ -186,8 +191,10 @@ impl ClusterState {
 }
 
 impl Protection<'_> {
+    /// Two managers that run are two owners, whatever their resources are called.
     fn is_owner_of(&self, one: &Publication) -> bool {
-        one.is_replaced || self.owner.is_some_and(|owner| one.entry.resource.is(owner))
+        let is_rival = self.published.is_for_manager && one.is_live;
+        !is_rival && (one.is_replaced || self.owner.is_some_and(|owner| one.entry.resource.is(owner)))
     }
 
     /// The rules of an entry that the policy itself lacks, if there are any.
@@ -224,26 +231,29 @@ impl Protection<'_> {
             let mut rules = self.added_by(one)?;
             rules.min_age_ms.take_if(|ms| *ms <= trim.older_than_ms);
             let rules = in_words(&rules);
-            let cause = || format!("{}. {}", one.publishes(rules.clone()), self.way_out());
+            let cause = || format!("{}. {}", one.publishes(rules.clone()), self.way_out(one));
             (!rules.is_empty()).then(|| NotApplied::new(Reason::Conflict, cause()))
         })
     }
 
     /// Names the writer of each entry that a verdict rests on, and says which entries could not be read.
     pub(crate) fn explain(&self, verdict: &mut Verdict) {
-        let mut rests_on_entry = false;
+        let mut ways_out = BTreeSet::new();
         for one in self.published.of(self.topic) {
             let rules = self.blocking_rules(one, verdict);
             if !rules.is_empty() {
                 verdict.add_sentence(&format!("In {REGISTER_TOPIC}, {}", one.publishes(rules)));
-                rests_on_entry = true;
+                ways_out.insert(self.way_out(one));
             }
         }
-        if rests_on_entry {
-            verdict.add_next_step(self.way_out());
+        for way_out in ways_out {
+            verdict.add_next_step(way_out);
+        }
+        let rests_on_readers = verdict.not_checked.iter().any(|what| what == WITHOUT_COMMITS);
+        if rests_on_readers {
+            self.name_overridden(verdict);
         }
         // A manager reports that once, and not with each verdict.
-        let rests_on_readers = verdict.not_checked.iter().any(|what| what == WITHOUT_COMMITS);
         if let Some(why) = self.published.why_unread(self.topic)
             && rests_on_readers
             && !self.published.is_for_manager
@@ -251,6 +261,20 @@ impl Protection<'_> {
             verdict.add_not_checked(format!(
                 "the minAge and the readers that managers publish, because {why}"
             ));
+        }
+    }
+
+    /// Warns of the rules and gone readers that a command was told to leave out.
+    fn name_overridden(&self, verdict: &mut Verdict) {
+        let topic = self.published.overridden.get(self.topic);
+        for one in topic.iter().flat_map(|topic| &topic.publications) {
+            let mut rules = in_words(&self.added_by(one).unwrap_or_default());
+            let gone = one.gone.iter().filter(|reader| !self.own.ignores(&reader.name));
+            rules.extend(gone.map(last_position));
+            if !rules.is_empty() {
+                let published = one.publishes(rules);
+                verdict.add_warning(format!("{published}, and --ignore-published leaves that out"));
+            }
         }
     }
 
@@ -272,7 +296,7 @@ impl Protection<'_> {
             .required
             .retain(|group| blocks(group) && verdict.reason != Reason::SlowReader);
         let gone = one.gone.iter().filter(|reader| blocks(&reader.name));
-        let gone = gone.map(|reader| format!("the last position of {}", reader.kind.named(&reader.name)));
+        let gone = gone.map(last_position);
         let skipped = one.entry.readers.skipped.iter().map(|one| one.group.as_str());
         let skipped = BTreeSet::from_iter(skipped.filter(|group| is_blocked && blocks(group)));
         let skipped = skipped
@@ -281,14 +305,22 @@ impl Protection<'_> {
         in_words(&rules).into_iter().chain(gone).chain(skipped).collect()
     }
 
-    fn way_out(&self) -> String {
-        match self.published.is_for_manager {
-            true => format!(
-                "If that entry is out of date, delete the topic {REGISTER_TOPIC}; the running managers write it anew"
+    fn way_out(&self, one: &Publication) -> String {
+        match (self.published.is_for_manager, one.is_live) {
+            (false, _) => "If that entry is out of date, --ignore-published overrides it".to_owned(),
+            (true, true) => {
+                "Leave the topic to one manager, or change that rule where it is declared".to_owned()
+            }
+            (true, false) => format!(
+                "If that entry is out of date, list its readers under spec.readers.ignored, or delete the topic \
+                 {REGISTER_TOPIC}, which ends the entries of all managers that do not run"
             ),
-            false => "If that entry is out of date, --ignore-published overrides it".to_owned(),
         }
     }
+}
+
+fn last_position(reader: &Reader) -> String {
+    format!("the last position of {}", reader.kind.named(&reader.name))
 }
 
 fn in_words(rules: &ReadersPolicy) -> Vec<String> {

@@ -88,14 +88,11 @@ impl Register {
         self.view.lock()
     }
 
-    /// An entry of the topic with this id that has a `minAge`, or required or declared readers.
-    pub fn entry_with_rules(&self, topic: &str, id: Uuid) -> Option<Arc<TopicEntry>> {
+    /// The entries of the topic with this id.
+    pub fn entries(&self, topic: &str, id: Uuid) -> Vec<Arc<TopicEntry>> {
         let (view, id) = (self.view(), format_id(id));
-        let mut entries = view.contents.of_topic(topic, 0).flatten().map(|one| one.entry);
-        entries.find(|entry| {
-            let has_readers = !entry.required.is_empty() || !entry.declared.is_empty();
-            entry.topic_id == id && (entry.min_age_ms.is_some() || has_readers)
-        })
+        let entries = view.contents.of_topic(topic, 0).flatten().map(|one| one.entry);
+        entries.filter(|entry| entry.topic_id == id).collect()
     }
 
     /// Reads up to the end. A failure is kept as a finding, beside what was read before it.

@@ -327,3 +327,47 @@ async fn an_inherited_group_blocks_and_is_no_known_reader_after_a_restart_either
         assert_eq!(trims_to(&later.1), 0);
     }
 }
+
+#[tokio::test]
+async fn a_manager_replaces_the_rules_of_its_name_only_once_their_writer_has_ended() {
+    for (heartbeat_ms, reason) in [(NOW, Reason::BelowMinAge), (NOW - HOUR_MS, Reason::Applied)] {
+        let rules = entry(json!({"minAgeMs": 5 * HOUR_MS}));
+        let register = register(&[("/a", json!({"atMs": heartbeat_ms})), ("orders/a", rules)]);
+        let mut polled = poll(vec![group("billing", 10)], &register).await;
+        polled.1.published.is_for_manager = true;
+        let verdict = lowering(&polled, &policy(), Some(&owner("orders"))).await;
+        assert_eq!(verdict.reason, reason, "{}", verdict.message);
+    }
+}
+
+#[tokio::test]
+async fn an_overridden_entry_is_named_and_blocks_nothing() {
+    let mut fields = gone_at(2);
+    fields["minAgeMs"] = (5 * HOUR_MS).into();
+    let mut polled = poll(vec![group("billing", 10)], &Register::default()).await;
+    polled.1.add_overridden(&with_entry(fields), NOW);
+    let verdict = lowering(&polled, &policy(), None).await;
+    assert_eq!(verdict.verdict, Outcome::Applied);
+    let is_named = |warning: &String| warning.contains("minAge 5h") && warning.contains("group archive");
+    assert!(verdict.warnings.iter().any(is_named), "{:?}", verdict.warnings);
+    assert!(polled.1.published.manager("orders").is_none());
+}
+
+#[tokio::test]
+async fn without_a_writer_a_gone_group_counts_while_records_are_left_that_it_had_not_read() {
+    for (end, counts) in [(10, true), (5, false)] {
+        let mut fields = gone_at(2);
+        fields["readers"]["positions"][0]["end"] = end.into();
+        let (_, mut state) = poll(Vec::new(), &Register::default()).await;
+        for log in state.logs.values_mut().flatten() {
+            log.log_start = 5;
+        }
+        state.add_published(&register(&[("orders/a", entry(fields))]), NOW);
+        let readers = state.discovered_readers(&Arc::from("orders"));
+        assert_eq!(
+            readers.iter().any(|reader| reader.is_gone()),
+            counts,
+            "{readers:?}"
+        );
+    }
+}

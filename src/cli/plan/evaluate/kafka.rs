@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use futures::future::{OptionFuture, join, join_all};
+use futures::future::{join, join_all};
 use tidemark_core::contract::{DesiredTopic, Outcome, TopicPolicy, Verdict};
 use tidemark_core::decision::WITHOUT_COMMITS;
 use tidemark_core::keys::TopicKey;
@@ -39,7 +39,7 @@ pub struct ClusterPlanner<'a, C> {
 }
 
 impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
-    /// Polls the cluster for these topics, and reads its register unless the flags on `readers` leave that out.
+    /// Polls the cluster for these topics, and reads its register, which counts unless the flags on `readers` leave it out.
     ///
     /// # Errors
     /// The cluster does not answer.
@@ -51,9 +51,12 @@ impl<'a, C: ClusterClient> ClusterPlanner<'a, C> {
         let topics: BTreeSet<Arc<str>> = topics.map(Arc::from).collect();
         let register = Register::default();
         let polling = ClusterState::settled(|| ClusterState::observe(client, Some(&topics)));
-        let reading = OptionFuture::from(readers.uses_register().then(|| register.read(client)));
-        let mut state = join(polling, reading).await.0?;
-        state.add_published(&register, SystemClock::new().wall_ms());
+        let mut state = join(polling, register.read(client)).await.0?;
+        let now_ms = SystemClock::new().wall_ms();
+        match readers.uses_register() {
+            true => state.add_published(&register, now_ms),
+            false => state.add_overridden(&register, now_ms),
+        }
         Ok(Self {
             client,
             state,

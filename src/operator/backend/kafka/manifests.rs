@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tidemark_core::contract::{
     DesiredTopic, Outcome, ProblemCode, ReadersPolicy, TopicPolicy, Verdict, WhenNone,
 };
+use tidemark_core::decision::WITHOUT_COMMITS;
 use tidemark_core::reason::Reason;
 use tidemark_core::spec_rules;
 use tidemark_core::storage::StorageError;
@@ -80,6 +81,8 @@ pub async fn declared<C: ClusterClient>(
         readers: now.readers(),
         ..now.desired.clone()
     };
+    let spent = planner.state.published.spent_acceptances(name);
+    desired.accept_loss.take_if(|text| spent.contains(text));
     let accepted_loss = manifest
         .removes_others
         .then(|| AcceptedLoss::of_settings(&desired.config));
@@ -125,7 +128,12 @@ pub async fn declared<C: ClusterClient>(
     }
     match accepted_loss {
         Some(accepted_loss) => accepted_loss.offer(&mut verdict),
-        None => note_acceptance(&AcceptedLoss::of_declared(&desired), now.topic, &mut verdict),
+        None => note_acceptance(
+            planner.state,
+            &AcceptedLoss::of_declared(&desired),
+            now.topic,
+            &mut verdict,
+        ),
     }
     Ok(verdict)
 }
@@ -153,19 +161,27 @@ pub async fn deleted<C: ClusterClient>(
         return Ok(refusal);
     }
     let (accepted_loss, mut readers) = (AcceptedLoss::of_deletion(), manifest.readers());
-    if accepted_loss.is_open_on(manifest.topic, &[]) {
+    let spent = planner
+        .state
+        .published
+        .spent_acceptances(manifest.topic.topic_name());
+    if accepted_loss.is_open_on(manifest.topic, &spent) {
         readers.accept_loss();
     }
     let mut verdict = deleted_by_anybody(planner, manifest.topic, &readers).await?;
-    note_acceptance(&accepted_loss, manifest.topic, &mut verdict);
+    note_acceptance(planner.state, &accepted_loss, manifest.topic, &mut verdict);
     Ok(verdict)
 }
 
 /// Names the acceptance of a Topic as a way out, or says that a verdict may rest on one that is spent.
-fn note_acceptance(accepted_loss: &AcceptedLoss, topic: &Topic, verdict: &mut Verdict) {
-    accepted_loss.offer_once(topic, &[], verdict);
-    let may_be_lifted = matches!(verdict.reason, Reason::LossAccepted | Reason::NoReadersKnown);
-    if may_be_lifted && accepted_loss.is_open_on(topic, &[]) {
+fn note_acceptance(state: &ClusterState, accepted_loss: &AcceptedLoss, topic: &Topic, verdict: &mut Verdict) {
+    let spent = state.published.spent_acceptances(topic.topic_name());
+    accepted_loss.offer_once(topic, &spent, verdict);
+    let rests_on_readers = verdict.not_checked.iter().any(|what| what == WITHOUT_COMMITS);
+    let may_be_lifted = matches!(verdict.reason, Reason::LossAccepted | Reason::NoReadersKnown)
+        || (rests_on_readers && verdict.verdict != Outcome::Refused);
+    let is_published = state.published.manager(topic.topic_name()).is_some();
+    if may_be_lifted && !is_published && accepted_loss.is_open_on(topic, &spent) {
         verdict.add_not_checked(format!(
             "whether {ACCEPT_LOSS_ANNOTATION} is spent, which only the Tidemark that manages the topic knows"
         ));
