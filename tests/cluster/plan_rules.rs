@@ -149,7 +149,7 @@ fn bounds_and_flags(home: &TempDir, bootstrap: &str, blocked: &Value) {
     until_printed(&set("361h --headroom 5m"), 0, "leaves little headroom");
     until_printed(&set("361h --headroom 2h"), 2, "(SlowReader)");
     let blocked = until_printed(&set("1d --ignore-group bill*"), 2, "(NoReadersKnown)");
-    assert!(blocked.contains("with --kafka, expired groups"), "{blocked}");
+    assert!(blocked.contains("groups whose offsets have expired"), "{blocked}");
     until_printed(
         &set("1d --ignore-group bill* --when-none allow"),
         0,

@@ -106,7 +106,7 @@ fn a_marker_is_no_loss(scene: &Scene, browser: &mut Browser) {
         scene.tidemark.get("/v1/topics/payments")["partitions"][0]["logStart"] == 2
     });
     browser.go("/topics/payments");
-    assert_eq!(browser.text(".marks text.reads"), "ledger (1)");
+    assert_eq!(browser.text(".marks text.reads"), "ledger (2)");
     assert_eq!(browser.text(".marks text.loses"), "late (0)");
 }
 

@@ -174,14 +174,18 @@ fn applies_nothing_of_a_doubtful_directory(scene: &Scene) {
 }
 
 fn trims_once(scene: &Scene) {
-    scene.declare("invoices", "{partitions: 3, trim: {olderThan: 1d}}");
+    scene.fill("receipts", &[("retention.ms", 20 * DAY)], 10 * DAY, 100);
+    scene.commit("receipts", 700);
+    scene.declare("invoices", "{partitions: 3}");
+    scene.declare("receipts", "{partitions: 3, trim: {olderThan: 1d}}");
     let apply = format!("tidemark apply {KAFKA} -f topics --yes --headroom 1s");
-    scene.run(&apply, 0, "invoices: deleted 700 records");
+    scene.run(&apply, 0, "receipts: deleted 700 records");
     assert_eq!(
-        (scene.log_start("invoices"), scene.partitions("invoices")),
+        (scene.log_start("receipts"), scene.partitions("receipts")),
         (700, Some(3))
     );
     scene.run(&apply, 0, "There is nothing to apply");
+    scene.shell.run("rm topics/receipts.yaml");
 }
 
 pub(super) fn are_left_to_their_manager(scene: &Scene) {
