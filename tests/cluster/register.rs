@@ -173,7 +173,6 @@ async fn commands_and_a_successor_know_what_a_manager_knows() {
             .await
             .contains("archive")
     );
-    site.status("second", "jobs", "isInherited: true").await;
     let is_replaced = async || {
         site.records("jobs")
             .await

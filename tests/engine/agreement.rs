@@ -134,7 +134,13 @@ impl Answers {
         let verdict = &pending.verdict;
         same("reason", &applied.known_reason(), &verdict.reason)?;
         same("reason of the plan", &self.planned.reason, &verdict.reason)?;
-        let message = format!("{}: {}", self.observed.name, applied.message);
+        // Only the operator knows the Topic, and so its annotation.
+        let told = applied
+            .message
+            .split(". Note: To accept the loss once")
+            .next()
+            .unwrap();
+        let message = format!("{}: {told}", self.observed.name);
         same(
             "message",
             &message.as_str(),

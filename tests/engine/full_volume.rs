@@ -66,7 +66,9 @@ async fn a_new_topic_wakes_another_only_if_they_no_longer_fit() {
         assert_eq!(wakes_of_first_by(name, limited(50_000)).await, 0);
     }
     assert_eq!(wakes_of_first_by("huge", limited(1 << 60)).await, 1);
-    assert_eq!(wakes_of_first_by("further", limited(1 << 60)).await, 0);
+    assert_eq!(wakes_of_first_by("further", limited(1 << 50)).await, 0);
+    // The warning names the largest.
+    assert_eq!(wakes_of_first_by("largest", limited(1 << 61)).await, 1);
 }
 
 mod needs_root {

@@ -160,12 +160,13 @@ fn a_transactional_application_raises_no_alert_and_each_loss_does() {
         }];
         site.client.alter_topic("lowered", &lower, false).await.unwrap();
     });
-    // Each process has only its own events.
-    let mut events = String::new();
+    // A killed process may not have stored its last events for the next.
+    let mut events = BTreeSet::new();
     for _ in 0..2 {
         run[0].restart();
         await_poll(site, &run[0], unread);
-        events += &run[0].get("/v1/events/history").unwrap();
+        let history: Value = serde_json::from_str(&run[0].get("/v1/events/history").unwrap()).unwrap();
+        events.extend(history["events"].as_array().unwrap().iter().map(Value::to_string));
     }
     prometheus.process.signal(Signal::CONT);
     prometheus.assert_fired(&[
@@ -174,6 +175,7 @@ fn a_transactional_application_raises_no_alert_and_each_loss_does() {
         "TidemarkRecordsPossiblyLost resumed",
         "TidemarkTopicDeletedOutside",
     ]);
+    let events = String::from_iter(events);
     for (kind, count) in [
         ("RecordsLost", 2),
         ("DeletedOutside", 1),
