@@ -20,6 +20,8 @@ pub struct FakeClient {
     pub leader_changes: AtomicI32,
     /// Timestamp of each record, a batch of 100 bytes each; negative is a transaction marker.
     pub timestamps: Vec<i64>,
+    /// Whether the records are those of transactions, all of which have ended.
+    pub is_transactional: bool,
     pub settings: BTreeMap<&'static str, String>,
     pub groups: Vec<FakeGroup>,
     pub list_groups_fails: bool,
@@ -91,14 +93,19 @@ impl FakeClient {
     }
 }
 
-fn batch(offset: i64, timestamp: i64) -> Vec<u8> {
+fn batch(offset: i64, timestamp: i64, is_transactional: bool) -> Vec<u8> {
     let header = BatchHeader {
         base_offset: offset,
         size: BATCH_BYTES as u32,
         leader_epoch: 0,
         magic: 2,
         crc: 0,
-        attributes: attributes(Codec::None, false, timestamp < 0, timestamp < 0),
+        attributes: attributes(
+            Codec::None,
+            false,
+            is_transactional || timestamp < 0,
+            timestamp < 0,
+        ),
         last_offset_delta: 0,
         base_timestamp: timestamp,
         max_timestamp: timestamp,
@@ -311,12 +318,21 @@ impl ClusterClient for FakeClient {
 
     async fn fetch(&self, _: &TopicPartition, offset: i64, _: i32) -> Result<FetchedBatches, ClusterError> {
         self.fetches.fetch_add(1, Ordering::SeqCst);
-        let batches = (offset..self.end()).flat_map(|offset| batch(offset, self.timestamps[offset as usize]));
+        let batches = (offset..self.end())
+            .flat_map(|offset| batch(offset, self.timestamps[offset as usize], self.is_transactional));
         Ok(FetchedBatches {
             batches: Bytes::from_iter(batches),
             log_start: 0,
             high_watermark: self.end(),
         })
+    }
+
+    async fn last_stable_offsets(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Answers<TopicPartition, i64> {
+        let stable = |partition: &TopicPartition| (partition.clone(), Ok(self.end()));
+        partitions.iter().map(stable).collect()
     }
 
     async fn alter_topic(&self, _: &str, _: &[ConfigEdit], _: bool) -> Result<(), ClusterError> {

@@ -22,6 +22,12 @@ pub(crate) fn is_abort_marker(fetched: &[u8]) -> bool {
         .is_some_and(|batch| is_abort(&batch))
 }
 
+/// Whether the first batch is a marker.
+pub(crate) fn is_marker(fetched: &[u8]) -> bool {
+    let first = batches(fetched).map_while(Result::ok).next();
+    first.is_some_and(|batch| batch.header.is_control())
+}
+
 pub(crate) fn is_abort(batch: &BatchSlice<'_>) -> bool {
     batch.header.is_control()
         && end_txn_marker(batch).is_ok_and(|marker| marker.is_some_and(|end| end.aborted))

@@ -12,7 +12,7 @@ use tidemark_log::record::next_timestamps::NextTimestamps;
 use tidemark_protocol::error_code::ErrorCode;
 use uuid::Uuid;
 
-use super::aborted::{MARKER_BYTES, are_aborted, is_abort, is_abort_marker, transaction_at};
+use super::aborted::{MARKER_BYTES, are_aborted, is_abort, is_abort_marker, is_marker, transaction_at};
 use super::fetch_limit::FetchLimit;
 use super::progress::SurveyProgress;
 use super::state::{ClusterState, answered};
@@ -331,9 +331,11 @@ impl NextRecords {
                 continue;
             };
             let is_at_end = end == from.high_watermark;
+            // The marker of the last records may have come since the poll.
+            let has_grown = self.stable_offsets.get(&from.partition) > Some(&end);
             let is_aborted = match is_abort_marker(&last.batches) {
                 true => are_aborted(client, &from.partition, from.offset..end).await,
-                false if is_at_end => Ok(false),
+                false if is_at_end && (!has_grown || is_marker(&last.batches)) => Ok(false),
                 // Its marker may follow the first record of the open transaction.
                 false => continue,
             };

@@ -94,6 +94,18 @@ async fn markers_are_read_again_once_the_log_has_grown() {
 }
 
 #[tokio::test]
+async fn a_transaction_that_ends_after_the_poll_may_be_aborted() {
+    for (ends_later, is_undecided) in [(true, true), (false, false)] {
+        let mut client = FakeClient::new(vec![1; 10], Vec::new());
+        client.is_transactional = true;
+        client.timestamps.extend(ends_later.then_some(-1));
+        let mut known = NextRecords::default();
+        fetch(&mut known, &client, &[from(5)], 1).await;
+        assert_eq!(known.undecided(&from(5)).is_some(), is_undecided);
+    }
+}
+
+#[tokio::test]
 async fn markers_between_records_are_gaps() {
     let client = FakeClient::new(vec![0, 1, -1, 3, 4, -1, 6, 7, 8, -1], Vec::new());
     let mut known = NextRecords::default();
