@@ -101,6 +101,15 @@ pub fn assert_finds(archive: &Path, home: &Path, facts: &Facts) {
     assert_holds(archive, &home.join(FACTS_FILE), facts);
 }
 
+/// The same without the recorded lines that are `left_out`.
+#[track_caller]
+pub fn assert_finds_but(archive: &Path, home: &Path, facts: &Facts, left_out: fn(&str) -> bool) {
+    let recorded = fs::read_to_string(home.join(FACTS_FILE)).expect("a record");
+    let kept = recorded.lines().filter(|line| !left_out(line));
+    write_facts(&home.join(FACTS_FILE), &kept.map(str::to_owned).collect());
+    assert_finds(archive, home, facts);
+}
+
 /// Adds what the release has found in a directory to its archive.
 #[track_caller]
 pub fn add_facts(archive: &Path, facts: &Facts) {

@@ -108,7 +108,9 @@ impl Shop {
             Some((first, rest)) if first.starts_with("planned ") => rest,
             _ => &text,
         };
-        let fits = |line: &str| line.chars().count() <= columns || line.starts_with("    tidemark plan ");
+        // What is to be copied stays on one line.
+        let is_copied = |line: &str| line.starts_with("    tidemark plan ") || line.contains("accept-loss=");
+        let fits = |line: &str| line.chars().count() <= columns || is_copied(line);
         assert!(text.lines().all(fits), "{text}");
         redacted(text).replace(self.engine.control(), "127.0.0.1:[PORT]")
     }

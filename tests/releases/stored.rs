@@ -30,8 +30,8 @@ use crate::support::manual_clock::ManualClock;
 use crate::support::power_loss::set_page_cache;
 use crate::support::releases::{
     Build, CLOCK_FILE, Facts, RESOURCES, RULES_FILE, WIDE_GROUPS, WIDE_PARTITIONS, add_facts, assert_finds,
-    has_bounds, has_gone_readers, has_lifetimes, leaves, pack, read_resources, recording, records, unpack,
-    values,
+    assert_finds_but, has_bounds, has_gone_readers, has_lifetimes, leaves, pack, read_resources, recording,
+    records, unpack, values,
 };
 use crate::support::temp::TempDir;
 use crate::support::tidemark::{Tidemark, request, tidemark};
@@ -45,6 +45,7 @@ pub const POLICY_VIOLATION: i16 = 44;
 const NOT_STORED: &[&str] = &[
     "atMs",
     "behindMs",
+    "finding",
     "freeBytes",
     "headroomBytes",
     "headroomMs",
@@ -178,7 +179,7 @@ fn open_whole(name: &str, end: fn(&mut Tidemark)) {
         // Reading makes a reader, so each part has a copy of its own.
         let mut opened = Opened::new(&archive);
         let found = content(&opened.control(), &mut opened.kafka);
-        assert_finds(&archive, opened.home.path(), &found);
+        assert_finds_but(&archive, opened.home.path(), &found, is_not_stored);
         let mut opened = Opened::new(&archive);
         the_producer_goes_on(&mut opened);
         pending_changes_wait_for_their_readers(&mut opened);
@@ -302,9 +303,15 @@ fn topic_facts(control: &str, topic: &str) -> Facts {
     facts
 }
 
+/// Whether a path, or the fact that begins with it, is that of such a field.
+fn is_not_stored(fact: &str) -> bool {
+    let path = fact.split_once(" = ").map_or(fact, |(path, _)| path);
+    path.split('.').any(|field| NOT_STORED.contains(&field))
+}
+
 /// The fact of a field, unless it is not stored or says nothing.
 fn stored((path, value): (String, &Value)) -> Option<String> {
-    if path.split('.').any(|field| NOT_STORED.contains(&field)) || value.is_null() {
+    if is_not_stored(&path) || value.is_null() {
         return None;
     }
     // The limit of a clamp follows the clock.

@@ -109,6 +109,9 @@ fn three_brokers_with_tls_are_shown_until_they_freeze() {
         "find",
         "#unapplied li:has-text('audit'):has-text('not on the cluster')",
     );
+    browser.had_no_problems();
+    // An open page would ask a console that has stopped.
+    browser.ask(json!({"command": "go", "url": "about:blank"}));
     only_reading.stop();
 
     let run = command("run").args(["--control", &control]);
