@@ -1,5 +1,5 @@
 //! A whole plan for a terminal or the log of a job: what needs attention first, and the rest in a line.
-use tidemark_core::contract::Attention;
+use tidemark_core::contract::{Attention, RemedyKind};
 use tidemark_core::telemetry::text;
 use tidemark_core::units::about_bytes;
 
@@ -12,6 +12,8 @@ use crate::plan::planned::{self, LARGE_SHARE, Planned, WrittenIn};
 
 /// More safe changes than these are summed up.
 const MAX_SAFE_LISTED: usize = 5;
+/// With more blocks than these, only `--verbose` has the annotation that accepts the loss of each.
+const MAX_ACCEPTANCES_LISTED: usize = 2;
 
 pub fn text(output: &PlanOutput, layout: Layout) -> String {
     let is_alone = output.planned.len() == 1;
@@ -43,9 +45,14 @@ fn sections(listed: &[&Planned], shared: &SharedSentences, is_alone: bool, layou
             && !layout.is_verbose
             && shared.own_caveats(one).is_empty()
     });
+    let blocked = others.iter().filter(|one| one.attention() == Attention::Blocked);
+    let is_crowded = !layout.is_verbose && blocked.count() > MAX_ACCEPTANCES_LISTED;
     let section = |one: &&Planned| {
-        layout.headline(one.attention(), &one.headline())
-            + &render::body(layout, one, shared, render::for_verbose(one, layout))
+        let mut hidden = render::for_verbose(one, layout);
+        if is_crowded {
+            hidden.extend(one.verdict.next_steps_of(&[RemedyKind::AcceptLossOnce]).cloned());
+        }
+        layout.headline(one.attention(), &one.headline()) + &render::body(layout, one, shared, hidden)
     };
     let mut sections: Vec<String> = others.iter().map(section).collect();
     let of_several = shared.by_topics().into_iter();
