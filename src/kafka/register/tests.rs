@@ -159,7 +159,7 @@ async fn a_block_of_its_own_names_no_entry() {
 
 #[tokio::test]
 async fn no_published_reader_lifts_when_none_or_starts_trim() {
-    let spark = json!({"declared": [{"name": "spark", "behindAtMostMs": 0}]});
+    let spark = json!({"declared": [{"name": "spark", "behindAtMostMs": 90 * MINUTE_MS}]});
     for fields in [spark, gone_at(10), json!({"required": ["console-consumer-1"]})] {
         let register = with_entry(fields.clone());
         let alone = poll(vec![group("console-consumer-1", 10)], &register).await;

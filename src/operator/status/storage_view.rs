@@ -1,15 +1,15 @@
 //! A topic of a storage in the form of the Topic that owns it, for those who reach the storage and no
 //! resources.
-use tidemark_core::contract::{ObservedTopic, ValueSource};
+use tidemark_core::contract::{DesiredTopic, ObservedTopic, ValueSource};
 use tidemark_core::max_age::show_max_age;
 use tidemark_core::spec_rules::StorageKind;
 use tidemark_core::units::show_duration_ms;
 
 use crate::plan::{Observation, ReconcilePlan};
-use crate::resource::conditions::{ConditionStatus, READY};
+use crate::resource::conditions::{ConditionStatus, READY, RETENTION_APPLIED};
 use crate::resource::topic::{ConfigValue, Topic, TopicSpec, Trim};
-use crate::status;
 use crate::status::Facts;
+use crate::{notes, status};
 
 /// The Topic with its status. Its spec is what is in force, because a storage does not know what was written.
 pub fn topic(found: ObservedTopic) -> Topic {
@@ -43,6 +43,18 @@ pub fn topic(found: ObservedTopic) -> Topic {
         None => found.last_applied_ms.max(0),
     };
     let readiness = status::readiness(&found);
+    let declared = found
+        .pending
+        .as_ref()
+        .filter(|_| found.owner.is_some())
+        .map(|pending| DesiredTopic {
+            config: pending.config.clone(),
+            partition_config: pending.partition_config.clone(),
+            ..DesiredTopic::default()
+        });
+    let acceptance = declared.map_or_else(String::new, |declared| {
+        notes::of_acceptance(&topic, &found, &declared)
+    });
     let (mut status, _) = status::status(
         &Facts {
             topic: &topic,
@@ -55,6 +67,10 @@ pub fn topic(found: ObservedTopic) -> Topic {
         },
         None,
     );
+    let mut conditions = status.conditions.iter_mut().flatten();
+    if let Some(applied) = conditions.find(|condition| condition.kind == RETENTION_APPLIED) {
+        applied.message.push_str(&acceptance);
+    }
     for ready in status.conditions.iter_mut().flatten() {
         // Only storage knows that the topic is paused.
         if ready.kind == READY && readiness.state == ConditionStatus::Unknown {

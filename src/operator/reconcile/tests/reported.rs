@@ -101,7 +101,10 @@ async fn a_blocked_change_follows_its_readers_and_figures_wait_for_their_turn() 
     assert_eq!(readers(&scene), [("audit".to_owned(), Some(60))], "at once");
     let status = scene.topic.status.as_ref().expect("a status");
     let message = &status.condition("RetentionApplied").expect("a condition").message;
-    assert_eq!(message, "audit is at 60");
+    assert!(
+        message.starts_with("audit is at 60. Note: To accept"),
+        "{message}"
+    );
     scene.stats_after = Duration::ZERO;
     change(&scene, "audit", 70);
     scene.reconcile().await;
