@@ -283,25 +283,19 @@ async fn a_managed_topic_is_edited_or_paused(site: &Site) {
     );
 }
 
-/// The manager spends it on a change that loses nothing.
+/// The broker runs no retention pass, so the same records are at stake again.
 async fn a_spent_acceptance_lifts_no_plan(site: &Site) {
-    let accepting = "name: feed, annotations: {tidemark.dev/accept-loss: retention.ms=44d}";
-    let spec = |days: u8| format!("{{config: {{retention.ms: {days}d}}, readers: {{required: [audit]}}}}");
-    let former = std::fs::read(site.home.join("topics/feed.yaml")).unwrap();
-    site.write("edited.yaml", accepting, &spec(44));
-    site.prints("plan -f edited.yaml", 0, "audit");
-    site.write("topics/feed.yaml", accepting, &spec(44));
+    let accepting = "name: feed, annotations: {tidemark.dev/accept-loss: retention.ms=5d}";
+    let readers = "{declared: [{name: spark, behindAtMost: 8d}]}";
+    let spec = |days: u8| format!("{{config: {{retention.ms: {days}d}}, readers: {readers}}}");
+    site.write("edited.yaml", accepting, &spec(5));
+    site.prints("plan -f edited.yaml", 0, "spark");
+    site.write("topics/feed.yaml", accepting, &spec(5));
     site.status("first", "feed", "spentAcceptances").await;
     site.write("topics/feed.yaml", accepting, &spec(45));
     let is_raised = async || (site.broker.retention_ms("feed").await == Some(45 * DAY)).then_some(());
     until("the raise", is_raised).await;
     site.prints("plan -f edited.yaml", 2, "again=2");
-    std::fs::write(site.home.join("topics/feed.yaml"), former).unwrap();
-    site.prints(
-        "plan --topic feed --set retention.ms=5d",
-        2,
-        "the declared reader spark",
-    );
 }
 
 /// Its Topic has the same name and no `minAge`.

@@ -179,7 +179,7 @@ fn a_clamp_shows_both_values(scene: &Scene, browser: &mut Browser) {
         is_in_force(&setting) && setting.ends_with("5d requested"),
         "{setting}"
     );
-    assert!(browser.text("#verdict .mark").contains("applied in part"));
+    assert!(browser.text("#verdict .mark").contains("applies in part"));
     let (_, said) = browser.run_offered_plan(scene.home.path());
     assert!(
         said.contains("billing") && said.to_lowercase().contains("clamp"),
